@@ -37,7 +37,7 @@ struct watcher {
 	msec sent;
 	uint64_t from;       /* what it has not been told so far; 0: all of it */
 	uint64_t first_page; /* the indexes of its list */
-	uint64_t last_page;
+	uint64_t newest_page; /* need not be the last one: an agent asks several servers */
 	struct watched_row *rows;
 	msec looked_at;
 };
@@ -90,7 +90,7 @@ static void look_at(struct sim *sim, struct watcher *watcher)
 {
 	struct told_row *rows;
 	size_t count = 0;
-	if (watcher->from <= watcher->last_page || sim->now < watcher->looked_at + LOOKED_AT_MS)
+	if (watcher->from <= watcher->newest_page || sim->now < watcher->looked_at + LOOKED_AT_MS)
 		return;
 	watcher->looked_at = sim->now;
 	rows = mem_array(HASH_COUNT(watcher->rows), sizeof *rows);
@@ -155,14 +155,15 @@ static void take_list(struct sim *sim, struct watcher *watcher, const Clusterd__
 	}
 	if (watcher->after == 0) {
 		forget_rows(watcher);
-		watcher->first_page = rows->index;
+		watcher->first_page = watcher->newest_page = rows->index;
 	}
+	if (rows->index > watcher->newest_page)
+		watcher->newest_page = rows->index;
 	for (size_t i = 0; i < rows->n_rows; i++)
 		set_row(watcher, rows->rows[i]->id, watcher->first_page, rows->rows[i]->row);
 	watcher->after = rows->truncated ? rows->rows[rows->n_rows - 1]->id : 0;
 	if (rows->truncated)
 		return;
-	watcher->last_page = rows->index;
 	watcher->from = watcher->first_page + 1;
 	look_at(sim, watcher);
 }
