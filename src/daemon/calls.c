@@ -15,6 +15,41 @@
 #define RESULTS_BYTES (4u << 20)
 #define METADATA_MAX 4096
 
+/* The latest attempt of a call, from when it is handed out until the state machine has that. Meanwhile it may be lost, and entries that
+ * stand before its own may make the call ready again: nobody else would know that its number is used. */
+struct unrecorded {
+	uint64_t key[2]; /* instance, reference */
+	uint64_t attempt;
+	UT_hash_handle hh;
+};
+
+static struct unrecorded *unrecorded_find(const struct node *node, uint64_t instance, uint32_t ref)
+{
+	struct unrecorded *unrecorded;
+	uint64_t key[2] = {instance, ref};
+	HASH_FIND(hh, node->unrecorded, key, sizeof key, unrecorded);
+	return unrecorded;
+}
+
+static void unrecorded_add(struct node *node, struct call_id call)
+{
+	struct unrecorded *unrecorded = unrecorded_find(node, call.instance, call.ref);
+	if (unrecorded == NULL) {
+		unrecorded = mem_zero(sizeof *unrecorded);
+		unrecorded->key[0] = call.instance;
+		unrecorded->key[1] = call.ref;
+		HASH_ADD(hh, node->unrecorded, key, sizeof unrecorded->key, unrecorded);
+	}
+	if (call.attempt > unrecorded->attempt)
+		unrecorded->attempt = call.attempt;
+}
+
+static void unrecorded_remove(struct node *node, struct unrecorded *unrecorded)
+{
+	HASH_DELETE(hh, node->unrecorded, unrecorded);
+	mem_free(unrecorded);
+}
+
 void node_calls_finish(struct node *node)
 {
 	struct report *report;
@@ -23,6 +58,8 @@ void node_calls_finish(struct node *node)
 		HASH_DELETE(hh, node->reports, report);
 		mem_free(report);
 	}
+	while (node->unrecorded != NULL)
+		unrecorded_remove(node, node->unrecorded);
 	node->assigned_count = 0;
 }
 
@@ -73,9 +110,10 @@ static void give_up(struct node *node, struct call_id call)
 	add_failure(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
 }
 
-void node_calls_offer(struct node *node, const struct call *call, uint64_t used)
+void node_calls_offer(struct node *node, const struct call *call)
 {
-	uint64_t last = call->attempt > used ? call->attempt : used;
+	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
+	uint64_t last = latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
 	struct call_id id = {call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))};
 	if (call->owner->failing) {
 		give_up(node, id);
@@ -90,7 +128,7 @@ void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = machine_call(node->machine, instance, ref);
 	if (call != NULL && call->state == CALL_READY)
-		node_calls_offer(node, call, 0);
+		node_calls_offer(node, call);
 }
 
 void node_calls_failing(struct node *node, uint64_t instance)
@@ -139,7 +177,7 @@ void node_calls_scan(struct node *node)
 			if (call->kind != INSTANCE_CALL_PROCESS || call->process->settings.job != NULL)
 				continue;
 			if (call->state == CALL_READY)
-				node_calls_offer(node, call, 0);
+				node_calls_offer(node, call);
 			else if (call->state == CALL_RUNNING)
 				sites_recorded(node, call);
 		}
@@ -158,6 +196,17 @@ void node_calls_note(struct node *node, struct site *site, struct call_id call)
 		node->assigned_since = node->host->now(node->context);
 	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt};
 	node->assigned_count++;
+	unrecorded_add(node, call);
+}
+
+void node_calls_recorded(struct node *node, const struct command *command)
+{
+	for (size_t i = 0; i < command->assigned.count && node->unrecorded != NULL; i++) {
+		const struct command_assignment *assigned = &command->assigned.calls[i];
+		struct unrecorded *latest = unrecorded_find(node, assigned->instance, assigned->ref);
+		if (latest != NULL && latest->attempt == assigned->attempt)
+			unrecorded_remove(node, latest);
+	}
 }
 
 static void hand_out(struct node *node, const struct assignment *assignment)

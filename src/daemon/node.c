@@ -224,6 +224,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	}
 	clock_raise(&node->clock, command.stamp);
 	code = machine_apply(node->machine, index, term, &command, error);
+	if (code == 0 && command.kind == COMMAND_ASSIGNED)
+		node_calls_recorded(node, &command);
 	arena_reset(&node->arena);
 	if (code == 0 && (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE))
 		node_tell(node, WAIT_CONFIGURATION, index);

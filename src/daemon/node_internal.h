@@ -223,6 +223,7 @@ struct node {
 	msec next_housekeeping;
 	struct sites sites;
 	struct report *reports;
+	struct unrecorded *unrecorded;
 	struct session_seen *sessions;
 	msec next_presence;
 	struct lease_clock *leases;
@@ -397,10 +398,12 @@ const struct call *node_calls_look(struct node *node, uint64_t instance, uint32_
 int node_calls_accept(struct node *node, const struct call *call, struct slice value, struct error *error);
 /* As node_calls_look; NULL also when a job runs it. */
 const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_t ref);
-/* The call waits to be handed out, with an attempt above `used`. */
-void node_calls_offer(struct node *node, const struct call *call, uint64_t used);
+/* The call waits to be handed out, with an attempt above all that it has had. */
+void node_calls_offer(struct node *node, const struct call *call);
 /* It is to be written down that it runs there. */
 void node_calls_note(struct node *node, struct site *site, struct call_id call);
+/* It is: this COMMAND_ASSIGNED was applied. */
+void node_calls_recorded(struct node *node, const struct command *command);
 void node_calls_stop_at(struct node *node, const struct site *site, struct call_id call);
 
 /* call_frames.c */

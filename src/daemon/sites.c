@@ -87,11 +87,21 @@ static struct orphan *orphan_find(const struct node *node, uint64_t instance, ui
 	return orphan;
 }
 
+static void orphan_remove(struct node *node, struct orphan *orphan)
+{
+	TAILQ_REMOVE(&orphan->list->head, orphan, link);
+	HASH_DELETE(hh, node->sites.orphans, orphan);
+	mem_free(orphan);
+}
+
+/* Of a call only the latest attempt is looked for: that an earlier one has failed says nothing of it. */
 static struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id call)
 {
 	struct orphan *orphan = orphan_find(node, call.instance, call.ref);
-	if (orphan != NULL)
+	if (orphan != NULL && orphan->attempt >= call.attempt)
 		return orphan;
+	if (orphan != NULL)
+		orphan_remove(node, orphan);
 	orphan = mem_zero(sizeof *orphan);
 	orphan->key.instance = call.instance;
 	orphan->key.ref = call.ref;
@@ -102,23 +112,15 @@ static struct orphan *orphan_add(struct node *node, struct orphan_list *list, st
 	return orphan;
 }
 
-static void orphan_remove(struct node *node, struct orphan *orphan)
-{
-	TAILQ_REMOVE(&orphan->list->head, orphan, link);
-	HASH_DELETE(hh, node->sites.orphans, orphan);
-	mem_free(orphan);
-}
-
 /* Nobody has it any more: it is handed out anew. */
 static void orphan_offer(struct node *node, struct orphan *orphan)
 {
 	uint64_t instance = orphan->key.instance;
 	uint32_t ref = (uint32_t)orphan->key.ref;
-	uint64_t attempt = orphan->attempt;
 	orphan_remove(node, orphan);
 	const struct call *call = node_calls_open(node, instance, ref);
 	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
-		node_calls_offer(node, call, attempt);
+		node_calls_offer(node, call);
 }
 
 static void orphans_offer(struct node *node, struct orphan_list *list)
@@ -534,7 +536,7 @@ void sites_recorded(struct node *node, const struct call *call)
 	if (worker_has_it)
 		orphan_add(node, &site->worker_orphans, id);
 	else if (site->reported || site->dead)
-		node_calls_offer(node, call, id.attempt);
+		node_calls_offer(node, call);
 	else
 		orphan_add(node, &site->orphans, id);
 }

@@ -164,17 +164,15 @@ void __wrap_clocks_heard(struct node *node, uint64_t member, msec wall)
 
 /* --- calls --------------------------------------------------------------------------------------------------------- */
 
-void __real_node_calls_offer(struct node *node, const struct call *call, uint64_t used);
-void __wrap_node_calls_offer(struct node *node, const struct call *call, uint64_t used);
+void __real_node_calls_offer(struct node *node, const struct call *call);
+void __wrap_node_calls_offer(struct node *node, const struct call *call);
 
-void __wrap_node_calls_offer(struct node *node, const struct call *call, uint64_t used)
+void __wrap_node_calls_offer(struct node *node, const struct call *call)
 {
 	struct call forgetful = *call;
-	if (sim_planted == PLANT_ATTEMPT_AGAIN && used > 0) {
-		used--;
-		forgetful.attempt = forgetful.attempt > used ? used : forgetful.attempt;
-	}
-	__real_node_calls_offer(node, &forgetful, used);
+	if (sim_planted == PLANT_ATTEMPT_AGAIN && call->attempt > 0)
+		forgetful.attempt--;
+	__real_node_calls_offer(node, &forgetful);
 }
 
 /* --- keys and leases ----------------------------------------------------------------------------------------------- */

@@ -78,8 +78,8 @@ static inline void hear_taken(struct node_fixture *fixture, uint64_t member, str
 }
 
 /* `failed` with `refused`: it was not begun. */
-static inline void hear_result(struct node_fixture *fixture, uint64_t member, struct call_id call, bool failed, bool refused,
-                               const char *value)
+static inline void result_comes(struct node_fixture *fixture, uint64_t member, struct call_id call, bool failed, bool refused,
+                                const char *value)
 {
 	Clusterd__Wire__Result result = CLUSTERD__WIRE__RESULT__INIT;
 	result.instance = call.instance;
@@ -88,6 +88,13 @@ static inline void hear_result(struct node_fixture *fixture, uint64_t member, st
 	result.failed = failed;
 	result.refused = refused;
 	node_fixture_hear(fixture, member, FRAME_RESULT, 0, &result.base, slice_of(value));
+}
+
+/* And the node does all that follows from it. */
+static inline void hear_result(struct node_fixture *fixture, uint64_t member, struct call_id call, bool failed, bool refused,
+                               const char *value)
+{
+	result_comes(fixture, member, call, failed, refused, value);
 	node_fixture_settle(fixture);
 }
 

@@ -13,7 +13,8 @@
 
 static const char source[] =
 	"process Run(x: Number) -> Text { exec = [\"run\"]  retries = 1  backoff = 10ms }\n"
-	"process Tagged(x: Number) -> Text { exec = [\"run\"]  on = [\"gpu\", \"zone=b\"] }\n"
+	"process Tagged(x: Number) -> Text { exec = [\"run\"]  on = [\"gpu\", \"zone=b\"]  retries = 1  backoff = 10ms }\n"
+	"process Plain(x: Number) -> Text { exec = [\"run\"]  on = [\"!gpu\"]  retries = 1  backoff = 10ms }\n"
 	"process Work(x: Number) -> Text { }\n"
 	"job far { type = batch parameters = {x: Number} exec = [\"run\", x] on = [\"mars\"] }\n"
 	"process Far(x: Number) -> Number { job = far }\n"
@@ -21,11 +22,12 @@ static const char source[] =
 	"workflow Both(x: Number) -> Text * Number { (Run(x), Far(x)) }\n"
 	"workflow Mixed(x: Number) -> Text * Text { (Run(x), Work(x)) }\n"
 	"workflow Picky(x: Number) -> Text { Tagged(x) }\n"
+	"workflow Modest(x: Number) -> Text { Plain(x) }\n"
 	"workflow Away(x: Number) -> Text { Work(x) }\n";
 
 #define GPU_TAGS "{\"gpu\":\"a100\",\"zone\":\"b\"}"
 
-enum { CLIENT = 1, WORKER = 2, LEFT = 8, RIGHT = 9 };
+enum { CLIENT = 1, WORKER = 2, LEFT = 8, RIGHT = 9, AGENT = 10 };
 
 struct world {
 	struct node_fixture fixture;
@@ -430,6 +432,53 @@ static void failure_from_where_the_call_is_not_any_more_does_not_count(void **st
 	assert_state(world, id, "completed");
 }
 
+/* A call becomes ready again while its second attempt, which is returned, is out of reach and not written down yet. The third one goes to
+ * AGENT. */
+static struct call_id ready_before_its_attempt_is_written_down(struct world *world)
+{
+	struct node_fixture *fixture = &world->fixture;
+	start(world, "Modest");
+	comes(world, LEFT, (struct told){.name = "left", .slots = 3, .tags = GPU_TAGS});
+	start(world, "Picky");
+	struct call_id first = expect_order(world, LEFT);
+	comes(world, RIGHT, (struct told){.name = "right", .slots = 3, .tags = GPU_TAGS});
+	comes(world, AGENT, (struct told){.name = "agent", .slots = 1, .tags = GPU_TAGS});
+	node_fixture_return(fixture, 0, true, false, SLICE("so that timers are due"), SLICE(""));
+	node_fixture_settle(fixture);
+	/* The disk stands still, and the log gets: the first attempt has failed, timers are due, the second one is assigned. */
+	node_peer_down(fixture->node, LEFT);
+	result_comes(fixture, LEFT, first, true, false, "late");
+	node_fixture_turn(fixture);
+	fixture->now += 20;
+	node_member_dead(fixture->node, LEFT, "left");
+	node_fixture_turn(fixture);
+	struct call_id second = expect_order(world, RIGHT);
+	node_peer_down(fixture->node, RIGHT);
+	fixture->microseconds_step = 10000; /* one entry a turn */
+	node_fixture_settle(fixture);
+	return second;
+}
+
+static void number_of_an_attempt_that_is_not_written_down_yet_is_not_given_again(void **state)
+{
+	struct world *world = *state;
+	struct call_id second = ready_before_its_attempt_is_written_down(world);
+	struct call_id third = expect_order(world, AGENT);
+	assert_int_equal(third.instance, second.instance);
+	assert_true(third.attempt > second.attempt);
+}
+
+static void lost_attempt_is_not_forgotten_when_an_earlier_lost_one_fails(void **state)
+{
+	struct world *world = *state;
+	struct call_id second = ready_before_its_attempt_is_written_down(world);
+	struct call_id third = expect_order(world, AGENT);
+	node_peer_down(world->fixture.node, AGENT);
+	hear_result(&world->fixture, RIGHT, second, true, false, "late");
+	comes(world, AGENT, (struct told){.name = "agent", .slots = 1, .tags = GPU_TAGS});
+	assert_true(expect_order(world, AGENT).attempt > third.attempt);
+}
+
 /* --- leaders change ------------------------------------------------------------------------------------------------- */
 
 static void new_leader_hears_nodes_before_it_hands_out(void **state)
@@ -673,6 +722,8 @@ int main(void)
 		TEST(call_that_got_lost_on_its_way_is_handed_out_again),
 		TEST(worker_takes_its_call_along_to_another_node),
 		TEST(failure_from_where_the_call_is_not_any_more_does_not_count),
+		TEST(number_of_an_attempt_that_is_not_written_down_yet_is_not_given_again),
+		TEST(lost_attempt_is_not_forgotten_when_an_earlier_lost_one_fails),
 		TEST(new_leader_hears_nodes_before_it_hands_out),
 		TEST(call_that_was_handed_out_and_not_written_down_goes_on),
 		TEST(call_of_a_node_that_died_with_the_former_leader_waits_for_its_death),
