@@ -69,4 +69,7 @@ foreach(first 1 51 101 151)
   add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 50)
   set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit})
 endforeach()
+add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
+set_tests_properties(sim/says_how_to_replay PROPERTIES
+  PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")
 add_test(NAME sim/linear_check COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_linear_check.sh $<TARGET_FILE:linear-check>)

@@ -45,6 +45,7 @@ struct arguments {
 	uint64_t bite;
 	bool several; /* servers were asked for */
 	uint32_t tail;
+	char **words; /* as they were given; ends with NULL */
 };
 
 static void refuse(const char *what)
@@ -102,6 +103,7 @@ static enum sim_plant plant_of(const char *name)
 static void parse(int count, char **words, struct arguments *ret)
 {
 	*ret = (struct arguments){.options = {.seed = 1, .nodes = 3, .faults = SIM_ALL}, .seeds = 1, .tail = 40};
+	ret->words = words + 1;
 	for (int i = 1; i < count; i++) {
 		const char *word = words[i];
 		const char *value = i + 1 < count ? words[i + 1] : "";
@@ -176,11 +178,14 @@ static void tell_again(const struct arguments *arguments)
 		if (run_seed(&options, false))
 			fprintf(stderr, "seed %" PRIu64 " does NOT fail again: a run does not follow from its seed alone\n", options.seed);
 	}
-	fprintf(stderr, "to see it: clusterd-sim --seed %" PRIu64 " --nodes ", options.seed);
-	if (options.nodes == 0)
-		fprintf(stderr, "mix --trace\n");
-	else
-		fprintf(stderr, "%u --trace\n", options.nodes);
+	fprintf(stderr, "to see it: clusterd-sim --seed %" PRIu64, options.seed);
+	for (char **word = arguments->words; *word != NULL; word++) {
+		if (strcmp(*word, "--seed") == 0 || strcmp(*word, "--seeds") == 0 || strcmp(*word, "--tail") == 0)
+			word++;
+		else if (strcmp(*word, "--trace") != 0)
+			fprintf(stderr, " %s", *word);
+	}
+	fprintf(stderr, " --trace\n");
 }
 
 /* Those of one server and those of several, and of the former those that several servers could hide. */
