@@ -403,11 +403,10 @@ static void supervisor_that_was_told_to_stop_takes_no_other_task(void **state)
 	(void)state;
 	start_shell("echo $PPID; touch ready; sleep 1000");
 	wait_for_start();
-	while (!name_is_there())
-		usleep(5000); /* between two looks */
-	pid_t first = parent_that_was_printed();
+	wait_until_count(name_is_there, 1, 1);
 	supervised_stop(run.supervised);
 	wait_for_end();
+	pid_t first = parent_that_was_printed(); /* until the end it may be in the pipe */
 	turn_to("two");
 	start_shell("echo $PPID");
 	wait_for_end();
