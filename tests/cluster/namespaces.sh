@@ -25,6 +25,12 @@ until_true "two that listen everywhere see one another" all_see 2 alive e f
 until_true "and form a cluster" agree e f
 same "each at the address that it tells" "$(member f e address) $(member e f address)" "\"$(address_in e):9189\" \"$(address_in f):9189\""
 
+# One that was not told where to listen.
+hosts g
+listen=127.0.0.1:9189 start g --join "$(address_in e):9190"
+until_true "a node that joins from a loopback address is told of --listen" grep -q "cannot reach this node.*--listen" "$work/g.log"
+kill_member g
+
 # A node that is started before its seed joins once that is up; and others by the same seed.
 hosts a b c d
 start b --expect 3 --join "$(address_in a):9189"
