@@ -65,9 +65,10 @@ if(CLUSTERD_SANITIZE) # which makes each seed take some ten times as long
   set(limit 1800)
 endif()
 set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES TIMEOUT ${limit})
-foreach(first 1 51 101 151)
-  add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 50)
-  set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit})
+# 200 seeds, which tools/test runs while other tests wait: in small parts, so that all processors are busy to the end.
+foreach(first RANGE 1 191 10)
+  add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 10)
+  set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit} LABELS seeds)
 endforeach()
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES
