@@ -15,7 +15,8 @@
 #define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin; a writer besides us is a fault */
 #define WAL_HEADER_SIZE 32
 #define WAL_FRAME_HEADER_SIZE 24
-#define WAL_SIZE_KEPT 67108864 /* a WAL that has grown past this is cut back when it begins anew */
+/* A WAL that has grown past this is cut back when it begins anew, which the loop waits for: more than it has with each checkpoint. */
+#define WAL_SIZE_KEPT 134217728
 
 #define STRING_(x) #x
 #define STRING(x) STRING_(x)

@@ -112,6 +112,7 @@ clusterd_library(daemon
     resolver.c
     salvage.c
     service.c
+    short_syncs.c
     snapshots.c
     tidings.c
     upkeep.c

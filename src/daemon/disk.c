@@ -4,7 +4,9 @@
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "catalog/copy.h"
+#include "daemon/short_syncs.h"
 #include "net/jobs.h"
+#include "store/write_back.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -17,14 +19,6 @@
 #define READ_BYTES (4u << 20)
 #define AGAIN_MS 100
 #define INSTALL_PATIENCE_MS 12000 /* queries end within QUERY_TIME_DEFAULT; who reads from outside need not */
-
-/* A batch so small is written and synced on the loop's thread, while syncs are short: two changes of threads cost more than such
- * a sync (docs/PERFORMANCE.md). Larger ones come when there is much to do beside them. */
-#define HERE_ENTRIES 4
-#define HERE_BYTES 4096
-#define HERE_SYNC_US 1000 /* the average of late syncs is not above it */
-#define HERE_SLOW_US 5000 /* what the loop may be held up anyway; behind a sync that took longer */
-#define HERE_SHARE 20     /* it does no other for so many times as long */
 
 struct disk {
 	struct jobs *jobs;   /* the disk thread */
@@ -56,8 +50,7 @@ struct disk {
 	bool appended; /* since the last disk_idle */
 	bool marked;   /* the synced index is written down */
 	bool failed;
-	long long sync_us;       /* the average of late appends */
-	long long not_before_us; /* none on the loop's thread */
+	struct short_syncs short_syncs;
 };
 
 /* A job with its outcome. */
@@ -204,7 +197,7 @@ int disk_run(struct disk *disk, struct loop *loop, const struct disk_handler *ha
 	disk->watch = loop_watch_create(loop, jobs_descriptor(disk->jobs), jobs_ready, disk->jobs);
 	disk->keeper_watch = loop_watch_create(loop, jobs_descriptor(disk->keeper), jobs_ready, disk->keeper);
 	disk->pause = loop_pause_create(loop, run_here, ran_here, disk->jobs);
-	disk->sync_us = 2 * HERE_SYNC_US; /* not known yet */
+	short_syncs_init(&disk->short_syncs);
 	loop_watch_set(disk->watch, true, false);
 	loop_watch_set(disk->keeper_watch, true, false);
 	return 0;
@@ -350,9 +343,7 @@ static void append_done(struct job *base)
 	struct disk_job *job = (struct disk_job *)base;
 	struct disk *disk = job->disk;
 	disk->syncs++;
-	disk->sync_us += (job->took_us - disk->sync_us) / 8;
-	if (job->here && job->took_us > HERE_SLOW_US)
-		disk->not_before_us = now_us() + HERE_SHARE * job->took_us;
+	short_syncs_note(&disk->short_syncs, now_us(), job->took_us, job->here);
 	if (job_finish(job))
 		disk->handler->synced(disk->context, job->records[job->count - 1].index);
 	if (job->wants_prepare && !disk->failed)
@@ -363,14 +354,11 @@ static void append_done(struct job *base)
 /* A loop that ends has no more pauses. */
 static bool wants_here(const struct disk *disk, const struct wal_record *records, size_t count)
 {
-	size_t bytes = 0;
-	for (size_t i = 0; i < count; i++)
-		bytes += records[i].body.size;
-	return disk->pause != NULL && count <= HERE_ENTRIES && bytes <= HERE_BYTES && disk->sync_us <= HERE_SYNC_US &&
-	       !disk->checkpointing && jobs_idle(disk->jobs) && now_us() >= disk->not_before_us && wal_fits(disk->wal, records, count);
+	return disk->pause != NULL && !disk->checkpointing && short_syncs_expect(&disk->short_syncs, now_us(), records, count) &&
+	       jobs_idle(disk->jobs) && wal_fits(disk->wal, records, count);
 }
 
-void disk_append(struct disk *disk, const struct wal_record *records, size_t count)
+void disk_append(struct disk *disk, const struct wal_record *records, size_t count, bool may_block)
 {
 	struct disk_job *job = job_create(disk, append_run, append_done);
 	job->records = mem_copy(records, count * sizeof *records);
@@ -379,7 +367,7 @@ void disk_append(struct disk *disk, const struct wal_record *records, size_t cou
 		disk->bytes += records[i].body.size;
 	disk->appended = true;
 	disk->marked = false;
-	if (!wants_here(disk, records, count)) {
+	if (!may_block || !wants_here(disk, records, count)) {
 		jobs_give(disk->jobs, &job->job);
 		return;
 	}
@@ -535,7 +523,11 @@ static void release_done(struct job *base)
 static void checkpoint_run(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
-	job->code = catalog_checkpoint(job->disk->catalog_path, &job->applied, &job->complete, &job->error);
+	char *wal = mem_format("%s-wal", job->disk->catalog_path); /* SQLite's locks are on the other two files */
+	job->code = write_back(wal, &job->error);
+	mem_free(wal);
+	if (job->code == 0)
+		job->code = catalog_checkpoint(job->disk->catalog_path, &job->applied, &job->complete, &job->error);
 	if (job->code != 0 && disk_lacks_files(&job->error)) {
 		log_write(LOG_WARNING, "store", "a checkpoint is left out: %s", job->error.text);
 		job->code = 0;

@@ -1,5 +1,5 @@
 /* What is done with the disk beside the loop: appending to the log, votes and reading the log on the disk thread; checkpoints of the
- * catalog on a thread of their own, since a batch of the log must not wait behind megabytes of them. A small batch is written and
+ * catalog on a thread of their own, since a batch of the log must not wait behind megabytes of them. A small batch may be written and
  * synced by the loop's own thread, behind its turn, as long as syncs are short. */
 #ifndef CLUSTERD_DAEMON_DISK_H
 #define CLUSTERD_DAEMON_DISK_H
@@ -64,7 +64,9 @@ int disk_scan(struct disk *disk, uint64_t after,
               int (*each)(void *context, const struct wal_record *record, struct error *error), void *context,
               struct error *error);
 
-void disk_append(struct disk *disk, const struct wal_record *records, size_t count);
+/* `may_block`: the loop's thread may do it. Any sync can take as long as others keep the disk busy, so this is not for a node that would
+ * be taken for dead meanwhile. */
+void disk_append(struct disk *disk, const struct wal_record *records, size_t count, bool may_block);
 /* Entries after `last` go: after what was appended before, ahead of what is given later. */
 void disk_cut(struct disk *disk, uint64_t last);
 /* `may_be_gone`: entries before the log's first are none, and no failure. */

@@ -26,7 +26,8 @@ static long long host_now_us(void *context)
 
 static void host_append(void *context, const struct wal_record *records, size_t count)
 {
-	disk_append(((struct host *)context)->disk, records, count);
+	struct host *host = context;
+	disk_append(host->disk, records, count, node_only_server(host->node));
 }
 
 static void host_cut(void *context, uint64_t last)

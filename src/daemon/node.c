@@ -618,6 +618,11 @@ bool node_leads(const struct node *node)
 
 /* A leader when it has applied an entry of its term; who follows when it has what was committed as it began to. Neither when it applies
  * nothing any more. */
+bool node_only_server(const struct node *node)
+{
+	return node->leader && raft_configuration(node->raft)->count == 1;
+}
+
 bool node_ready(const struct node *node)
 {
 	if (node->agent)

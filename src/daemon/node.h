@@ -269,6 +269,7 @@ int node_tag(struct node *node, const char *tags, struct error *error);
 void node_drain(struct node *node);
 bool node_quiet(const struct node *node);
 bool node_ready(const struct node *node);
+bool node_only_server(const struct node *node); /* of its group */
 uint64_t node_leader(const struct node *node); /* as far as it knows; 0: nobody */
 uint64_t node_leader_term(const struct node *node);
 const char *node_leader_name(const struct node *node); /* "": nobody, or its name is not known */

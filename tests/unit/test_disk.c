@@ -7,11 +7,15 @@
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "daemon/disk.h"
+#include "store/write_back.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define BODY_SIZE 60
@@ -30,13 +34,35 @@ struct scene {
 	uint64_t last;      /* the test ends when so much is synced */
 	uint32_t batch;     /* entries of each batch */
 	bool in_append;
+	bool with_others;   /* who wait for the loop */
 	bool reads;         /* each batch is read back in the turn that appended it */
 	uint64_t read_upto;
 	int failure; /* what the disk is to fail with; 0: it must not */
 	unsigned failed;
+	unsigned syncs_on_loop;
+	bool syncs_are_free;  /* so that they are short on any machine */
+	off_t written_back;   /* bytes, from the beginning and in small pieces */
+	int write_back_errno; /* 0: it succeeds */
 };
 
 static struct scene scene;
+
+/* In place of the library's. */
+int fdatasync(int file)
+{
+	if (gettid() == getpid())
+		scene.syncs_on_loop++;
+	return scene.syncs_are_free ? 0 : (int)syscall(SYS_fdatasync, file);
+}
+
+int sync_file_range(int file, off64_t offset, off64_t size, unsigned int how)
+{
+	(void)file;
+	if (offset == scene.written_back && size <= WRITE_BACK_PIECE && (how & SYNC_FILE_RANGE_WAIT_AFTER) != 0)
+		scene.written_back += size;
+	errno = scene.write_back_errno;
+	return errno != 0 ? -1 : 0;
+}
 
 static void append_next(struct scene *at)
 {
@@ -45,7 +71,7 @@ static void append_next(struct scene *at)
 	for (uint32_t i = 0; i < at->batch; i++)
 		records[i] = (struct wal_record){++at->appended, 1, {body, sizeof body}};
 	at->in_append = true;
-	disk_append(at->disk, records, at->batch);
+	disk_append(at->disk, records, at->batch, !at->with_others);
 	if (at->reads)
 		disk_read(at->disk, at->appended, records[0].index, at->appended, false);
 	at->in_append = false;
@@ -87,8 +113,14 @@ static void vote_saved(void *context)
 
 static void checkpointed(void *context, bool complete)
 {
+	assert_true(complete);
+	loop_stop(((struct scene *)context)->loop);
+}
+
+static uint64_t nothing(void *context)
+{
 	(void)context;
-	(void)complete;
+	return 0;
 }
 
 static void failed(void *context, const struct error *error)
@@ -105,6 +137,8 @@ static const struct disk_handler handler = {
 	.vote_saved = vote_saved,
 	.entries = entries,
 	.checkpointed = checkpointed,
+	.needed = nothing,
+	.given = nothing,
 	.failed = failed,
 };
 
@@ -210,6 +244,60 @@ static void closing_writes_what_was_given_and_tells_nobody(void **state)
 	assert_int_equal(recovery.last_index, 61);
 }
 
+static void loop_that_others_wait_for_does_not_sync(void **state)
+{
+	(void)state;
+	scene.syncs_are_free = scene.with_others = true;
+	scene.syncs_on_loop = 0;
+	run(200, 1);
+	assert_int_equal(scene.syncs_on_loop, 0);
+	scene.with_others = false;
+	run(400, 1);
+	assert_true(scene.syncs_on_loop > 0);
+}
+
+/* Of a WAL of three pieces, until it is done or has failed. */
+static void make_checkpoint(void)
+{
+	struct catalog *catalog;
+	struct error error;
+	char *wal = mem_format("%s-wal", scene.catalog_path);
+	assert_int_equal(catalog_open(scene.catalog_path, NULL, &catalog, &error), 0);
+	assert_int_equal(truncate(wal, 2 * WRITE_BACK_PIECE + 1), 0);
+	disk_checkpoint(scene.disk);
+	loop_timer_set(scene.deadline, loop_now(scene.loop) + DEADLINE_MS);
+	loop_run(scene.loop);
+	catalog_close(catalog);
+	mem_free(wal);
+}
+
+static void checkpoint_gives_the_disk_the_wal_piece_by_piece(void **state)
+{
+	(void)state;
+	make_checkpoint();
+	assert_int_equal(scene.written_back, 3 * WRITE_BACK_PIECE);
+	assert_int_equal(disk_checkpoints(scene.disk), 1);
+}
+
+static void checkpoint_is_made_where_the_system_takes_no_pieces(void **state)
+{
+	(void)state;
+	scene.write_back_errno = ENOSYS;
+	make_checkpoint();
+	assert_int_equal(disk_checkpoints(scene.disk), 1);
+}
+
+/* The sync behind it would succeed: the system tells of a failure once. */
+static void piece_that_cannot_be_written_is_a_failure_of_the_disk(void **state)
+{
+	(void)state;
+	scene.write_back_errno = EIO;
+	scene.failure = ERR_IO;
+	make_checkpoint();
+	assert_int_equal(scene.failed, 1);
+	assert_int_equal(disk_checkpoints(scene.disk), 0);
+}
+
 /* Takes all the room that is left. */
 static void fill_up(void)
 {
@@ -263,6 +351,10 @@ int main(void)
 		TEST(segments_fill_and_follow_one_another),
 		TEST(a_read_sees_the_batch_that_was_given_before_it),
 		TEST(closing_writes_what_was_given_and_tells_nobody),
+		TEST(loop_that_others_wait_for_does_not_sync),
+		TEST(checkpoint_gives_the_disk_the_wal_piece_by_piece),
+		TEST(checkpoint_is_made_where_the_system_takes_no_pieces),
+		TEST(piece_that_cannot_be_written_is_a_failure_of_the_disk),
 		TEST(log_that_cannot_be_cut_takes_no_more_entries),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

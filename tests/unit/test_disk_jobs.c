@@ -212,7 +212,7 @@ static void append(uint64_t from, uint64_t to, uint64_t term, size_t size)
 	size_t count = 0;
 	for (uint64_t index = from; index <= to; index++)
 		records[count++] = (struct wal_record){index, term, {body, size}};
-	disk_append(disk, records, count);
+	disk_append(disk, records, count, true);
 }
 
 static void read_entries(uint64_t tag, uint64_t from, uint64_t to, bool may_be_gone)

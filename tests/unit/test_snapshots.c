@@ -269,7 +269,7 @@ static void fill(struct place *place, uint64_t index)
 static void append(struct place *place, uint64_t index, uint64_t term)
 {
 	struct wal_record record = {index, term, SLICE("body")};
-	disk_append(place->disk, &record, 1);
+	disk_append(place->disk, &record, 1, true);
 }
 
 static void make(void)
