@@ -616,13 +616,13 @@ bool node_leads(const struct node *node)
 	return node->leader && node->ready && node->host->now(node->context) < raft_heard_until(node->raft);
 }
 
-/* A leader when it has applied an entry of its term; who follows when it has what was committed as it began to. Neither when it applies
- * nothing any more. */
 bool node_only_server(const struct node *node)
 {
 	return node->leader && raft_configuration(node->raft)->count == 1;
 }
 
+/* A leader when it has applied an entry of its term; who follows when it has what was committed as it began to. Neither when it applies
+ * nothing any more. */
 bool node_ready(const struct node *node)
 {
 	if (node->agent)
