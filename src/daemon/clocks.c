@@ -49,14 +49,15 @@ static uint32_t gather(const struct node *node, bool voters, msec *ahead)
 }
 
 /* So far ahead, or further, are the clocks of as many others as make a majority together with this node. Votes come and go, and who has one
- * now may not have been heard so far: then those count who were, rather than this clock alone. MSEC_NEVER: it needs none, or nobody was. */
+ * now may not have been heard so far, or this node has the last one for a while: then those count who were, rather than this clock alone.
+ * MSEC_NEVER: it is meant to decide alone, or nobody was heard. */
 static msec most_ahead(const struct node *node)
 {
 	msec ahead[RAFT_MEMBERS_MAX];
 	uint32_t quorum = raft_quorum(node->raft);
-	uint32_t needed = quorum > 0 ? quorum - 1 : 0;
-	if (needed == 0)
+	if (quorum == 0 || (quorum == 1 && machine_settings(node->machine)->voters == 1))
 		return MSEC_NEVER;
+	uint32_t needed = quorum > 1 ? quorum - 1 : 1;
 	uint32_t heard = gather(node, true, ahead);
 	if (heard == 0)
 		heard = gather(node, false, ahead);

@@ -23,13 +23,23 @@ static msec stamped_ahead(struct node_fixture *fixture)
 	return stamp_ms(machine_last_stamp(fixture->node->machine)) - NODE_FIXTURE_WALL - now;
 }
 
-static void set_drift(struct node_fixture *fixture, const char *value)
+static void set(struct node_fixture *fixture, const char *name, const char *value)
 {
 	struct command command = {.kind = COMMAND_SET_SETTING};
-	command.set_setting.name = SLICE("drift");
+	command.set_setting.name = slice_of(name);
 	command.set_setting.value = slice_of(value);
 	node_propose(fixture->node, &command, true);
 	node_fixture_settle(fixture);
+}
+
+static void demote_the_others(struct node_fixture *fixture)
+{
+	for (uint64_t member = 8; member <= 9; member++) {
+		struct raft_event event = {.kind = RAFT_CHANGE, .change = {RAFT_DEMOTE, member}};
+		assert_int_equal(replica_step(fixture->node, &event), 0);
+		node_fixture_settle(fixture);
+	}
+	assert_int_equal(raft_quorum(fixture->node->raft), 1);
 }
 
 static int setup(void **state)
@@ -91,12 +101,30 @@ static void node_by_itself_believes_its_clock(void **state)
 	assert_int_equal(stamped_ahead(fixture), 8 * HOUR);
 }
 
+/* As when two of three leave at once, and their successors have no vote yet. */
+static void last_voter_goes_by_the_clocks_of_learners(void **state)
+{
+	struct node_fixture *fixture = *state;
+	fixture->wall_offset = 4 * HOUR;
+	demote_the_others(fixture);
+	assert_in_range(stamped_ahead(fixture), 0, DRIFT);
+}
+
+static void voter_that_is_to_be_the_only_one_believes_its_clock(void **state)
+{
+	struct node_fixture *fixture = *state;
+	demote_the_others(fixture);
+	set(fixture, "voters", "1");
+	fixture->wall_offset = 4 * HOUR;
+	assert_int_equal(stamped_ahead(fixture), 4 * HOUR);
+}
+
 static void how_far_ahead_a_clock_may_be_is_a_setting(void **state)
 {
 	struct node_fixture *fixture = *state;
 	fixture->wall_offset = 50000;
 	assert_in_range(stamped_ahead(fixture), 0, DRIFT);
-	set_drift(fixture, "60s");
+	set(fixture, "drift", "60s");
 	assert_int_equal(stamped_ahead(fixture), 50000);
 }
 
@@ -121,6 +149,8 @@ int main(void)
 		TEST(node_that_is_elected_with_a_clock_far_ahead_goes_by_those_of_the_others),
 		TEST(clock_counts_when_most_others_show_the_same),
 		cmocka_unit_test_setup_teardown(node_by_itself_believes_its_clock, setup_alone, teardown),
+		TEST(last_voter_goes_by_the_clocks_of_learners),
+		TEST(voter_that_is_to_be_the_only_one_believes_its_clock),
 		TEST(how_far_ahead_a_clock_may_be_is_a_setting),
 		TEST(status_says_that_the_clock_is_wrong),
 	};
