@@ -50,6 +50,20 @@ void buffer_append_char(struct buffer *buffer, char character)
 	buffer_append(buffer, &character, 1);
 }
 
+void buffer_append_decimal(struct buffer *buffer, int64_t value)
+{
+	char text[sizeof "-9223372036854775808"];
+	size_t at = sizeof text;
+	uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
+	do {
+		text[--at] = (char)('0' + rest % 10);
+		rest /= 10;
+	} while (rest != 0);
+	if (value < 0)
+		text[--at] = '-';
+	buffer_append(buffer, text + at, sizeof text - at);
+}
+
 void buffer_formatv(struct buffer *buffer, const char *format, va_list args)
 {
 	va_list again;

@@ -23,6 +23,7 @@ void buffer_append(struct buffer *buffer, const void *data, size_t size);
 void buffer_append_slice(struct buffer *buffer, struct slice slice);
 void buffer_append_string(struct buffer *buffer, const char *string);
 void buffer_append_char(struct buffer *buffer, char character);
+void buffer_append_decimal(struct buffer *buffer, int64_t value); /* as "%" PRId64, for where there are many */
 void buffer_format(struct buffer *buffer, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void buffer_formatv(struct buffer *buffer, const char *format, va_list args) __attribute__((format(printf, 2, 0)));
 /* Little-endian integers. */

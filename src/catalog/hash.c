@@ -45,7 +45,7 @@ static void flush(struct hashing *hashing)
 	hashing->size = 0;
 }
 
-static void hash_bytes(struct hashing *hashing, const void *data, size_t size)
+static inline void hash_bytes(struct hashing *hashing, const void *data, size_t size)
 {
 	if (sizeof hashing->bytes - hashing->size < size)
 		flush(hashing);
@@ -63,16 +63,17 @@ static void hash_number(struct hashing *hashing, uint64_t number)
 	hash_bytes(hashing, &little, sizeof little);
 }
 
-/* Type, size and bytes, so that no two different rows give the same sequence of bytes. */
-static void hash_column(struct hashing *hashing, sqlite3_stmt *statement, int index)
+/* Type, size and bytes, so that no two different rows give the same sequence of bytes. A column's value is "unprotected" in SQLite's
+ * words, which means nothing for a connection without a mutex, as all of ours are. */
+static void hash_value(struct hashing *hashing, sqlite3_value *value)
 {
-	int type = sqlite3_column_type(statement, index);
+	int type = sqlite3_value_type(value);
 	hash_number(hashing, (uint64_t)type);
 	if (type == SQLITE_INTEGER) {
-		hash_number(hashing, column_number(statement, index));
+		hash_number(hashing, (uint64_t)sqlite3_value_int64(value));
 	} else if (type != SQLITE_NULL) {
-		const void *data = sqlite3_column_blob(statement, index);
-		size_t size = (size_t)sqlite3_column_bytes(statement, index);
+		const void *data = sqlite3_value_blob(value);
+		size_t size = (size_t)sqlite3_value_bytes(value);
 		hash_number(hashing, size);
 		hash_bytes(hashing, data, size);
 	}
@@ -88,7 +89,7 @@ static int hash_table(sqlite3 *database, const char *sql, struct hashing *hashin
 	uint64_t rows = 0;
 	while ((code = sqlite3_step(statement)) == SQLITE_ROW) {
 		for (int i = 0; i < columns; i++)
-			hash_column(hashing, statement, i);
+			hash_value(hashing, sqlite3_column_value(statement, i));
 		rows++;
 	}
 	hash_number(hashing, rows);

@@ -339,7 +339,7 @@ static void append_value(struct buffer *rows, sqlite3_stmt *statement, int index
 {
 	switch (sqlite3_column_type(statement, index)) {
 	case SQLITE_INTEGER:
-		buffer_format(rows, "%lld", (long long)sqlite3_column_int64(statement, index));
+		buffer_append_decimal(rows, sqlite3_column_int64(statement, index));
 		break;
 	case SQLITE_FLOAT:
 		append_real(rows, sqlite3_column_double(statement, index));

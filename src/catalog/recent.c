@@ -6,7 +6,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 static const char *const names[CATALOG_TABLE_COUNT] = {"executor", "job", "allocation", "topic", "publication", "subscription", "member"};
@@ -123,7 +122,7 @@ static void print_row(sqlite3_stmt *statement, struct buffer *out)
 		buffer_append_char(out, ':');
 		switch (sqlite3_column_type(statement, i)) {
 		case SQLITE_INTEGER:
-			buffer_format(out, "%" PRId64, (int64_t)sqlite3_column_int64(statement, i));
+			buffer_append_decimal(out, sqlite3_column_int64(statement, i));
 			break;
 		case SQLITE_NULL:
 			buffer_append_string(out, "null");

@@ -86,6 +86,8 @@ static bool is_string(struct slice text)
 
 static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type, uint64_t tag)
 {
+	if (tag - 1 < type->n_fields && type->fields[tag - 1].id == tag) /* most types count their fields from 1 */
+		return &type->fields[tag - 1];
 	return tag <= UINT32_MAX >> 3 ? protobuf_c_message_descriptor_get_field(type, (unsigned)tag) : NULL;
 }
 

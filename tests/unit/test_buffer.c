@@ -54,6 +54,19 @@ static void large_formats_fit(void **state)
 	buffer_finish(&buffer);
 }
 
+static void decimals_have_all_digits_and_their_sign(void **state)
+{
+	static const int64_t values[] = {0, -1, 9, 10, -100, INT64_MAX, INT64_MIN};
+	struct buffer buffer = BUFFER_EMPTY;
+	(void)state;
+	for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+		buffer_append_decimal(&buffer, values[i]);
+		buffer_append_char(&buffer, ' ');
+	}
+	assert_string_equal(buffer_string(&buffer), "0 -1 9 10 -100 9223372036854775807 -9223372036854775808 ");
+	buffer_finish(&buffer);
+}
+
 static void integers_are_little_endian(void **state)
 {
 	(void)state;
@@ -136,6 +149,7 @@ int main(void)
 		cmocka_unit_test(empty_buffer_is_an_empty_slice_and_string),
 		cmocka_unit_test(zero_bytes_are_kept),
 		cmocka_unit_test(large_formats_fit),
+		cmocka_unit_test(decimals_have_all_digits_and_their_sign),
 		cmocka_unit_test(integers_are_little_endian),
 		cmocka_unit_test(consume_drops_the_beginning),
 		cmocka_unit_test(clear_keeps_the_memory),
