@@ -196,6 +196,15 @@ static bool concerns(enum sim_plant plant, bool several)
 	return both || (plant >= PLANT_FIRST_OF_SEVERAL) == several;
 }
 
+/* Few seeds of three servers find these. The search goes round all seeds that were asked for, and begins so far behind the first that it
+ * hits at once when that is 1. A number that is out of date costs time and nothing else. */
+static const uint64_t search_from[PLANT_COUNT] = {
+	[PLANT_SYNC_IGNORED] = 17,
+	[PLANT_PREV_NOT_CHECKED] = 9,
+	[PLANT_EQUALS_PUT_OUT] = 5,
+	[PLANT_VERSION_EARLY] = 18,
+};
+
 /* Every planted mistake is found. */
 static int bite(const struct arguments *arguments)
 {
@@ -210,10 +219,13 @@ static int bite(const struct arguments *arguments)
 		options.plant = (enum sim_plant)plant;
 		options.nodes = arguments->several ? options.nodes : 1;
 		for (; tried < arguments->bite && held; tried++) {
-			options.seed = arguments->options.seed + tried;
+			options.seed = arguments->options.seed + (search_from[plant] + tried) % arguments->bite;
 			held = run_seed(&options, true);
 		}
-		printf("%-22s %s after %" PRIu64 " seeds\n", sim_plant_names[plant], held ? "NOT found" : "found", tried);
+		if (held)
+			printf("%-22s NOT found in %" PRIu64 " seeds\n", sim_plant_names[plant], tried);
+		else
+			printf("%-22s found by seed %" PRIu64 "\n", sim_plant_names[plant], options.seed);
 		missed += held;
 	}
 	return missed == 0 ? 0 : 1;
