@@ -92,7 +92,6 @@ struct sim_task;
 struct flow_run {
 	enum flow flow;
 	uint64_t x;
-	uint64_t client;
 	char key[24];        /* empty: none */
 	uint64_t id;         /* 0: no start was acknowledged */
 	bool cancel_wanted;
@@ -103,6 +102,7 @@ struct flow_run {
 	bool busy;           /* a request about it is on its way */
 	uint32_t signals;    /* acknowledged */
 	struct flow_run *next;
+	struct flow_run *next_own; /* of its client */
 };
 
 /* A machine with a disk, and the process on it. */
@@ -228,6 +228,7 @@ struct sim {
 	struct known_key *keys;
 	struct job_run *jobs;
 	struct sim_ran *ran;   /* allocations, as they have really gone */
+	struct sim_ran *running; /* those of them that run */
 	bool nodes_busy;       /* somebody asks for something of a node */
 	struct sim_keys *keyed;
 	struct sim_topics *topics;

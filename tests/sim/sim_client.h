@@ -56,6 +56,7 @@ struct pending {
 };
 
 struct sim_client {
+	struct flow_run *runs; /* that it has started, until it has seen that they ended */
 	uint64_t number;
 	struct server *server; /* that it is connected to; NULL: none */
 	uint64_t connection; /* 0: none */

@@ -304,13 +304,14 @@ static void want_start(struct sim *sim, struct sim_client *client)
 	do {
 		run->flow = (enum flow)sim_below(sim, FLOW_COUNT);
 	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
-	run->client = client->number;
 	run->x = 1000 + sim->next_x++;
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
 		snprintf(run->key, sizeof run->key, "key-%" PRIu64, run->x);
 	run->cancel_wanted = !sim->sessions_short && sim_chance(sim, 12);
 	run->next = sim->runs;
 	sim->runs = run;
+	run->next_own = client->runs;
+	client->runs = run;
 	client->runs_wanted--;
 	bool alone = flow_signal_count(run->flow) == 0 && !run->cancel_wanted; /* nobody has to do anything about it */
 	request_add(client, REQUEST_START, run)->wait = alone && sim_chance(sim, 20);
@@ -378,8 +379,8 @@ static void want(struct sim *sim, struct sim_client *client)
 	}
 	if (sim_chance(sim, 40) && jobs_want(sim, client))
 		return;
-	for (struct flow_run *run = sim->runs; run != NULL; run = run->next) {
-		if (run->client == client->number && want_about(sim, client, run))
+	for (struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
+		if (want_about(sim, client, run))
 			return;
 	}
 	if (client->runs_wanted > 0 && sim_chance(sim, sim->calm ? 50 : sim->rate)) {
@@ -398,8 +399,8 @@ static bool all_done(const struct sim *sim, const struct sim_client *client)
 {
 	if (client->runs_wanted > 0 || client->session == 0 || open_requests(client) > 0 || jobs_wait(sim, client))
 		return false;
-	for (const struct flow_run *run = sim->runs; run != NULL; run = run->next) {
-		if (run->client == client->number && !run->ended)
+	for (const struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
+		if (!run->ended)
 			return false;
 	}
 	return true;
@@ -483,10 +484,20 @@ static void send_all(struct sim *sim, struct sim_client *client)
 	}
 }
 
+static void forget_ended(struct sim_client *client)
+{
+	for (struct flow_run **place = &client->runs; *place != NULL;) {
+		if ((*place)->ended)
+			*place = (*place)->next_own;
+		else
+			place = &(*place)->next_own;
+	}
+}
+
 static void ask_about(struct sim *sim, struct sim_client *client)
 {
-	for (struct flow_run *run = sim->runs; run != NULL && answers(client); run = run->next) {
-		if (run->client != client->number || run->id == 0)
+	for (struct flow_run *run = client->runs; run != NULL && answers(client); run = run->next_own) {
+		if (run->id == 0)
 			continue;
 		if (!run->ended && !run->failed && !run->busy && !pending_has(client, PENDING_WAIT, run) &&
 		    (sim->calm || sim_chance(sim, 20)))
@@ -574,6 +585,7 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 	} else if (faulty && client->may_desert && client->runs_wanted < RUNS_PER_CLIENT / 2 && desert(sim, client)) {
 		return;
 	} else {
+		forget_ended(client);
 		raise_answered_below(sim, client);
 		if (open_requests(client) < OPEN_REQUESTS)
 			want(sim, client);

@@ -56,9 +56,7 @@ void jobs_check_start(struct server *server, const struct sim_ran *ran)
 		server_fail(server, "allocation %" PRIu64 " begins here, and was given to %s", ran->id, ran->server->name);
 	if (ran->running || (ran->starts > 0 && !ran->cut))
 		server_fail(server, "allocation %" PRIu64 " begins a second time", ran->id);
-	for (const struct sim_ran *other = server->sim->ran; other != NULL; other = other->hh.next) {
-		if (!other->running)
-			continue;
+	for (const struct sim_ran *other = server->sim->running; other != NULL; other = other->next) {
 		if (other->job == ran->job && other->task == ran->task)
 			check_fenced(server, ran, other);
 		if (other->server != server)
@@ -194,8 +192,8 @@ static const struct machine *first_machine(const struct sim *sim)
 /* Something runs that nobody wants. */
 static const struct sim_ran *astray(const struct sim *sim, const struct machine *machine)
 {
-	for (const struct sim_ran *ran = sim->ran; ran != NULL; ran = ran->hh.next) {
-		if (ran->running && machine_allocation(machine, ran->id) == NULL)
+	for (const struct sim_ran *ran = sim->running; ran != NULL; ran = ran->next) {
+		if (machine_allocation(machine, ran->id) == NULL)
 			return ran;
 	}
 	return NULL;

@@ -39,6 +39,7 @@ struct sim_ran {
 	uint32_t cpu;
 	uint32_t port_count;
 	uint16_t ports[JOB_PORTS_MAX];
+	struct sim_ran *prev, *next; /* of those that run */
 	UT_hash_handle hh;
 };
 

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 /* The tasks of jobs on a machine, as daemon/allocations.c has them: each is a process that outlives the daemon and ends with the machine's
  * power, and leaves a record of its end. What the daemon knows of one is reported until it was taken. What a task does is the first word of
@@ -52,6 +53,15 @@ static struct sim_ran *ran_need(struct sim *sim, uint64_t id)
 		HASH_ADD(hh, sim->ran, id, sizeof ran->id, ran);
 	}
 	return ran;
+}
+
+static void set_running(struct sim *sim, struct sim_ran *ran, bool running)
+{
+	if (running && !ran->running)
+		DL_APPEND(sim->running, ran);
+	else if (!running && ran->running)
+		DL_DELETE(sim->running, ran);
+	ran->running = running;
 }
 
 /* --- reports ------------------------------------------------------------------------------------------------------- */
@@ -155,7 +165,7 @@ static void end(struct server *server, struct sim_task *task, int code, int sign
 	task->exited = true;
 	task->code = code;
 	task->signal = signal;
-	task->ran->running = false;
+	set_running(server->sim, task->ran, false);
 	task->ran->completed += code == 0;
 	if (daemon_knows(server))
 		set_ended(server, task);
@@ -261,7 +271,7 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 	}
 	task->alive = true;
 	jobs_check_start(server, task->ran);
-	task->ran->running = true;
+	set_running(server->sim, task->ran, true);
 	task->ran->starts++;
 	server_trace(server, "task %u of job %" PRIu64 " (allocation %" PRIu64 ") begins: %s", task->task, task->job, task->id,
 	             task->kind);
@@ -444,7 +454,7 @@ static void task_loses_power(struct server *server, struct sim_task *task)
 	bool was = task->alive;
 	task->alive = false;
 	if (task->ran != NULL) {
-		task->ran->running = false;
+		set_running(server->sim, task->ran, false);
 		task->ran->cut = true;
 	}
 	/* Nothing of its directory is synced, and the system writes it soon. */
@@ -480,7 +490,7 @@ void tasks_gone(struct server *server)
 	while (server->tasks != NULL) {
 		struct sim_task *task = server->tasks;
 		if (task->ran != NULL && task->alive) {
-			task->ran->running = false;
+			set_running(server->sim, task->ran, false);
 			task->ran->cut = true;
 		}
 		task_drop(server, task);
