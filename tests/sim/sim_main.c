@@ -2,11 +2,13 @@
 
 #include <inttypes.h>
 #include <malloc.h>
+#include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -156,6 +158,7 @@ static bool run_seed(const struct sim_options *options, bool quiet)
 		exit(3);
 	}
 	if (child == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL); /* who ends the simulator ends its run */
 		if (quiet && (freopen("/dev/null", "w", stdout) == NULL || freopen("/dev/null", "w", stderr) == NULL))
 			_exit(3);
 		simulation_run(options);
