@@ -48,6 +48,17 @@ static uint32_t gather(const struct node *node, bool voters, msec *ahead)
 	return heard;
 }
 
+/* Of all that were heard, those too that have left since. MSEC_NEVER: nobody was. */
+static msec furthest_ahead(const struct node *node)
+{
+	const struct other_clock *furthest = node->clocks;
+	for (const struct other_clock *clock = node->clocks; clock != NULL; clock = clock->hh.next) {
+		if (clock->ahead > furthest->ahead)
+			furthest = clock;
+	}
+	return furthest != NULL ? furthest->ahead : MSEC_NEVER;
+}
+
 /* So far ahead, or further, are the clocks of as many others as make a majority together with this node. Votes come and go, and who has one
  * now may not have been heard so far, or this node has the last one for a while: then those count who were, rather than this clock alone.
  * MSEC_NEVER: it is meant to decide alone, or nobody was heard. */
@@ -55,13 +66,13 @@ static msec most_ahead(const struct node *node)
 {
 	msec ahead[RAFT_MEMBERS_MAX];
 	uint32_t quorum = raft_quorum(node->raft);
-	if (quorum == 0 || (quorum == 1 && machine_settings(node->machine)->voters == 1))
+	if (raft_configuration(node->raft)->count <= 1 || (quorum == 1 && machine_settings(node->machine)->voters == 1))
 		return MSEC_NEVER;
 	uint32_t needed = quorum > 1 ? quorum - 1 : 1;
 	uint32_t heard = gather(node, true, ahead);
 	if (heard == 0)
 		heard = gather(node, false, ahead);
-	return heard > 0 ? ahead[(needed < heard ? needed : heard) - 1] : MSEC_NEVER;
+	return heard > 0 ? ahead[(needed < heard ? needed : heard) - 1] : furthest_ahead(node);
 }
 
 msec node_wall(const struct node *node)

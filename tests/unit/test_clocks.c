@@ -32,13 +32,17 @@ static void set(struct node_fixture *fixture, const char *name, const char *valu
 	node_fixture_settle(fixture);
 }
 
+static void change(struct node_fixture *fixture, enum raft_change_kind kind, uint64_t member)
+{
+	struct raft_event event = {.kind = RAFT_CHANGE, .change = {kind, member}};
+	assert_int_equal(replica_step(fixture->node, &event), 0);
+	node_fixture_settle(fixture);
+}
+
 static void demote_the_others(struct node_fixture *fixture)
 {
-	for (uint64_t member = 8; member <= 9; member++) {
-		struct raft_event event = {.kind = RAFT_CHANGE, .change = {RAFT_DEMOTE, member}};
-		assert_int_equal(replica_step(fixture->node, &event), 0);
-		node_fixture_settle(fixture);
-	}
+	change(fixture, RAFT_DEMOTE, 8);
+	change(fixture, RAFT_DEMOTE, 9);
 	assert_int_equal(raft_quorum(fixture->node->raft), 1);
 }
 
@@ -110,6 +114,20 @@ static void last_voter_goes_by_the_clocks_of_learners(void **state)
 	assert_in_range(stamped_ahead(fixture), 0, DRIFT);
 }
 
+static void clocks_of_those_that_left_count_until_a_successor_is_heard(void **state)
+{
+	struct node_fixture *fixture = *state;
+	fixture->wall_offset = 4 * HOUR;
+	demote_the_others(fixture);
+	fixture->obeyed = false;
+	change(fixture, RAFT_ADD_LEARNER, 10);
+	change(fixture, RAFT_REMOVE, 8);
+	change(fixture, RAFT_REMOVE, 9);
+	assert_in_range(stamped_ahead(fixture), 0, DRIFT);
+	change(fixture, RAFT_REMOVE, 10); /* there is none */
+	assert_int_equal(stamped_ahead(fixture), 4 * HOUR);
+}
+
 static void voter_that_is_to_be_the_only_one_believes_its_clock(void **state)
 {
 	struct node_fixture *fixture = *state;
@@ -150,6 +168,7 @@ int main(void)
 		TEST(clock_counts_when_most_others_show_the_same),
 		cmocka_unit_test_setup_teardown(node_by_itself_believes_its_clock, setup_alone, teardown),
 		TEST(last_voter_goes_by_the_clocks_of_learners),
+		TEST(clocks_of_those_that_left_count_until_a_successor_is_heard),
 		TEST(voter_that_is_to_be_the_only_one_believes_its_clock),
 		TEST(how_far_ahead_a_clock_may_be_is_a_setting),
 		TEST(status_says_that_the_clock_is_wrong),
