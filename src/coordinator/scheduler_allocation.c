@@ -313,6 +313,16 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	return slot;
 }
 
+/* A placement of a system job that was taken back is written down nevertheless. Its node may have got another one since, under another
+ * number: that must go before the number is given to a second node. */
+static void system_settle(struct scheduler *scheduler, struct job *job, const struct scheduler_allocation *facts)
+{
+	uint32_t old = table_get(&job->numbers, facts->node, NO_SLOT);
+	system_assign(job, facts->task, facts->node);
+	if (old != NO_SLOT && old != facts->task)
+		scheduler_refused(scheduler, facts->job, old);
+}
+
 void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_allocation *facts,
                          const struct job_settings *settings)
 {
@@ -340,11 +350,11 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 		placement->outbox_index = HEAP_OUT;
 		table_remove(&scheduler->singles, key);
 	}
-	if (settings->type == JOB_SYSTEM)
-		system_assign(job, facts->task, facts->node);
 	scheduler->allocations[slot].id = facts->id;
 	table_put(&scheduler->allocation_slots, facts->id, slot);
 	level_enter(scheduler, slot);
+	if (settings->type == JOB_SYSTEM)
+		system_settle(scheduler, job, facts);
 	queue_update(scheduler, job);
 	queue_node_preemptible(scheduler, scheduler->allocations[slot].node);
 	if (left != NO_SLOT) {
