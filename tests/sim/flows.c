@@ -39,13 +39,7 @@ static const char source[] =
 	"  c = Double(a)\n"
 	"  (c, signal(\"turn\", \"k\") after c)\n"
 	"}\n"
-	"workflow Nested(x: N) -> (Text * Text) * (Text * [N]) { (Pair(x), (Loop(x), each n in List(x) { Double(n) })) }\n"
-	/* Its first timer and that of the sleep are due together. */
-	"process Hasty(x: N) -> N       { job = gives  retries = 0  start_timeout = 60ms  timeout = 20s }\n"
-	"workflow Brittle(x: N) -> (Text * Text) * (N * Text) {\n"
-	"  ((Fragile(x), Right(x)), (Hasty(x), Right(x) after sleep(60ms)))\n"
-	"}\n"
-	"workflow Jobs(x: N) -> [N] { each n in List(x) limit 4 { Fourfold(n) } }\n";
+	"workflow Nested(x: N) -> (Text * Text) * (Text * [N]) { (Pair(x), (Loop(x), each n in List(x) { Double(n) })) }\n";
 
 static const char *const names[FLOW_COUNT] = {
 	"Pair", "Choice", "Loop", "Each", "Slowly", "Sleep", "Signal", "Letters", "Turns", "Nested", "Brittle", "Jobs", "Versioned",
@@ -74,9 +68,19 @@ void flow_signal_value(enum flow flow, uint64_t x, uint32_t number, struct buffe
 		buffer_format(out, "%" PRIu64, 2 * x + number);
 }
 
-const char *flows_source(void)
+void flows_source(uint32_t latency_ms, struct buffer *out)
 {
-	return source;
+	/* Hasty is often late, but must not be always: three round trips lie between its call and the news that it has started. Its first
+	 * timer and that of the sleep are due together. */
+	uint32_t haste_ms = 5 * latency_ms > 60 ? 5 * latency_ms : 60;
+	buffer_append_string(out, source);
+	buffer_format(out,
+	              "process Hasty(x: N) -> N       { job = gives  retries = 0  start_timeout = %ums  timeout = 20s }\n"
+	              "workflow Brittle(x: N) -> (Text * Text) * (N * Text) {\n"
+	              "  ((Fragile(x), Right(x)), (Hasty(x), Right(x) after sleep(%ums)))\n"
+	              "}\n"
+	              "workflow Jobs(x: N) -> [N] { each n in List(x) limit 4 { Fourfold(n) } }\n",
+	              haste_ms, haste_ms);
 }
 
 void flows_versioned_source(uint32_t depth, struct buffer *out)

@@ -32,7 +32,7 @@ void flow_signal_value(enum flow flow, uint64_t x, uint32_t number, struct buffe
 #define FLOWS_FILE "split"       /* that one of the processes needs */
 #define FLOWS_FILE_TEXT "#!/bin/sh\n"
 
-const char *flows_source(void);
+void flows_source(uint32_t latency_ms, struct buffer *out); /* for a network on which messages take up to so long */
 void flows_versioned_source(uint32_t depth, struct buffer *out);
 uint32_t flows_depth(struct slice source); /* of a version, from its source */
 

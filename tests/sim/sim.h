@@ -340,6 +340,7 @@ void net_server_down(struct server *server, bool silently); /* silently: the oth
 void net_block(struct sim *sim, uint32_t from, uint32_t to, bool blocked);
 void net_heal(struct sim *sim);
 void net_break_some(struct sim *sim);
+uint32_t net_latency(const struct sim *sim); /* milliseconds that a message takes at most, unless it is late */
 void net_trouble(struct sim *sim, uint32_t loss, uint32_t lateness); /* per thousand */
 
 /* sim_checks.c */

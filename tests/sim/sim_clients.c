@@ -140,7 +140,7 @@ static void send_register(struct sim *sim, const struct client_request *request,
 {
 	file->path = (char *)(uintptr_t)"sim.flow";
 	if (request->number == 0)
-		buffer_append_string(&sim->scratch, flows_source());
+		flows_source(net_latency(sim), &sim->scratch);
 	else
 		flows_versioned_source(request->number, &sim->scratch);
 	file->text.data = (uint8_t *)sim->scratch.data;

@@ -537,6 +537,11 @@ void net_block(struct sim *sim, uint32_t from, uint32_t to, bool blocked)
 	sim->net->blocked[from][to] = blocked;
 }
 
+uint32_t net_latency(const struct sim *sim)
+{
+	return sim->net->latency;
+}
+
 void net_heal(struct sim *sim)
 {
 	memset(sim->net->blocked, 0, sizeof sim->net->blocked);
