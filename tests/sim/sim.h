@@ -350,6 +350,7 @@ void checks_restarted(struct server *server);
 
 /* sim_faults.c */
 void faults_init(struct sim *sim);
+void faults_before_clock(struct server *server); /* its node is about to read the wall clock */
 void faults_withdraw(struct server *server);
 void faults_end(struct sim *sim);
 

@@ -71,6 +71,19 @@ static void jump(struct server *server)
 	server_trace(server, "the wall clock is %lld ms off", (long long)(server->wall_offset + server->wall_ahead));
 }
 
+/* A clock is days ahead only where another one can gainsay it (INVARIANTS, 39): not that of the last server, or of a last voter that has
+ * heard nobody since it started. */
+void faults_before_clock(struct server *server)
+{
+	const struct node *node = server->node;
+	if (server->wall_ahead == 0 || node == NULL || raft_quorum(node->raft) != 1)
+		return;
+	if (raft_configuration(node->raft)->count == 1 || node->clocks == NULL) {
+		server->wall_ahead = 0;
+		server_trace(server, "the wall clock is set right: it is the only one");
+	}
+}
+
 static bool leads(const struct server *server)
 {
 	return server_answers(server) && raft_role(server->node->raft) == RAFT_LEADER;

@@ -113,6 +113,7 @@ msec server_wall(const struct server *server)
 
 static msec host_wall(void *context)
 {
+	faults_before_clock(context);
 	return server_wall(context);
 }
 
