@@ -6,7 +6,7 @@
 
 #include "scheduler_fixture.h"
 
-/* Decisions are written down some time after they were made. Meanwhile the job gets a new version, which takes them back and makes others. */
+/* Decisions are written down a while after they were made. Meanwhile the job gets a new version, which takes them back and makes more. */
 
 enum { JOB = 1, NODES = 4, STEPS = 60, SEEDS = 5000, PROPOSED_MAX = 4 * STEPS };
 
