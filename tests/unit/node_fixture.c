@@ -382,6 +382,13 @@ void node_fixture_follow(struct node_fixture *fixture, uint64_t leader, uint64_t
 	node_fixture_settle(fixture);
 }
 
+void node_fixture_change(struct node_fixture *fixture, enum raft_change_kind kind, uint64_t member)
+{
+	if (replica_step(fixture->node, &(struct raft_event){.kind = RAFT_CHANGE, .change = {kind, member}}) != 0)
+		node_fixture_fail("the change of the group is refused");
+	node_fixture_settle(fixture);
+}
+
 void node_fixture_lead(struct node_fixture *fixture)
 {
 	fixture->leader = 0;

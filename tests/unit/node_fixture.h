@@ -180,6 +180,8 @@ void node_fixture_init_agent(struct node_fixture *fixture);
 void node_fixture_follow(struct node_fixture *fixture, uint64_t leader, uint64_t term);
 /* The others agree again: the node is elected. */
 void node_fixture_lead(struct node_fixture *fixture);
+/* The node, which leads, changes the group; settled. */
+void node_fixture_change(struct node_fixture *fixture, enum raft_change_kind kind, uint64_t member);
 /* Gossip of a member that has just started, and says these pairs of itself, comes to the node. */
 void node_fixture_meet(struct node_fixture *fixture, uint64_t id, const char *name, const char *address,
                        const struct gossip_pair *pairs, size_t pair_count);

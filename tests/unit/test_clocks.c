@@ -32,17 +32,10 @@ static void set(struct node_fixture *fixture, const char *name, const char *valu
 	node_fixture_settle(fixture);
 }
 
-static void change(struct node_fixture *fixture, enum raft_change_kind kind, uint64_t member)
-{
-	struct raft_event event = {.kind = RAFT_CHANGE, .change = {kind, member}};
-	assert_int_equal(replica_step(fixture->node, &event), 0);
-	node_fixture_settle(fixture);
-}
-
 static void demote_the_others(struct node_fixture *fixture)
 {
-	change(fixture, RAFT_DEMOTE, 8);
-	change(fixture, RAFT_DEMOTE, 9);
+	node_fixture_change(fixture, RAFT_DEMOTE, 8);
+	node_fixture_change(fixture, RAFT_DEMOTE, 9);
 	assert_int_equal(raft_quorum(fixture->node->raft), 1);
 }
 
@@ -120,11 +113,11 @@ static void clocks_of_those_that_left_count_until_a_successor_is_heard(void **st
 	fixture->wall_offset = 4 * HOUR;
 	demote_the_others(fixture);
 	fixture->obeyed = false;
-	change(fixture, RAFT_ADD_LEARNER, 10);
-	change(fixture, RAFT_REMOVE, 8);
-	change(fixture, RAFT_REMOVE, 9);
+	node_fixture_change(fixture, RAFT_ADD_LEARNER, 10);
+	node_fixture_change(fixture, RAFT_REMOVE, 8);
+	node_fixture_change(fixture, RAFT_REMOVE, 9);
 	assert_in_range(stamped_ahead(fixture), 0, DRIFT);
-	change(fixture, RAFT_REMOVE, 10); /* there is none */
+	node_fixture_change(fixture, RAFT_REMOVE, 10); /* there is none */
 	assert_int_equal(stamped_ahead(fixture), 4 * HOUR);
 }
 

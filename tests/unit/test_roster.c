@@ -15,13 +15,6 @@
 
 #define JUDGED_MS 15000
 
-static void change(struct placing_world *world, enum raft_change_kind kind, uint64_t member)
-{
-	struct raft_event event = {.kind = RAFT_CHANGE, .change = {kind, member}};
-	assert_int_equal(replica_step(world->fixture.node, &event), 0);
-	node_fixture_settle(&world->fixture);
-}
-
 static uint32_t seats(const struct placing_world *world)
 {
 	return raft_configuration(world->fixture.node->raft)->count;
@@ -64,7 +57,7 @@ static uint32_t votes(const struct placing_world *world)
 static void seat_of_a_learner_that_nobody_knows_is_free(void **state)
 {
 	struct placing_world *world = *state;
-	change(world, RAFT_ADD_LEARNER, 10);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, 10);
 	assert_int_equal(seats(world), 4);
 	node_fixture_pass(&world->fixture, 5000);
 	assert_int_equal(seats(world), 4); /* there was no time to hear of it */
@@ -76,7 +69,7 @@ static void seats_that_are_free_are_not_taken_for_ever(void **state)
 {
 	struct placing_world *world = *state;
 	for (uint64_t id = 10; seats(world) < RAFT_MEMBERS_MAX; id++)
-		change(world, RAFT_ADD_LEARNER, id);
+		node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, id);
 	node_fixture_pass(&world->fixture, JUDGED_MS);
 	assert_int_equal(seats(world), 3);
 }
@@ -178,7 +171,7 @@ static void vote_goes_from_one_to_another(void **state)
 	assert_int_equal(set_voters(world, "3"), 0);
 	hear_of(world, ALICE, "alice", false);
 	hear_of(world, BOB, "bob", false);
-	change(world, RAFT_ADD_LEARNER, CAROL);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
 	hear_of(world, CAROL, "carol", false);
 	assert_int_equal(promote(world, "carol"), ERR_LIMIT);
 	ask_to_replace(world, "carol", node->name);
@@ -203,8 +196,8 @@ static void votes_are_spread_over_data_centres(void **state)
 	assert_int_equal(set_voters(world, "3"), 0);
 	hear_of(world, ALICE, "alice", false);
 	hear_of(world, BOB, "bob", false);
-	change(world, RAFT_ADD_LEARNER, CAROL);
-	change(world, RAFT_ADD_LEARNER, CAROL + 1);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL + 1);
 	hear_from(world, CAROL, "carol", false, "dc1");
 	hear_from(world, CAROL + 1, "dave", false, "dc2");
 	node_fixture_pass(&world->fixture, 2000);
@@ -219,7 +212,7 @@ static void nobody_gets_a_vote_beside_one_that_is_missing(void **state)
 {
 	struct placing_world *world = *state;
 	hear_of(world, ALICE, "alice", false);
-	change(world, RAFT_ADD_LEARNER, CAROL);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
 	hear_of(world, CAROL, "carol", false);
 	node_fixture_pass(&world->fixture, 500);
 	assert_int_equal(votes(world), 3);
@@ -238,7 +231,7 @@ static void who_is_replaced_gives_its_vote_at_once(void **state)
 	while (gossip_find(world->fixture.node->gossip, BOB, &member) && gossip_is_live(&member))
 		node_fixture_pass(&world->fixture, 100);
 	hear_of(world, ALICE, "alice", false);
-	change(world, RAFT_ADD_LEARNER, CAROL);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
 	hear_of(world, CAROL, "bob", false);
 	node_fixture_pass(&world->fixture, 1000);
 	assert_true(cluster_has_vote(world->fixture.node, CAROL) && cluster_has_vote(world->fixture.node, ALICE));
