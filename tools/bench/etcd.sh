@@ -60,6 +60,11 @@ for ((round = 0; round < rounds; round++)); do
 	measure_clusterd >"$work/line" || exit 1
 	tee -a "$work/all.clusterd" <"$work/line" | row clusterd
 done
-middle() { sort -n "$work/all.$1" | sed -n "$(((rounds + 1) / 2))p"; }
-echo "$(middle etcd) $(middle clusterd)" | awk '{ printf "clusterd / etcd, medians: %.1f x the puts/s, %.1f x the puts for each second of the processor, %.2f x the p99\n",
-	$7 / $1, $5 / $11, $9 / $3 }'
+median() { # NAME COLUMN
+	awk -v column="$2" '{ print $column }' "$work/all.$1" | sort -n | sed -n "$(((rounds + 1) / 2))p"
+}
+ratio() { # NAME OTHER COLUMN
+	awk -v one="$(median "$1" "$3")" -v other="$(median "$2" "$3")" 'BEGIN { printf "%.2f", one / other }'
+}
+echo "clusterd / etcd, medians: $(ratio clusterd etcd 1) x the puts/s," \
+	"$(ratio etcd clusterd 5) x the puts for each second of the processor, $(ratio clusterd etcd 3) x the p99"
