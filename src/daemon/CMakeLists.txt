@@ -113,6 +113,7 @@ clusterd_library(daemon
     salvage.c
     service.c
     short_syncs.c
+    signals.c
     snapshots.c
     tidings.c
     upkeep.c

@@ -2,10 +2,16 @@
 
 #include "base/memory.h"
 #include "daemon/notify.h"
+#include "daemon/signals.h"
 
+#include <errno.h>
 #include <signal.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #define IDLE_MS 500
+#define RESTART_MS 1000
 #define ROOM_MS 5000 /* tasks and other programs fill the disk, too */
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
@@ -128,13 +134,16 @@ static void asked_to_reload(void *context)
 	notify_service_manager("READY=1");
 }
 
-/* How: SIG_BLOCK until there is somebody to hear it, or it would end the process; then SIG_UNBLOCK, and one that has come is heard. */
-static void hold_reload(int how)
+static void signalled(void *context, bool readable, bool writable)
 {
-	sigset_t set;
-	sigemptyset(&set);
-	sigaddset(&set, SIGHUP);
-	sigprocmask(how, &set, NULL);
+	(void)readable;
+	(void)writable;
+	struct host *host = context;
+	int number = signals_take(host->signals);
+	if (number == SIGHUP)
+		asked_to_reload(host);
+	else if (number != 0)
+		asked_to_stop(host);
 }
 
 /* --- its life ------------------------------------------------------------------------------------------------------ */
@@ -146,31 +155,82 @@ static void host_watch(struct host *host)
 	host->idle_timer = loop_timer_create(host->loop, idle_due, host);
 	host->sweep_timer = loop_timer_create(host->loop, sweep_due, host);
 	host->drain_timer = loop_timer_create(host->loop, drain_over, host);
-	host->signals[0] = loop_signal_create(host->loop, SIGTERM, asked_to_stop, host);
-	host->signals[1] = loop_signal_create(host->loop, SIGINT, asked_to_stop, host);
-	host->signals[2] = loop_signal_create(host->loop, SIGHUP, asked_to_reload, host);
+	host->signal_watch = loop_watch_create(host->loop, host->signals, signalled, host);
+	loop_watch_set(host->signal_watch, true, false);
+	signals_hold_stop();
 	loop_at_turn_end(host->loop, turn_end, host);
 }
 
-int host_run(struct config *config, struct error *error)
+enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_FOR_GOOD };
+
+/* Not all that fails on a full disk says so: SQLite does not when it cannot make a file. */
+static bool failed_without_room(const struct host *host)
 {
-	struct host host = {.config = config, .lock = -1, .node_due_at = MSEC_NEVER};
+	return host->failure.code == ERR_NO_SPACE || (host->failure.code == ERR_IO && disk_free_space(host->disk) == 0);
+}
+
+/* One node, from what is on the disk to its end; nothing of it is kept. The code of `error` is 0 when it was stopped as asked. */
+static enum ending live(struct config *config, int signals, struct error *error)
+{
+	struct host host = {.config = config, .signals = signals, .lock = -1, .node_due_at = MSEC_NEVER};
+	enum ending ending = ENDED_UNOPENED;
 	host.catalog_path = mem_format("%s/catalog.db", config->data_dir);
 	host.socket_path = mem_format("%s/clusterd.sock", config->data_dir);
-	hold_reload(SIG_BLOCK);
-	int code = host_open(&host, error);
-	if (code == 0) {
+	error->code = host_open(&host, error);
+	if (error->code == 0) {
 		host_watch(&host);
-		hold_reload(SIG_UNBLOCK);
 		node_start(host.node);
 		discovery_start(host.discovery);
 		notify_service_manager("READY=1"); /* it can be asked; a leader may take until others are started */
 		loop_run(host.loop);
 		node_settle(host.node); /* unless it has failed: a start is quicker then, no more */
-		code = host.failure.code;
-		if (code != 0)
-			*error = host.failure;
+		*error = host.failure;
+		ending = !host.stopping && failed_without_room(&host) ? ENDED_WITHOUT_ROOM : ENDED_FOR_GOOD;
 	}
 	host_close(&host);
+	return ending;
+}
+
+/* Who makes room may move the directory, or unmount it. A start would make a new node there, and maybe a new cluster. */
+static int check_still_there(const char *directory, struct error *error)
+{
+	char *path = mem_format("%s/catalog.db", directory);
+	int code = 0;
+	if (access(path, F_OK) != 0)
+		code = error_set(error, ERR_NOT_FOUND, "%s: %s; start clusterd again when its directory is back", path, strerror(errno));
+	mem_free(path);
 	return code;
+}
+
+/* Starts nodes until one has lived, or cannot for another reason than its disk. Whether there is room only a start can tell: it may
+ * end a task that has filled the disk, and a quota is not seen in what is free. */
+static enum ending live_again(struct config *config, int signals, struct error *error)
+{
+	struct error said = {0};
+	enum ending ending;
+	do {
+		if (strcmp(error->text, said.text) != 0)
+			log_write(LOG_ERROR, "node", "%s; the node is down, and is started again when there is room in %s", error->text,
+			          config->data_dir);
+		said = *error;
+		*error = (struct error){0};
+		if (signals_await_stop(RESTART_MS) || check_still_there(config->data_dir, error) != 0)
+			return ENDED_FOR_GOOD;
+		while (waitpid(-1, NULL, WNOHANG) > 0) /* the children of the last one */
+			continue;
+		ending = live(config, signals, error);
+	} while (ending == ENDED_UNOPENED && (error->code == ERR_NO_SPACE || error->code == ERR_IO));
+	return ending;
+}
+
+int host_run(struct config *config, struct error *error)
+{
+	int signals = signals_open();
+	if (signals < 0)
+		return error_set(error, ERR_IO, "signals cannot be watched: %s", strerror(errno));
+	enum ending ending = live(config, signals, error);
+	while (ending == ENDED_WITHOUT_ROOM)
+		ending = live_again(config, signals, error);
+	close(signals);
+	return error->code;
 }

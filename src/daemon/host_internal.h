@@ -46,7 +46,8 @@ struct host {
 	struct loop_timer *sweep_timer;
 	bool sweep_set;
 	struct loop_timer *drain_timer;
-	struct loop_signal *signals[3];
+	struct loop_watch *signal_watch;
+	int signals; /* of signals_open, borrowed */
 	char *catalog_path;
 	char *socket_path;
 	char cluster_id[NODE_CLUSTER_ID_SIZE]; /* as it is being saved */

@@ -14,11 +14,11 @@ static int open_store(struct host *host, struct node_config *node, struct error 
 	allocations_make_room(tasks);
 	mem_free(tasks);
 	int code = data_dir_open(host->config, &host->data, error);
+	host->disk = host->data.disk; /* to be closed, also when it has failed */
+	host->catalog = host->data.catalog;
 	if (code != 0)
 		return code;
 	const struct vote_state *vote = &host->data.vote;
-	host->disk = host->data.disk;
-	host->catalog = host->data.catalog;
 	node->id = vote->node_id;
 	node->term = vote->term;
 	node->voted_for = vote->voted_for;
@@ -202,8 +202,7 @@ void host_close(struct host *host)
 		loop_timer_destroy(host->idle_timer);
 		loop_timer_destroy(host->sweep_timer);
 		loop_timer_destroy(host->drain_timer);
-		for (size_t i = 0; i < sizeof host->signals / sizeof host->signals[0]; i++)
-			loop_signal_destroy(host->signals[i]);
+		loop_watch_destroy(host->signal_watch);
 		loop_destroy(host->loop);
 	}
 	mem_free(host->catalog_path);

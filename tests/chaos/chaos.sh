@@ -195,7 +195,6 @@ disk_fill() { # NAME MIB: so much stays free
 	[ "$2" = 0 ] && cat /dev/zero >>"$work/$1/filling" 2>/dev/null
 	return 0
 }
-disk_free() { rm -f "$work/$1/filling"; }
 fault_disk() {
 	local left
 	pick 1
@@ -204,16 +203,7 @@ fault_disk() {
 	say "the disk of $victims is full ($left MiB left)"
 	disk_fill "$victims" "$left"
 }
-# What cannot write any more ends, and says why (INVARIANTS 12); it is well again once there is room, and somebody starts it.
-heal_disk() {
-	disk_free "$victims"
-	is_up "$victims" && return
-	wait "${pid_of[$victims]}"
-	tail -n 3 "$work/$victims.log" | grep -q -i -E "no space|full" || fail_with "$victims" "node $victims has ended by itself"
-	say "$victims had ended for want of room: $(tail -n 1 "$work/$victims.log" | cut -c 1-120)"
-	unset "pid_of[$victims]"
-	start_again "$victims"
-}
+heal_disk() { rm -f "$work/$victims/filling"; }
 
 # --- the run ----------------------------------------------------------------------------------------------------------
 begun=$SECONDS
