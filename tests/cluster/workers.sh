@@ -26,6 +26,7 @@ END
 chmod +x "$work/away.sh"
 
 start_worker() { # slots
+	: >"$work/worker.log" # or what the last one has said is taken for its word
 	"$CLUSTERCTL" --data-dir "$data" worker run -p Away --slots "$1" -- "$work/away.sh" 2>>"$work/worker.log" &
 	worker=$!
 	until_true "the worker serves" grep -q serving "$work/worker.log"
@@ -35,7 +36,6 @@ stop_worker() { # why
 	kill -TERM "$worker"
 	until_true "$1" ends
 	wait "$worker" || fail "$1: exit code $?"
-	: >"$work/worker.log"
 }
 begun() { [ "$(wc -l 2>/dev/null <"$work/begun")" = "$1" ]; }
 answered() { [ "$(wc -l 2>/dev/null <"$work/answered")" = "$1" ]; }
@@ -108,7 +108,6 @@ wait "$worker" || fail "a worker that has done all ends with $?"
 same "and has begun no other one" "$(cat "$work/begun" | wc -l)" 1
 ctl workflow cancel "$other"
 fresh
-: >"$work/worker.log"
 start_worker 1
 id=$(ctl workflow start Far 1)
 until_true "a call has begun" begun 1
@@ -143,7 +142,6 @@ ctl process register "$work/anew.flow" >/dev/null || fail "other parameters are 
 former_id=$(ctl workflow start Far@1 1)
 id=$(ctl workflow start Far x)
 until_true "a worker that was begun before does not get them" eval 'ctl status -o json | grep -q "\"unserved\":\"Away\""'
-: >"$work/worker.log"
 start_worker 1
 touch "$work/go"
 same "another one does" "$(ctl workflow wait "$id")" '"far"'
@@ -159,6 +157,7 @@ stop_worker "it ends as well"
 
 # Who gets no calls is told why.
 told() { # PROCESS WORDS
+	: >"$work/worker.log"
 	"$CLUSTERCTL" --data-dir "$data" worker run -p "$1" -- cat 2>"$work/worker.log" &
 	worker=$!
 	until_true "a worker for $1 is told" grep -q "$2" "$work/worker.log"
