@@ -73,8 +73,8 @@ if(CLUSTERD_SANITIZE) # which makes each seed take some ten times as long
 endif()
 set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES TIMEOUT ${limit})
 # 200 seeds, which tools/test runs while other tests wait: in small parts, so that all processors are busy to the end.
-foreach(first RANGE 1 191 10)
-  add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 10)
+foreach(first RANGE 1 197 4)
+  add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 4)
   set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit} LABELS seeds)
 endforeach()
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
