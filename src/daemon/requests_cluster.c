@@ -45,7 +45,8 @@ static bool begin_change(const struct request *request, enum raft_change_kind ki
 		request_refuse(request, code, "this node does not lead any more");
 		break;
 	default:
-		request_refuse(request, code, "another change of the group is under way, or %s has not caught up yet", name);
+		request_refuse(request, code,
+		               "another change of the group is under way, too few voters answer, or %s has not caught up yet", name);
 		break;
 	}
 	return false;

@@ -178,11 +178,19 @@ static bool may_judge(const struct node *node, msec now)
 	return now - node->leader_since >= AWAY_MS;
 }
 
+/* Gossip may take seconds to learn that somebody is back whose vote the leader counts on already. */
+static bool still_votes(const struct node *node, const struct raft_member *seat, msec now)
+{
+	struct raft_progress progress;
+	return seat->voter && raft_progress(node->raft, seat->id, &progress) && now - progress.heard_at < AWAY_MS;
+}
+
 static bool is_away(const struct node *node, const struct standing *standing, msec now)
 {
 	if (standing->live)
 		return false;
-	if (may_judge(node, now) && (!standing->known || standing->member.state == GOSSIP_LEFT || now - standing->member.since >= AWAY_MS))
+	bool missed = !standing->known || standing->member.state == GOSSIP_LEFT || now - standing->member.since >= AWAY_MS;
+	if (missed && may_judge(node, now) && !still_votes(node, standing->seat, now))
 		return true;
 	return standing->known && standing->seat->voter && cluster_is_replaced(node, &standing->member);
 }

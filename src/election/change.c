@@ -8,6 +8,19 @@ static bool has_caught_up(struct raft *raft, uint64_t member)
 	return peer != NULL && peer->state == RAFT_REPLICATE && peer->match + raft->promote_lag >= raft->log.last_index;
 }
 
+/* Whether most of its voters have answered this leader lately. A configuration counts from when it is in the log, and only its own
+ * quorum can undo it: one that leaves the votes with the dead is the end of the group. */
+static bool quorum_answers(const struct raft *raft, const struct raft_configuration *configuration)
+{
+	uint32_t count = configuration_is_voter(configuration, raft->id);
+	for (size_t i = 0; i < raft->peer_count; i++) {
+		const struct progress *peer = &raft->peers[i];
+		bool answers = peer->match > 0 && raft->now - peer->heard_at < raft->election_ms;
+		count += answers && configuration_is_voter(configuration, peer->id);
+	}
+	return count >= configuration_quorum(configuration);
+}
+
 /* One server at a time, so that the majorities before and after overlap; and only after an entry of the own term is committed,
  * since an uncommitted change of an earlier leader may come to life again otherwise (§4.1, and its correction). */
 int change_begin(struct raft *raft, const struct raft_change *change)
@@ -21,6 +34,8 @@ int change_begin(struct raft *raft, const struct raft_change *change)
 	if (result != 0)
 		return result;
 	if (change->kind == RAFT_PROMOTE && !has_caught_up(raft, change->member))
+		return ERR_BUSY;
+	if (!quorum_answers(raft, &configuration))
 		return ERR_BUSY;
 	log_terms_append(&raft->log, raft->term, 1);
 	configuration.index = raft->log.last_index;

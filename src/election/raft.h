@@ -255,8 +255,9 @@ struct raft_read {
 /* What a step wants. Pointers are the core's and hold until the next step. */
 struct raft_effects {
 	/* Of RAFT_CHANGE, RAFT_TRANSFER, RAFT_READ: 0; ERR_NOT_LEADER; ERR_BUSY (another change or transfer is under way, the term has
-	 * no committed entry yet, the learner has not caught up, too many reads); ERR_EXISTS, ERR_NOT_FOUND (no such member);
-	 * ERR_LIMIT (RAFT_MEMBERS_MAX, RAFT_VOTERS_MAX); ERR_INVALID (member 0, the last voter would go). */
+	 * no committed entry yet, the learner has not caught up, no quorum of the new configuration answers, too many reads);
+	 * ERR_EXISTS, ERR_NOT_FOUND (no such member); ERR_LIMIT (RAFT_MEMBERS_MAX, RAFT_VOTERS_MAX); ERR_INVALID (member 0, the
+	 * last voter would go). */
 	int result;
 	/* Make term() and voted_for() durable, then RAFT_VOTE_SAVED. One at a time: the next comes after that at the earliest. */
 	bool save_vote;

@@ -105,6 +105,7 @@ struct node_fixture {
 	uint32_t reports_wanted; /* so often, of all tasks */
 	uint32_t voters;
 	bool obeyed;          /* other members agree with what the node says */
+	uint64_t silent;      /* but for this one, which does not answer Raft; 0: none */
 	uint64_t leader;      /* another member that leads, and says so now and then; 0: none */
 	uint64_t leader_term;
 	msec leader_said;

@@ -375,7 +375,7 @@ static void take_raft(struct node_fixture *fixture, uint64_t member, const Clust
 		fixture->read_member = member;
 		fixture->read_id = message.read_request.id;
 	}
-	if (fixture->obeyed)
+	if (fixture->obeyed && member != fixture->silent)
 		obey(fixture, member, &message);
 	arena_finish(&arena);
 }

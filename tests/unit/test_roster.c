@@ -222,6 +222,31 @@ static void nobody_gets_a_vote_beside_one_that_is_missing(void **state)
 	assert_int_equal(votes(world), 4);
 }
 
+/* Gossip has not known BOB for long, and CAROL could have his vote. */
+static void offer_a_stand_by(struct placing_world *world)
+{
+	node_fixture_pass(&world->fixture, JUDGED_MS);
+	hear_of(world, ALICE, "alice", false);
+	hear_of(world, CAROL, "carol", false);
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
+	node_fixture_pass(&world->fixture, 500);
+}
+
+static void voter_that_stays_away_is_replaced(void **state)
+{
+	struct placing_world *world = *state;
+	world->fixture.silent = BOB;
+	offer_a_stand_by(world);
+	assert_true(cluster_has_vote(world->fixture.node, CAROL) && !cluster_has_vote(world->fixture.node, BOB));
+}
+
+static void voter_that_answers_is_not_away_whatever_gossip_says(void **state)
+{
+	struct placing_world *world = *state;
+	offer_a_stand_by(world);
+	assert_true(cluster_has_vote(world->fixture.node, BOB) && cluster_is_learner(world->fixture.node, CAROL));
+}
+
 /* BOB was begun anew with an empty directory. */
 static void who_is_replaced_gives_its_vote_at_once(void **state)
 {
@@ -268,6 +293,31 @@ static void vote_that_is_needed_is_not_taken(void **state)
 	hear_of(world, BOB, "bob", true); /* of ALICE nobody has heard */
 	node_fixture_pass(&world->fixture, 200);
 	assert_int_equal(votes(world), 3);
+}
+
+/* ALICE has just died, and gossip does not know yet: with her alone nothing could be committed ever again. */
+static void vote_is_not_taken_while_those_who_stay_do_not_answer(void **state)
+{
+	struct placing_world *world = *state;
+	world->fixture.silent = ALICE;
+	node_fixture_pass(&world->fixture, 300);
+	hear_of(world, ALICE, "alice", false);
+	hear_of(world, BOB, "bob", true);
+	node_fixture_pass(&world->fixture, 200);
+	assert_int_equal(votes(world), 3);
+	world->fixture.silent = 0;
+	node_fixture_pass(&world->fixture, 400);
+	assert_int_equal(votes(world), 2);
+}
+
+static void operator_cannot_remove_the_only_other_one_that_answers(void **state)
+{
+	struct placing_world *world = *state;
+	world->fixture.silent = ALICE;
+	node_fixture_pass(&world->fixture, 300);
+	assert_int_equal(remove_member(world, "9"), ERR_BUSY);
+	assert_int_equal(remove_member(world, "8"), 0);
+	assert_true(cluster_has_vote(world->fixture.node, BOB));
 }
 
 static void who_has_a_vote_waits_until_it_is_taken(void **state)
@@ -441,9 +491,13 @@ int main(void)
 		TEST(vote_goes_from_one_to_another),
 		TEST(votes_are_spread_over_data_centres),
 		TEST(nobody_gets_a_vote_beside_one_that_is_missing),
+		TEST(voter_that_stays_away_is_replaced),
+		TEST(voter_that_answers_is_not_away_whatever_gossip_says),
 		TEST(who_is_replaced_gives_its_vote_at_once),
 		TEST(who_leaves_loses_its_vote_before_it_goes),
 		TEST(vote_that_is_needed_is_not_taken),
+		TEST(vote_is_not_taken_while_those_who_stay_do_not_answer),
+		TEST(operator_cannot_remove_the_only_other_one_that_answers),
 		TEST(who_has_a_vote_waits_until_it_is_taken),
 		TEST(who_leaves_stays_when_it_is_needed_after_all),
 		TEST(rows_of_those_that_nobody_knows_any_more_go),
