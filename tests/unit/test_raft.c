@@ -180,6 +180,19 @@ static void changes_and_transfers_of_a_group_of_one(void **state)
 	raft_destroy(raft);
 }
 
+/* For check-quorum everybody counts as heard when a term begins. But 3 may be the leader that has just died. */
+static void a_new_leader_does_not_count_on_one_that_has_never_answered(void **state)
+{
+	msec now;
+	struct raft *raft = lead_three(&now);
+	(void)state;
+	assert_int_equal(step(raft, now, (struct raft_event){.kind = RAFT_CHANGE, .change = {RAFT_REMOVE, 2}}).result, ERR_BUSY);
+	assert_int_equal(step(raft, now, (struct raft_event){.kind = RAFT_CHANGE, .change = {RAFT_REMOVE, 1}}).result, ERR_BUSY);
+	assert_int_equal(raft_last_index(raft), 1);
+	assert_int_equal(step(raft, now, (struct raft_event){.kind = RAFT_CHANGE, .change = {RAFT_REMOVE, 3}}).result, 0);
+	raft_destroy(raft);
+}
+
 static void what_contradicts_itself_is_refused_at_the_start(void **state)
 {
 	struct raft_term_run falling[] = {{1, 5}, {4, 3}};
@@ -226,6 +239,7 @@ int main(void)
 		cmocka_unit_test(many_reads_on_a_slow_network_leave_the_leader_sure_of_itself),
 		cmocka_unit_test(who_does_not_lead_is_asked_in_vain),
 		cmocka_unit_test(changes_and_transfers_of_a_group_of_one),
+		cmocka_unit_test(a_new_leader_does_not_count_on_one_that_has_never_answered),
 		cmocka_unit_test(what_contradicts_itself_is_refused_at_the_start),
 		cmocka_unit_test(a_log_that_was_durable_before_the_term_raises_it),
 	};
