@@ -15,11 +15,11 @@
 #include <cmocka.h>
 
 #include "descriptors.h"
+#include "leftovers.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
@@ -138,12 +138,6 @@ static inline void open_executor(void)
 		fail_msg("%s", error.text);
 }
 
-static inline int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-	(void)status, (void)kind, (void)place;
-	return remove(path);
-}
-
 static inline int tear_down(void **state)
 {
 	(void)state;
@@ -154,7 +148,7 @@ static inline int tear_down(void **state)
 		mem_free(fixture.outcomes[i].metadata);
 	}
 	log_set_sink(NULL);
-	nftw(fixture.directory, remove_one, 20, FTW_DEPTH | FTW_PHYS);
+	remove_tree(fixture.directory);
 	return 0;
 }
 

@@ -1,304 +1,12 @@
-#include "daemon/allocations.h"
-
-#include "base/memory.h"
-#include "net/child.h"
-#include "net/supervisor.h"
-
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
-
-#include "descriptors.h"
-
-#include <arpa/inet.h>
-#include <dirent.h>
-#include <fcntl.h>
-#include <ftw.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#define DEADLINE_MS 30000
-#define IDS 100
-
-/* ---- Helpers ---- */
-
-struct told {
-	int count;
-	enum allocation_state state;
-	bool checked;
-	bool healthy;
-	bool lost;
-	bool asked; /* to end */
-	int code;
-	int signal;
-	msec started_ms;
-	uint64_t job;
-	enum task_outcome outcome;
-	char text[500];
-	char output[200];
-};
-
-static struct {
-	char top[64];
-	char directory[80];
-	struct loop *loop;
-	struct allocations *allocations;
-	struct told told[IDS];
-	bool acknowledge;
-	msec kept;
-	uint64_t kept_bytes;
-	int wants;
-	char wanted[80];
-} fixture;
-
-static msec wall_ahead; /* how far somebody has set the clock */
+#include "allocations_fixture.h"
 
 msec __real_loop_wall(const struct loop *loop);
 msec __wrap_loop_wall(const struct loop *loop);
 
 msec __wrap_loop_wall(const struct loop *loop)
 {
-	return __real_loop_wall(loop) + wall_ahead;
+	return __real_loop_wall(loop) + fixture.wall_ahead;
 }
-
-static int remove_entry(const char *path, const struct stat *status, int flag, struct FTW *place)
-{
-	(void)status, (void)flag, (void)place;
-	return remove(path);
-}
-
-static int processes_left(void)
-{
-	char path[300];
-	static char content[65536];
-	struct dirent *entry;
-	int count = 0;
-	DIR *directory = opendir("/proc");
-	while ((entry = readdir(directory)) != NULL) {
-		for (int i = 0; i < 2; i++) {
-			snprintf(path, sizeof path, "/proc/%s/%s", entry->d_name, i == 0 ? "environ" : "cmdline");
-			int file = entry->d_name[0] >= '1' && entry->d_name[0] <= '9' ? open(path, O_RDONLY) : -1;
-			ssize_t size = file >= 0 ? read(file, content, sizeof content) : -1;
-			if (file >= 0)
-				close(file);
-			count += size > 0 &&
-			         memmem(content, (size_t)size, fixture.directory, strlen(fixture.directory)) != NULL;
-		}
-	}
-	closedir(directory);
-	return count;
-}
-
-static void note_report(void *context, const struct allocation_report *report)
-{
-	(void)context;
-	assert_true(report->id < IDS);
-	struct told *told = &fixture.told[report->id];
-	*told = (struct told){told->count + 1,
-	                      report->state,
-	                      report->checked,
-	                      report->healthy,
-	                      report->lost,
-	                      report->told,
-	                      report->exit_code,
-	                      report->exit_signal,
-	                      report->started_ms,
-	                      report->job,
-	                      report->outcome,
-	                      "",
-	                      ""};
-	snprintf(told->text, sizeof told->text, "%.*s", SLICE_ARGS(report->text));
-	snprintf(told->output, sizeof told->output, "%.*s", SLICE_ARGS(report->output));
-	if (report->state == ALLOCATION_ENDED && fixture.acknowledge)
-		allocations_acknowledge(fixture.allocations, report->id);
-	loop_stop(fixture.loop);
-}
-
-static int fetch(void *context, struct slice hash, struct buffer *ret_content, struct error *error)
-{
-	(void)context;
-	if (!slice_is(hash, "abc"))
-		return error_set(error, ERR_NOT_FOUND, "nobody has the file %.*s", SLICE_ARGS(hash));
-	buffer_append_string(ret_content, "#!/bin/sh\necho from the file\n");
-	return 0;
-}
-
-static void note_want(void *context, const struct job_program *program)
-{
-	(void)context;
-	fixture.wants++;
-	snprintf(fixture.wanted, sizeof fixture.wanted, "%.*s", SLICE_ARGS(program->hash));
-}
-
-static void open_allocations(void)
-{
-	static const struct allocations_handler handler = {note_report, fetch, note_want};
-	struct error error = {0};
-	const struct allocations_options options = {
-		.directory = fixture.directory,
-		.node_name = "node-1",
-		.address = "10.0.0.1:9189",
-		.socket = "/run/s",
-		.log_size = 1000,
-		.log_files = 3,
-		.kept = fixture.kept,
-		.kept_bytes = fixture.kept_bytes,
-	};
-	assert_int_equal(loop_create(&fixture.loop), 0);
-	if (allocations_create(fixture.loop, &options, &handler, NULL, &fixture.allocations, &error) != 0)
-		fail_msg("%s", error.text);
-}
-
-static void close_allocations(void)
-{
-	allocations_destroy(fixture.allocations);
-	loop_destroy(fixture.loop);
-}
-
-/* The daemon ends and comes again. */
-static void restart(void)
-{
-	close_allocations();
-	memset(fixture.told, 0, sizeof fixture.told);
-	open_allocations();
-}
-
-static int setup(void **state)
-{
-	(void)state;
-	memset(&fixture, 0, sizeof fixture);
-	wall_ahead = 0;
-	strcpy(fixture.top, "/tmp/clusterd-test-XXXXXX");
-	assert_non_null(mkdtemp(fixture.top));
-	snprintf(fixture.directory, sizeof fixture.directory, "%s/allocations", fixture.top);
-	open_allocations();
-	return 0;
-}
-
-static int teardown(void **state)
-{
-	(void)state;
-	allocations_keep_only(fixture.allocations, NULL, 0);
-	close_allocations();
-	for (int i = 0; processes_left() > 0; i++) {
-		if (i > DEADLINE_MS / 5)
-			fail_msg("%d processes are left", processes_left());
-		usleep(5000); /* between two looks */
-	}
-	nftw(fixture.top, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
-	return 0;
-}
-
-static void give_up(void *context)
-{
-	loop_stop(context);
-}
-
-static bool has_ended(uint64_t id)
-{
-	return fixture.told[id].count > 0 && fixture.told[id].state == ALLOCATION_ENDED;
-}
-
-static bool runs(uint64_t id)
-{
-	return fixture.told[id].count > 0 && fixture.told[id].state == ALLOCATION_RUNNING;
-}
-
-static bool is_healthy(uint64_t id)
-{
-	return runs(id) && fixture.told[id].checked && fixture.told[id].healthy;
-}
-
-static bool is_unhealthy(uint64_t id)
-{
-	return runs(id) && fixture.told[id].checked && !fixture.told[id].healthy;
-}
-
-static bool is_gone(uint64_t id)
-{
-	(void)id;
-	return allocations_running(fixture.allocations) == 0;
-}
-
-static void wait_until(bool (*so)(uint64_t id), uint64_t id)
-{
-	struct loop_timer *timer = loop_timer_create(fixture.loop, give_up, fixture.loop);
-	msec deadline = loop_now(fixture.loop) + DEADLINE_MS;
-	while (!so(id) && loop_now(fixture.loop) < deadline) {
-		loop_timer_set(timer, loop_now(fixture.loop) + 10); /* looks again */
-		loop_run(fixture.loop);
-	}
-	loop_timer_destroy(timer);
-	if (!so(id))
-		fail_msg("state %d, \"%s\"", fixture.told[id].state, fixture.told[id].text);
-}
-
-static bool has_printed(uint64_t id)
-{
-	struct buffer out = BUFFER_EMPTY;
-	uint64_t offset;
-	bool ended;
-	int code = allocations_read_output(fixture.allocations, id, false, 0, 10, &out, &offset, &ended, NULL);
-	bool printed = code == 0 && out.size > 0;
-	buffer_finish(&out);
-	return printed;
-}
-
-static struct allocation_order order_of(uint64_t id, const struct slice *argv, uint32_t argc)
-{
-	return (struct allocation_order){
-		.id = id,
-		.job = 7,
-		.job_name = SLICE("Print"),
-		.version = 2,
-		.task = 1,
-		.count = 4,
-		.attempt = 3,
-		.argv = argv,
-		.argv_count = argc,
-		.stop_signal = SIGTERM,
-		.stop_grace = 10000,
-		.workers = 5,
-	};
-}
-
-static void start_shell(uint64_t id, const char *script)
-{
-	const struct slice argv[] = {SLICE("sh"), SLICE("-c"), slice_of(script)};
-	struct allocation_order order = order_of(id, argv, 3);
-	allocations_start(fixture.allocations, &order);
-}
-
-static void assert_output(uint64_t id, const char *expected)
-{
-	struct buffer out = BUFFER_EMPTY;
-	uint64_t offset;
-	bool ended;
-	assert_int_equal(
-		allocations_read_output(fixture.allocations, id, false, 0, 100000, &out, &offset, &ended, NULL), 0);
-	assert_string_equal(buffer_string(&out), expected);
-	assert_int_equal(offset, 0);
-	assert_true(ended);
-	buffer_finish(&out);
-}
-
-static void run_for(msec duration)
-{
-	struct loop_timer *timer = loop_timer_create(fixture.loop, give_up, fixture.loop);
-	msec end = loop_now(fixture.loop) + duration;
-	loop_timer_set(timer, end);
-	while (loop_now(fixture.loop) < end)
-		loop_run(fixture.loop);
-	loop_timer_destroy(timer);
-}
-
-/* ---- Facts ---- */
 
 static void end_is_reported_until_it_is_acknowledged(void **state)
 {
@@ -610,7 +318,7 @@ static void one_whose_directory_was_removed_is_ended_by_the_next_start(void **st
 	start_shell(1, "trap '' TERM; while :; do sleep 1000; done");
 	wait_until(runs, 1);
 	close_allocations();
-	nftw(fixture.directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+	remove_tree(fixture.directory);
 	assert_true(processes_left() > 0);
 	open_allocations();
 	wait_until(nothing_is_left, 0);
@@ -734,7 +442,7 @@ static void clock_that_is_set_ends_no_task_and_removes_no_output(void **state)
 	wait_until(runs, 1);
 	wait_until(has_ended, 2);
 	allocations_acknowledge(fixture.allocations, 2);
-	wall_ahead = (msec)48 * 3600000;
+	fixture.wall_ahead = (msec)48 * 3600000;
 	start_shell(3, "true");
 	wait_until(has_ended, 3);
 	allocations_acknowledge(fixture.allocations, 3);
@@ -828,7 +536,7 @@ static void output_is_a_result_only_when_all_of_it_is_there(void **state)
 	wait_until(has_ended, 2);
 	assert_int_equal(fixture.told[2].outcome, TASK_OUTCOME_FAULT);
 	snprintf(path, sizeof path, "%s/1", fixture.directory);
-	assert_int_equal(nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS), 0);
+	assert_int_equal(remove_tree(path), 0);
 	allocations_report_all(fixture.allocations);
 	fixture.told[1].count = 0;
 	wait_until(has_ended, 1);
@@ -860,160 +568,6 @@ static void old_ones_are_removed_when_they_take_too_much(void **state)
 	buffer_finish(&out);
 }
 
-/* ---- Health ---- */
-
-static int listen_somewhere(uint16_t *ret_port)
-{
-	struct sockaddr_in address = {.sin_family = AF_INET};
-	socklen_t size = sizeof address;
-	address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-	int socket_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	assert_int_equal(bind(socket_, (struct sockaddr *)&address, sizeof address), 0);
-	assert_int_equal(listen(socket_, 16), 0);
-	assert_int_equal(getsockname(socket_, (struct sockaddr *)&address, &size), 0);
-	*ret_port = ntohs(address.sin_port);
-	return socket_;
-}
-
-static struct job_port port;
-
-static struct allocation_order checked_order(uint64_t id, enum job_check_kind kind)
-{
-	static struct slice argv[2];
-	argv[0] = SLICE("sleep");
-	argv[1] = SLICE("1000");
-	struct allocation_order order = order_of(id, argv, 2);
-	port.name = SLICE("http");
-	order.ports = &port;
-	order.port_count = 1;
-	order.check = (struct job_check){
-		.kind = kind, .path = SLICE("/up"), .interval = 50, .timeout = 5000, .failures = 2};
-	return order;
-}
-
-static void port_that_is_open_is_well_and_a_closed_one_ends_it(void **state)
-{
-	char expected[120];
-	(void)state;
-	int listener = listen_somewhere(&port.number);
-	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);
-	allocations_start(fixture.allocations, &order);
-	wait_until(is_healthy, 1);
-	restart();
-	wait_until(is_healthy, 1);
-	close(listener);
-	wait_until(has_ended, 1);
-	snprintf(expected, sizeof expected, "unwell: connecting to 127.0.0.1:%d: Connection refused", (int)port.number);
-	assert_string_equal(fixture.told[1].text, expected);
-	assert_int_equal(fixture.told[1].signal, SIGTERM);
-}
-
-static int answering;
-static int asking = -1;
-static struct loop_watch *asking_watch;
-static const char *answer;
-
-static void close_asking(void)
-{
-	loop_watch_destroy(asking_watch);
-	asking_watch = NULL;
-	if (asking >= 0)
-		close(asking);
-	asking = -1;
-}
-
-static void on_question(void *context, bool readable, bool writable)
-{
-	char question[200];
-	(void)context, (void)readable, (void)writable;
-	ssize_t size = recv(asking, question, sizeof question - 1, MSG_DONTWAIT);
-	if (size > 0) {
-		question[size] = '\0';
-		assert_int_equal(strncmp(question, "GET /up HTTP/1.1\r\n", 18), 0);
-		send(asking, answer, strlen(answer), MSG_NOSIGNAL);
-	}
-	close_asking();
-}
-
-static void on_asking(void *context, bool readable, bool writable)
-{
-	(void)context, (void)readable, (void)writable;
-	int connection = accept4(answering, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	if (connection < 0)
-		return;
-	close_asking();
-	asking = connection;
-	asking_watch = loop_watch_create(fixture.loop, connection, on_question, NULL);
-	loop_watch_set(asking_watch, true, false);
-}
-
-static void status_of_http_says_how_it_is(void **state)
-{
-	char expected[120];
-	(void)state;
-	answering = listen_somewhere(&port.number);
-	struct loop_watch *watch = loop_watch_create(fixture.loop, answering, on_asking, NULL);
-	loop_watch_set(watch, true, false);
-	answer = "HTTP/1.1 204 No Content\r\n\r\n";
-	struct allocation_order order = checked_order(1, JOB_CHECK_HTTP);
-	order.check.failures = 3;
-	allocations_start(fixture.allocations, &order);
-	wait_until(is_healthy, 1);
-	answer = "HTTP/1.1 503 Service Unavailable\r\n\r\n";
-	wait_until(is_unhealthy, 1);
-	wait_until(has_ended, 1);
-	snprintf(expected, sizeof expected, "unwell: GET http://127.0.0.1:%d/up: status 503", (int)port.number);
-	assert_string_equal(fixture.told[1].text, expected);
-	close_asking();
-	loop_watch_destroy(watch);
-	close(answering);
-}
-
-static void command_says_how_it_is_with_the_environment_of_the_task(void **state)
-{
-	struct command_word words[] = {
-		{SLICE("sh"), -1},
-		{SLICE("-c"), -1},
-		{SLICE("[ $CLUSTERD_PORT_HTTP = 4711 ] && [ ! -e bad ] || { echo broken >&2; exit 1; }"), -1}};
-	char path[120];
-	(void)state;
-	port.number = 4711;
-	struct allocation_order order = checked_order(1, JOB_CHECK_EXEC);
-	order.check.exec = words;
-	order.check.exec_count = 3;
-	allocations_start(fixture.allocations, &order);
-	wait_until(is_healthy, 1);
-	restart();
-	wait_until(is_healthy, 1);
-	snprintf(path, sizeof path, "%s/1/work/bad", fixture.directory);
-	close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-	wait_until(has_ended, 1);
-	assert_string_equal(fixture.told[1].text, "unwell: sh: exit code 1: broken");
-}
-
-static void task_is_as_well_as_before_while_the_node_cannot_look(void **state)
-{
-	struct command_word words[] = {{SLICE("true"), -1}};
-	(void)state;
-	int listener = listen_somewhere(&port.number);
-	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);
-	allocations_start(fixture.allocations, &order);
-	order = checked_order(2, JOB_CHECK_EXEC);
-	order.check.exec = words;
-	order.check.exec_count = 1;
-	allocations_start(fixture.allocations, &order);
-	wait_until(is_healthy, 1);
-	wait_until(is_healthy, 2);
-	limit_descriptors(0);
-	run_for(10 * order.check.interval);
-	unlimit_descriptors();
-	assert_true(is_healthy(1));
-	assert_true(is_healthy(2));
-	close(listener);
-	wait_until(has_ended, 1); /* it looks again */
-	assert_true(is_healthy(2));
-}
-
 static void machine_has_something_to_give(void **state)
 {
 	uint32_t cpu;
@@ -1028,7 +582,6 @@ int main(int argc, char **argv)
 {
 	child_shim_main(argc, argv);
 	supervisor_main(argc, argv);
-#define FACT(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		FACT(end_is_reported_until_it_is_acknowledged),
 		FACT(environment_is_the_documented_one),
@@ -1054,10 +607,6 @@ int main(int argc, char **argv)
 		FACT(output_is_read_by_its_offset_over_all_files),
 		FACT(output_is_a_result_only_when_all_of_it_is_there),
 		FACT(old_ones_are_removed_when_they_take_too_much),
-		FACT(port_that_is_open_is_well_and_a_closed_one_ends_it),
-		FACT(status_of_http_says_how_it_is),
-		FACT(command_says_how_it_is_with_the_environment_of_the_task),
-		FACT(task_is_as_well_as_before_while_the_node_cannot_look),
 		FACT(machine_has_something_to_give),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include <ftw.h>
+#include "leftovers.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,12 +35,6 @@ static struct {
 } fixture;
 
 /* ---- Helpers ---- */
-
-static int remove_entry(const char *path, const struct stat *status, int flag, struct FTW *place)
-{
-	(void)status, (void)flag, (void)place;
-	return remove(path);
-}
 
 static void note_report(void *context, const struct allocation_report *report)
 {
@@ -113,7 +108,7 @@ static int teardown(void **state)
 	allocations_destroy(fixture.allocations);
 	loop_destroy(fixture.loop);
 	buffer_finish(&fixture.printed);
-	return nftw(fixture.top, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+	return remove_tree(fixture.top);
 }
 
 static bool task_is_ready(void)

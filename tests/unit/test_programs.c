@@ -9,8 +9,9 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "leftovers.h"
+
 #include <dirent.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -156,12 +157,6 @@ static void open_store(size_t index)
 		fail_msg("%s", error.text);
 }
 
-static int remove_entry(const char *path, const struct stat *status, int flag, struct FTW *place)
-{
-	(void)status, (void)flag, (void)place;
-	return remove(path);
-}
-
 static int setup(void **state)
 {
 	(void)state;
@@ -189,7 +184,7 @@ static int teardown(void **state)
 		programs_destroy(fixture.stores[i]);
 	loop_destroy(fixture.loop);
 	mem_free(fixture.program);
-	nftw(fixture.top, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+	remove_tree(fixture.top);
 	return 0;
 }
 

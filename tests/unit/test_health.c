@@ -1,0 +1,180 @@
+/* Health checks of tasks that run: by a port, by HTTP, by a command. */
+#include "allocations_fixture.h"
+
+#include <arpa/inet.h>
+#include <sys/socket.h>
+
+static bool is_healthy(uint64_t id)
+{
+	return runs(id) && fixture.told[id].checked && fixture.told[id].healthy;
+}
+
+static bool is_unhealthy(uint64_t id)
+{
+	return runs(id) && fixture.told[id].checked && !fixture.told[id].healthy;
+}
+
+static int listen_somewhere(uint16_t *ret_port)
+{
+	struct sockaddr_in address = {.sin_family = AF_INET};
+	socklen_t size = sizeof address;
+	address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	int socket_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	assert_int_equal(bind(socket_, (struct sockaddr *)&address, sizeof address), 0);
+	assert_int_equal(listen(socket_, 16), 0);
+	assert_int_equal(getsockname(socket_, (struct sockaddr *)&address, &size), 0);
+	*ret_port = ntohs(address.sin_port);
+	return socket_;
+}
+
+static struct job_port port;
+
+static struct allocation_order checked_order(uint64_t id, enum job_check_kind kind)
+{
+	static struct slice argv[2];
+	argv[0] = SLICE("sleep");
+	argv[1] = SLICE("1000");
+	struct allocation_order order = order_of(id, argv, 2);
+	port.name = SLICE("http");
+	order.ports = &port;
+	order.port_count = 1;
+	order.check = (struct job_check){
+		.kind = kind, .path = SLICE("/up"), .interval = 50, .timeout = 5000, .failures = 2};
+	return order;
+}
+
+static void port_that_is_open_is_well_and_a_closed_one_ends_it(void **state)
+{
+	char expected[120];
+	(void)state;
+	int listener = listen_somewhere(&port.number);
+	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);
+	allocations_start(fixture.allocations, &order);
+	wait_until(is_healthy, 1);
+	restart();
+	wait_until(is_healthy, 1);
+	close(listener);
+	wait_until(has_ended, 1);
+	snprintf(expected, sizeof expected, "unwell: connecting to 127.0.0.1:%d: Connection refused", (int)port.number);
+	assert_string_equal(fixture.told[1].text, expected);
+	assert_int_equal(fixture.told[1].signal, SIGTERM);
+}
+
+static int answering;
+static int asking = -1;
+static struct loop_watch *asking_watch;
+static const char *answer;
+
+static void close_asking(void)
+{
+	loop_watch_destroy(asking_watch);
+	asking_watch = NULL;
+	if (asking >= 0)
+		close(asking);
+	asking = -1;
+}
+
+static void on_question(void *context, bool readable, bool writable)
+{
+	char question[200];
+	(void)context, (void)readable, (void)writable;
+	ssize_t size = recv(asking, question, sizeof question - 1, MSG_DONTWAIT);
+	if (size > 0) {
+		question[size] = '\0';
+		assert_int_equal(strncmp(question, "GET /up HTTP/1.1\r\n", 18), 0);
+		send(asking, answer, strlen(answer), MSG_NOSIGNAL);
+	}
+	close_asking();
+}
+
+static void on_asking(void *context, bool readable, bool writable)
+{
+	(void)context, (void)readable, (void)writable;
+	int connection = accept4(answering, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	if (connection < 0)
+		return;
+	close_asking();
+	asking = connection;
+	asking_watch = loop_watch_create(fixture.loop, connection, on_question, NULL);
+	loop_watch_set(asking_watch, true, false);
+}
+
+static void status_of_http_says_how_it_is(void **state)
+{
+	char expected[120];
+	(void)state;
+	answering = listen_somewhere(&port.number);
+	struct loop_watch *watch = loop_watch_create(fixture.loop, answering, on_asking, NULL);
+	loop_watch_set(watch, true, false);
+	answer = "HTTP/1.1 204 No Content\r\n\r\n";
+	struct allocation_order order = checked_order(1, JOB_CHECK_HTTP);
+	order.check.failures = 3;
+	allocations_start(fixture.allocations, &order);
+	wait_until(is_healthy, 1);
+	answer = "HTTP/1.1 503 Service Unavailable\r\n\r\n";
+	wait_until(is_unhealthy, 1);
+	wait_until(has_ended, 1);
+	snprintf(expected, sizeof expected, "unwell: GET http://127.0.0.1:%d/up: status 503", (int)port.number);
+	assert_string_equal(fixture.told[1].text, expected);
+	close_asking();
+	loop_watch_destroy(watch);
+	close(answering);
+}
+
+static void command_says_how_it_is_with_the_environment_of_the_task(void **state)
+{
+	struct command_word words[] = {
+		{SLICE("sh"), -1},
+		{SLICE("-c"), -1},
+		{SLICE("[ $CLUSTERD_PORT_HTTP = 4711 ] && [ ! -e bad ] || { echo broken >&2; exit 1; }"), -1}};
+	char path[120];
+	(void)state;
+	port.number = 4711;
+	struct allocation_order order = checked_order(1, JOB_CHECK_EXEC);
+	order.check.exec = words;
+	order.check.exec_count = 3;
+	allocations_start(fixture.allocations, &order);
+	wait_until(is_healthy, 1);
+	restart();
+	wait_until(is_healthy, 1);
+	snprintf(path, sizeof path, "%s/1/work/bad", fixture.directory);
+	close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+	wait_until(has_ended, 1);
+	assert_string_equal(fixture.told[1].text, "unwell: sh: exit code 1: broken");
+}
+
+static void task_is_as_well_as_before_while_the_node_cannot_look(void **state)
+{
+	struct command_word words[] = {{SLICE("true"), -1}};
+	(void)state;
+	int listener = listen_somewhere(&port.number);
+	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);
+	allocations_start(fixture.allocations, &order);
+	order = checked_order(2, JOB_CHECK_EXEC);
+	order.check.exec = words;
+	order.check.exec_count = 1;
+	allocations_start(fixture.allocations, &order);
+	wait_until(is_healthy, 1);
+	wait_until(is_healthy, 2);
+	limit_descriptors(0);
+	run_for(10 * order.check.interval);
+	unlimit_descriptors();
+	assert_true(is_healthy(1));
+	assert_true(is_healthy(2));
+	close(listener);
+	wait_until(has_ended, 1); /* it looks again */
+	assert_true(is_healthy(2));
+}
+
+int main(int argc, char **argv)
+{
+	child_shim_main(argc, argv);
+	supervisor_main(argc, argv);
+	const struct CMUnitTest tests[] = {
+		FACT(port_that_is_open_is_well_and_a_closed_one_ends_it),
+		FACT(status_of_http_says_how_it_is),
+		FACT(command_says_how_it_is_with_the_environment_of_the_task),
+		FACT(task_is_as_well_as_before_while_the_node_cannot_look),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
