@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -9,10 +10,28 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* The key is given to OpenSSL once: to look the algorithms up and take a key in costs several times the proof of a datagram. */
 struct secret {
-	size_t size;
-	unsigned char bytes[];
+	EVP_MAC_CTX *hmac;
 };
+
+/* Else there is no memory, or no SHA-256 in this libcrypto: nothing can be trusted then. */
+static void must(bool done)
+{
+	if (!done)
+		abort();
+}
+
+static EVP_MAC_CTX *hmac_create(struct slice key)
+{
+	char name[] = "SHA256";
+	const OSSL_PARAM parameters[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name, 0), OSSL_PARAM_END};
+	EVP_MAC *algorithm = EVP_MAC_fetch(NULL, "HMAC", NULL);
+	EVP_MAC_CTX *hmac = algorithm != NULL ? EVP_MAC_CTX_new(algorithm) : NULL;
+	EVP_MAC_free(algorithm);
+	must(hmac != NULL && EVP_MAC_init(hmac, (const unsigned char *)key.data, key.size, parameters) == 1);
+	return hmac;
+}
 
 static bool is_blank(char character)
 {
@@ -30,9 +49,8 @@ int secret_create(struct slice text, struct secret **ret_secret, struct error *e
 	if (text.size < SECRET_SIZE_MIN || text.size > SECRET_SIZE_MAX)
 		return error_set(error, ERR_LIMIT, "a cluster secret of %zu bytes; it must have %d to %d", text.size, SECRET_SIZE_MIN,
 		                 SECRET_SIZE_MAX);
-	struct secret *secret = mem_alloc(sizeof *secret + text.size);
-	secret->size = text.size;
-	memcpy(secret->bytes, text.data, text.size);
+	struct secret *secret = mem_alloc(sizeof *secret);
+	secret->hmac = hmac_create(text);
 	*ret_secret = secret;
 	return 0;
 }
@@ -41,28 +59,24 @@ void secret_destroy(struct secret *secret)
 {
 	if (secret == NULL)
 		return;
-	OPENSSL_cleanse(secret->bytes, secret->size);
+	EVP_MAC_CTX_free(secret->hmac); /* which wipes the key */
 	mem_free(secret);
 }
 
-static void digest(const struct secret *secret, struct slice bytes, unsigned char ret_digest[SECRET_PROOF_SIZE])
+static void digest(const struct secret *secret, struct slice first, struct slice second, unsigned char ret_digest[SECRET_PROOF_SIZE])
 {
-	unsigned size = 0;
-	/* NULL means that there is no memory, or no SHA-256 in this libcrypto: nothing can be trusted then. */
-	if (HMAC(EVP_sha256(), secret->bytes, (int)secret->size, (const unsigned char *)bytes.data, bytes.size, ret_digest, &size) ==
-	    NULL)
-		abort();
+	size_t size = 0;
+	must(EVP_MAC_init(secret->hmac, NULL, 0, NULL) == 1); /* anew, with the key that it has */
+	must(EVP_MAC_update(secret->hmac, (const unsigned char *)first.data, first.size) == 1);
+	must(EVP_MAC_update(secret->hmac, (const unsigned char *)second.data, second.size) == 1);
+	must(EVP_MAC_final(secret->hmac, ret_digest, &size, SECRET_PROOF_SIZE) == 1);
 	assert(size == SECRET_PROOF_SIZE);
 }
 
 void secret_prove(const struct secret *secret, const char *label, struct slice bytes,
                   unsigned char ret_proof[SECRET_PROOF_SIZE])
 {
-	struct buffer all = BUFFER_EMPTY;
-	buffer_append(&all, label, strlen(label) + 1);
-	buffer_append_slice(&all, bytes);
-	digest(secret, buffer_slice(&all), ret_proof);
-	buffer_finish(&all);
+	digest(secret, (struct slice){label, strlen(label) + 1}, bytes, ret_proof);
 }
 
 bool secret_is_proof(const struct secret *secret, const char *label, struct slice bytes, const void *proof, size_t size)
@@ -86,7 +100,7 @@ static void print_hex(const unsigned char bytes[SECRET_PROOF_SIZE], char ret_tex
 void secret_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE])
 {
 	unsigned char bytes[SECRET_PROOF_SIZE];
-	digest(secret, SLICE("client token"), bytes);
+	digest(secret, SLICE("client token"), SLICE(""), bytes);
 	print_hex(bytes, ret_token);
 }
 

@@ -11,7 +11,7 @@
 #define SECRET_PROOF_SIZE 32
 #define SECRET_TOKEN_SIZE 65 /* 64 hex digits and a NUL */
 
-struct secret;
+struct secret; /* for one thread at a time, also where it is const: proofs are worked out in it */
 
 /* Blanks and line ends around the text are not part of it. ERR_LIMIT: shorter or longer than it may be. */
 int secret_create(struct slice text, struct secret **ret_secret, struct error *error);

@@ -46,6 +46,23 @@ static void token_is_what_openssl_makes_of_the_secret(void **state)
 	secret_destroy(secret);
 }
 
+/* A key that is longer than a block is hashed first. printf 'label\0' | openssl dgst -sha256 -hmac "$(printf 'x%.0s' $(seq 100))" */
+static void proof_is_the_same_whatever_was_proved_before(void **state)
+{
+	(void)state;
+	char key[100];
+	unsigned char proof[SECRET_PROOF_SIZE];
+	memset(key, 'x', sizeof key);
+	struct secret *secret = secret_of((struct slice){key, sizeof key});
+	memset(key, 0, sizeof key); /* as callers do */
+	for (size_t size = 0; size <= sizeof key; size += 10) {
+		secret_prove(secret, "before", (struct slice){key, size}, proof);
+		secret_prove(secret, "label", (struct slice){NULL, 0}, proof);
+		assert_proof(proof, "dc5dd5ba63a08ae411a20ffc3f497d7d00295dfc5b0451f88aa6109330da544a");
+	}
+	secret_destroy(secret);
+}
+
 static void blanks_around_the_text_do_not_count(void **state)
 {
 	(void)state;
@@ -100,6 +117,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(proof_is_hmac_sha256),
 		cmocka_unit_test(token_is_what_openssl_makes_of_the_secret),
+		cmocka_unit_test(proof_is_the_same_whatever_was_proved_before),
 		cmocka_unit_test(blanks_around_the_text_do_not_count),
 		cmocka_unit_test(secret_of_a_wrong_size_is_refused),
 		cmocka_unit_test(proof_of_anything_else_is_none),
