@@ -13,7 +13,6 @@
 #define REGIONS_MAX 1024
 #define TRUNCATION SIZE_MAX
 #define IN_CONTENT SIZE_MAX
-#define ROOM (4u << 20) /* of a new file: it grows without being moved, and what is not touched costs nothing */
 
 /* A write, or a truncation to `offset`, that was not synced. */
 struct change {
@@ -470,9 +469,6 @@ static int vfs_open(sqlite3_vfs *base, const char *name, sqlite3_file *ret_file,
 		file = mem_zero(sizeof *file);
 		file->name = mem_string(name);
 		file->vfs = vfs;
-		buffer_reserve(&file->content, ROOM);
-		if (!vfs->reliable)
-			buffer_reserve(&file->durable, ROOM);
 		LIST_INSERT_HEAD(&vfs->files, file, link);
 	}
 	file->handles++;
