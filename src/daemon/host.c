@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -163,6 +164,23 @@ static void host_watch(struct host *host)
 
 enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_FOR_GOOD };
 
+/* What goes from one node of a process to the next. */
+struct daemon_state {
+	struct config *config;
+	int signals;
+	struct stat socket; /* as the last node left it; no socket: there was none yet */
+};
+
+/* Who was let in by the mode or the group of the socket, as the service does it once after the start, is not locked out by the next one. */
+static void let_in_again(const struct host *host, const struct stat *before)
+{
+	if (!S_ISSOCK(before->st_mode))
+		return;
+	if (lchown(host->socket_path, (uid_t)-1, before->st_gid) != 0 || chmod(host->socket_path, before->st_mode & ACCESSPERMS) != 0)
+		log_write(LOG_WARNING, "node", "%s is for this user alone now: it cannot get the group and mode that it had: %s",
+		          host->socket_path, strerror(errno));
+}
+
 /* Not all that fails on a full disk says so: SQLite does not when it cannot make a file. */
 static bool failed_without_room(const struct host *host)
 {
@@ -170,14 +188,16 @@ static bool failed_without_room(const struct host *host)
 }
 
 /* One node, from what is on the disk to its end; nothing of it is kept. The code of `error` is 0 when it was stopped as asked. */
-static enum ending live(struct config *config, int signals, struct error *error)
+static enum ending live(struct daemon_state *state, struct error *error)
 {
-	struct host host = {.config = config, .signals = signals, .lock = -1, .node_due_at = MSEC_NEVER};
+	struct config *config = state->config;
+	struct host host = {.config = config, .signals = state->signals, .lock = -1, .node_due_at = MSEC_NEVER};
 	enum ending ending = ENDED_UNOPENED;
 	host.catalog_path = mem_format("%s/catalog.db", config->data_dir);
 	host.socket_path = mem_format("%s/clusterd.sock", config->data_dir);
 	error->code = host_open(&host, error);
 	if (error->code == 0) {
+		let_in_again(&host, &state->socket);
 		host_watch(&host);
 		node_start(host.node);
 		discovery_start(host.discovery);
@@ -185,6 +205,8 @@ static enum ending live(struct config *config, int signals, struct error *error)
 		loop_run(host.loop);
 		node_settle(host.node); /* unless it has failed: a start is quicker then, no more */
 		*error = host.failure;
+		if (lstat(host.socket_path, &state->socket) != 0)
+			state->socket.st_mode = 0;
 		ending = !host.stopping && failed_without_room(&host) ? ENDED_WITHOUT_ROOM : ENDED_FOR_GOOD;
 	}
 	host_close(&host);
@@ -204,8 +226,9 @@ static int check_still_there(const char *directory, struct error *error)
 
 /* Starts nodes until one has lived, or cannot for another reason than its disk. Whether there is room only a start can tell: it may
  * end a task that has filled the disk, and a quota is not seen in what is free. */
-static enum ending live_again(struct config *config, int signals, struct error *error)
+static enum ending live_again(struct daemon_state *state, struct error *error)
 {
+	const struct config *config = state->config;
 	struct error said = {0};
 	enum ending ending;
 	do {
@@ -218,19 +241,19 @@ static enum ending live_again(struct config *config, int signals, struct error *
 			return ENDED_FOR_GOOD;
 		while (waitpid(-1, NULL, WNOHANG) > 0) /* the children of the last one */
 			continue;
-		ending = live(config, signals, error);
+		ending = live(state, error);
 	} while (ending == ENDED_UNOPENED && (error->code == ERR_NO_SPACE || error->code == ERR_IO));
 	return ending;
 }
 
 int host_run(struct config *config, struct error *error)
 {
-	int signals = signals_open();
-	if (signals < 0)
+	struct daemon_state state = {.config = config, .signals = signals_open()};
+	if (state.signals < 0)
 		return error_set(error, ERR_IO, "signals cannot be watched: %s", strerror(errno));
-	enum ending ending = live(config, signals, error);
+	enum ending ending = live(&state, error);
 	while (ending == ENDED_WITHOUT_ROOM)
-		ending = live_again(config, signals, error);
-	close(signals);
+		ending = live_again(&state, error);
+	close(state.signals);
 	return error->code;
 }

@@ -45,15 +45,21 @@ instance=$(ctl workflow start Waits)
 job=$(ctl submit /bin/sh -- -c "echo began >>$work/task; while [ -e $work/task ] && [ ! -e $work/enough ]; do sleep 0.1; done")
 until_true "a call and a task run" test -e "$work/called" -a -e "$work/task"
 takes kept 0 || fail "a key is refused"
+chmod g+rw "$data/clusterd.sock" # as the service does, once
+chgrp 1 "$data/clusterd.sock" 2>/dev/null
+may_connect() { stat -c '%a %g' "$data/clusterd.sock"; }
+allowed=$(may_connect)
 
 for round in 1 2; do
 	fill
 	until_true "a start fails, too" start_has_failed
 	until_true "nothing is left of either" holds_nothing
+	has "who asks is told of the disk" "$(ctl --timeout 1s kv get kept 2>&1)" "disk is nearly full"
 	kill -HUP "$node"
 	rm "$data/filler"
 	until_true "it takes writes again, round $round" takes again yes
 	same "in the same process" "$(cat "$data/lock")" "$node"
+	same "who was let in still is" "$(may_connect)" "$allowed"
 	same "what was acknowledged is there" "$(ctl kv get kept)" $((round - 1))
 	takes kept "$round" || fail "a key is refused"
 done
@@ -67,6 +73,7 @@ stop_node
 ok "it can be stopped while it waits"
 
 rm "$data/filler"
+same "of a disk with room nothing is said" "$(ctl --timeout 1s kv get kept 2>&1 | grep -c "nearly full")" 0
 start_node
 fill
 mount -t tmpfs -o size=200m none "$data"

@@ -4,17 +4,21 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "lang/parser.h"
+#include "net/address.h"
 #include "net/child.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <libgen.h>
 #include <locale.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define WORDS_MAX 4096
+#define LITTLE_ROOM (64u << 20)
 
 /* --- errors -------------------------------------------------------------------------------------------------------- */
 
@@ -65,6 +69,22 @@ struct client_options client_options_of(const struct context *context)
 	};
 }
 
+/* A daemon whose node a full disk has ended runs on, and has no socket meanwhile. */
+static void tell_of_full_disk(const char *socket)
+{
+	struct statvfs disk;
+	char *path = mem_string(socket);
+	const char *directory = dirname(path);
+	if (statvfs(directory, &disk) == 0) {
+		unsigned long long room = (unsigned long long)disk.f_bavail * disk.f_frsize;
+		bool no_files = disk.f_files != 0 && disk.f_favail == 0;
+		if (room < LITTLE_ROOM || no_files)
+			fprintf(stderr, "Its disk is nearly full (%llu MiB are free in %s%s): a node that cannot write is down until "
+			                "there is room.\n", room >> 20, directory, no_files ? ", and no inode" : "");
+	}
+	mem_free(path);
+}
+
 int need_client(struct context *context)
 {
 	struct client_options options = client_options_of(context);
@@ -80,6 +100,8 @@ int need_client(struct context *context)
 		                "--token-file FILE, or CLUSTERD_TOKEN.\n");
 		return code;
 	}
+	if (address_is_file(context->address))
+		tell_of_full_disk(context->address);
 	fprintf(stderr, "Is clusterd running? Say where with --data-dir DIR, --address HOST:PORT or CLUSTERD_ADDRESS.\n");
 	return EXIT_UNREACHABLE;
 }
