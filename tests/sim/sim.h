@@ -362,6 +362,7 @@ void machines_lost(struct server *server);   /* with its disks: another machine 
 void machines_left(struct server *server);
 uint32_t machines_present(const struct sim *sim);
 bool machines_spread(const struct sim *sim); /* votes, over the data centres */
+void machines_explain(struct sim *sim); /* fails when nobody leads, and says whose votes each server counts on */
 struct server *machines_some(struct sim *sim);
 bool server_stays(const struct server *server); /* it is not gone */
 bool server_has_log(const struct server *server); /* nor an agent */

@@ -99,6 +99,26 @@ bool machines_spread(const struct sim *sim)
 	return (learners[1] == 0 || votes[0] < votes[1] + 2) && (learners[0] == 0 || votes[1] < votes[0] + 2);
 }
 
+void machines_explain(struct sim *sim)
+{
+	struct buffer *text = &sim->scratch;
+	buffer_clear(text);
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		const struct server *server = sim->servers[i];
+		if (!server_has_log(server) || !server_is_up(server))
+			continue;
+		if (server->node->leader)
+			return;
+		buffer_format(text, "; the voters of %s:", server->name);
+		for (uint32_t j = 0; j < sim->server_count; j++) {
+			const struct server *voter = sim->servers[j];
+			if (has_vote(server, voter->vote.node_id))
+				buffer_format(text, " %s%s", voter->name, server_stays(voter) ? "" : " (gone)");
+		}
+	}
+	sim_fail(sim, "nobody leads, though nothing fails any more%s", buffer_string(text));
+}
+
 /* One voter may be lost for good, now or until what is damaged is noticed: the others are still most of them, and nobody is about to take
  * his vote away. */
 static bool bears_a_loss(const struct sim *sim)

@@ -143,6 +143,18 @@ static void step(struct sim *sim)
 	}
 }
 
+/* Why things do not come to their end, though nothing fails. The cause goes first: without a leader any table may be behind. */
+static void explain(struct sim *sim)
+{
+	machines_explain(sim);
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		if (server_is_up(sim->servers[i]) && !sim->servers[i]->agent)
+			audit_end(sim->servers[i]);
+	}
+	jobs_explain(sim);
+	topics_explain(sim);
+}
+
 static void run_steps(struct sim *sim, bool (*done)(const struct sim *sim), msec limit, const char *what)
 {
 	msec begun = sim->now;
@@ -154,17 +166,11 @@ static void run_steps(struct sim *sim, bool (*done)(const struct sim *sim), msec
 		last = sim->now;
 		if (spins > SPINS_MAX * sim->server_count)
 			sim_fail(sim, "the nodes turn without end, though no time passes");
-		if (sim->now - begun > limit) {
-			for (uint32_t i = 0; i < sim->server_count && sim->calm; i++) {
-				if (server_is_up(sim->servers[i]) && !sim->servers[i]->agent)
-					audit_end(sim->servers[i]);
-			}
-			if (sim->calm)
-				jobs_explain(sim);
-			if (sim->calm)
-				topics_explain(sim);
-			sim_fail(sim, "%s is not over after %lld ms", what, (long long)limit);
-		}
+		if (sim->now - begun <= limit)
+			continue;
+		if (sim->calm)
+			explain(sim);
+		sim_fail(sim, "%s is not over after %lld ms", what, (long long)limit);
 	}
 }
 
