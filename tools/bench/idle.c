@@ -8,6 +8,7 @@
 /* What a node takes while nothing happens. */
 
 #define SETTLE_MS 2000 /* until it has done what it does behind a change: checkpoint, a mark in the log */
+#define COMPARED_MS 5000 /* a new cluster compares its tables after this time, and then once a day */
 #define SLEEPERS 100000
 #define IN_FLIGHT 1024
 
@@ -52,7 +53,7 @@ static int idle_group(struct bench *bench, const char *name, struct error *error
 	double most_us = 0, resident = 0, own = 0;
 	int code = bench_start_group(bench, nodes, error);
 	if (code == 0) {
-		pause_us(SETTLE_MS * 1000);
+		pause_us((COMPARED_MS + SETTLE_MS) * 1000);
 		double begin_us = clock_us();
 		for (int i = 0; i < NODE_GROUP; i++)
 			begun_us[i] = process_cpu_us(node_pid(nodes[i]));
