@@ -10,7 +10,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* The key is given to OpenSSL once: to look the algorithms up and take a key in costs several times the proof of a datagram. */
+/* The key is given to OpenSSL once: HMAC() would look the algorithms up, and take the key in, for each datagram. */
 struct secret {
 	EVP_MAC_CTX *hmac;
 };
