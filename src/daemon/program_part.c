@@ -1,6 +1,7 @@
 #include "daemon/programs_internal.h"
 
 #include "base/memory.h"
+#include "store/room.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,7 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define ROOM_LEFT ((uint64_t)128 << 20) /* bytes of the disk that a program never takes */
@@ -82,7 +82,7 @@ static int fails(const char *what, const struct part *part, struct error *error)
 static int make(struct part *part, struct error *error)
 {
 	struct statvfs room;
-	if (statvfs(part->directory, &room) == 0 && (uint64_t)room.f_bavail * room.f_frsize < part->size + ROOM_LEFT)
+	if (statvfs(part->directory, &room) == 0 && room_bytes(&room) < part->size + ROOM_LEFT)
 		return error_set(error, ERR_NO_SPACE, "the disk has no room for a program of %" PRIu64 " bytes", part->size);
 	part->file = open(part->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (part->file < 0)

@@ -5,6 +5,7 @@
 #include "catalog/copy.h"
 #include "coordinator/machine.h"
 #include "net/jobs.h"
+#include "store/room.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -13,7 +14,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define HELD_TOLD 12 /* it is said each so many times that it still waits */
@@ -224,7 +224,7 @@ int snapshots_copy(const char *catalog_path, const char *destination, struct err
 	struct stat catalog;
 	struct statvfs disk;
 	if (stat(catalog_path, &catalog) == 0 && statvfs(catalog_path, &disk) == 0 &&
-	    (uint64_t)disk.f_bavail * disk.f_frsize < (uint64_t)catalog.st_size + ROOM_LEFT)
+	    room_bytes(&disk) < (uint64_t)catalog.st_size + ROOM_LEFT)
 		return error_set(error, ERR_NO_SPACE, "the disk has no room for a copy of the catalog, which has %lld MiB",
 		                 (long long)catalog.st_size >> 20);
 	return catalog_copy(catalog_path, destination, error);
@@ -320,7 +320,7 @@ static int check_room(const struct snapshot_job *job, struct error *error)
 	if (stat(snapshots->catalog_path, &catalog) != 0 || fstatvfs(snapshots->in, &disk) != 0)
 		return 0; /* writing it will tell */
 	uint64_t growth = size > (uint64_t)catalog.st_size ? size - (uint64_t)catalog.st_size : 0;
-	if ((uint64_t)disk.f_bavail * disk.f_frsize >= 2 * size + growth + ROOM_LEFT)
+	if (room_bytes(&disk) >= 2 * size + growth + ROOM_LEFT)
 		return 0;
 	return error_set(error, ERR_NO_SPACE, "the disk has no room to take over the catalog, which has %" PRIu64 " MiB", size >> 20);
 }

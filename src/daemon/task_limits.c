@@ -9,7 +9,7 @@
 #include "net/jobs.h"
 #include "net/processes.h"
 #include "net/strays.h"
-#include "store/fs.h"
+#include "store/room.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -198,8 +198,8 @@ static bool has_room(const char *directory, bool *ret_lacks_files)
 	struct statvfs status;
 	if (statvfs(directory, &status) != 0)
 		return true;
-	*ret_lacks_files = fs_lacks_files(&status);
-	return !*ret_lacks_files && (uint64_t)status.f_bavail * status.f_frsize >= START_ROOM;
+	*ret_lacks_files = room_lacks_files(&status);
+	return !*ret_lacks_files && room_bytes(&status) >= START_ROOM;
 }
 
 static void remove_tree(char *path)

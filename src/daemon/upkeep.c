@@ -1,6 +1,7 @@
 #include "daemon/upkeep.h"
 
 #include "base/log.h"
+#include "store/room.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,8 +11,7 @@
 #define CHECKPOINT_LOG_BYTES (32u << 20) /* … or of the log: behind a checkpoint it can let go of what the catalog has */
 #define WAL_WARNING_BYTES (256u << 20)
 #define WAL_BUSY_BYTES (1024u << 20)
-#define DISK_RESERVE_BYTES (64u << 20) /* less is free: nothing new is begun */
-#define DISK_RETURN_BYTES (8u << 20)   /* to give room back takes some first */
+#define DISK_RETURN_BYTES (8u << 20) /* to give room back takes some first */
 
 static bool has_grown(uint64_t size, uint64_t *from, uint64_t by)
 {
@@ -53,9 +53,9 @@ static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal
 	ret_refusal[0] = '\0';
 	if (room == 0)
 		snprintf(ret_refusal, size, "the disk is nearly full: it takes no more files");
-	else if (room > 0 && room < DISK_RESERVE_BYTES)
+	else if (room > 0 && room < ROOM_RESERVE_BYTES)
 		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB are free, %u are kept in reserve",
-		         (long long)room >> 20, DISK_RESERVE_BYTES >> 20);
+		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20);
 	else if (wal > WAL_BUSY_BYTES)
 		snprintf(ret_refusal, size, "catalog.db-wal has %" PRIu64 " MiB: a reader of the catalog does not end", wal >> 20);
 }
@@ -63,7 +63,7 @@ static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal
 /* What was deleted leaves room in the catalog's file. A full disk needs it; a checkpoint then cuts the file. */
 static void return_room(struct upkeep *upkeep, int64_t room)
 {
-	if (room >= DISK_RETURN_BYTES && room < DISK_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
+	if (room >= DISK_RETURN_BYTES && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
 	    node_return_pages(upkeep->node))
 		disk_checkpoint(upkeep->disk);
 }

@@ -8,9 +8,6 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/statvfs.h>
-
-#define FS_FILES_RESERVE 1000 /* the node makes few, but must be able to */
 
 struct fs;
 struct fs_file; /* open for reading and writing */
@@ -38,12 +35,6 @@ struct fs_operations {
 struct fs {
 	const struct fs_operations *operations;
 };
-
-/* Whether it takes hardly any new file, however many bytes are free. Those that have no such limit tell of 0 files. */
-static inline bool fs_lacks_files(const struct statvfs *status)
-{
-	return status->f_files > 0 && status->f_favail < FS_FILES_RESERVE;
-}
 
 /* The real one, on an existing directory. 0 or a negative errno. */
 int fs_posix_create(const char *directory, struct fs **ret_fs);

@@ -1,6 +1,7 @@
 #include "store/fs.h"
 
 #include "base/memory.h"
+#include "store/room.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -194,11 +195,7 @@ static int64_t posix_free_space(struct fs *fs)
 	struct statvfs status;
 	if (fstatvfs(directory_of(fs), &status) < 0)
 		return -errno;
-	if (fs_lacks_files(&status))
-		return 0;
-	if (status.f_frsize != 0 && status.f_bavail > (uint64_t)INT64_MAX / status.f_frsize)
-		return INT64_MAX;
-	return (int64_t)(status.f_bavail * status.f_frsize);
+	return room_lacks_files(&status) ? 0 : (int64_t)room_bytes(&status);
 }
 
 static void posix_destroy(struct fs *fs)

@@ -74,6 +74,9 @@ ok "it can be stopped while it waits"
 
 rm "$data/filler"
 same "of a disk with room nothing is said" "$(ctl --timeout 1s kv get kept 2>&1 | grep -c "nearly full")" 0
+mount -o remount,nr_inodes=500 "$data"
+has "one is full when the node would say so" "$(ctl --timeout 1s kv get kept 2>&1)" "it takes no more files"
+mount -o remount,nr_inodes=100000 "$data"
 start_node
 fill
 mount -t tmpfs -o size=200m none "$data"

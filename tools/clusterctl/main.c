@@ -6,6 +6,7 @@
 #include "lang/parser.h"
 #include "net/address.h"
 #include "net/child.h"
+#include "store/room.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,11 +15,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define WORDS_MAX 4096
-#define LITTLE_ROOM (64u << 20)
 
 /* --- errors -------------------------------------------------------------------------------------------------------- */
 
@@ -76,11 +75,11 @@ static void tell_of_full_disk(const char *socket)
 	char *path = mem_string(socket);
 	const char *directory = dirname(path);
 	if (statvfs(directory, &disk) == 0) {
-		unsigned long long room = (unsigned long long)disk.f_bavail * disk.f_frsize;
-		bool no_files = disk.f_files != 0 && disk.f_favail == 0;
-		if (room < LITTLE_ROOM || no_files)
+		unsigned long long room = room_bytes(&disk);
+		bool no_files = room_lacks_files(&disk);
+		if (room < ROOM_RESERVE_BYTES || no_files)
 			fprintf(stderr, "Its disk is nearly full (%llu MiB are free in %s%s): a node that cannot write is down until "
-			                "there is room.\n", room >> 20, directory, no_files ? ", and no inode" : "");
+			                "there is room.\n", room >> 20, directory, no_files ? ", but it takes no more files" : "");
 	}
 	mem_free(path);
 }
