@@ -66,7 +66,8 @@ struct clusterd_publisher;
  * would listen to other machines, and the client has no token. */
 int clusterd_publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options,
                               struct clusterd_publisher **ret_publisher, struct clusterd_error *error);
-/* Who was to get something and has not got it never gets it: see clusterd_publisher_flush. */
+/* Who was to get something and has not got it never gets it: see clusterd_publisher_flush. Its name is given back, and nobody waits
+ * for that: see clusterd_publisher_withdraw. */
 void clusterd_publisher_destroy(struct clusterd_publisher *publisher);
 /* Where it is reached. */
 const char *clusterd_publisher_address(const struct clusterd_publisher *publisher);
@@ -81,6 +82,9 @@ int clusterd_publisher_advance(struct clusterd_publisher *publisher, uint64_t fr
 int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* Blocks until the system has taken all for each subscriber that is there. CLUSTERD_ERR_TIMEOUT. */
 int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
+/* Gives its name back, for good, and blocks until another one can publish it; the subscribers that it has stay. After an error
+ * (CLUSTERD_ERR_TIMEOUT) the name may be taken for ten more seconds in which the cluster has a leader. */
+int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 
 struct clusterd_publisher_figures {
 	size_t size;
@@ -177,7 +181,7 @@ int clusterd_collection_change(struct clusterd_collection *collection, const voi
 int clusterd_collection_commit(struct clusterd_collection *collection, uint64_t *ret_time, struct clusterd_error *error);
 /* What was changed and not committed counts. */
 int64_t clusterd_collection_count(const struct clusterd_collection *collection, const void *data, size_t size);
-/* For its address, to wait, to flush, for figures; goes with the collection. */
+/* For its address, to wait, to flush, to withdraw, for figures; goes with the collection. */
 struct clusterd_publisher *clusterd_collection_publisher(const struct clusterd_collection *collection);
 
 /* --- services ------------------------------------------------------------------------------------------------------ */
@@ -209,6 +213,8 @@ struct clusterd_service_options {
 /* As clusterd_publisher_create. */
 int clusterd_service_announce(struct clusterd_client *client, const struct clusterd_service_options *options,
                               struct clusterd_service **ret_service, struct clusterd_error *error);
+/* As clusterd_publisher_withdraw; the callers that it has stay. */
+int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error);
 /* What was not answered is answered by the end of the connection. */
 void clusterd_service_destroy(struct clusterd_service *service);
 const char *clusterd_service_address(const struct clusterd_service *service);

@@ -1,6 +1,7 @@
 #include "client/listing.h"
 
 #include "base/memory.h"
+#include "client/session.h"
 
 #define RETRY_MS 500
 
@@ -76,6 +77,21 @@ struct listing *listing_create(struct clusterd_client *client, const struct clus
 	listing->context = context;
 	publish(listing);
 	return listing;
+}
+
+int listing_withdraw(struct listing *listing, int timeout_ms, struct clusterd_error *error)
+{
+	if (listing == NULL)
+		return 0;
+	struct clusterd_session *session = listing->session;
+	listing->session = NULL;
+	listing_destroy(listing);
+	if (session == NULL)
+		return 0;
+	session->told = NULL;
+	int code = clusterd_session_id(session) != 0 ? clusterd_session_close(session, timeout_ms, error) : 0;
+	clusterd_session_destroy(session);
+	return code;
 }
 
 void listing_destroy(struct listing *listing)

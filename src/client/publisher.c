@@ -465,6 +465,13 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 	return code == 0 ? 0 : client_say(error, &failure);
 }
 
+int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error)
+{
+	struct listing *listing = publisher->listing;
+	publisher->listing = NULL;
+	return listing_withdraw(listing, timeout_ms, error);
+}
+
 void clusterd_publisher_figures(const struct clusterd_publisher *publisher, struct clusterd_publisher_figures *figures)
 {
 	const struct feed *feed;

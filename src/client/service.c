@@ -272,6 +272,13 @@ size_t clusterd_service_callers(const struct clusterd_service *service)
 	return service->caller_count;
 }
 
+int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error)
+{
+	struct listing *listing = service->listing;
+	service->listing = NULL;
+	return listing_withdraw(listing, timeout_ms, error);
+}
+
 void clusterd_service_destroy(struct clusterd_service *service)
 {
 	struct clusterd_service_request *request;

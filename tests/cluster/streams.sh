@@ -217,19 +217,37 @@ exec 4>&-
 ask service call nobody 1 2>"$work/call.log" && fail "a service that is not there answers"
 has "a service that is not there" "$(cat "$work/call.log")" "nobody"
 same "the other one answers still" "$(ask service call echo 2)" 2
-kill -TERM "$echo"
-wait "$echo" 2>/dev/null
-same "who is asked to end says so" $? 143
-ask topic lookup echo 2>"$work/call.log" && fail "a service that was ended is still published"
-has "and leaves its name to the next one at once" "$(cat "$work/call.log")" 'there is no topic "echo"'
+# Ends PID while the log is slow, since the followers are held: whoever asks once it has ended must not find NAME. Its exit code is in $code.
+leaves_its_name() { # WHAT PID NAME
+	local name held=()
+	until_true "there is a leader" agree a b c
+	for name in $(others_of "$leader"); do held+=("${pid_of[$name]}"); done
+	kill -STOP "${held[@]}"
+	kill -TERM "$2"
+	(sleep 0.15 && kill -CONT "${held[@]}") &
+	wait "$2" 2>/dev/null
+	code=$?
+	of "$leader" topic lookup "$3" 2>"$work/call.log" && fail "$1 has ended, and its topic is still there"
+	has "$1 leaves its name to the next one at once" "$(cat "$work/call.log")" "there is no topic \"$3\""
+	wait $!
+}
+leaves_its_name "a service" "$echo" echo
+same "who is asked to end says so" $code 143
 open_pipe 4 more
 talk topic publish more <"$work/more" 2>"$work/more.log" &
 more=$!
 until_true "a topic is published" says "$work/more.log" '^published at'
+leaves_its_name "a publisher" "$more" more
+talk --timeout 1s topic publish more <"$work/more" 2>"$work/again.log" &
+more=$!
+until_true "the next one has it" says "$work/again.log" '^published at'
+kill -STOP "${pid_of[@]}"
 kill -TERM "$more"
 wait "$more" 2>/dev/null
-ask topic lookup more 2>"$work/call.log" && fail "a topic whose publisher was ended is still there"
-has "so does a publisher" "$(cat "$work/call.log")" 'there is no topic "more"'
+code=$?
+kill -CONT "${pid_of[@]}"
+same "without a node that answers it ends all the same" $code 143
+has "and says what is left" "$(cat "$work/again.log")" '"more" may stay published'
 exec 4>&-
 
 # --- a collection (24)

@@ -64,6 +64,9 @@ int report(struct context *context);
 int report_failure(struct context *context, const struct clusterd_error *failure);
 /* How long a command that ends by itself may take, as libclusterd has it. */
 int timeout_of(const struct context *context);
+/* How long a command that ends waits for the cluster to take back the name that it has published; and what it says when that was in vain. */
+int withdrawal_timeout_of(const struct context *context);
+void warn_not_withdrawn(const char *topic, const struct clusterd_error *failure);
 /* A query; 0: its rows are in `ret_reply`, else it was told, and this is the exit code. */
 int ask_query(struct context *context, const char *sql, const char *const *parameters, size_t count, struct reply *ret_reply);
 /* A query whose rows are printed; parameters for its ?1, … */

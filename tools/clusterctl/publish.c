@@ -185,7 +185,7 @@ static uint64_t own_allocation(void)
 
 /* Whoever interrupts it has not ended the stream: another publisher may go on with it at once. Subscribers take the end of it in their own
  * time, as they do all before it. */
-static int finish(struct feeder *feeder)
+static int finish(struct feeder *feeder, const char *topic)
 {
 	struct context *context = feeder->context;
 	int timeout = context->timeout_given ? timeout_of(context) : CLUSTERD_NO_TIMEOUT;
@@ -195,6 +195,8 @@ static int finish(struct feeder *feeder)
 	if (feeder->failed ||
 	    (!feeder->interrupted && clusterd_publisher_flush(feeder->publisher, timeout, &feeder->error) != 0))
 		code = report_failure(context, &feeder->error);
+	if (clusterd_publisher_withdraw(feeder->publisher, withdrawal_timeout_of(context), &feeder->error) != 0)
+		warn_not_withdrawn(topic, &feeder->error);
 	if (feeder->collection != NULL)
 		clusterd_collection_destroy(feeder->collection);
 	else
@@ -232,7 +234,7 @@ static int publish(struct context *context, const struct arguments *arguments,
 		return report_failure(context, &feeder.error);
 	feeder.interrupt = interrupt_open();
 	feed(&feeder);
-	return finish(&feeder);
+	return finish(&feeder, options->topic);
 }
 
 int run_topic_publish(struct context *context, const struct arguments *arguments)

@@ -197,6 +197,9 @@ int run_service_announce(struct context *context, const struct arguments *argume
 		return EXIT_FAILED;
 	}
 	serve(&server);
+	struct clusterd_error failure;
+	if (clusterd_service_withdraw(server.service, withdrawal_timeout_of(context), &failure) != 0)
+		warn_not_withdrawn(options.topic, &failure);
 	clusterd_service_destroy(server.service);
 	code = end_child(&server);
 	int interrupted = interrupt_close(server.interrupt);

@@ -5,7 +5,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Topics: listed, looked up. */
+/* Topics: listed, looked up, given back. */
+
+#define WITHDRAWAL_MS 3000 /* outlasts a change of the leader */
+
+int withdrawal_timeout_of(const struct context *context)
+{
+	return context->timeout_given ? timeout_of(context) : WITHDRAWAL_MS;
+}
+
+void warn_not_withdrawn(const char *topic, const struct clusterd_error *failure)
+{
+	fprintf(stderr, "clusterctl: \"%s\" may stay published until the cluster has missed it for 10 s: %s\n", topic,
+	        failure->text);
+}
 
 int run_topic_list(struct context *context, const struct arguments *arguments)
 {
