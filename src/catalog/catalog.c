@@ -21,6 +21,8 @@
 #define STRING_(x) #x
 #define STRING(x) STRING_(x)
 
+#define SET_APPLICATION_ID "PRAGMA application_id = " STRING(SCHEMA_APPLICATION_ID)
+
 /* --- opening ------------------------------------------------------------------------------------------------------ */
 
 static int run(struct catalog *catalog, const char *sql, const char *action)
@@ -82,7 +84,7 @@ static int migrate(struct catalog *catalog, int64_t version)
 		return 0;
 	int result = run(catalog, "BEGIN IMMEDIATE", "migrate");
 	if (result == 0 && version == 0)
-		result = run(catalog, "PRAGMA application_id = " STRING(SCHEMA_APPLICATION_ID), "migrate");
+		result = run(catalog, SET_APPLICATION_ID, "migrate");
 	while (result == 0 && version < CATALOG_SCHEMA_VERSION)
 		result = run(catalog, schema_migration((int)++version), "migrate");
 	if (result == 0)
@@ -121,17 +123,9 @@ static int note_wal_size(void *context, sqlite3 *database, const char *name, int
 	return SQLITE_OK;
 }
 
-/* NULL: there is none so far. */
-static sqlite3_file *wal_file(const struct catalog *catalog)
-{
-	sqlite3_file *file = NULL;
-	int code = sqlite3_file_control(catalog->database, "main", SQLITE_FCNTL_JOURNAL_POINTER, &file);
-	return code == SQLITE_OK && file != NULL && file->pMethods != NULL ? file : NULL;
-}
-
 static void find_wal_size(struct catalog *catalog)
 {
-	sqlite3_file *file = wal_file(catalog);
+	sqlite3_file *file = sqlite_wal_file(catalog->database);
 	sqlite3_int64 size = 0;
 	if (file != NULL && file->pMethods->xFileSize(file, &size) == SQLITE_OK)
 		catalog->wal_size = (uint64_t)size;
@@ -143,7 +137,7 @@ static void find_wal_size(struct catalog *catalog)
  * meanwhile is not waited for. */
 static int empty_wal(struct catalog *catalog)
 {
-	sqlite3_file *file = wal_file(catalog);
+	sqlite3_file *file = sqlite_wal_file(catalog->database);
 	find_wal_size(catalog);
 	if (catalog->wal_size == 0)
 		return 0;
@@ -155,9 +149,8 @@ static int empty_wal(struct catalog *catalog)
 	sqlite3_busy_timeout(catalog->database, BUSY_TIMEOUT_MS);
 	if ((code & 0xFF) == SQLITE_BUSY)
 		return 0;
-	file = wal_file(catalog);
-	if (code == SQLITE_OK && file != NULL)
-		code = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL);
+	if (code == SQLITE_OK)
+		code = sqlite_sync_wal(catalog->database);
 	if (code != SQLITE_OK)
 		return catalog_failure(catalog, code, "empty the WAL of");
 	catalog->wal_size = 0;
@@ -258,11 +251,23 @@ const char *catalog_error(const struct catalog *catalog)
 
 /* --- transactions ------------------------------------------------------------------------------------------------- */
 
+/* When nobody else has, behind catalog_wal_restart. */
+static int sync_wal(struct catalog *catalog)
+{
+	int code = sqlite_sync_wal(catalog->database);
+	if (code != SQLITE_OK)
+		return catalog->failed = catalog_failure(catalog, code, "sync the WAL of");
+	catalog_wal_synced(catalog);
+	return 0;
+}
+
 int catalog_begin(struct catalog *catalog)
 {
 	sqlite3_stmt *statement;
 	assert(!catalog->in_transaction);
 	int result = statement_get(catalog, STATEMENT_BEGIN, &statement);
+	if (result == 0 && catalog->wal_unsynced)
+		result = sync_wal(catalog);
 	if (result != 0)
 		return result;
 	int code = sqlite3_step(statement);
@@ -345,9 +350,40 @@ uint64_t catalog_wal_size(const struct catalog *catalog)
 	return catalog->wal_size;
 }
 
-void catalog_wal_moved(struct catalog *catalog)
+/* SQLite syncs the new header first because later frames could reach the disk before it: the former header would then count with a
+ * beginning of the former frames, which would be read over the newer pages of the file. That takes a second frame. With the first one alone
+ * overwritten, the disk has the former WAL whole, or none of it counts, and either is what the file has. So this transaction is one page.
+ * To cut the WAL would leave such a beginning, too: one that is too long is left to the next transaction, and to SQLite's sync. */
+int catalog_wal_restart(struct catalog *catalog)
 {
-	catalog->wal_size = 0;
+	if (catalog->failed != 0 || catalog->in_transaction || catalog->wal_size == 0)
+		return catalog->failed;
+	catalog->wal_size = UINT64_MAX; /* unless it can be found */
+	find_wal_size(catalog);
+	if (catalog->wal_size > WAL_SIZE_KEPT) {
+		catalog->wal_size = 0;
+		return 0;
+	}
+	uint64_t one_frame = WAL_HEADER_SIZE + WAL_FRAME_HEADER_SIZE + catalog->page_size;
+	const char *action = "begin anew the WAL of";
+	int result = run(catalog, "PRAGMA synchronous = OFF", action);
+	if (result == 0)
+		result = catalog_begin(catalog);
+	if (result == 0)
+		result = run(catalog, SET_APPLICATION_ID, action);
+	if (result == 0)
+		result = catalog_commit(catalog);
+	if (result == 0)
+		result = run(catalog, "PRAGMA synchronous = NORMAL", action);
+	if (result != 0)
+		return catalog->failed = result; /* nothing is written without that setting */
+	catalog->wal_unsynced = catalog->wal_size == one_frame;
+	return catalog->wal_unsynced;
+}
+
+void catalog_wal_synced(struct catalog *catalog)
+{
+	catalog->wal_unsynced = false;
 }
 
 /* --- meta and settings -------------------------------------------------------------------------------------------- */

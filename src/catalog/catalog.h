@@ -429,8 +429,18 @@ struct recent_change catalog_recent_change(const struct catalog *catalog, uint64
  * while a checkpoint runs (after one beside the writer, so that little is left to move). */
 int catalog_checkpoint(const char *path, uint64_t *ret_applied_index, bool *ret_complete, struct error *error);
 uint64_t catalog_wal_size(const struct catalog *catalog); /* bytes in use; the file itself may be longer */
-/* A checkpoint was complete while no transaction began: nothing of the WAL is in use, until the next one says otherwise. */
-void catalog_wal_moved(struct catalog *catalog);
+/* The transaction that begins the WAL anew waits for a sync of its header (sqlite.org/src/info/ff5be73dee), which a busy disk takes
+ * hundreds of milliseconds for. These three have another thread wait instead.
+ *
+ * Behind a complete checkpoint, while no other connection writes: begins the WAL anew with a transaction that changes nothing and syncs
+ * nothing. 1: it has; 0: there is nothing to begin anew, a reader or an open transaction is in the way, or the WAL is so long that
+ * the next transaction has to cut it; below 0: as catalog_commit.
+ * After 1, no other connection may write before catalog_wal_sync has returned 0; this handle may, and then makes the sync itself. */
+int catalog_wal_restart(struct catalog *catalog);
+/* On a connection of its own, from any one thread. After ERR_IO or ERR_NO_SPACE of the sync nothing more may be written. */
+int catalog_wal_sync(const char *path, struct error *error);
+/* A catalog_wal_sync that began behind the last catalog_wal_restart has returned 0. */
+void catalog_wal_synced(struct catalog *catalog);
 /* XXH3-64 over all rows of all tables in a fixed order: equal on nodes that applied the same log. */
 int catalog_hash(struct catalog *catalog, uint64_t *ret_hash);
 /* The tables as they are when it is opened, to be hashed on any thread while the catalog goes on. Its WAL does not begin anew before the

@@ -1,4 +1,4 @@
-/* Moves the WAL into the file, from another thread than the loop's: on a connection of its own. */
+/* Moves the WAL into the file, or syncs it, from another thread than the loop's: on a connection of its own. */
 #include "catalog/catalog.h"
 #include "catalog/statement.h"
 
@@ -39,16 +39,24 @@ static int checkpoint(sqlite3 *database, uint64_t *ret_index, bool *ret_complete
 	return code;
 }
 
+static int open_beside(const char *path, sqlite3 **ret_database, struct error *error)
+{
+	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, ret_database, error);
+	if (result != 0)
+		return result;
+	sqlite3_busy_timeout(*ret_database, BUSY_TIMEOUT_MS);
+	sqlite3_db_config(*ret_database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+	return 0;
+}
+
 int catalog_checkpoint(const char *path, uint64_t *ret_applied_index, bool *ret_complete, struct error *error)
 {
 	sqlite3 *database;
 	uint64_t index = 0;
 	bool complete = false;
-	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, &database, error);
+	int result = open_beside(path, &database, error);
 	if (result != 0)
 		return result;
-	sqlite3_busy_timeout(database, BUSY_TIMEOUT_MS);
-	sqlite3_db_config(database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
 	/* Pages pass through on their way, they are not read again. */
 	int code = sqlite3_exec(database, "PRAGMA synchronous = NORMAL; PRAGMA cache_size = 16", NULL, NULL, NULL);
 	if (code == SQLITE_OK)
@@ -61,4 +69,19 @@ int catalog_checkpoint(const char *path, uint64_t *ret_applied_index, bool *ret_
 	*ret_applied_index = index;
 	*ret_complete = complete;
 	return 0;
+}
+
+int catalog_wal_sync(const char *path, struct error *error)
+{
+	sqlite3 *database;
+	int result = open_beside(path, &database, error);
+	if (result != 0)
+		return result;
+	int code = sqlite3_exec(database, "PRAGMA schema_version", NULL, NULL, NULL); /* a read opens the WAL */
+	if (code == SQLITE_OK)
+		code = sqlite_sync_wal(database);
+	if (code != SQLITE_OK)
+		result = sqlite_failure(database, code, error, "sync the WAL of", path);
+	sqlite3_close(database);
+	return result;
 }

@@ -199,7 +199,8 @@ int sqlite_failure(sqlite3 *database, int code, struct error *error, const char 
 	int error_code = error_code_of(database, code);
 	int cause = database != NULL ? sqlite3_system_errno(database) : 0;
 	bool system = cause != 0 && ((code & 0xFF) == SQLITE_IOERR || (code & 0xFF) == SQLITE_CANTOPEN);
-	const char *message = database != NULL ? sqlite3_errmsg(database) : sqlite3_errstr(code);
+	bool known = database != NULL && sqlite3_errcode(database) != SQLITE_OK; /* not of a call to one of its files */
+	const char *message = known ? sqlite3_errmsg(database) : sqlite3_errstr(code);
 	error_set(error, error_code, "%s %s: %s (SQLite code %d)%s%s", action, path, message, code, system ? ": " : "",
 	          system ? strerror(cause) : "");
 	return error_caused(error, error_code, system ? cause : 0);
@@ -380,4 +381,17 @@ struct slice column_text(sqlite3_stmt *statement, int index)
 {
 	const char *data = (const char *)sqlite3_column_text(statement, index);
 	return (struct slice){data, (size_t)sqlite3_column_bytes(statement, index)};
+}
+
+sqlite3_file *sqlite_wal_file(sqlite3 *database)
+{
+	sqlite3_file *file = NULL;
+	int code = sqlite3_file_control(database, "main", SQLITE_FCNTL_JOURNAL_POINTER, &file);
+	return code == SQLITE_OK && file != NULL && file->pMethods != NULL ? file : NULL;
+}
+
+int sqlite_sync_wal(sqlite3 *database)
+{
+	sqlite3_file *file = sqlite_wal_file(database);
+	return file != NULL ? file->pMethods->xSync(file, SQLITE_SYNC_NORMAL) : SQLITE_OK;
 }

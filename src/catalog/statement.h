@@ -130,6 +130,7 @@ struct catalog {
 	unsigned int data_version; /* of the file, after our last commit */
 	uint32_t page_size;
 	uint64_t wal_size;
+	bool wal_unsynced;         /* it was begun anew, and the disk may have its former header */
 	struct buffer row;         /* what catalog_instance_read gave out */
 	struct error error;
 };
@@ -147,6 +148,9 @@ int sqlite_read_failure(sqlite3 *database, int code, struct error *error, const 
 void sqlite_set_up(void);
 /* Opens `path` as the plain name of a file, whatever it looks like. */
 int sqlite_open_file(const char *path, int flags, const char *vfs, sqlite3 **ret_database, struct error *error);
+/* The WAL of a connection; NULL: it has not opened one so far. */
+sqlite3_file *sqlite_wal_file(sqlite3 *database);
+int sqlite_sync_wal(sqlite3 *database); /* SQLite's code */
 void recent_row_written(void *context, int operation, const char *database, const char *table, sqlite3_int64 id);
 /* Remembers what the file looks like after a write of our own. */
 void catalog_note_version(struct catalog *catalog);

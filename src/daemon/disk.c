@@ -45,6 +45,7 @@ struct disk {
 	uint64_t bytes;
 	uint64_t checkpoints;
 	bool checkpointing;
+	bool installing;
 	bool preparing;
 	bool idling;
 	bool appended; /* since the last disk_idle */
@@ -564,14 +565,44 @@ void disk_checkpoint(struct disk *disk)
 	jobs_give(disk->keeper, &job_create(disk, checkpoint_run, checkpoint_done)->job);
 }
 
+static void sync_wal_run(struct job *base)
+{
+	struct disk_job *job = (struct disk_job *)base;
+	job->code = catalog_wal_sync(job->disk->catalog_path, &job->error);
+	job->complete = job->code == 0;
+	if (job->code != 0 && disk_lacks_files(&job->error))
+		job->code = 0;
+}
+
+static void sync_wal_done(struct job *base)
+{
+	struct disk_job *job = (struct disk_job *)base;
+	struct disk *disk = job->disk;
+	disk->checkpointing = false;
+	job->log_size = disk->log_size;
+	job->log_first = disk->log_first;
+	if (job_finish(job))
+		disk->handler->wal_synced(disk->context, job->complete);
+	job_release(job);
+}
+
+void disk_sync_wal(struct disk *disk)
+{
+	assert(!disk->checkpointing);
+	disk->checkpointing = true;
+	jobs_give(disk->keeper, &job_create(disk, sync_wal_run, sync_wal_done)->job);
+}
+
 /* --- a copy of another node's catalog ------------------------------------------------------------------------------ */
 
 static void install_run(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
-	do
-		job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
-	while (job_again(job));
+	do {
+		job->code = catalog_wal_sync(job->disk->catalog_path, &job->error); /* one may have been left out */
+		if (job->code == 0)
+			job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
+	} while (job_again(job));
 }
 
 static void reset_run(struct job *base)
@@ -587,6 +618,7 @@ static void reset_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	struct disk *disk = job->disk;
+	disk->installing = false;
 	if (job_finish(job))
 		disk->handler->installed(disk->context);
 	job_release(job);
@@ -613,6 +645,7 @@ void disk_install(struct disk *disk, const char *path, uint64_t index)
 	struct disk_job *job = job_create(disk, install_run, install_done);
 	job->path = mem_string(path);
 	job->last = index;
+	disk->installing = true;
 	jobs_give(disk->keeper, &job->job);
 }
 
@@ -682,6 +715,11 @@ int64_t disk_free_space(struct disk *disk)
 bool disk_checkpointing(const struct disk *disk)
 {
 	return disk->checkpointing;
+}
+
+bool disk_installing(const struct disk *disk)
+{
+	return disk->installing;
 }
 
 uint64_t disk_checkpoints(const struct disk *disk)

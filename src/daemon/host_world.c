@@ -27,9 +27,24 @@ static void disk_entries(void *context, uint64_t tag, const struct wal_record *r
 	node_entries(((struct host *)context)->node, tag, records, count);
 }
 
+static void fail_of_catalog(struct host *host, int code)
+{
+	struct error error = {0};
+	error_set(&error, code, "%s: %s", host->catalog_path, catalog_error(host->catalog));
+	host_fail(host, &error);
+}
+
 static void disk_checkpointed(void *context, bool complete)
 {
-	upkeep_checkpointed(&((struct host *)context)->upkeep, complete);
+	struct host *host = context;
+	int code = upkeep_checkpointed(&host->upkeep, complete);
+	if (code != 0)
+		fail_of_catalog(host, code);
+}
+
+static void disk_wal_synced(void *context, bool synced)
+{
+	upkeep_wal_synced(&((struct host *)context)->upkeep, synced);
 }
 
 static uint64_t disk_needed(void *context)
@@ -52,10 +67,8 @@ static void disk_compacted(void *context, uint64_t index)
 static void disk_installed(void *context)
 {
 	struct host *host = context;
-	struct error error = {0};
 	if (catalog_accept(host->catalog) != 0) {
-		error_set(&error, ERR_IO, "%s: %s", host->catalog_path, catalog_error(host->catalog));
-		host_fail(host, &error);
+		fail_of_catalog(host, ERR_IO);
 		return;
 	}
 	snapshots_installed(host->snapshots);
@@ -68,6 +81,7 @@ const struct disk_handler host_disk_handler = {
 	.identity_saved = disk_identity_saved,
 	.entries = disk_entries,
 	.checkpointed = disk_checkpointed,
+	.wal_synced = disk_wal_synced,
 	.needed = disk_needed,
 	.given = disk_given,
 	.compacted = disk_compacted,

@@ -22,7 +22,7 @@ static bool has_grown(uint64_t size, uint64_t *from, uint64_t by)
 
 /* The catalog's WAL grows with each transaction. A first checkpoint moves it into the file while transactions go on; SQLite begins
  * the WAL anew with the next transaction after everything was moved, so a second one, over the little that has come
- * meanwhile, is made while none begins. */
+ * meanwhile, is made while none begins. Nor does one begin until the WAL's new header is synced, beside the loop. */
 void upkeep_turn(struct upkeep *upkeep)
 {
 	uint64_t wal = catalog_wal_size(upkeep->catalog);
@@ -36,14 +36,32 @@ void upkeep_turn(struct upkeep *upkeep)
 	disk_checkpoint(upkeep->disk);
 }
 
-void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
+static void hold(struct upkeep *upkeep, bool holding)
 {
-	if (upkeep->holding && complete)
-		catalog_wal_moved(upkeep->catalog);
-	upkeep->holding = !upkeep->holding;
-	node_hold(upkeep->node, upkeep->holding);
-	if (upkeep->holding)
+	upkeep->holding = holding;
+	node_hold(upkeep->node, holding);
+}
+
+int upkeep_checkpointed(struct upkeep *upkeep, bool complete)
+{
+	if (!upkeep->holding) {
+		hold(upkeep, true);
 		disk_checkpoint(upkeep->disk);
+		return 0;
+	}
+	int restarted = complete && !disk_installing(upkeep->disk) ? catalog_wal_restart(upkeep->catalog) : 0;
+	if (restarted > 0)
+		disk_sync_wal(upkeep->disk);
+	else
+		hold(upkeep, false);
+	return restarted < 0 ? restarted : 0;
+}
+
+void upkeep_wal_synced(struct upkeep *upkeep, bool synced)
+{
+	if (synced)
+		catalog_wal_synced(upkeep->catalog);
+	hold(upkeep, false);
 }
 
 /* A full disk, or a reader of the catalog that does not end and so keeps the WAL from beginning anew (INVARIANTS, 28). */

@@ -17,8 +17,9 @@ struct upkeep {
 
 /* At the end of each turn, before the node's. */
 void upkeep_turn(struct upkeep *upkeep);
-/* `complete`: nothing is left in the WAL that is not in the file. */
-void upkeep_checkpointed(struct upkeep *upkeep, bool complete);
+/* `complete`: nothing is left in the WAL that is not in the file. An error is the catalog's, and ends the node. */
+int upkeep_checkpointed(struct upkeep *upkeep, bool complete);
+void upkeep_wal_synced(struct upkeep *upkeep, bool synced);
 /* Now and then, more often while something is written or it refuses. */
 void upkeep_room(struct upkeep *upkeep);
 bool upkeep_refuses(const struct upkeep *upkeep);

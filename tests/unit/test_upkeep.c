@@ -13,7 +13,9 @@
 
 static struct {
 	uint64_t wal, log;
-	bool checkpointing, held;
+	bool checkpointing, held, installing;
+	bool syncing, unsynced; /* the WAL's new header */
+	int failure;            /* of the catalog */
 	uint64_t used;       /* of a disk of 100 MiB; 0: it is endless */
 	uint64_t free_pages; /* bytes of them in the catalog */
 	uint64_t returned;   /* of them, since the last checkpoint */
@@ -26,11 +28,33 @@ uint64_t catalog_wal_size(const struct catalog *catalog)
 	return world.wal;
 }
 
-void catalog_wal_moved(struct catalog *catalog)
+int catalog_wal_restart(struct catalog *catalog)
 {
 	(void)catalog;
-	assert_true(world.held);
+	assert_true(world.held && !world.installing);
+	if (world.failure != 0 || world.wal == 0)
+		return world.failure;
 	world.wal = 0;
+	world.unsynced = true;
+	return 1;
+}
+
+void catalog_wal_synced(struct catalog *catalog)
+{
+	(void)catalog;
+	world.unsynced = false;
+}
+
+void disk_sync_wal(struct disk *disk)
+{
+	(void)disk;
+	world.syncing = true;
+}
+
+bool disk_installing(const struct disk *disk)
+{
+	(void)disk;
+	return world.installing;
 }
 
 uint64_t disk_log_size(const struct disk *disk)
@@ -81,16 +105,56 @@ bool node_return_pages(struct node *node)
 }
 
 /* A turn, and all checkpoints that come of it. */
-static void turn(struct upkeep *upkeep, bool complete)
+static int checkpoints(struct upkeep *upkeep, bool complete)
 {
+	int code = 0;
 	upkeep_turn(upkeep);
 	while (world.checkpointing) {
 		world.checkpointing = false;
 		world.used -= world.returned;
 		world.returned = 0;
-		upkeep_checkpointed(upkeep, complete);
+		code = upkeep_checkpointed(upkeep, complete);
 	}
+	assert_int_equal(world.held, world.syncing);
+	return code;
+}
+
+static void end_sync(struct upkeep *upkeep, bool synced)
+{
+	world.syncing = false;
+	upkeep_wal_synced(upkeep, synced);
+	assert_int_equal(world.unsynced, !synced);
 	assert_false(world.held);
+}
+
+static void turn(struct upkeep *upkeep, bool complete)
+{
+	assert_int_equal(checkpoints(upkeep, complete), 0);
+	if (world.syncing)
+		end_sync(upkeep, true);
+}
+
+static void nothing_is_applied_until_the_new_wal_is_synced(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	for (int synced = 0; synced < 2; synced++) {
+		world.wal = 70 * MIB;
+		assert_int_equal(checkpoints(&upkeep, true), 0);
+		assert_true(world.held);
+		end_sync(&upkeep, synced);
+		turn(&upkeep, true);
+	}
+	world.wal = 70 * MIB;
+	world.installing = true; /* another connection writes */
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 70 * MIB);
+	world.installing = false;
+	world.wal = 140 * MIB;
+	world.failure = ERR_IO;
+	assert_int_equal(checkpoints(&upkeep, true), ERR_IO);
+	world.failure = 0;
+	world.wal = 0;
 }
 
 static void what_a_reader_made_too_long_is_taken_up_when_it_has_ended(void **state)
@@ -138,6 +202,7 @@ static void full_disk_gets_back_what_the_catalog_does_not_need(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(nothing_is_applied_until_the_new_wal_is_synced),
 		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
 		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
 	};
