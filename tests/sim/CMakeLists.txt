@@ -77,6 +77,8 @@ foreach(first RANGE 1 197 4)
   add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 4)
   set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit} LABELS seeds)
 endforeach()
+add_test(NAME sim/wal_restart COMMAND clusterd-sim --nodes mix --seed 201 --seeds 6 --wal-restart)
+set_tests_properties(sim/wal_restart PROPERTIES TIMEOUT ${limit} LABELS seeds)
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES
   PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")

@@ -319,6 +319,19 @@ static int release_log(struct server *server, uint64_t applied, struct error *er
 	return code;
 }
 
+/* Behind catalog_wal_restart; the node may have gone on meanwhile, as when the sync is left out. */
+static int sync_wal(struct server *server, struct error *error)
+{
+	disk_use(server);
+	int code = catalog_wal_sync(SIM_CATALOG, error);
+	if (code != 0)
+		return code;
+	catalog_wal_synced(server->catalog);
+	node_hold(server->node, false);
+	server_trace(server, "disk: the WAL has begun anew");
+	return 1;
+}
+
 static int checkpoint(struct server *server, const struct disk_job *job, struct error *error)
 {
 	uint64_t applied = 0;
@@ -328,15 +341,21 @@ static int checkpoint(struct server *server, const struct disk_job *job, struct 
 		node_hold(server->node, sim_chance(server->sim, 40));
 		return 0;
 	}
+	if (job->step == 2)
+		return sync_wal(server, error);
 	disk_use(server);
 	int code = catalog_checkpoint(SIM_CATALOG, &applied, &complete, error);
 	if (code == 0 && !complete && !server->may_break)
 		server_fail(server, "a checkpoint that nobody disturbed was not complete");
-	node_hold(server->node, false);
+	int restarted = code == 0 && complete && server->sim->options.wal_restart ? catalog_wal_restart(server->catalog) : 0;
+	if (restarted < 0)
+		return error_set(error, restarted, "%s", catalog_error(server->catalog));
+	if (restarted == 0 || sim_chance(server->sim, 30))
+		node_hold(server->node, false);
 	server_trace(server, "disk: checkpoint of %" PRIu64 " entries", applied);
 	if (code == 0 && complete && server->releases && applied > 20)
 		code = release_log(server, applied, error);
-	return code != 0 ? code : 1;
+	return code != 0 ? code : restarted == 0;
 }
 
 static int idle(struct server *server, struct error *error)

@@ -18,7 +18,7 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless] [--plant NAME] [--trace | --tail N]\n"
+	"                    [--faults LIST] [--restless] [--wal-restart] [--plant NAME] [--trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
 	"  --seed N        the first seed (1)\n"
@@ -31,6 +31,8 @@ static const char usage[] =
 	"  --faults LIST   what goes wrong, of power,kill,stop,io,space,clock,calls,workers,clients,partition,net,pause,slow,\n"
 	"                  members,flip; or none (all)\n"
 	"  --restless      most jobs are services that change again and again, which some seeds choose by themselves\n"
+	"  --wal-restart   behind a checkpoint the catalog's WAL is begun anew at once, and synced later, as the daemon does where\n"
+	"                  it can; else the next transaction does both\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
@@ -119,6 +121,10 @@ static void parse(int count, char **words, struct arguments *ret)
 		}
 		if (strcmp(word, "--restless") == 0) {
 			ret->options.restless = true;
+			continue;
+		}
+		if (strcmp(word, "--wal-restart") == 0) {
+			ret->options.wal_restart = true;
 			continue;
 		}
 		i++;
