@@ -94,6 +94,7 @@ clusterd_library(daemon
     data_dir.c
     desk.c
     disk.c
+    disk_catalog.c
     exchanges.c
     guests.c
     host.c

@@ -1,12 +1,7 @@
-#include "daemon/disk.h"
+#include "daemon/disk_internal.h"
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "catalog/catalog.h"
-#include "catalog/copy.h"
-#include "daemon/short_syncs.h"
-#include "net/jobs.h"
-#include "store/write_back.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -18,72 +13,6 @@
 #define READ_ENTRIES 512 /* of a message to a member, and about what the node applies before it lets the loop go on */
 #define READ_BYTES (4u << 20)
 #define AGAIN_MS 100
-#define INSTALL_PATIENCE_MS 12000 /* queries end within QUERY_TIME_DEFAULT; who reads from outside need not */
-
-struct disk {
-	struct jobs *jobs;   /* the disk thread */
-	struct jobs *keeper; /* the thread that makes checkpoints */
-	struct loop_watch *watch;
-	struct loop_watch *keeper_watch;
-	struct loop_pause *pause; /* in which the loop's thread does the disk thread's work */
-	const struct disk_handler *handler;
-	void *context;
-	struct fs *fs;     /* of the data directory */
-	struct fs *log_fs;
-	struct wal *wal;   /* once the disk thread runs: its own, or the loop's while it has no jobs */
-	bool uncut;        /* the same: it has entries that were to go, and takes no others */
-	struct vote_state vote;
-	char *catalog_path;
-	uint64_t log_tail;
-	uint64_t tail_bytes;
-	uint64_t log_bytes_max;
-
-	/* Of the last job that was done, for who asks on the loop's thread. */
-	uint64_t log_size;
-	uint64_t log_first;
-	uint64_t syncs;
-	uint64_t bytes;
-	uint64_t checkpoints;
-	bool checkpointing;
-	bool installing;
-	bool preparing;
-	bool idling;
-	bool appended; /* since the last disk_idle */
-	bool marked;   /* the synced index is written down */
-	bool failed;
-	struct short_syncs short_syncs;
-};
-
-/* A job with its outcome. */
-struct disk_job {
-	struct job job;
-	struct disk *disk;
-	int code;
-	struct error error;
-	bool waited; /* for a descriptor */
-	uint64_t log_size;
-	uint64_t log_first;
-	/* append, read */
-	struct wal_record *records;
-	size_t count;
-	uint64_t tag, from, to;
-	bool may_be_gone;
-	struct buffer bodies;
-	bool wants_prepare; /* append, prepare */
-	long long took_us;  /* append */
-	bool here;          /* on the loop's thread */
-	/* vote, identity */
-	struct vote_state vote;
-	/* cut */
-	uint64_t last;
-	/* checkpoint, release */
-	bool complete;
-	uint64_t applied;
-	uint64_t needed;
-	uint64_t given;
-	/* install: `last` is the index */
-	char *path;
-};
 
 /* --- opening ------------------------------------------------------------------------------------------------------- */
 
@@ -229,7 +158,7 @@ void disk_close(struct disk *disk)
 
 /* --- jobs ---------------------------------------------------------------------------------------------------------- */
 
-static struct disk_job *job_create(struct disk *disk, void (*run)(struct job *), void (*done)(struct job *))
+struct disk_job *disk_job_create(struct disk *disk, void (*run)(struct job *), void (*done)(struct job *))
 {
 	struct disk_job *job = mem_zero(sizeof *job);
 	job->job.run = run;
@@ -238,8 +167,7 @@ static struct disk_job *job_create(struct disk *disk, void (*run)(struct job *),
 	return job;
 }
 
-/* Takes over what the job found out; false: it failed, and so has the disk. */
-static bool job_finish(struct disk_job *job)
+bool disk_job_finish(struct disk_job *job)
 {
 	struct disk *disk = job->disk;
 	disk->log_size = job->log_size;
@@ -252,7 +180,7 @@ static bool job_finish(struct disk_job *job)
 	return false;
 }
 
-static void job_release(struct disk_job *job)
+void disk_job_release(struct disk_job *job)
 {
 	buffer_finish(&job->bodies);
 	mem_free(job->records);
@@ -260,7 +188,7 @@ static void job_release(struct disk_job *job)
 	mem_free(job);
 }
 
-static void job_measure(struct disk_job *job)
+void disk_job_measure(struct disk_job *job)
 {
 	job->log_size = wal_size(job->disk->wal);
 	job->log_first = wal_first_index(job->disk->wal);
@@ -271,9 +199,7 @@ bool disk_lacks_files(const struct error *error)
 	return error->cause == EMFILE || error->cause == ENFILE;
 }
 
-/* Whether the job is to be tried again, now that some time has passed: there were too many open files, which breaks nothing. Those behind
- * it wait with it, since they count on what it does. */
-static bool job_again(struct disk_job *job)
+bool disk_job_again(struct disk_job *job)
 {
 	const struct timespec pause = {.tv_nsec = AGAIN_MS * 1000000};
 	if (job->code == 0 || !disk_lacks_files(&job->error))
@@ -305,12 +231,12 @@ static void append_run(struct job *base)
 	long long began_us = now_us();
 	do
 		job->code = append_entries(job);
-	while (job_again(job));
+	while (disk_job_again(job));
 	if (job->code == 0)
 		job->code = wal_sync(job->disk->wal, &job->error);
 	job->wants_prepare = job->code == 0 && wal_wants_prepare(job->disk->wal);
 	job->took_us = now_us() - began_us;
-	job_measure(job);
+	disk_job_measure(job);
 }
 
 static void prepare_run(struct job *base)
@@ -319,15 +245,15 @@ static void prepare_run(struct job *base)
 	job->code = wal_prepare(job->disk->wal, &job->error);
 	if (job->code == ERR_NO_SPACE || (job->code != 0 && disk_lacks_files(&job->error)))
 		job->code = 0; /* it will be said when there is something to write */
-	job_measure(job);
+	disk_job_measure(job);
 }
 
 static void prepare_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	job->disk->preparing = false;
-	job_finish(job);
-	job_release(job);
+	disk_job_finish(job);
+	disk_job_release(job);
 }
 
 /* A piece of the next segment, between two batches: writing it at once would hold up whoever waits for a sync. */
@@ -336,7 +262,7 @@ static void need_prepare(struct disk *disk)
 	if (disk->preparing)
 		return;
 	disk->preparing = true;
-	jobs_give(disk->jobs, &job_create(disk, prepare_run, prepare_done)->job);
+	jobs_give(disk->jobs, &disk_job_create(disk, prepare_run, prepare_done)->job);
 }
 
 static void append_done(struct job *base)
@@ -345,11 +271,11 @@ static void append_done(struct job *base)
 	struct disk *disk = job->disk;
 	disk->syncs++;
 	short_syncs_note(&disk->short_syncs, now_us(), job->took_us, job->here);
-	if (job_finish(job))
+	if (disk_job_finish(job))
 		disk->handler->synced(disk->context, job->records[job->count - 1].index);
 	if (job->wants_prepare && !disk->failed)
 		need_prepare(disk);
-	job_release(job);
+	disk_job_release(job);
 }
 
 /* A loop that ends has no more pauses. */
@@ -361,7 +287,7 @@ static bool wants_here(const struct disk *disk, const struct wal_record *records
 
 void disk_append(struct disk *disk, const struct wal_record *records, size_t count, bool may_block)
 {
-	struct disk_job *job = job_create(disk, append_run, append_done);
+	struct disk_job *job = disk_job_create(disk, append_run, append_done);
 	job->records = mem_copy(records, count * sizeof *records);
 	job->count = count;
 	for (size_t i = 0; i < count; i++)
@@ -382,21 +308,21 @@ static void cut_run(struct job *base)
 	struct disk_job *job = (struct disk_job *)base;
 	do
 		job->code = wal_cut_after(job->disk->wal, job->last, &job->error);
-	while (job_again(job));
+	while (disk_job_again(job));
 	job->disk->uncut = job->code != 0;
-	job_measure(job);
+	disk_job_measure(job);
 }
 
 static void cut_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
-	job_finish(job);
-	job_release(job);
+	disk_job_finish(job);
+	disk_job_release(job);
 }
 
 void disk_cut(struct disk *disk, uint64_t last)
 {
-	struct disk_job *job = job_create(disk, cut_run, cut_done);
+	struct disk_job *job = disk_job_create(disk, cut_run, cut_done);
 	job->last = last;
 	jobs_give(disk->jobs, &job->job);
 }
@@ -411,22 +337,22 @@ static void read_run(struct job *base)
 		int count = wal_read(job->disk->wal, job->from, room, READ_BYTES, job->records, &job->bodies, &job->error);
 		job->count = count > 0 ? (size_t)count : 0;
 		job->code = count < 0 && (count != ERR_NOT_FOUND || !job->may_be_gone) ? count : 0;
-	} while (job_again(job));
-	job_measure(job);
+	} while (disk_job_again(job));
+	disk_job_measure(job);
 }
 
 static void read_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	struct disk *disk = job->disk;
-	if (job_finish(job))
+	if (disk_job_finish(job))
 		disk->handler->entries(disk->context, job->tag, job->records, job->count);
-	job_release(job);
+	disk_job_release(job);
 }
 
 void disk_read(struct disk *disk, uint64_t tag, uint64_t from, uint64_t to, bool may_be_gone)
 {
-	struct disk_job *job = job_create(disk, read_run, read_done);
+	struct disk_job *job = disk_job_create(disk, read_run, read_done);
 	job->tag = tag;
 	job->from = from;
 	job->to = to;
@@ -439,23 +365,23 @@ static void vote_run(struct job *base)
 	struct disk_job *job = (struct disk_job *)base;
 	do
 		job->code = vote_save(job->disk->fs, &job->vote, &job->error);
-	while (job_again(job));
-	job_measure(job);
+	while (disk_job_again(job));
+	disk_job_measure(job);
 }
 
 static void vote_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	struct disk *disk = job->disk;
-	if (job_finish(job))
+	if (disk_job_finish(job))
 		disk->handler->vote_saved(disk->context);
-	job_release(job);
+	disk_job_release(job);
 }
 
 /* Vote and identity are one file: each job has all of it as it is to be then, and they are carried out in order. */
 static void save_vote_file(struct disk *disk, void (*done)(struct job *))
 {
-	struct disk_job *job = job_create(disk, vote_run, done);
+	struct disk_job *job = disk_job_create(disk, vote_run, done);
 	job->vote = disk->vote;
 	jobs_give(disk->jobs, &job->job);
 }
@@ -471,9 +397,9 @@ static void identity_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	struct disk *disk = job->disk;
-	if (job_finish(job))
+	if (disk_job_finish(job))
 		disk->handler->identity_saved(disk->context);
-	job_release(job);
+	disk_job_release(job);
 }
 
 void disk_save_identity(struct disk *disk, const struct vote_state *identity)
@@ -487,183 +413,21 @@ void disk_save_identity(struct disk *disk, const struct vote_state *identity)
 	save_vote_file(disk, identity_done);
 }
 
-/* A tail stays for members that are a little behind: it is shorter than the one limit and the other. */
-static uint64_t release_up_to(const struct disk_job *job)
-{
-	const struct wal *wal = job->disk->wal;
-	uint64_t last = wal_last_index(wal);
-	uint64_t tail = job->disk->log_tail;
-	uint64_t by_count = last > tail ? last - tail : 0;
-	uint64_t by_size = wal_index_before(wal, job->disk->tail_bytes);
-	uint64_t release = by_count > by_size ? by_count : by_size;
-	uint64_t most = job->disk->log_bytes_max > 2 * job->given ? job->disk->log_bytes_max : 2 * job->given;
-	if (release >= job->needed && wal_size(wal) <= most)
-		release = job->needed > 0 ? job->needed - 1 : 0;
-	return release < job->applied ? release : job->applied;
-}
-
-static void release_run(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	uint64_t release = release_up_to(job);
-	if (release > 0)
-		job->code = wal_release(job->disk->wal, release, &job->error);
-	job_measure(job);
-}
-
-static void release_done(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	struct disk *disk = job->disk;
-	uint64_t first = disk->log_first;
-	if (job_finish(job) && disk->log_first > first)
-		disk->handler->compacted(disk->context, disk->log_first - 1);
-	job_release(job);
-}
-
-static void checkpoint_run(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	char *wal = mem_format("%s-wal", job->disk->catalog_path); /* SQLite's locks are on the other two files */
-	job->code = write_back(wal, &job->error);
-	mem_free(wal);
-	if (job->code == 0)
-		job->code = catalog_checkpoint(job->disk->catalog_path, &job->applied, &job->complete, &job->error);
-	if (job->code != 0 && disk_lacks_files(&job->error)) {
-		log_write(LOG_WARNING, "store", "a checkpoint is left out: %s", job->error.text);
-		job->code = 0;
-	}
-}
-
-/* Once everything is in the catalog's file, the log may let go of it. */
-static void checkpoint_done(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	struct disk *disk = job->disk;
-	disk->checkpointing = false;
-	disk->checkpoints += job->complete;
-	job->log_size = disk->log_size;
-	job->log_first = disk->log_first;
-	if (job_finish(job)) {
-		if (job->complete) {
-			struct disk_job *release = job_create(disk, release_run, release_done);
-			release->applied = job->applied;
-			release->needed = disk->handler->needed(disk->context);
-			release->given = disk->handler->given(disk->context);
-			jobs_give(disk->jobs, &release->job);
-		}
-		disk->handler->checkpointed(disk->context, job->complete);
-	}
-	job_release(job);
-}
-
-void disk_checkpoint(struct disk *disk)
-{
-	if (disk->checkpointing || disk->failed)
-		return;
-	disk->checkpointing = true;
-	jobs_give(disk->keeper, &job_create(disk, checkpoint_run, checkpoint_done)->job);
-}
-
-static void sync_wal_run(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	job->code = catalog_wal_sync(job->disk->catalog_path, &job->error);
-	job->complete = job->code == 0;
-	if (job->code != 0 && disk_lacks_files(&job->error))
-		job->code = 0;
-}
-
-static void sync_wal_done(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	struct disk *disk = job->disk;
-	disk->checkpointing = false;
-	job->log_size = disk->log_size;
-	job->log_first = disk->log_first;
-	if (job_finish(job))
-		disk->handler->wal_synced(disk->context, job->complete);
-	job_release(job);
-}
-
-void disk_sync_wal(struct disk *disk)
-{
-	assert(!disk->checkpointing);
-	disk->checkpointing = true;
-	jobs_give(disk->keeper, &job_create(disk, sync_wal_run, sync_wal_done)->job);
-}
-
-/* --- a copy of another node's catalog ------------------------------------------------------------------------------ */
-
-static void install_run(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	do {
-		job->code = catalog_wal_sync(job->disk->catalog_path, &job->error); /* one may have been left out */
-		if (job->code == 0)
-			job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
-	} while (job_again(job));
-}
-
-static void reset_run(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	do
-		job->code = wal_reset(job->disk->wal, job->last + 1, &job->error);
-	while (job_again(job));
-	job_measure(job);
-}
-
-static void reset_done(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	struct disk *disk = job->disk;
-	disk->installing = false;
-	if (job_finish(job))
-		disk->handler->installed(disk->context);
-	job_release(job);
-}
-
-/* The catalog is ahead of its log now: a node that comes up like this empties the log, too (data_dir.c). */
-static void install_done(struct job *base)
-{
-	struct disk_job *job = (struct disk_job *)base;
-	struct disk *disk = job->disk;
-	job->log_size = disk->log_size;
-	job->log_first = disk->log_first;
-	if (job_finish(job)) {
-		struct disk_job *reset = job_create(disk, reset_run, reset_done);
-		reset->last = job->last;
-		jobs_give(disk->jobs, &reset->job);
-	}
-	job_release(job);
-}
-
-/* On the thread of the checkpoints, so that none runs meanwhile. */
-void disk_install(struct disk *disk, const char *path, uint64_t index)
-{
-	struct disk_job *job = job_create(disk, install_run, install_done);
-	job->path = mem_string(path);
-	job->last = index;
-	disk->installing = true;
-	jobs_give(disk->keeper, &job->job);
-}
-
 /* --- now and then -------------------------------------------------------------------------------------------------- */
 
 static void idle_run(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	job->code = wal_mark_synced(job->disk->wal, &job->error);
-	job_measure(job);
+	disk_job_measure(job);
 }
 
 static void idle_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	job->disk->idling = false;
-	job_finish(job);
-	job_release(job);
+	disk_job_finish(job);
+	disk_job_release(job);
 }
 
 void disk_idle(struct disk *disk)
@@ -674,7 +438,7 @@ void disk_idle(struct disk *disk)
 		return;
 	disk->marked = true;
 	disk->idling = true;
-	jobs_give(disk->jobs, &job_create(disk, idle_run, idle_done)->job);
+	jobs_give(disk->jobs, &disk_job_create(disk, idle_run, idle_done)->job);
 }
 
 bool disk_wants_idle(const struct disk *disk)
@@ -710,19 +474,4 @@ uint64_t disk_bytes(const struct disk *disk)
 int64_t disk_free_space(struct disk *disk)
 {
 	return disk->fs->operations->free_space(disk->fs);
-}
-
-bool disk_checkpointing(const struct disk *disk)
-{
-	return disk->checkpointing;
-}
-
-bool disk_installing(const struct disk *disk)
-{
-	return disk->installing;
-}
-
-uint64_t disk_checkpoints(const struct disk *disk)
-{
-	return disk->checkpoints;
 }

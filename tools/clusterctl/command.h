@@ -64,7 +64,7 @@ int report(struct context *context);
 int report_failure(struct context *context, const struct clusterd_error *failure);
 /* How long a command that ends by itself may take, as libclusterd has it. */
 int timeout_of(const struct context *context);
-/* How long a command that ends waits for the cluster to take back the name that it has published; and what it says when that was in vain. */
+/* How long a command that ends waits until the name that it has published is free; and what it says when that was in vain. */
 int withdrawal_timeout_of(const struct context *context);
 void warn_not_withdrawn(const char *topic, const struct clusterd_error *failure);
 /* A query; 0: its rows are in `ret_reply`, else it was told, and this is the exit code. */
