@@ -6,7 +6,8 @@ include(GNUInstallDirs)
 include(clusterd)
 
 add_subdirectory(proto)
-foreach(directory base lang workflow election membership catalog store wire net client discovery coordinator daemon)
+foreach(directory base lang cron workflow election membership catalog store wire net process client discovery coordinator node
+    executor daemon)
   add_subdirectory(src/${directory})
 endforeach()
 add_subdirectory(tools/clusterctl)

@@ -48,9 +48,14 @@ if(CLUSTERD_FUZZ)
   target_link_options(clusterd_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# clusterd_library(NAME SOURCES … USES …): the library of one directory of src, called clusterd_NAME.
+# clusterd_library(NAME [SOURCES …] [EXCEPT …] USES …) defines the library clusterd_NAME. Without SOURCES it consists of every
+# C file in and below the current directory, except those listed after EXCEPT.
 function(clusterd_library name)
-  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "SOURCES;USES")
+  cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "SOURCES;EXCEPT;USES")
+  if(NOT ARG_SOURCES)
+    file(GLOB_RECURSE ARG_SOURCES CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
+    list(REMOVE_ITEM ARG_SOURCES ${ARG_EXCEPT})
+  endif()
   add_library(clusterd_${name} STATIC ${ARG_SOURCES})
   target_link_libraries(clusterd_${name} PUBLIC clusterd_flags ${ARG_USES})
 endfunction()

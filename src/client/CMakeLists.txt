@@ -1,40 +1,5 @@
 # For the tools, which use more of it than its face.
-clusterd_library(client
-  SOURCES
-    backlog.c
-    binding.c
-    catalog.c
-    channel.c
-    client.c
-    collection.c
-    contender.c
-    dialogue.c
-    door.c
-    epochs.c
-    finder.c
-    greeting.c
-    intake.c
-    keys.c
-    lease.c
-    link.c
-    listing.c
-    membership.c
-    publisher.c
-    reply.c
-    request.c
-    selector.c
-    service.c
-    session.c
-    stream_frame.c
-    subscriber.c
-    timers.c
-    topics.c
-    visit.c
-    watch.c
-    watcher.c
-    worker.c
-    workflows.c
-  USES clusterd_wire clusterd_net clusterd_proto clusterd_base PkgConfig::XXHASH)
+clusterd_library(client USES clusterd_wire clusterd_net clusterd_proto clusterd_base PkgConfig::XXHASH)
 # As others see it: <clusterd.h>.
 target_include_directories(clusterd_client PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(clusterd_client PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")

@@ -9,7 +9,7 @@
 #include <poll.h>
 #include <string.h>
 
-#define SILENCE_MS 1000 /* after twice that a worker is to be back before others get its calls: WORKER_BACK_MS in daemon/runner.h */
+#define SILENCE_MS 1000 /* after twice that a worker is to be back before others get its calls: WORKER_BACK_MS in node/calls/runner.h */
 #define EVENTS_PER_TURN 16
 
 #ifndef CLUSTERD_VERSION

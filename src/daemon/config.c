@@ -3,7 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
-#include "daemon/executor.h"
+#include "executor/calls/executor.h"
 #include "lang/parser.h"
 #include "discovery/discovery.h"
 #include "net/address.h"

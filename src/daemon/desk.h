@@ -3,7 +3,7 @@
 #define CLUSTERD_DAEMON_DESK_H
 
 #include "base/error.h"
-#include "daemon/allocations.h"
+#include "executor/tasks/allocations.h"
 #include "net/loop.h"
 #include "proto/wire.pb-c.h"
 

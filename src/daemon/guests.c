@@ -2,7 +2,7 @@
 
 #include "base/arena.h"
 #include "base/memory.h"
-#include "net/child.h"
+#include "process/child.h"
 #include "net/stream.h"
 
 #include <errno.h>

@@ -2,10 +2,10 @@
 #include "base/memory.h"
 #include "daemon/config.h"
 #include "daemon/host.h"
-#include "daemon/salvage.h"
-#include "net/child.h"
-#include "net/launch.h"
-#include "net/supervisor.h"
+#include "daemon/storage/salvage.h"
+#include "process/child.h"
+#include "process/launch.h"
+#include "process/supervisor.h"
 
 #include <openssl/crypto.h>
 

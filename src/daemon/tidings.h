@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_DAEMON_TIDINGS_H
 #define CLUSTERD_DAEMON_TIDINGS_H
 
-#include "daemon/node.h"
+#include "node/node.h"
 
 /* All zero at first. */
 struct tidings {

@@ -3,7 +3,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "discovery/whole_file.h"
-#include "workflow/zone.h"
+#include "cron/zone.h"
 
 #include <stdlib.h>
 #include <uthash.h>

@@ -3,7 +3,7 @@
 #define CLUSTERD_DAEMON_ZONES_H
 
 #include "base/error.h"
-#include "workflow/timetable.h"
+#include "cron/timetable.h"
 
 struct zones;
 

@@ -1,6 +1,6 @@
 #include "workflow/check_settings.h"
 
-#include "workflow/timetable.h"
+#include "cron/timetable.h"
 
 #include <signal.h>
 

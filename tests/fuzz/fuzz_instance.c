@@ -4,8 +4,8 @@
 #include "workflow/instance.h"
 
 /* Each target is built from one file. */
-#include "../unit/program_builder.c"
-#include "../unit/program_random.c"
+#include "../unit/support/program_builder.c"
+#include "../unit/support/program_random.c"
 
 #define OPEN 1024
 #define STEPS 2000

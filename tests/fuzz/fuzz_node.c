@@ -4,8 +4,8 @@
  * its end. */
 #include "base/json.h"
 #include "base/memory.h"
-#include "daemon/node_internal.h"
-#include "unit/node_fixture.h"
+#include "node/node_internal.h"
+#include "unit/support/node_fixture.h"
 #include "wire/message.h"
 
 #include <assert.h>

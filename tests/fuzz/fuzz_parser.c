@@ -1,6 +1,6 @@
 /* Any bytes as a source and as a configuration file: no crash, no leak, spans within the text, and a tree whose
  * declarations have the same tokens as the text they span. */
-#include "../unit/syntax_print.h"
+#include "../unit/support/syntax_print.h"
 #include "lang/parser.h"
 
 #include <assert.h>

@@ -2,7 +2,7 @@
  * (program_verify asserts it), prints, and is the same the second time; a job is whole, and its schedule comes. */
 #include "workflow/job.h"
 #include "workflow/registry.h"
-#include "workflow/timetable.h"
+#include "cron/timetable.h"
 
 #include <assert.h>
 

@@ -1,7 +1,7 @@
 /* Bytes of a data plane. The first byte says for whom: a door, one that connects (with a token or without), or a subscriber that reads
  * frames. Where bit 2 is set, each frame gets its right checksum, which no chance finds. */
-#include "client/epochs.h"
-#include "client/greeting.h"
+#include "client/streams/epochs.h"
+#include "client/streams/greeting.h"
 
 #include <assert.h>
 

@@ -2,8 +2,8 @@
  * these functions to the ones here (--wrap). Each is what a line too few would give. */
 #include "sim/sim_bugs.h"
 
-#include "coordinator/internal.h"
-#include "daemon/cluster.h"
+#include "coordinator/state/internal.h"
+#include "node/cluster/cluster.h"
 #include "election/raft_internal.h"
 #include "membership/clock.h"
 

@@ -1,7 +1,7 @@
 #include "sim/sim.h"
 
 #include "base/memory.h"
-#include "daemon/node_internal.h"
+#include "node/node_internal.h"
 #include "wire/command.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "sim/sim.h"
 
-#include "daemon/node_internal.h"
+#include "node/node_internal.h"
 
 #include <sqlite3.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
-#include "coordinator/jobs.h"
-#include "daemon/node_internal.h"
+#include "coordinator/state/jobs.h"
+#include "node/node_internal.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 

@@ -7,7 +7,7 @@
 #ifndef CLUSTERD_SIM_SIM_JOBS_H
 #define CLUSTERD_SIM_SIM_JOBS_H
 
-#include "daemon/allocations.h"
+#include "executor/tasks/allocations.h"
 #include "sim/sim.h"
 #include "workflow/job.h"
 

@@ -1,8 +1,8 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
-#include "coordinator/topics.h"
-#include "daemon/node_internal.h"
+#include "coordinator/state/topics.h"
+#include "node/node_internal.h"
 #include "sim/sim_bugs.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "sim/sim_jobs.h"
 
-#include "daemon/node_internal.h"
+#include "node/node_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>

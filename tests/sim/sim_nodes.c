@@ -1,8 +1,8 @@
 #include "sim/sim_client.h"
 #include "sim/sim_jobs.h"
 
-#include "coordinator/jobs.h"
-#include "daemon/node_internal.h"
+#include "coordinator/state/jobs.h"
+#include "node/node_internal.h"
 
 /* Nodes that are to get no tasks, and those that are drained. While things go wrong both are taken back at any time; once they do not any
  * more a node is used again only when its drain is over, so that one which nobody sees to is noticed. */

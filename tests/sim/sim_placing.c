@@ -1,8 +1,8 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_scheduler.h"
 
-#include "coordinator/jobs.h"
-#include "daemon/placing_internal.h"
+#include "coordinator/state/jobs.h"
+#include "node/jobs/placing_internal.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "sim/sim_scheduler.h"
 
 #include "base/memory.h"
-#include "coordinator/scheduler_parts.h"
+#include "coordinator/scheduler/scheduler_parts.h"
 #include "sim/sim.h"
 #include "sim/sim_bugs.h"
 

@@ -4,7 +4,7 @@
 #ifndef CLUSTERD_SIM_SIM_SCHEDULER_H
 #define CLUSTERD_SIM_SIM_SCHEDULER_H
 
-#include "coordinator/scheduler.h"
+#include "coordinator/scheduler/scheduler.h"
 
 #include <stdbool.h>
 #include <stddef.h>

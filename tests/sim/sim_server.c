@@ -2,7 +2,7 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
-#include "daemon/log_facts.h"
+#include "node/replication/log_facts.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -360,7 +360,7 @@ static const struct node_host node_host = {
 
 /* --- lives --------------------------------------------------------------------------------------------------------- */
 
-/* Whether the log goes on where the catalog ends (daemon/data_dir.c). It does, unless a copy became the catalog just before. */
+/* Whether the log goes on where the catalog ends (daemon/storage/data_dir.c). It does, unless a copy became the catalog just before. */
 static bool log_fits(const struct server *server, uint64_t applied, uint64_t applied_term, uint64_t last)
 {
 	const struct sim_entry *entry = log_at(&server->durable, applied);
@@ -394,7 +394,7 @@ static int note_facts(struct server *server, struct wal_recovery *recovery, stru
 	return code;
 }
 
-/* The vote was told of the cluster first, and the power may have gone before the catalog was (daemon/data_dir.c). */
+/* The vote was told of the cluster first, and the power may have gone before the catalog was (daemon/storage/data_dir.c). */
 static int note_cluster_id(struct server *server, struct error *error)
 {
 	struct buffer known = BUFFER_EMPTY;

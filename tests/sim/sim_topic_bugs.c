@@ -1,9 +1,9 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_topics.h"
 
-#include "coordinator/internal.h"
-#include "daemon/node_internal.h"
-#include "daemon/request.h"
+#include "coordinator/state/internal.h"
+#include "node/node_internal.h"
+#include "node/api/request.h"
 
 /* Bugs of sessions and topics, planted like those of sim_bugs.c; and where state machines are followed. */
 

@@ -1,8 +1,8 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
-#include "coordinator/internal.h"
-#include "daemon/node_internal.h"
+#include "coordinator/state/internal.h"
+#include "node/node_internal.h"
 #include "sim/sim_audit.h"
 
 #include <inttypes.h>

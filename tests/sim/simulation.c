@@ -4,7 +4,7 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
-#include "daemon/node_internal.h"
+#include "node/node_internal.h"
 
 #include <assert.h>
 #include <inttypes.h>

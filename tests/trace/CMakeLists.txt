@@ -8,8 +8,8 @@ function(clusterd_trace_tests directory runner)
   endforeach()
 endfunction()
 
-add_executable(trace_workflow trace_workflow.c ../unit/program_builder.c)
-target_include_directories(trace_workflow PRIVATE ../unit)
+add_executable(trace_workflow trace_workflow.c ../unit/support/program_builder.c)
+target_include_directories(trace_workflow PRIVATE ../unit/support)
 target_link_libraries(trace_workflow PRIVATE clusterd_flags clusterd_workflow)
 clusterd_trace_tests(workflow trace_workflow)
 

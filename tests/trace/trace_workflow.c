@@ -5,7 +5,7 @@
  *
  * A trace is read from top to bottom. Lines that begin with
  *   #      are words for people
- *   |      are programs, in the notation of tests/unit/program_builder.h; they come first
+ *   |      are programs, in the notation of tests/unit/support/program_builder.h; they come first
  *   >      are commands
  * and all others are what the command above them gives.
  *

@@ -1,6 +1,9 @@
-# One file tests/unit/test_<file>.c for each file it tests; list it with the libraries it needs:
-#   clusterd_unit_test(wal clusterd_store)
-# Every line stands in the fragment of its own directory, tests/unit/<directory>.cmake.
+# Unit tests mirror the directories of src. Each directory lists its tests with the libraries that they need:
+#   clusterd_unit_test(wal clusterd_store)      for store/test_wal.c
+# Fixtures are in support/.
+set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
+include_directories(${support})
+
 function(clusterd_unit_test name)
   add_executable(test_${name} test_${name}.c)
   target_link_libraries(test_${name} PRIVATE clusterd_flags ${ARGN} PkgConfig::CMOCKA)
@@ -8,6 +11,7 @@ function(clusterd_unit_test name)
   add_test(NAME unit/${name} COMMAND test_${name})
 endfunction()
 
-foreach(directory base lang workflow election membership catalog store wire net client discovery coordinator daemon sim)
-  include(${directory}.cmake OPTIONAL)
+foreach(directory base lang cron workflow election membership catalog store wire net process client discovery coordinator node
+    executor daemon sim)
+  add_subdirectory(${directory})
 endforeach()

@@ -1,5 +1,5 @@
 /* How many tasks the scheduler places in a second. clusterd-bench-scheduler [NODES] */
-#include "coordinator/scheduler.h"
+#include "coordinator/scheduler/scheduler.h"
 
 #include "base/memory.h"
 

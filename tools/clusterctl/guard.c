@@ -1,7 +1,7 @@
 #include "guard.h"
 
 #include "command.h"
-#include "net/descendants.h"
+#include "process/descendants.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "lang/parser.h"
 #include "net/address.h"
-#include "net/child.h"
+#include "process/child.h"
 #include "store/room.h"
 
 #include <assert.h>

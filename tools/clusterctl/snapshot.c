@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "catalog/copy.h"
 #include "catalog/query.h"
-#include "daemon/restore.h"
+#include "daemon/storage/restore.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -3,9 +3,9 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "client/request.h"
-#include "daemon/executor.h"
+#include "executor/calls/executor.h"
 #include "lang/parser.h"
-#include "net/launch.h"
+#include "process/launch.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,0 +1,1 @@
+clusterd_library(cron USES clusterd_base)

@@ -1,0 +1,282 @@
+#include "daemon/storage/data_dir.h"
+
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NODE_ID_LIMIT ((uint64_t)1 << 53)
+
+static_assert(VOTE_FOUNDERS_MAX == RAFT_VOTERS_MAX, "each voter may be a founder");
+static_assert(VOTE_CLUSTER_ID_SIZE >= NODE_CLUSTER_ID_SIZE, "the file has room for an id");
+
+/* --- identity ------------------------------------------------------------------------------------------------------ */
+
+static void copy_id(char *to, const char *from)
+{
+	memcpy(to, from, NODE_CLUSTER_ID_SIZE - 1);
+	to[NODE_CLUSTER_ID_SIZE - 1] = '\0';
+}
+
+void data_dir_identity(const struct vote_state *vote, struct node_identity *ret_identity)
+{
+	struct node_identity identity = {.founder_count = vote->founder_count};
+	copy_id(identity.cluster_id, vote->cluster_id);
+	copy_id(identity.pledged_id, vote->pledged_id);
+	memcpy(identity.founders, vote->founders, sizeof identity.founders);
+	*ret_identity = identity;
+}
+
+void data_dir_set_identity(struct vote_state *vote, const struct node_identity *identity)
+{
+	memset(vote->cluster_id, 0, sizeof vote->cluster_id);
+	memset(vote->pledged_id, 0, sizeof vote->pledged_id);
+	copy_id(vote->cluster_id, identity->cluster_id);
+	copy_id(vote->pledged_id, identity->pledged_id);
+	vote->founder_count = identity->founder_count;
+	memcpy(vote->founders, identity->founders, sizeof vote->founders);
+}
+
+static int random_bytes(void *bytes, size_t size, struct error *error)
+{
+	if (getrandom(bytes, size, 0) != (ssize_t)size)
+		return error_set(error, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+	return 0;
+}
+
+/* A node without an identity gets one. Without a cluster, also a promised one, it begins a cluster of one, unless it is to join others
+ * or begin one with them. */
+static int need_identity(const struct config *config, struct vote_state *vote, struct error *error)
+{
+	unsigned char bytes[24];
+	bool alone = config->expect == 0 && config->join_count == 0 && !config->agent;
+	bool unbound = vote->cluster_id[0] == '\0' && vote->pledged_id[0] == '\0';
+	int code = random_bytes(bytes, sizeof bytes, error);
+	if (code != 0)
+		return code;
+	if (vote->node_id == 0) {
+		memcpy(&vote->node_id, bytes + 16, sizeof vote->node_id);
+		vote->node_id = vote->node_id % (NODE_ID_LIMIT - 1) + 1;
+	}
+	if (!alone || !unbound)
+		return 0;
+	for (size_t i = 0; i < 16; i++)
+		snprintf(vote->cluster_id + 2 * i, 3, "%02x", bytes[i]);
+	vote->founder_count = 1;
+	vote->founders[0] = vote->node_id;
+	return 0;
+}
+
+/* --- opening ------------------------------------------------------------------------------------------------------- */
+
+static int open_empty_catalog(struct data_dir *data, const char *path, struct error *error)
+{
+	static const char *const suffixes[] = {"-wal", "-shm", ""};
+	catalog_close(data->catalog);
+	data->catalog = NULL;
+	for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
+		char *name = mem_format("%s%s", path, suffixes[i]);
+		int code = 0;
+		if (unlink(name) != 0 && errno != ENOENT)
+			code = error_set(error, ERR_IO, "cannot remove %s: %s", name, strerror(errno));
+		mem_free(name);
+		if (code != 0)
+			return code;
+	}
+	return catalog_open(path, NULL, &data->catalog, error);
+}
+
+static void note_any(void *context, const struct catalog_node *row)
+{
+	(void)row;
+	*(bool *)context = true;
+}
+
+/* The node may have had the other role. A server's vote counts as long as it has a seat: it does not become an agent. What an agent
+ * has fetched is in no log: a server that began with it would give what is registered other versions than all others. */
+static int fit_role(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+{
+	struct buffer files = BUFFER_EMPTY;
+	struct buffer attachments = BUFFER_EMPTY;
+	uint64_t applied = 0;
+	int code = catalog_meta_number(data->catalog, "applied_index", &applied);
+	if (code != 0)
+		return error_set(error, code, "%s: %s", path, catalog_error(data->catalog));
+	bool served = applied > 0 || data->recovery.last_index > 0 || data->vote.founder_count > 0;
+	if (config->agent && served)
+		return error_set(error, ERR_CONFLICT,
+		                 "%s is a server's directory, and cannot be an agent's: let the server leave, and remove it",
+		                 config->data_dir);
+	bool fetched = !served && catalog_unit_read(data->catalog, 1, &files, &attachments) == 0;
+	if (!served && catalog_nodes(data->catalog, note_any, &fetched) != 0)
+		code = error_set(error, ERR_IO, "%s: %s", path, catalog_error(data->catalog));
+	buffer_finish(&files);
+	buffer_finish(&attachments);
+	return code == 0 && fetched && !config->agent ? open_empty_catalog(data, path, error) : code;
+}
+
+static int check_cluster_id(struct data_dir *data, const char *path, struct error *error)
+{
+	struct buffer known = BUFFER_EMPTY;
+	struct slice own = slice_of(data->vote.cluster_id);
+	int code = catalog_meta_text(data->catalog, "cluster_id", &known);
+	if (code == 0 && known.size == 0 && own.size != 0) {
+		code = catalog_begin(data->catalog);
+		if (code == 0)
+			code = catalog_meta_set_text(data->catalog, "cluster_id", own);
+		if (code == 0)
+			code = catalog_commit(data->catalog);
+	} else if (code == 0 && !slice_equal(buffer_slice(&known), own)) {
+		code = error_set(error, ERR_CORRUPT,
+		                 "%s is the catalog of cluster %.*s, but the log beside it belongs to %s%.*s: files of two "
+		                 "nodes were mixed",
+		                 path, SLICE_ARGS(buffer_slice(&known)), own.size != 0 ? "cluster " : "no cluster",
+		                 SLICE_ARGS(own));
+		buffer_finish(&known);
+		return code;
+	}
+	buffer_finish(&known);
+	if (code != 0)
+		return error_set(error, code, "%s: %s", path, catalog_error(data->catalog));
+	return 0;
+}
+
+static int note_facts(void *context, const struct wal_record *record, struct error *error)
+{
+	return log_facts_add(context, record, error);
+}
+
+struct entry_term {
+	uint64_t term;
+	bool seen;
+};
+
+static int note_term(void *context, const struct wal_record *record, struct error *error)
+{
+	struct entry_term *entry = context;
+	(void)error;
+	entry->term = record->term;
+	entry->seen = true;
+	return 1; /* the others do not matter */
+}
+
+/* Whether the log goes on where the catalog ends. A catalog that was restored or taken from another node may be ahead of its log; or
+ * be of another history than what the log has at its place and after it, which then came to nothing. */
+static int log_fits(struct data_dir *data, uint64_t applied, uint64_t applied_term, bool *ret_fits, struct error *error)
+{
+	struct entry_term entry = {0};
+	*ret_fits = true;
+	if (applied == 0)
+		return 0;
+	if (data->recovery.last_index < applied) {
+		*ret_fits = false;
+		return 0;
+	}
+	if (data->recovery.first_index > applied)
+		return 0;
+	int code = disk_scan(data->disk, applied - 1, note_term, &entry, error);
+	*ret_fits = !entry.seen || entry.term == applied_term;
+	return code < 0 ? code : 0;
+}
+
+/* What the catalog has is on the disk before the log lets go of it. */
+static int empty_log(struct data_dir *data, const char *path, uint64_t applied, struct error *error)
+{
+	uint64_t settled = 0;
+	bool complete = false;
+	int code = catalog_checkpoint(path, &settled, &complete, error);
+	if (code == 0)
+		code = disk_reset(data->disk, applied + 1, error);
+	data->recovery.first_index = applied + 1;
+	data->recovery.last_index = applied;
+	return code;
+}
+
+static int scan_log(struct data_dir *data, const char *path, struct error *error)
+{
+	uint64_t applied = 0;
+	uint64_t applied_term = 0;
+	bool fits;
+	int code = catalog_meta_number(data->catalog, "applied_index", &applied);
+	if (code == 0)
+		code = catalog_meta_number(data->catalog, "applied_term", &applied_term);
+	if (code != 0)
+		return error_set(error, code, "%s: %s", path, catalog_error(data->catalog));
+	code = log_fits(data, applied, applied_term, &fits, error);
+	if (code != 0)
+		return code;
+	return fits ? disk_scan(data->disk, applied, note_facts, &data->facts, error) : empty_log(data, path, applied, error);
+}
+
+/* Who was started without join and expect first, and gets them now, may mean to join another cluster. */
+static void tell_alone(const struct config *config, const struct vote_state *vote)
+{
+	if (vote->founder_count == 1 && (config->expect > 1 || config->join_count > 0))
+		log_write(LOG_INFO, "node", "this node has begun cluster %s by itself, and joins no other, unless %s is removed first",
+		          vote->cluster_id, config->data_dir);
+}
+
+int data_dir_check(const struct config *config, struct error *error)
+{
+	struct stat vote;
+	char *path = mem_format("%s/vote", config->data_dir);
+	bool foreign = stat(path, &vote) == 0 && vote.st_uid != geteuid();
+	const struct passwd *owner = foreign ? getpwuid(vote.st_uid) : NULL;
+	mem_free(path);
+	if (!foreign)
+		return 0;
+	return error_set(error, ERR_DENIED,
+	                 "%s is the directory of a node that runs as %s (user %u): start it as that user, who could not write what "
+	                 "another one leaves there",
+	                 config->data_dir, owner != NULL ? owner->pw_name : "somebody else", (unsigned)vote.st_uid);
+}
+
+/* It holds everything: who may enter the directory, which may have been there before, is not to read it for that. */
+static void create_catalog(const char *path)
+{
+	int file = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0640);
+	if (file >= 0)
+		close(file); /* or SQLite says why not */
+}
+
+int data_dir_open(const struct config *config, struct data_dir *data, struct error *error)
+{
+	char *path = mem_format("%s/catalog.db", config->data_dir);
+	struct disk_options options = {
+		.directory = config->data_dir, .catalog_path = path, .log_tail = (uint64_t)config->log_tail,
+	};
+	*data = (struct data_dir){0};
+	int code = disk_open(&options, &data->disk, &data->vote, &data->recovery, error);
+	if (code == 0)
+		code = need_identity(config, &data->vote, error);
+	if (code == 0) {
+		data->vote.starts++;
+		code = disk_keep(data->disk, &data->vote, error);
+	}
+	if (code == 0) {
+		create_catalog(path);
+		code = catalog_open(path, NULL, &data->catalog, error);
+	}
+	if (code == 0)
+		code = fit_role(config, data, path, error);
+	if (code == 0)
+		code = check_cluster_id(data, path, error);
+	if (code == 0)
+		code = scan_log(data, path, error);
+	mem_free(path);
+	if (code == 0)
+		tell_alone(config, &data->vote);
+	if (code == 0 && data->recovery.torn_bytes > 0)
+		log_write(LOG_WARNING, "store", "%s: the last %" PRIu64 " bytes were not written whole, and are cut off",
+		          data->recovery.torn_file, data->recovery.torn_bytes);
+	return code;
+}

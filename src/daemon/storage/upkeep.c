@@ -1,0 +1,111 @@
+#include "daemon/storage/upkeep.h"
+
+#include "base/log.h"
+#include "store/room.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define CHECKPOINT_WAL_BYTES (64u << 20) /* growth of the catalog's WAL from one checkpoint to the next, … */
+#define CHECKPOINT_LOG_BYTES (32u << 20) /* … or of the log: behind a checkpoint it can let go of what the catalog has */
+#define WAL_WARNING_BYTES (256u << 20)
+#define WAL_BUSY_BYTES (1024u << 20)
+#define DISK_RETURN_BYTES (8u << 20) /* to give room back takes some first */
+
+static bool has_grown(uint64_t size, uint64_t *from, uint64_t by)
+{
+	if (size < *from)
+		*from = size;
+	return size >= *from + by;
+}
+
+/* The catalog's WAL grows with each transaction. A first checkpoint moves it into the file while transactions go on; SQLite begins
+ * the WAL anew with the next transaction after everything was moved, so a second one, over the little that has come
+ * meanwhile, is made while none begins. Nor does one begin until the WAL's new header is synced, beside the loop. */
+void upkeep_turn(struct upkeep *upkeep)
+{
+	uint64_t wal = catalog_wal_size(upkeep->catalog);
+	uint64_t log = disk_log_size(upkeep->disk);
+	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, CHECKPOINT_WAL_BYTES);
+	bool log_has_grown = has_grown(log, &upkeep->log_from, CHECKPOINT_LOG_BYTES);
+	if (disk_checkpointing(upkeep->disk) || !(wal_has_grown || log_has_grown))
+		return;
+	upkeep->wal_from = wal;
+	upkeep->log_from = log;
+	disk_checkpoint(upkeep->disk);
+}
+
+static void hold(struct upkeep *upkeep, bool holding)
+{
+	upkeep->holding = holding;
+	node_hold(upkeep->node, holding);
+}
+
+int upkeep_checkpointed(struct upkeep *upkeep, bool complete)
+{
+	if (!upkeep->holding) {
+		hold(upkeep, true);
+		disk_checkpoint(upkeep->disk);
+		return 0;
+	}
+	int restarted = complete && !disk_installing(upkeep->disk) ? catalog_wal_restart(upkeep->catalog) : 0;
+	if (restarted > 0)
+		disk_sync_wal(upkeep->disk);
+	else
+		hold(upkeep, false);
+	return restarted < 0 ? restarted : 0;
+}
+
+void upkeep_wal_synced(struct upkeep *upkeep, bool synced)
+{
+	if (synced)
+		catalog_wal_synced(upkeep->catalog);
+	hold(upkeep, false);
+}
+
+/* A full disk, or a reader of the catalog that does not end and so keeps the WAL from beginning anew (INVARIANTS, 28). */
+static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal, char *ret_refusal)
+{
+	size_t size = sizeof upkeep->refusal;
+	ret_refusal[0] = '\0';
+	if (room == 0)
+		snprintf(ret_refusal, size, "the disk is nearly full: it takes no more files");
+	else if (room > 0 && room < ROOM_RESERVE_BYTES)
+		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB are free, %u are kept in reserve",
+		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20);
+	else if (wal > WAL_BUSY_BYTES)
+		snprintf(ret_refusal, size, "catalog.db-wal has %" PRIu64 " MiB: a reader of the catalog does not end", wal >> 20);
+}
+
+/* What was deleted leaves room in the catalog's file. A full disk needs it; a checkpoint then cuts the file. */
+static void return_room(struct upkeep *upkeep, int64_t room)
+{
+	if (room >= DISK_RETURN_BYTES && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
+	    node_return_pages(upkeep->node))
+		disk_checkpoint(upkeep->disk);
+}
+
+void upkeep_room(struct upkeep *upkeep)
+{
+	int64_t room = disk_free_space(upkeep->disk);
+	uint64_t wal = catalog_wal_size(upkeep->catalog);
+	bool refused = upkeep_refuses(upkeep);
+	find_refusal(upkeep, room, wal, upkeep->refusal);
+	if (upkeep_refuses(upkeep) && !refused)
+		log_write(LOG_ERROR, "store", "%s: nothing new is begun", upkeep->refusal);
+	if (!upkeep_refuses(upkeep) && refused)
+		log_write(LOG_INFO, "store", "there is room again");
+	if (wal > WAL_WARNING_BYTES && !upkeep->wal_warned)
+		log_write(LOG_WARNING, "catalog", "catalog.db-wal has %" PRIu64 " MiB: a reader of the catalog does not end", wal >> 20);
+	upkeep->wal_warned = wal > WAL_WARNING_BYTES;
+	if (wal > WAL_BUSY_BYTES) /* nothing grows meanwhile that would ask for one; the reader may have ended */
+		disk_checkpoint(upkeep->disk);
+	return_room(upkeep, room);
+	node_refuse(upkeep->node, upkeep->refusal);
+}
+
+bool upkeep_refuses(const struct upkeep *upkeep)
+{
+	return upkeep->refusal[0] != '\0';
+}

@@ -1,0 +1,27 @@
+/* Keeps the catalog's WAL short, and lets the node begin nothing new while there is no room. */
+#ifndef CLUSTERD_DAEMON_STORAGE_UPKEEP_H
+#define CLUSTERD_DAEMON_STORAGE_UPKEEP_H
+
+#include "daemon/storage/disk.h"
+#include "node/node.h"
+
+struct upkeep {
+	struct disk *disk;
+	struct catalog *catalog;
+	struct node *node;
+	uint64_t wal_from, log_from; /* size of the catalog's WAL and of the log when the last checkpoint began, or less since */
+	bool holding;                /* no transaction begins until the checkpoint is over */
+	bool wal_warned;
+	char refusal[160];           /* why nothing new is begun; empty: it is */
+};
+
+/* At the end of each turn, before the node's. */
+void upkeep_turn(struct upkeep *upkeep);
+/* `complete`: nothing is left in the WAL that is not in the file. An error is the catalog's, and ends the node. */
+int upkeep_checkpointed(struct upkeep *upkeep, bool complete);
+void upkeep_wal_synced(struct upkeep *upkeep, bool synced);
+/* Now and then, more often while something is written or it refuses. */
+void upkeep_room(struct upkeep *upkeep);
+bool upkeep_refuses(const struct upkeep *upkeep);
+
+#endif

@@ -1,0 +1,1 @@
+clusterd_library(executor USES clusterd_base clusterd_net clusterd_process clusterd_store clusterd_wire clusterd_workflow)

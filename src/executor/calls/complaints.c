@@ -1,0 +1,56 @@
+#include "executor/calls/complaints.h"
+
+#include "base/log.h"
+#include "executor/calls/output.h"
+
+#include <string.h>
+
+#define COMPLAINT_MAX 800
+#define LINES_PER_SECOND 20
+
+static void log_line(struct slice line, const char *name, struct complaints_rate *rate, msec now)
+{
+	struct buffer text = BUFFER_EMPTY;
+	if (now - rate->window >= 1000) {
+		if (rate->unlogged > 0)
+			log_write(LOG_INFO, name, "(%u more lines on stderr)", rate->unlogged);
+		*rate = (struct complaints_rate){.window = now};
+	}
+	if (rate->logged >= LINES_PER_SECOND) {
+		rate->unlogged++;
+		return;
+	}
+	rate->logged++;
+	output_plain(&text, line);
+	for (size_t i = 0; i < text.size; i++) {
+		if ((unsigned char)text.data[i] < 0x20 || text.data[i] == 0x7F)
+			text.data[i] = ' ';
+	}
+	log_write(LOG_INFO, name, "%s", buffer_string(&text));
+	buffer_finish(&text);
+}
+
+void complaints_take(struct buffer *line, struct slice bytes, const char *name, struct complaints_rate *rate, msec now)
+{
+	while (bytes.size > 0) {
+		const char *newline = memchr(bytes.data, '\n', bytes.size);
+		size_t size = newline != NULL ? (size_t)(newline - bytes.data) : bytes.size;
+		size_t room = COMPLAINT_MAX - line->size;
+		bool whole = newline != NULL && size <= room;
+		size = size < room ? size : room;
+		buffer_append(line, bytes.data, size);
+		size += whole;
+		bytes = (struct slice){bytes.data + size, bytes.size - size};
+		if (!whole && line->size < COMPLAINT_MAX)
+			continue;
+		log_line(buffer_slice(line), name, rate, now);
+		buffer_clear(line);
+	}
+}
+
+void complaints_end(struct buffer *line, const char *name, struct complaints_rate *rate, msec now)
+{
+	if (line->size > 0)
+		log_line(buffer_slice(line), name, rate, now);
+	buffer_clear(line);
+}

@@ -1,0 +1,170 @@
+#include "executor/programs/programs_internal.h"
+
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* One that a client sends: it opens, then adds piece after piece, each when the one before it is acknowledged. Nobody else can add to it:
+ * it is known by its number on its own connection only, and ends with that. */
+
+struct upload {
+	uint64_t id;
+	struct programs *programs;
+	uint64_t connection;
+	struct part *part;
+	uint32_t stream; /* of the request that is to be answered */
+	bool busy;   /* the thread is at it */
+	bool doomed; /* it goes when the thread has done */
+	msec heard;
+	UT_hash_handle hh; /* by id */
+};
+
+static void upload_free(struct upload *upload)
+{
+	struct programs *programs = upload->programs;
+	HASH_DELETE(hh, programs->uploads, upload);
+	programs->upload_count--;
+	part_destroy(upload->part);
+	mem_free(upload);
+}
+
+static void upload_drop(struct upload *upload)
+{
+	if (upload->busy)
+		upload->doomed = true;
+	else
+		upload_free(upload);
+}
+
+static void answer(struct programs *programs, uint64_t connection, uint32_t stream, uint64_t id, uint64_t offset, uint64_t size,
+                   bool stored)
+{
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	Clusterd__Wire__Program body = CLUSTERD__WIRE__PROGRAM__INIT;
+	body.upload = id;
+	body.offset = offset;
+	body.size = size;
+	body.stored = stored;
+	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM;
+	response.program = &body;
+	programs->handler.answer(programs->context, connection, stream, &response, SLICE(""));
+}
+
+static void is_written(struct job *job)
+{
+	const struct part *part = (struct part *)job;
+	struct upload *upload = part->owner;
+	struct programs *programs = upload->programs;
+	bool whole = part->code == 0 && part->offset == part->size;
+	upload->busy = false;
+	upload->heard = loop_now(programs->loop);
+	if (whole)
+		program_came(programs, part->hash);
+	if (!programs->closing && !upload->doomed && part->code != 0)
+		program_refuse(programs, upload->connection, upload->stream, part->code, "%s", part->error.text);
+	else if (!programs->closing && !upload->doomed)
+		answer(programs, upload->connection, upload->stream, upload->id, part->offset, part->size, whole);
+	if (whole || part->code != 0 || upload->doomed || programs->closing)
+		upload_free(upload);
+}
+
+static void give(struct upload *upload, uint32_t stream, struct slice bytes)
+{
+	upload->stream = stream;
+	upload->busy = true;
+	upload->heard = loop_now(upload->programs->loop);
+	part_give(upload->part, bytes);
+}
+
+static struct upload *find(const struct programs *programs, uint64_t id, uint64_t connection)
+{
+	struct upload *upload;
+	HASH_FIND(hh, programs->uploads, &id, sizeof id, upload);
+	return upload != NULL && upload->connection == connection && !upload->doomed ? upload : NULL;
+}
+
+static void begin(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body)
+{
+	if (programs->upload_count >= PROGRAM_UPLOADS_MAX) {
+		program_refuse(programs, connection, stream, ERR_BUSY, "%u programs are being sent here already", PROGRAM_UPLOADS_MAX);
+		return;
+	}
+	struct upload *upload = mem_zero(sizeof *upload);
+	while (upload->id == 0 || find(programs, upload->id, connection) != NULL)
+		upload->id = random_next(&programs->random);
+	upload->programs = programs;
+	upload->connection = connection;
+	upload->part = part_create(programs, body->hash, body->size, is_written, upload);
+	HASH_ADD(hh, programs->uploads, id, sizeof upload->id, upload);
+	programs->upload_count++;
+	give(upload, stream, SLICE(""));
+}
+
+static void go_on(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body,
+                  struct slice payload)
+{
+	struct upload *upload = find(programs, body->upload, connection);
+	if (upload == NULL)
+		program_refuse(programs, connection, stream, ERR_NOT_FOUND,
+		               "nothing is being sent under this number on this connection: begin again");
+	else if (upload->busy)
+		program_refuse(programs, connection, stream, ERR_CONFLICT, "the piece before this one was not acknowledged");
+	else if (strcmp(upload->part->hash, body->hash) != 0 || upload->part->size != body->size)
+		program_refuse(programs, connection, stream, ERR_CONFLICT, "this is another program than the one that was begun");
+	else if (body->offset != upload->part->offset)
+		program_refuse(programs, connection, stream, ERR_CONFLICT,
+		               "a piece at byte %" PRIu64 ", where %" PRIu64 " bytes are there", body->offset, upload->part->offset);
+	else if (payload.size == 0 || payload.size > PROGRAM_PIECE_MAX)
+		program_refuse(programs, connection, stream, ERR_LIMIT, "a piece has 1 to %u bytes, not %zu", PROGRAM_PIECE_MAX,
+		               payload.size);
+	else if (payload.size > upload->part->size - upload->part->offset)
+		program_refuse(programs, connection, stream, ERR_INVALID,
+		               "more than the %" PRIu64 " bytes that the program was said to have", upload->part->size);
+	else
+		give(upload, stream, payload);
+}
+
+void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body,
+                    struct slice payload)
+{
+	struct error error = {0};
+	if (program_check(programs, slice_of(body->hash), body->size, &error) != 0)
+		program_refuse(programs, connection, stream, error.code, "%s", error.text);
+	else if (body->upload != 0)
+		go_on(programs, connection, stream, body, payload);
+	else if (program_is_here(programs, body->hash, body->size))
+		answer(programs, connection, stream, 0, body->size, body->size, true);
+	else if (payload.size != 0)
+		program_refuse(programs, connection, stream, ERR_INVALID, "what begins has no bytes yet");
+	else
+		begin(programs, connection, stream, body);
+}
+
+void uploads_close(struct programs *programs, uint64_t connection)
+{
+	struct upload *upload;
+	struct upload *next;
+	HASH_ITER (hh, programs->uploads, upload, next) {
+		if (upload->connection == connection)
+			upload_drop(upload);
+	}
+}
+
+void uploads_sweep(struct programs *programs, msec now)
+{
+	struct upload *upload;
+	struct upload *next;
+	HASH_ITER (hh, programs->uploads, upload, next) {
+		if (!upload->busy && now - upload->heard >= PROGRAM_UPLOAD_IDLE_MS)
+			upload_drop(upload);
+	}
+}
+
+void uploads_finish(struct programs *programs)
+{
+	struct upload *upload;
+	struct upload *next;
+	HASH_ITER (hh, programs->uploads, upload, next)
+		upload_drop(upload);
+}

@@ -1,0 +1,102 @@
+/* What the files of programs share:
+ *   programs.c        the door, those that are there, reading them, letting go of them
+ *   program_part.c    one that is not whole yet, on the thread
+ *   program_upload.c  those that come from clients
+ *   program_fetch.c   those that come from other nodes */
+#ifndef CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_INTERNAL_H
+#define CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_INTERNAL_H
+
+#include "base/buffer.h"
+#include "base/random.h"
+#include "executor/programs/programs.h"
+#include "net/jobs.h"
+
+#include <sys/queue.h>
+#include <uthash.h>
+
+/* One that is there. */
+struct stored {
+	char hash[DIGEST_SIZE];
+	msec used;
+	UT_hash_handle hh;
+};
+
+struct upload;
+struct fetch;
+TAILQ_HEAD(fetch_list, fetch);
+
+struct programs {
+	struct loop *loop;
+	struct programs_handler handler;
+	void *context;
+	char *directory;
+	uint64_t size_max;
+	msec kept;
+	struct random random;
+	struct jobs *jobs;
+	struct loop_watch *watch;
+	struct loop_timer *soon; /* what is supplied, what waits */
+	msec due;                /* what it is set to */
+	struct loop_timer *sweep;
+	struct stored *all;
+	struct upload *uploads;
+	uint32_t upload_count;
+	struct fetch_list fetches; /* in the order in which they came */
+	uint32_t fetch_count;
+	uint32_t next_stream;
+	uint64_t next_part;
+	uint32_t reading; /* pieces */
+	bool closing;     /* nobody is told anything any more */
+};
+
+/* programs.c */
+bool program_is_here(struct programs *programs, const char *hash, uint64_t size);
+char *program_path(const struct programs *programs, const char *hash); /* to be freed */
+void program_came(struct programs *programs, const char *hash);
+void program_refuse(struct programs *programs, uint64_t connection, uint32_t stream, int code, const char *format, ...)
+	__attribute__((format(printf, 5, 6)));
+/* 0; ERR_INVALID, ERR_LIMIT: it can be none. */
+int program_check(const struct programs *programs, struct slice hash, uint64_t size, struct error *error);
+
+/* program_part.c: made, given pieces and freed on the loop; the thread writes them, one after another. */
+struct part {
+	struct job job; /* first */
+	struct jobs *jobs;
+	void *owner;
+	struct buffer piece; /* that the thread has */
+	int code;            /* how it went, when the job is done */
+	struct error error;
+	char *path;        /* of the part */
+	char *final_path;
+	char *directory;
+	char hash[DIGEST_SIZE];
+	uint64_t size;
+	uint64_t offset;   /* so much is there */
+	int file;
+	struct digest *digest;
+};
+/* `done` is called after each part_give, with the part as the job; it may destroy it. */
+struct part *part_create(struct programs *programs, const char *hash, uint64_t size, void (*done)(struct job *job),
+                         void *owner);
+void part_destroy(struct part *part); /* the file goes, unless it became the program */
+/* At first nothing, which makes the file; then what comes behind what is there. With the last bytes it becomes the program, or its code is
+ * ERR_CORRUPT. */
+void part_give(struct part *part, struct slice bytes);
+/* Its name is gone at once; what it takes of the disk is given back by the thread, since that lasts for a large one. */
+void program_remove(struct jobs *jobs, const char *path);
+
+/* program_upload.c */
+void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body,
+                    struct slice payload);
+void uploads_close(struct programs *programs, uint64_t connection);
+void uploads_sweep(struct programs *programs, msec now);
+void uploads_finish(struct programs *programs);
+
+/* program_fetch.c */
+void fetch_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__KeepProgram *body);
+void fetch_want(struct programs *programs, const struct job_program *program);
+void fetch_spare(struct programs *programs, const struct job_program *program); /* that no task waits for */
+void fetches_due(struct programs *programs);
+void fetches_finish(struct programs *programs);
+
+#endif

@@ -1,0 +1,87 @@
+/* The allocations that run on this node: tasks of jobs as processes that outlive the daemon. On the loop's thread; what the group has
+ * decided comes in as orders, what happened goes out as reports, again and again until it was acknowledged.
+ *
+ *   order      → (wait for the turn) → (fetch files) → directory and environment → supervisor → running → (health) → ended
+ *   restart of the daemon: what is in its directory is taken up again, and reported */
+#ifndef CLUSTERD_EXECUTOR_TASKS_ALLOCATIONS_H
+#define CLUSTERD_EXECUTOR_TASKS_ALLOCATIONS_H
+
+#include "base/buffer.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "coordinator/assignment.h"
+#include "net/loop.h"
+#include "workflow/job.h"
+
+/* The directory of an allocation, DIR/allocations/ID: what process/supervisor.h says, `order` (what must be known after a restart) and `reason`
+ * (why it was stopped, when this node wanted it). Acknowledged, it is at DIR/allocations/ended/ID, without its work/, for the output. */
+struct allocations;
+
+struct allocations_handler {
+	/* From the loop, never from inside a call of this door. */
+	void (*report)(void *context, const struct allocation_report *report);
+	/* Content of a file; 0 or ERR_. */
+	int (*fetch)(void *context, struct slice hash, struct buffer *ret_content, struct error *error);
+	/* A task waits for this program: allocations_supply says where it is, later, never from inside. */
+	void (*want)(void *context, const struct job_program *program);
+};
+
+struct allocations_options {
+	const char *directory;     /* DIR/allocations; made when absent; what is in it is taken up again */
+	const char *node_name;     /* CLUSTERD_NODE */
+	const char *address;       /* CLUSTERD_ADDRESS: where the local node listens */
+	const char *socket;        /* CLUSTERD_SOCKET: its Unix socket */
+	uint64_t log_size;         /* of one file; default 10 MiB */
+	uint32_t log_files;        /* default 3 */
+	msec kept;                 /* the directory of one that ended is kept so long for its logs; default 24 h */
+	uint64_t kept_bytes;       /* and all of them together at most; default 1 GiB */
+	uint64_t processes;        /* of a task whose order does not say it; 0: no limit */
+	uint64_t disk;
+	uint32_t starts;           /* so many are being started at once; default: as many as there are processors */
+};
+
+int allocations_create(struct loop *loop, const struct allocations_options *options, const struct allocations_handler *handler,
+                       void *context, struct allocations **ret_allocations, struct error *error);
+/* Everything goes on running. */
+void allocations_destroy(struct allocations *allocations);
+
+/* Begins it, once its turn has come and all those have ended that the group does not know any more: it may have been given their ports. One
+ * that is known (also as ended) is reported again and nothing else. */
+void allocations_start(struct allocations *allocations, const struct allocation_order *order);
+/* The program that tasks wait for is in the file `path`, whole, with its executable bit; NULL: it cannot be had, and `why`. */
+void allocations_supply(struct allocations *allocations, struct slice hash, const char *path, const char *why);
+void allocations_stop(struct allocations *allocations, uint64_t id);  /* it is reported as ended, later; unknown: as lost, at once */
+/* The end of it is written down by the group: it is not reported any more. */
+void allocations_acknowledge(struct allocations *allocations, uint64_t id);
+/* All that are known, ended ones that were not acknowledged too, are reported now: what was reported may be lost. */
+void allocations_report_all(struct allocations *allocations);
+/* Those that the group does not know (any more) are stopped and forgotten: `known` in ascending order. After a node was declared dead, its
+ * work moved and it came back. */
+void allocations_keep_only(struct allocations *allocations, const uint64_t *known, size_t count);
+uint32_t allocations_running(const struct allocations *allocations);
+
+/* A piece of output, over all rotated files that are left, as if they were one: from `offset` of what was ever written (−1: the last
+ * `size` bytes of what is there). `ret_offset`: where what was read begins; it is later than asked for when that is gone.
+ * `ret_ended`: nothing more will come after it. ERR_NOT_FOUND. Reading is bounded by `size`, at most 1 MiB. */
+int allocations_read_output(struct allocations *allocations, uint64_t id, bool standard_error, int64_t offset, size_t size,
+                            struct buffer *ret_output, uint64_t *ret_offset, bool *ret_ended, struct error *error);
+
+/* The directory of one whose command runs, and that command's process. ERR_NOT_FOUND, ERR_CONFLICT (it does not run). */
+int allocations_find_process(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size, int *ret_pid,
+                             struct error *error);
+/* The directory with the output of one, living or kept, for task_output_read on any thread; `ret_ended`: it writes no more.
+ * ERR_NOT_FOUND. */
+int allocations_find_output(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size, bool *ret_ended,
+                            struct error *error);
+/* The output `name` (stdout, stderr) in that directory: as allocations_read_output. `ret_at_end`: up to what there is now. No state. */
+int task_output_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *ret_output,
+                     uint64_t *ret_offset, bool *ret_at_end, struct error *error);
+
+/* Before a start: a task that has filled the disk would keep the node from starting, and so from ending it. The largest ones in the
+ * directory of allocations are ended, and have failed, until there is room; nothing while there is. */
+void allocations_make_room(const char *directory);
+
+/* What this machine has to give: thousandths of processors, bytes. */
+void allocations_capacity(uint32_t *ret_cpu, uint64_t *ret_memory);
+
+#endif

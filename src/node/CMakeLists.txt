@@ -1,0 +1,2 @@
+clusterd_library(node USES clusterd_base clusterd_election clusterd_membership clusterd_workflow clusterd_coordinator
+  clusterd_catalog clusterd_wire clusterd_store)

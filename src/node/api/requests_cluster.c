@@ -1,0 +1,235 @@
+#include "node/cluster/cluster.h"
+#include "node/api/request.h"
+
+#include "base/json.h"
+#include "coordinator/state/jobs.h"
+
+#include <inttypes.h>
+
+/* Requests about the cluster itself. Those that change the replicated group are the leader's to carry out; each may be asked again when its
+ * answer was lost: what is as it was to be has succeeded. */
+
+static bool find(const struct request *request, const char *who, struct gossip_member *ret_member)
+{
+	if (cluster_find(request->node, who, ret_member))
+		return true;
+	request_refuse(request, ERR_NOT_FOUND, "there is no member %s", who);
+	return false;
+}
+
+/* false: it was answered, since it is so already, or since something goes against it. */
+static bool begin_change(const struct request *request, enum raft_change_kind kind, uint64_t id, const char *name)
+{
+	struct node *node = request->node;
+	struct raft_event event = {.kind = RAFT_CHANGE, .change = {kind, id}};
+	int code = replica_step(node, &event);
+	switch (code) {
+	case 0:
+		return true;
+	case ERR_EXISTS:
+		respond_text(request, SLICE(""));
+		break;
+	case ERR_NOT_FOUND:
+		if (kind == RAFT_REMOVE)
+			respond_text(request, SLICE(""));
+		else
+			request_refuse(request, code, "%s is not in the replicated group", name);
+		break;
+	case ERR_LIMIT:
+		request_refuse(request, code, "the group has %d members or %d voters already", RAFT_MEMBERS_MAX, RAFT_VOTERS_MAX);
+		break;
+	case ERR_INVALID:
+		request_refuse(request, code, "%s is the last voter: without it there would be no cluster", name);
+		break;
+	case ERR_NOT_LEADER:
+		request_refuse(request, code, "this node does not lead any more");
+		break;
+	default:
+		request_refuse(request, code,
+		               "another change of the group is under way, too few voters answer, or %s has not caught up yet", name);
+		break;
+	}
+	return false;
+}
+
+/* Answered when the new configuration is committed. */
+static void change(const struct request *request, enum raft_change_kind kind, uint64_t id, const char *name)
+{
+	if (begin_change(request, kind, id, name))
+		request_wait(request, WAIT_CONFIGURATION, raft_configuration(request->node->raft)->index, 0, 0);
+}
+
+/* A node that was started anew with an empty directory has the name of the one that it was: that is the one to remove, or was. */
+static bool find_gone(const struct node *node, const char *name, struct gossip_member *ret_member)
+{
+	struct gossip_member member;
+	bool found = false;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (strcmp(member.name, name) != 0 || gossip_is_live(&member) || (found && !cluster_is_seated(node, member.id)))
+			continue;
+		*ret_member = member;
+		found = true;
+	}
+	return found;
+}
+
+/* The seat of one that gossip has forgotten, by the name that is written down, or by its id; 0: there is none. */
+static uint64_t find_forgotten(const struct node *node, const char *who)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct gossip_member member;
+	long long wanted = 0;
+	json_integer(slice_of(who), 1, GOSSIP_ID_MAX, &wanted);
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		uint64_t id = configuration->members[i].id;
+		const struct node_use *use = machine_node(node->machine, id);
+		if ((id == (uint64_t)wanted || (use != NULL && strcmp(use->name, who) == 0)) &&
+		    !gossip_find(node->gossip, id, &member))
+			return id;
+	}
+	return 0;
+}
+
+/* Whom gossip does not know, and who has no seat: of that one there is only what is written down, and that goes, or will. */
+static void forget(const struct request *request, const char *who)
+{
+	struct node *node = request->node;
+	bool known = false;
+	bool goes = false;
+	long long wanted = 0;
+	json_integer(slice_of(who), 1, GOSSIP_ID_MAX, &wanted);
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (use->id != (uint64_t)wanted && strcmp(use->name, who) != 0)
+			continue;
+		known = true;
+		goes = roster_forget(node, use->id) || goes;
+	}
+	if (goes)
+		request_wait(request, WAIT_CONFIGURATION, raft_last_index(node->raft), 0, 0);
+	else if (known)
+		respond_text(request, SLICE(""));
+	else
+		request_refuse(request, ERR_NOT_FOUND, "there is no member %s", who);
+}
+
+static void request_remove(const struct request *request)
+{
+	const char *who = request->message->remove->member;
+	struct gossip_member member;
+	uint64_t forgotten = find_forgotten(request->node, who);
+	if (forgotten != 0) {
+		change(request, RAFT_REMOVE, forgotten, who);
+		return;
+	}
+	if (!find_gone(request->node, who, &member) && !cluster_find(request->node, who, &member)) {
+		forget(request, who);
+		return;
+	}
+	if (gossip_is_live(&member)) {
+		request_refuse(request, ERR_CONFLICT, "%s is alive: let it leave (clusterctl member leave, asked of that node)",
+		               member.name);
+		return;
+	}
+	change(request, RAFT_REMOVE, member.id, member.name);
+}
+
+/* First there is one voter more, so that none is missed meanwhile; then the other loses its vote (roster.c), and that is the answer. */
+static void replace(const struct request *request, const struct gossip_member *member, const struct gossip_member *other)
+{
+	struct node *node = request->node;
+	bool votes = cluster_has_vote(node, member->id);
+	if (other->self)
+		request_refuse(request, ERR_CONFLICT, "%s leads: let another one lead first (clusterctl leader transfer)", other->name);
+	else if (votes && cluster_voters(node).count <= machine_settings(node->machine)->voters)
+		request_refuse(request, ERR_EXISTS, "%s has a vote already, and so has %s", member->name, other->name);
+	else if (node->displaced != 0 && node->displaced != other->id)
+		request_refuse(request, ERR_BUSY, "another change of the group is under way");
+	else if (votes || begin_change(request, RAFT_PROMOTE, member->id, member->name)) {
+		node->displaced = other->id;
+		roster_changed(node);
+		request_wait(request, WAIT_DISPLACED, other->id, 0, 0);
+	}
+}
+
+/* One voter more than are wanted would lose its vote, or take another's, with the next change (roster.c). */
+static void request_promote(const struct request *request)
+{
+	const struct node *node = request->node;
+	const Clusterd__Wire__Promote *body = request->message->promote;
+	uint32_t wanted = machine_settings(node->machine)->voters;
+	struct gossip_member member;
+	struct gossip_member other = {.id = 0};
+	if (!find(request, body->member, &member) || (body->instead_of[0] != '\0' && !find(request, body->instead_of, &other)))
+		return;
+	if (cluster_has_vote(node, other.id))
+		replace(request, &member, &other);
+	else if (cluster_is_learner(node, member.id) && cluster_voters(node).count >= wanted)
+		request_refuse(request, ERR_LIMIT, "there are as many voters as there are to be, %u: say whose vote %s gets (--instead-of "
+		               "NAME), or raise the setting voters (clusterctl setting set voters N), and it gets one by itself",
+		               wanted, member.name);
+	else
+		change(request, RAFT_PROMOTE, member.id, member.name);
+}
+
+static void request_transfer(const struct request *request)
+{
+	struct node *node = request->node;
+	struct gossip_member member = {.id = 0};
+	const char *who = request->message->transfer->member;
+	if (who[0] != '\0' && !find(request, who, &member))
+		return;
+	/* Another leads than was asked: it has been handed over, and the answer got lost. */
+	bool done = who[0] == '\0' && request->message->transfer->from != 0 && request->message->transfer->from != node->id;
+	if (done || member.id == node->id) {
+		respond_text(request, SLICE(""));
+		return;
+	}
+	int code = replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = member.id});
+	node->handing_over = node->handing_over || code == 0;
+	if (code == 0)
+		request_wait(request, WAIT_LEADER, 0, 0, 0);
+	else if (code == ERR_NOT_FOUND)
+		request_refuse(request, code, who[0] != '\0' ? "%s has no vote, and cannot lead" : "nobody but %s can lead",
+		               who[0] != '\0' ? who : node->name);
+	else
+		request_refuse(request, code, "leadership cannot be handed over now: come back later");
+}
+
+/* Asked of the node that is to leave, and answered when it goes. */
+static void request_leave(const struct request *request)
+{
+	struct error error = {0};
+	if (!leaving_allowed(request->node, &error)) {
+		request_refuse(request, error.code, "%s", error.text);
+		return;
+	}
+	if (request->node->leave_said) {
+		respond_text(request, SLICE(""));
+		return;
+	}
+	request_wait(request, WAIT_LEFT, 0, 0, 0);
+	leaving_begin(request->node);
+}
+
+bool request_cluster(const struct request *request)
+{
+	switch (request->message->body_case) {
+	case CLUSTERD__WIRE__REQUEST__BODY_MEMBERS:
+		request_follow(request, true, request->message->members->seen);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_LEAVE:
+		request_leave(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_REMOVE:
+		request_remove(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_PROMOTE:
+		request_promote(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_TRANSFER:
+		request_transfer(request);
+		return true;
+	default:
+		return false;
+	}
+}

@@ -1,0 +1,190 @@
+#include "node/cluster/cluster.h"
+#include "node/jobs/placing.h"
+#include "node/api/request.h"
+
+#include "coordinator/state/jobs.h"
+
+#include <inttypes.h>
+
+/* Requests of jobs; to register and run what files declare is a registration (requests_change.c). */
+
+static void request_dispatch(const struct request *request)
+{
+	const Clusterd__Wire__DispatchJob *body = request->message->dispatch_job;
+	const struct definition *job = registry_find(machine_registry(request->node->machine), slice_of(body->name),
+	                                             body->version);
+	struct error error = {0};
+	struct buffer args = BUFFER_EMPTY;
+	if (job == NULL) {
+		request_unknown(request, "job", slice_of(body->name), body->version);
+	} else if (job->kind != DEFINITION_JOB) {
+		request_refuse(request, ERR_NOT_FOUND, "%s is a %s; only a job can be dispatched", body->name,
+		               definition_kind_name(job->kind));
+	} else if (placing_check(request->node, job->job, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+	} else if (request_args(request, job, body->key, body->words, body->n_words, &args)) {
+		struct command command = {.kind = COMMAND_DISPATCH_JOB};
+		command.dispatch_job.name = job->name;
+		command.dispatch_job.version = job->version;
+		command.dispatch_job.key = slice_of(body->key);
+		command.dispatch_job.args = buffer_slice(&args);
+		request_propose(request, &command, ANSWER_PLAIN);
+	}
+	buffer_finish(&args);
+}
+
+/* 0: gossip knows nobody of that name here and now. Then the state machine says so: who has asked twice, for the connection was lost, gets
+ * one answer, and what was refused is not done after all when the first question arrives. */
+static uint64_t member_named(const struct request *request, const char *name)
+{
+	struct gossip_member member;
+	return cluster_find(request->node, name, &member) ? member.id : 0;
+}
+
+static bool may_be_name(const struct request *request, const char *name)
+{
+	bool may = strlen(name) <= GOSSIP_NAME_MAX;
+	if (!may)
+		request_refuse(request, ERR_NOT_FOUND, "there is no member %.*s…", GOSSIP_NAME_MAX, name);
+	return may;
+}
+
+static void request_eligible(const struct request *request)
+{
+	const Clusterd__Wire__SetEligible *body = request->message->set_eligible;
+	struct command command = {.kind = COMMAND_ELIGIBLE};
+	if (!may_be_name(request, body->member))
+		return;
+	command.eligible.node = member_named(request, body->member);
+	command.eligible.member = slice_of(command.eligible.node == 0 ? body->member : "");
+	command.eligible.eligible = body->eligible != 0;
+	request_propose(request, &command, ANSWER_PLAIN);
+}
+
+static void request_drain(const struct request *request)
+{
+	const Clusterd__Wire__DrainNode *body = request->message->drain_node;
+	struct command command = {.kind = COMMAND_DRAIN};
+	if (!may_be_name(request, body->member))
+		return;
+	if (body->within_ms > DRAIN_WITHIN_MAX) {
+		request_refuse(request, ERR_LIMIT, "a deadline is at most %lld ms, not %" PRIu64, DRAIN_WITHIN_MAX,
+		               body->within_ms);
+		return;
+	}
+	command.drain.node = member_named(request, body->member);
+	command.drain.member = slice_of(command.drain.node == 0 ? body->member : "");
+	command.drain.state = body->cancel ? DRAIN_NONE : DRAIN_UNDER_WAY;
+	command.drain.within = (msec)body->within_ms;
+	request_propose(request, &command, ANSWER_PLAIN);
+}
+
+static void request_scale(const struct request *request)
+{
+	const Clusterd__Wire__ScaleJob *body = request->message->scale_job;
+	const struct job *job = machine_job(request->node->machine, body->job);
+	struct command command = {.kind = COMMAND_SCALE_JOB, .scale_job = {body->job, body->count}};
+	struct error error = {0};
+	if (body->count > JOB_COUNT_MAX)
+		request_refuse(request, ERR_LIMIT, "a job may have %u tasks, not %u", JOB_COUNT_MAX, body->count);
+	else if (job != NULL && task_order_check(job->definition->job, body->count, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		request_propose(request, &command, ANSWER_PLAIN);
+}
+
+static void request_task_ready(const struct request *request)
+{
+	uint64_t id = request->message->task_ready->allocation;
+	const struct command_allocation change = {.id = id, .event = ALLOCATION_EVENT_REGISTERED};
+	struct command command = {.kind = COMMAND_ALLOCATIONS};
+	if (machine_allocation(request->node->machine, id) == NULL) {
+		request_refuse(request, ERR_NOT_FOUND, "there is no allocation %" PRIu64 " that runs", id);
+		return;
+	}
+	command.allocations.changes = &change;
+	command.allocations.count = 1;
+	request_propose(request, &command, ANSWER_PLAIN);
+}
+
+bool request_jobs_change(const struct request *request)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	struct command command = {0};
+	switch (message->body_case) {
+	case CLUSTERD__WIRE__REQUEST__BODY_DISPATCH_JOB:
+		request_dispatch(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE:
+		request_eligible(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_DRAIN_NODE:
+		request_drain(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_TASK_READY:
+		request_task_ready(request);
+		return true;
+	case CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB:
+		command.kind = COMMAND_STOP_JOB;
+		command.stop_job.job = message->stop_job->job;
+		break;
+	case CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB:
+		request_scale(request);
+		return true;
+	default:
+		return false;
+	}
+	request_propose(request, &command, ANSWER_PLAIN);
+	return true;
+}
+
+/* --- waiting for one ------------------------------------------------------------------------------------------------ */
+
+static void answer_all(struct node *node, const struct effect *effect, uint64_t which)
+{
+	struct waiter waiter;
+	while (!node->failed && waiters_take(node->waiters, WAIT_JOB, effect->job, which, &waiter)) {
+		node_settle(node); /* who waited may look into the file next */
+		respond_finished(node, &waiter, effect->job, effect->state, SLICE(""),
+		                 effect->error != NULL ? text_slice(effect->error) : SLICE(""));
+	}
+}
+
+void jobs_changed(struct node *node, const struct effect *effect)
+{
+	bool runs = slice_is(slice_of(effect->state), job_state_names[JOB_RUNNING]);
+	bool waits = slice_is(slice_of(effect->state), job_state_names[JOB_PENDING]) ||
+	             slice_is(slice_of(effect->state), job_state_names[JOB_STOPPING]);
+	if (waiters_count(node->waiters) == 0 || waits)
+		return;
+	answer_all(node, effect, 1);
+	if (!runs)
+		answer_all(node, effect, 0);
+}
+
+void request_await_job(const struct request *request, uint64_t id, bool running)
+{
+	struct node *node = request->node;
+	const struct job *job = machine_job(node->machine, id);
+	struct waiter self = {WAIT_JOB, id, 0, request->connection, request->stream, 0, NULL, 0};
+	struct buffer state = BUFFER_EMPTY;
+	struct buffer error = BUFFER_EMPTY;
+	if (job != NULL && !(running && job->state == JOB_RUNNING)) {
+		request_wait(request, WAIT_JOB, id, running ? 1 : 0, 0);
+		return;
+	}
+	node_settle(node); /* it may have ended a moment ago */
+	if (node->failed)
+		return;
+	int found = job != NULL ? 1 : catalog_job_state(node->catalog, id, &state, &error);
+	if (job != NULL)
+		respond_finished(node, &self, id, job_state_names[job->state], SLICE(""), SLICE(""));
+	else if (found == 1)
+		respond_finished(node, &self, id, buffer_string(&state), SLICE(""), buffer_slice(&error));
+	else if (found == 0)
+		request_refuse(request, ERR_NOT_FOUND, "there is no job with the id %" PRIu64, id);
+	else
+		request_refuse(request, found, "the catalog cannot be read: %s", catalog_error(node->catalog));
+	buffer_finish(&state);
+	buffer_finish(&error);
+}

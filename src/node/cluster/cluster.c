@@ -1,0 +1,687 @@
+#include "node/cluster/cluster.h"
+
+#include "coordinator/state/jobs.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "node/jobs/placing.h"
+#include "wire/gossip.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+static struct gossip_event event_of(const struct node *node, enum gossip_event_kind kind)
+{
+	return (struct gossip_event){.kind = kind, .wall = node->host->wall(node->context)};
+}
+
+/* --- what gossip wishes -------------------------------------------------------------------------------------------- */
+
+static void send_datagrams(struct node *node, const struct gossip_effects *effects)
+{
+	struct buffer bytes = BUFFER_EMPTY;
+	for (size_t i = 0; i < effects->datagram_count; i++) {
+		buffer_clear(&bytes);
+		gossip_encode(effects->datagrams[i].message, &node->encoding, &bytes);
+		arena_reset(&node->encoding);
+		node->host->datagram_send(node->context, effects->datagrams[i].address, buffer_slice(&bytes));
+	}
+	buffer_finish(&bytes);
+}
+
+static void send_exchanges(struct node *node, const struct gossip_effects *effects, struct buffer *reply)
+{
+	for (size_t i = 0; i < effects->exchange_count; i++) {
+		const struct gossip_exchange *exchange = &effects->exchanges[i];
+		struct buffer bytes = BUFFER_EMPTY;
+		gossip_encode(exchange->message, &node->encoding, &bytes);
+		arena_reset(&node->encoding);
+		if (!exchange->reply)
+			node->host->exchange_send(node->context, exchange->address, buffer_slice(&bytes));
+		else if (reply != NULL)
+			buffer_append_slice(reply, buffer_slice(&bytes));
+		buffer_finish(&bytes);
+	}
+}
+
+/* Where a member was heard, the newest last. False: that is known. */
+static bool remember(struct node *node, const char *address)
+{
+	for (size_t i = 0; i < node->known_count; i++) {
+		if (strcmp(node->known[i], address) == 0)
+			return false;
+	}
+	if (node->known_count == KNOWN_ADDRESSES_MAX) {
+		mem_free(node->known[0]);
+		memmove(node->known, node->known + 1, --node->known_count * sizeof *node->known);
+	}
+	node->known[node->known_count++] = mem_string(address);
+	return true;
+}
+
+/* An agent has no log that tells it where servers are, and those that it was started with may be gone at its next start. */
+static void note_server(struct node *node, const struct gossip_member *member)
+{
+	struct error error = {0};
+	const struct catalog_node row = {
+		.id = member->id,
+		.name = slice_of(member->name),
+		.role = SLICE("server"),
+		.address = slice_of(member->address),
+		.datacenter = SLICE(""),
+		.state = SLICE("alive"),
+		.generation = member->generation,
+		.tags = SLICE("{}"),
+	};
+	if (remember(node, member->address) && machine_note_node(node->machine, &row, &error) != 0)
+		node_fail(node, &error);
+}
+
+static void take_change(struct node *node, const struct gossip_change *change)
+{
+	const struct gossip_member *member = &change->member;
+	if (change->kind == GOSSIP_JOINED || change->kind == GOSSIP_UPDATED)
+		placing_member_changed(node, member->id);
+	if (member->self)
+		return;
+	if (node->host->member != NULL && change->kind != GOSSIP_UPDATED && change->kind != GOSSIP_SUSPECTED)
+		node->host->member(node->context, cluster_is_server(member), member->name, member->address,
+		                   gossip_change_name(change->kind));
+	switch (change->kind) {
+	case GOSSIP_JOINED:
+	case GOSSIP_UPDATED:
+		node->host->peer_address(node->context, member->id, member->address);
+		node_member_alive(node, member->id, member->name);
+		if (node->agent && cluster_is_server(member))
+			note_server(node, member);
+		break;
+	case GOSSIP_FORGOTTEN:
+		node->host->peer_address(node->context, member->id, "");
+		/* It may have been cut off, and has forgotten this one as well: somebody has to go on asking. */
+		if (member->state == GOSSIP_FAILED) {
+			remember(node, member->address);
+			node->seeds_due = true;
+		}
+		break;
+	case GOSSIP_HAS_FAILED:
+		node_member_dead(node, member->id, member->name);
+		node->host->peer_renew(node->context, member->id);
+		break;
+	case GOSSIP_HAS_LEFT:
+		node_member_dead(node, member->id, member->name);
+		break;
+	case GOSSIP_SUSPECTED:
+		break;
+	}
+}
+
+/* A cluster was heard of. Who is of none joins, unless it has promised to begin another one. */
+static void take_sighting(struct node *node, const struct gossip_sighting *sighting)
+{
+	struct node_identity *identity = &node->identity;
+	if (identity->cluster_id[0] != '\0' && strcmp(identity->cluster_id, sighting->cluster_id) != 0)
+		node->others_heard = node->host->now(node->context);
+	if (identity->cluster_id[0] != '\0' || node->saving_identity)
+		return;
+	if (strcmp(identity->pledged_id, sighting->cluster_id) == 0) {
+		forming_formed(node);
+	} else if (identity->pledged_id[0] != '\0') {
+		error_set(&node->problem, ERR_CONFLICT,
+		          "it has pledged itself to begin cluster %s, but hears of cluster %s at %s: remove its data directory, "
+		          "and start it again to join",
+		          identity->pledged_id, sighting->cluster_id, sighting->address);
+	} else {
+		memcpy(identity->cluster_id, sighting->cluster_id, sizeof identity->cluster_id);
+		identity->founder_count = 0;
+		cluster_save_identity(node);
+	}
+}
+
+static void take_conflict(struct node *node, const struct gossip_conflict *conflict)
+{
+	struct error error = {0};
+	switch (conflict->reason) {
+	case GOSSIP_REFUSED_NAME:
+		error_set(&error, ERR_EXISTS, "the cluster has a member with the name %s already, at %s: start this one with another "
+		          "--name", node->name, conflict->address);
+		break;
+	case GOSSIP_REFUSED_ID:
+		error_set(&error, ERR_EXISTS, "the node with this one's id runs already, at %s: a data directory was copied; remove "
+		          "this one's, and start it again", conflict->address);
+		break;
+	case GOSSIP_REFUSED_GENERATION:
+		error_set(&error, ERR_CONFLICT, "the cluster knows this node from a later start (%" PRIu64 ") than this (%" PRIu64 "): "
+		          "its data directory is an old copy; remove it, and start it again", conflict->generation, node->generation);
+		break;
+	default:
+		error_set(&error, ERR_VERSION, "the node at %s speaks another version of the gossip protocol", conflict->address);
+		break;
+	}
+	if (conflict->reason == GOSSIP_REFUSED_PROTOCOL)
+		node->problem = error;
+	else
+		node_fail(node, &error);
+}
+
+static int gossip(struct node *node, struct gossip_event *event, struct buffer *reply)
+{
+	struct gossip_effects effects;
+	gossip_step(node->gossip, node->host->now(node->context), event, &effects);
+	send_datagrams(node, &effects);
+	send_exchanges(node, &effects, reply);
+	for (size_t i = 0; i < effects.change_count && !node->failed; i++)
+		take_change(node, &effects.changes[i]);
+	if (effects.change_count > 0) {
+		node->told.members_changed = true;
+		roster_changed(node);
+		comparing_look(node);
+	}
+	if (node->failed)
+		return effects.result;
+	if (effects.conflict != NULL)
+		take_conflict(node, effects.conflict);
+	if (effects.left)
+		node->host->left(node->context);
+	struct gossip_sighting sighting;
+	bool sighted = effects.sighting != NULL;
+	if (sighted)
+		sighting = *effects.sighting;
+	int result = effects.result;
+	if (sighted)
+		take_sighting(node, &sighting);
+	return result;
+}
+
+/* --- what comes ---------------------------------------------------------------------------------------------------- */
+
+/* What cannot be decoded is counted. Of another version of the protocol it is known who says it: the core answers. */
+static bool decode(struct node *node, struct slice bytes, struct gossip_message *ret_message)
+{
+	struct error error = {0};
+	int code = gossip_decode(bytes, &node->arena, ret_message, &error);
+	if (code == 0 || code == ERR_VERSION)
+		return true;
+	node->counts.messages_refused++;
+	return false;
+}
+
+void node_datagram(struct node *node, const char *from, struct slice bytes)
+{
+	struct gossip_message message;
+	if (!node->failed && decode(node, bytes, &message)) {
+		struct gossip_event event = event_of(node, GOSSIP_DATAGRAM);
+		event.message = &message;
+		event.source = from;
+		gossip(node, &event, NULL);
+	}
+	arena_reset(&node->arena);
+}
+
+void node_exchange(struct node *node, const char *from, struct slice bytes, struct buffer *reply)
+{
+	struct gossip_message message;
+	if (!node->failed && decode(node, bytes, &message)) {
+		struct gossip_event event = event_of(node, GOSSIP_EXCHANGE);
+		event.message = &message;
+		event.source = from;
+		gossip(node, &event, reply);
+	}
+	arena_reset(&node->arena);
+}
+
+void node_exchange_failed(struct node *node, const char *address)
+{
+	struct gossip_event event = event_of(node, GOSSIP_EXCHANGE_FAILED);
+	event.source = address;
+	if (!node->failed)
+		gossip(node, &event, NULL);
+}
+
+static void keep_seeds(struct node *node, const char *const *seeds, size_t count)
+{
+	for (size_t i = 0; i < node->seed_count; i++)
+		mem_free(node->seeds[i]);
+	mem_free(node->seeds);
+	node->seed_count = count < GOSSIP_SEEDS_MAX ? count : GOSSIP_SEEDS_MAX;
+	node->seeds = mem_array(node->seed_count, sizeof *node->seeds);
+	for (size_t i = 0; i < node->seed_count; i++)
+		node->seeds[i] = mem_string(seeds[i]);
+}
+
+/* What was found, and members as they were when this node went down. */
+static void tell_seeds(struct node *node)
+{
+	const char *seeds[GOSSIP_SEEDS_MAX];
+	struct gossip_event event = event_of(node, GOSSIP_JOIN);
+	node->seeds_due = false;
+	event.seeds = seeds;
+	for (size_t i = 0; i < node->seed_count; i++)
+		seeds[event.seed_count++] = node->seeds[i];
+	for (size_t i = 0; i < node->known_count && event.seed_count < GOSSIP_SEEDS_MAX; i++)
+		seeds[event.seed_count++] = node->known[i];
+	if (!node->failed)
+		gossip(node, &event, NULL);
+}
+
+void node_seeds(struct node *node, const char *const *seeds, size_t count)
+{
+	keep_seeds(node, seeds, count);
+	tell_seeds(node);
+}
+
+int cluster_change(struct node *node, enum gossip_event_kind kind, struct slice key, struct slice value)
+{
+	struct gossip_event event = event_of(node, kind);
+	event.key = key;
+	event.value = value;
+	return gossip(node, &event, NULL);
+}
+
+void cluster_set(struct node *node, const char *key, const char *value)
+{
+	cluster_change(node, GOSSIP_SET, slice_of(key), slice_of(value));
+}
+
+void cluster_doubt(struct node *node, uint64_t member)
+{
+	struct gossip_event event = event_of(node, GOSSIP_DOUBT);
+	event.member = member;
+	gossip(node, &event, NULL);
+}
+
+/* No two that live have one name, nor one address (gossip sees to it): of a voter and somebody without a vote who has either, the voter is
+ * gone, though that may not be known yet. */
+bool cluster_is_replaced(const struct node *node, const struct gossip_member *voter)
+{
+	struct gossip_member other;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &other); id = other.id) {
+		if (other.id != voter->id && gossip_is_live(&other) && cluster_is_server(&other) &&
+		    (strcmp(other.name, voter->name) == 0 || strcmp(other.address, voter->address) == 0) &&
+		    (!gossip_is_live(voter) || !cluster_has_vote(node, other.id)))
+			return true;
+	}
+	return false;
+}
+
+struct cluster_voters cluster_voters(const struct node *node)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct cluster_voters voters = {.count = 0};
+	struct gossip_member member;
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		uint64_t id = configuration->members[i].id;
+		if (!configuration->members[i].voter)
+			continue;
+		bool known = gossip_find(node->gossip, id, &member);
+		voters.count++;
+		voters.live += id == node->id || (known && gossip_is_live(&member) && !cluster_is_replaced(node, &member));
+		voters.left = voters.left || (known && member.state == GOSSIP_LEFT);
+		voters.self = voters.self || id == node->id;
+	}
+	return voters;
+}
+
+bool cluster_spares_one(const struct node *node)
+{
+	struct cluster_voters voters = cluster_voters(node);
+	return voters.count > 1 && voters.live - 1 >= (voters.count - 1) / 2 + 1;
+}
+
+bool cluster_awaits_vote(const struct node *node)
+{
+	if (node->agent || node->leaving || !cluster_is_learner(node, node->id))
+		return false;
+	struct cluster_voters voters = cluster_voters(node);
+	return voters.count < machine_settings(node->machine)->voters || voters.live < voters.count;
+}
+
+void cluster_say_left(struct node *node)
+{
+	struct gossip_event event = event_of(node, GOSSIP_LEAVE);
+	gossip(node, &event, NULL);
+}
+
+void cluster_turn(struct node *node, msec now)
+{
+	if (gossip_deadline(node->gossip) <= now) {
+		struct gossip_event event = event_of(node, GOSSIP_TICK);
+		gossip(node, &event, NULL);
+	}
+	if (node->seeds_due)
+		tell_seeds(node);
+	if (!node->failed)
+		forming_turn(node, now);
+	if (!node->failed)
+		leaving_turn(node, now);
+	if (node->leader && node->ready && !node->failed)
+		roster_turn(node, now);
+}
+
+msec cluster_deadline(const struct node *node)
+{
+	msec deadline = msec_earlier(gossip_deadline(node->gossip), forming_deadline(node));
+	deadline = msec_earlier(deadline, leaving_deadline(node));
+	return node->leader && node->ready ? msec_earlier(deadline, roster_deadline(node)) : deadline;
+}
+
+/* --- identity ------------------------------------------------------------------------------------------------------ */
+
+void cluster_save_identity(struct node *node)
+{
+	assert(!node->saving_identity);
+	node->saving_identity = true;
+	node->host->save_identity(node->context, &node->identity);
+}
+
+void node_identity_saved(struct node *node)
+{
+	const struct node_identity *identity = &node->identity;
+	node->saving_identity = false;
+	if (identity->cluster_id[0] == '\0')
+		cluster_set(node, KEY_PLEDGE, identity->pledged_id);
+	else
+		cluster_enter(node);
+}
+
+void cluster_enter(struct node *node)
+{
+	struct error error = {0};
+	const struct node_identity *identity = &node->identity;
+	/* Raft begins anew with the founders: what the disk is asked to do for the one that waits must be over. */
+	node->entering = node->saving_vote;
+	if (node->entering)
+		return;
+	int code = identity->founder_count > 0
+	                   ? replica_found(node, &error)
+	                   : machine_join(node->machine, slice_of(identity->cluster_id), &error);
+	if (code != 0) {
+		node_fail(node, &error);
+		return;
+	}
+	struct gossip_event event = event_of(node, GOSSIP_CLUSTER);
+	event.cluster_id = identity->cluster_id;
+	gossip(node, &event, NULL);
+	node->entered = true;
+	node->problem = (struct error){0};
+}
+
+/* --- looking at it ------------------------------------------------------------------------------------------------- */
+
+bool cluster_is_server(const struct gossip_member *member)
+{
+	struct slice role;
+	return gossip_value(member, GOSSIP_KEY_ROLE, &role) && slice_is(role, "server");
+}
+
+bool cluster_has_room(const struct gossip_member *member)
+{
+	struct slice full;
+	return !gossip_value(member, KEY_FULL, &full) || !slice_is(full, "1");
+}
+
+bool cluster_is_leaving(const struct gossip_member *member)
+{
+	struct slice leaving;
+	return gossip_value(member, KEY_LEAVING, &leaving) && slice_is(leaving, "1");
+}
+
+uint64_t cluster_number(const struct gossip_member *member, const char *key, uint64_t most)
+{
+	struct slice text = SLICE("");
+	long long number = 0;
+	if (!gossip_value(member, key, &text) || json_integer(text, 0, (long long)most, &number) != 0)
+		return 0;
+	return (uint64_t)number;
+}
+
+bool cluster_find(const struct node *node, const char *name_or_id, struct gossip_member *ret_member)
+{
+	long long id;
+	if (gossip_find_name(node->gossip, name_or_id, ret_member))
+		return true;
+	return json_integer(slice_of(name_or_id), 1, GOSSIP_ID_MAX, &id) == 0 &&
+	       gossip_find(node->gossip, (uint64_t)id, ret_member);
+}
+
+const char *cluster_leader_name(const struct node *node)
+{
+	struct gossip_member member;
+	uint64_t leader = node_leader(node);
+	if (leader == node->id)
+		return node->name;
+	if (leader == 0)
+		return "";
+	if (gossip_find(node->gossip, leader, &member))
+		return member.name;
+	const struct node_use *use = machine_node(node->machine, leader); /* Raft is heard before gossip after a restart */
+	return use != NULL ? use->name : "";
+}
+
+static const char *seat(const struct node *node, uint64_t id)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		if (configuration->members[i].id == id)
+			return configuration->members[i].voter ? "voter" : "learner";
+	}
+	return "";
+}
+
+bool cluster_is_seated(const struct node *node, uint64_t id)
+{
+	return seat(node, id)[0] != '\0';
+}
+
+bool cluster_has_vote(const struct node *node, uint64_t id)
+{
+	return strcmp(seat(node, id), "voter") == 0;
+}
+
+bool cluster_is_learner(const struct node *node, uint64_t id)
+{
+	return strcmp(seat(node, id), "learner") == 0;
+}
+
+static void print_value(struct buffer *out, const struct gossip_member *member, const char *key)
+{
+	struct slice value = SLICE("");
+	gossip_value(member, key, &value);
+	json_quote(out, value);
+}
+
+void cluster_print_tags(struct buffer *out, const struct gossip_member *member)
+{
+	size_t prefix = strlen(GOSSIP_KEY_TAG);
+	const char *comma = "";
+	buffer_append_char(out, '{');
+	for (size_t i = 0; i < member->pair_count; i++) {
+		struct slice key = member->pairs[i].key;
+		if (key.size <= prefix || memcmp(key.data, GOSSIP_KEY_TAG, prefix) != 0)
+			continue;
+		buffer_append_string(out, comma);
+		json_quote(out, (struct slice){key.data + prefix, key.size - prefix});
+		buffer_append_char(out, ':');
+		json_quote(out, member->pairs[i].value);
+		comma = ",";
+	}
+	buffer_append_char(out, '}');
+}
+
+struct address_search {
+	uint64_t id;
+	struct buffer found;
+};
+
+static void look_at_row(void *context, const struct catalog_node *row)
+{
+	struct address_search *search = context;
+	if (row->id == search->id)
+		buffer_append_slice(&search->found, row->address);
+}
+
+static void print_written_address(const struct node *node, uint64_t id, struct buffer *out)
+{
+	struct address_search search = {.id = id};
+	catalog_nodes(node->catalog, look_at_row, &search); /* or none is found */
+	json_quote(out, buffer_slice(&search.found));
+	buffer_finish(&search.found);
+}
+
+/* Who has a seat and was forgotten, or not heard of so far: as it is written down. */
+static void print_unknown(const struct node *node, const char *comma, struct buffer *out)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct gossip_member member;
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		uint64_t id = configuration->members[i].id;
+		const struct node_use *use = machine_node(node->machine, id);
+		if (gossip_find(node->gossip, id, &member))
+			continue;
+		buffer_format(out, "%s{\"id\":%" PRIu64 ",\"name\":", comma, id);
+		json_quote(out, slice_of(use != NULL ? use->name : ""));
+		buffer_append_string(out, ",\"role\":\"server\",\"address\":");
+		print_written_address(node, id, out);
+		buffer_append_string(out, ",\"datacenter\":");
+		json_quote(out, slice_of(use != NULL ? use->datacenter : ""));
+		buffer_format(out, ",\"state\":\"unknown\",\"seat\":\"%s\",\"leader\":%s,\"generation\":0,\"tags\":{},", seat(node, id),
+		              id == node_leader(node) ? "true" : "false");
+		buffer_format(out, "\"drain\":\"%s\"}", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		comma = ",";
+	}
+}
+
+void cluster_print_members(struct node *node, struct buffer *out)
+{
+	struct gossip_member member;
+	uint64_t leader = node_leader(node);
+	const char *comma = "";
+	buffer_append_char(out, '[');
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		buffer_format(out, "%s{\"id\":%" PRIu64 ",\"name\":", comma, member.id);
+		json_quote(out, slice_of(member.name));
+		buffer_append_string(out, ",\"role\":");
+		print_value(out, &member, GOSSIP_KEY_ROLE);
+		buffer_append_string(out, ",\"address\":");
+		json_quote(out, slice_of(member.address));
+		buffer_append_string(out, ",\"datacenter\":");
+		print_value(out, &member, GOSSIP_KEY_DATACENTER);
+		buffer_format(out, ",\"state\":\"%s\",\"seat\":\"%s\",\"leader\":%s,\"generation\":%" PRIu64 ",\"tags\":",
+		              gossip_state_name(member.state), seat(node, member.id), member.id == leader ? "true" : "false",
+		              member.generation);
+		cluster_print_tags(out, &member);
+		const struct node_use *use = machine_node(node->machine, member.id);
+		buffer_format(out, ",\"drain\":\"%s\"}", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		comma = ",";
+	}
+	print_unknown(node, comma, out);
+	buffer_append_char(out, ']');
+}
+
+/* --- life ---------------------------------------------------------------------------------------------------------- */
+
+static void note_known(void *context, const struct catalog_node *row)
+{
+	struct node *node = context;
+	if (row->id == node->id || row->address.size == 0 || !slice_is(row->state, "alive"))
+		return;
+	char *address = mem_format("%.*s", SLICE_ARGS(row->address));
+	remember(node, address);
+	node->host->peer_address(node->context, row->id, address);
+	mem_free(address);
+}
+
+void cluster_start(struct node *node)
+{
+	struct error error = {0};
+	int code = catalog_nodes(node->catalog, note_known, node);
+	if (code == 0 && node->seed_count + node->known_count > 0)
+		tell_seeds(node);
+	if (code == 0)
+		return;
+	error_set(&error, code, "the catalog cannot be read: %s", catalog_error(node->catalog));
+	node_fail(node, &error);
+}
+
+static struct gossip_pair own_pair(const char *key, const char *value, struct arena *arena)
+{
+	return (struct gossip_pair){.key = slice_of(key), .value = slice_of(arena_string(arena, slice_of(value)))};
+}
+
+/* What it has to give to tasks of jobs. */
+static size_t capacity_pairs(const struct node_config *config, struct gossip_pair *pairs, struct arena *arena)
+{
+	size_t count = 0;
+	char text[48];
+	if (config->cpu > 0) {
+		snprintf(text, sizeof text, "%u", config->cpu);
+		pairs[count++] = own_pair(GOSSIP_KEY_CPU, text, arena);
+	}
+	if (config->memory > 0) {
+		snprintf(text, sizeof text, "%" PRIu64, config->memory);
+		pairs[count++] = own_pair(GOSSIP_KEY_MEMORY, text, arena);
+	}
+	if (config->port_low > 0) {
+		snprintf(text, sizeof text, "%u-%u", config->port_low, config->port_high);
+		pairs[count++] = own_pair(GOSSIP_KEY_PORTS, text, arena);
+	}
+	return count;
+}
+
+int cluster_create(struct node *node, const struct node_config *config, struct error *error)
+{
+	struct gossip_pair pairs[GOSSIP_PAIRS_MAX + 1]; /* with one too many it is refused */
+	struct arena arena = {0};
+	char expect[12];
+	char machine[12];
+	size_t count = 0;
+	snprintf(expect, sizeof expect, "%u", config->expect);
+	pairs[count++] = (struct gossip_pair){.key = SLICE(GOSSIP_KEY_ROLE),
+	                                      .value = config->agent ? SLICE("agent") : SLICE("server")};
+	pairs[count++] = (struct gossip_pair){.key = SLICE(GOSSIP_KEY_DATACENTER), .value = slice_of(config->datacenter)};
+	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_EXPECT), .value = slice_of(expect)};
+	if (config->identity.pledged_id[0] != '\0')
+		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_PLEDGE), .value = slice_of(config->identity.pledged_id)};
+	if (!config->agent) {
+		node->machine_known = config->machine_version != 0 ? config->machine_version : MACHINE_VERSION;
+		snprintf(machine, sizeof machine, "%u", node->machine_known);
+		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
+	}
+	count += capacity_pairs(config, pairs + count, &arena);
+	size_t tags_max = GOSSIP_PAIRS_MAX - count;
+	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);
+	struct gossip_config settings = {
+		.dead_grace_ms = config->dead_grace,
+		.id = config->id,
+		.generation = config->generation,
+		.name = config->name,
+		.address = config->address,
+		.cluster_id = config->identity.cluster_id,
+		.pairs = pairs,
+		.pair_count = count,
+		.seed = config->seed,
+		.clock = &node->gossip_clock,
+	};
+	int code = gossip_create(&settings, &node->gossip);
+	arena_finish(&arena);
+	if (code != 0)
+		return error_set(error, code, "a member has a name of at most %d bytes, an address IP:PORT, and at most %zu tags, of %d "
+		                 "bytes together; these cannot be of one: name %s, address %s, tags %s",
+		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address, config->tags);
+	node->expect = config->expect;
+	node->entered = config->identity.cluster_id[0] != '\0';
+	node->forming_seed = config->seed ^ config->id;
+	keep_seeds(node, config->seeds, config->seed_count);
+	return 0;
+}
+
+void cluster_destroy(struct node *node)
+{
+	roster_destroy(node);
+	gossip_destroy(node->gossip);
+	for (size_t i = 0; i < node->known_count; i++)
+		mem_free(node->known[i]);
+	for (size_t i = 0; i < node->seed_count; i++)
+		mem_free(node->seeds[i]);
+	mem_free(node->seeds);
+}

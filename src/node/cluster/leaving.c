@@ -1,0 +1,88 @@
+#include "node/cluster/cluster.h"
+
+/* A node that is about to go, for good or to be started again, hands over first what it leads.
+ *
+ * Several that leave for good at once must not take the quorum along (INVARIANTS, 37b): who has a vote says by gossip that it is to leave,
+ * and goes once the leader has taken its vote, one after another (roster.c). It is still told the log then, and so hears that this is
+ * committed. */
+
+#define LEAVE_AGAIN_MS 100
+#define LEAVE_HEARD_MS 300 /* after this the leader knows who leaves, and gives it no vote */
+
+static bool can_hand_over(const struct node *node)
+{
+	return node->leader && cluster_voters(node).count > 1;
+}
+
+/* Of several that leave at once none gets the lead from another: it would be handed to and fro. */
+static void hand_over(struct node *node)
+{
+	uint64_t successor = roster_successor(node, false);
+	if (raft_transferee(node->raft) == 0 && (successor != 0 || !node->leaving))
+		replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = successor});
+}
+
+bool leaving_allowed(const struct node *node, struct error *error)
+{
+	struct cluster_voters voters = cluster_voters(node);
+	uint32_t others = voters.count - voters.self;
+	if (!voters.self || cluster_spares_one(node))
+		return true;
+	if (others == 0)
+		error_set(error, ERR_INVALID, "%s is the last voter: without it there would be no cluster", node->name);
+	else /* of one that has left it is soon heard that its vote is gone: then it may be asked again */
+		error_set(error, voters.left ? ERR_BUSY : ERR_CONFLICT,
+		          "without %s the cluster would have no quorum: %u of the %u other voters are alive, and %u are needed; "
+		          "start them again%s",
+		          node->name, voters.live - 1, others, others / 2 + 1,
+		          voters.live > voters.count / 2
+		                  ? ", or remove first who will not come back (clusterctl member remove NAME)"
+		                  : ". If they are gone for good: docs/BACKUP.md, \"When most servers are lost\"");
+	return false;
+}
+
+void leaving_begin(struct node *node)
+{
+	node->leaving = true;
+	node->leave_at = node->host->now(node->context) + (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
+	cluster_set(node, KEY_LEAVING, "1");
+}
+
+/* Another has died or left meanwhile, and this one is needed. */
+static void stay(struct node *node, const struct error *error)
+{
+	struct waiter waiter;
+	node->leaving = false;
+	cluster_set(node, KEY_LEAVING, "0");
+	while (waiters_take(node->waiters, WAIT_LEFT, 0, 0, &waiter))
+		respond_error(node, waiter.connection, waiter.stream, error->code, slice_of(error->text));
+}
+
+static void leave(struct node *node)
+{
+	if (cluster_voters(node).self || raft_configuration(node->raft)->index > raft_commit_index(node->raft))
+		return;
+	node->leave_said = true;
+	node_tell(node, WAIT_LEFT, 0);
+	cluster_say_left(node);
+}
+
+void leaving_turn(struct node *node, msec now)
+{
+	struct error error = {0};
+	if ((!node->leaving && !node->draining) || node->leave_said || now < node->leave_at)
+		return;
+	node->leave_at = now + LEAVE_AGAIN_MS;
+	if (node->leaving && !leaving_allowed(node, &error))
+		stay(node, &error);
+	else if (can_hand_over(node))
+		hand_over(node);
+	else if (node->leaving)
+		leave(node);
+}
+
+msec leaving_deadline(const struct node *node)
+{
+	bool goes = (node->leaving && !node->leave_said) || (node->draining && can_hand_over(node));
+	return goes ? node->leave_at : MSEC_NEVER;
+}

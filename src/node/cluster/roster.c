@@ -1,0 +1,464 @@
+#include "node/cluster/cluster.h"
+
+#include "base/memory.h"
+#include "coordinator/state/jobs.h"
+#include "workflow/quantity.h"
+
+#include <inttypes.h>
+
+/* The leader's part in membership: gossip is soft state, which enters replicated tables as commands of the leader only (INVARIANTS, 36),
+ * and who is written down and never heard of has failed. The replicated group follows it, one change at a time (Raft dissertation §4.1):
+ * servers that join get the log as learners, learners that have caught up become voters while there are fewer than the setting `voters`, a
+ * voter that stays away is replaced when there is somebody to take its seat, and who has left or was forgotten goes. A leader without room,
+ * or whose disk hangs, lets another one lead. */
+
+#define RETRY_MS 100        /* after a change that could not be begun now */
+#define AWAY_MS 10000       /* a voter that has failed so long loses its seat to a learner */
+#define BETTER_MS 1000      /* between two attempts to let another one lead that holds up nobody */
+#define NOTED_AT_ONCE 64    /* rows in one turn */
+#define JUDGE_MS 60000      /* from one look at rows of which gossip knows nothing to the next */
+
+/* What the leader has proposed of a member. */
+struct noted {
+	uint64_t id;
+	uint64_t generation;
+	uint64_t version;
+	const char *state;
+	UT_hash_handle hh;
+};
+
+/* --- rows ---------------------------------------------------------------------------------------------------------- */
+
+/* Suspicion is no state of a row: it comes and goes. */
+static const char *row_state(const struct gossip_member *member)
+{
+	if (gossip_is_live(member))
+		return "alive";
+	return member->state == GOSSIP_LEFT ? "left" : "failed";
+}
+
+static struct noted *noted_find(const struct node *node, uint64_t id)
+{
+	struct noted *noted;
+	HASH_FIND(hh, node->noted, &id, sizeof id, noted);
+	return noted;
+}
+
+static void propose_row(struct node *node, const struct gossip_member *member, const char *state)
+{
+	struct command command = {.kind = COMMAND_NODE};
+	struct buffer tags = BUFFER_EMPTY;
+	struct slice role = SLICE("");
+	struct slice datacenter = SLICE("");
+	struct slice ports = SLICE("");
+	uint16_t port_low = 0;
+	uint16_t port_high = 0;
+	gossip_value(member, GOSSIP_KEY_ROLE, &role);
+	gossip_value(member, GOSSIP_KEY_DATACENTER, &datacenter);
+	gossip_value(member, GOSSIP_KEY_PORTS, &ports);
+	quantity_ports(ports, &port_low, &port_high);
+	cluster_print_tags(&tags, member);
+	command.node.id = member->id;
+	command.node.name = slice_of(member->name);
+	command.node.role = role;
+	command.node.address = slice_of(member->address);
+	command.node.datacenter = datacenter;
+	command.node.state = slice_of(state);
+	command.node.tags = buffer_slice(&tags);
+	command.node.generation = member->generation;
+	command.node.cpu = (uint32_t)cluster_number(member, GOSSIP_KEY_CPU, UINT32_MAX);
+	command.node.memory = cluster_number(member, GOSSIP_KEY_MEMORY, UINT64_C(1) << 52);
+	command.node.port_low = port_low;
+	command.node.port_high = port_high;
+	node_propose(node, &command, true);
+	buffer_finish(&tags);
+}
+
+static bool note(struct node *node, const struct gossip_member *member)
+{
+	const char *state = row_state(member);
+	struct noted *noted = noted_find(node, member->id);
+	if (noted == NULL && !gossip_is_live(member) && machine_node(node->machine, member->id) == NULL)
+		return false; /* its row was deleted */
+	if (noted != NULL && noted->generation == member->generation && noted->version == member->version &&
+	    noted->state == state)
+		return false;
+	if (noted == NULL) {
+		noted = mem_zero(sizeof *noted);
+		noted->id = member->id;
+		HASH_ADD(hh, node->noted, id, sizeof noted->id, noted);
+	}
+	noted->generation = member->generation;
+	noted->version = member->version;
+	noted->state = state;
+	propose_row(node, member, state);
+	return true;
+}
+
+/* true: all rows are as gossip says. */
+static bool note_members(struct node *node)
+{
+	struct gossip_member member;
+	size_t count = 0;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (note(node, &member) && ++count == NOTED_AT_ONCE)
+			return false;
+	}
+	return true;
+}
+
+static void fail(struct node *node, const struct catalog_node *row)
+{
+	struct command command = {.kind = COMMAND_NODE};
+	command.node.id = row->id;
+	command.node.name = row->name;
+	command.node.role = row->role;
+	command.node.address = row->address;
+	command.node.datacenter = row->datacenter;
+	command.node.state = SLICE("failed");
+	command.node.tags = row->tags;
+	command.node.generation = row->generation;
+	command.node.cpu = row->cpu;
+	command.node.memory = row->memory;
+	command.node.port_low = row->port_low;
+	command.node.port_high = row->port_high;
+	node_propose(node, &command, true);
+}
+
+bool roster_forget(struct node *node, uint64_t id)
+{
+	const struct node_use *use = machine_node(node->machine, id);
+	struct command command = {.kind = COMMAND_NODE};
+	if (versions_current(node) < MACHINE_VERSION_GONE || use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) ||
+	    cluster_is_seated(node, id))
+		return false;
+	command.node.id = id;
+	command.node.state = SLICE(NODE_GONE);
+	node_propose(node, &command, true);
+	return true;
+}
+
+/* Who is written down as alive, and was gone before all who knew it were started anew, has failed. Who has failed, and was forgotten, comes
+ * back as a new one or not at all; but what people have said of it (a drain) is kept for it, unless it has left for good. */
+static void judge_unknown(void *context, const struct catalog_node *row)
+{
+	struct node *node = context;
+	struct gossip_member member;
+	if (gossip_find(node->gossip, row->id, &member))
+		return;
+	if (slice_is(row->state, "alive"))
+		fail(node, row);
+	else if (slice_is(row->state, "left") || (row->eligible && row->drain.size == 0))
+		roster_forget(node, row->id);
+}
+
+/* --- the group ----------------------------------------------------------------------------------------------------- */
+
+struct standing {
+	const struct raft_member *seat;
+	struct gossip_member member;
+	bool known;
+	bool live;
+	bool away;  /* failed for some time, left, forgotten or replaced: its seat may go to another */
+	bool leaving;
+	bool ready; /* a learner that has caught up, and stays */
+	struct slice datacenter;
+	uint32_t votes; /* that its data centre has, as far as they are not away */
+};
+
+/* All that have a seat. */
+struct standings {
+	struct standing all[RAFT_MEMBERS_MAX];
+	uint32_t count;
+};
+
+/* After a restart of all nodes the others are not known yet: nobody loses a seat before there was time to hear of them. */
+static bool may_judge(const struct node *node, msec now)
+{
+	return now - node->leader_since >= AWAY_MS;
+}
+
+/* Gossip may take seconds to learn that somebody is back whose vote the leader counts on already. */
+static bool still_votes(const struct node *node, const struct raft_member *seat, msec now)
+{
+	struct raft_progress progress;
+	return seat->voter && raft_progress(node->raft, seat->id, &progress) && now - progress.heard_at < AWAY_MS;
+}
+
+static bool is_away(const struct node *node, const struct standing *standing, msec now)
+{
+	if (standing->live)
+		return false;
+	bool missed = !standing->known || standing->member.state == GOSSIP_LEFT || now - standing->member.since >= AWAY_MS;
+	if (missed && may_judge(node, now) && !still_votes(node, standing->seat, now))
+		return true;
+	return standing->known && standing->seat->voter && cluster_is_replaced(node, &standing->member);
+}
+
+static struct standing standing_of(const struct node *node, const struct raft_member *seat, msec now)
+{
+	struct standing standing = {.seat = seat};
+	struct raft_progress progress;
+	standing.known = gossip_find(node->gossip, seat->id, &standing.member);
+	standing.live = standing.known && gossip_is_live(&standing.member) &&
+	                !(seat->voter && cluster_is_replaced(node, &standing.member));
+	standing.away = is_away(node, &standing, now);
+	standing.leaving = standing.live && cluster_is_leaving(&standing.member);
+	standing.ready = !seat->voter && standing.live && !standing.leaving && raft_progress(node->raft, seat->id, &progress) &&
+	                 progress.state == RAFT_REPLICATE;
+	standing.datacenter = SLICE("");
+	if (standing.known)
+		gossip_value(&standing.member, GOSSIP_KEY_DATACENTER, &standing.datacenter);
+	return standing;
+}
+
+static void look_at_all(const struct node *node, msec now, struct standings *ret_standings)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct standing *all = ret_standings->all;
+	ret_standings->count = configuration->count;
+	for (uint32_t i = 0; i < configuration->count; i++)
+		all[i] = standing_of(node, &configuration->members[i], now);
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		for (uint32_t j = 0; j < configuration->count; j++)
+			all[i].votes += all[j].seat->voter && !all[j].away && slice_equal(all[i].datacenter, all[j].datacenter);
+	}
+}
+
+/* Whether a vote should go from one to the other: when a data centre is lost, as many votes as can be are to be left. */
+static bool is_lopsided(const struct standing *from, const struct standing *to)
+{
+	return from != NULL && to != NULL && from->votes >= to->votes + 2;
+}
+
+static bool change(struct node *node, enum raft_change_kind kind, uint64_t member)
+{
+	struct raft_event event = {.kind = RAFT_CHANGE, .change = {kind, member}};
+	return replica_step(node, &event) == 0;
+}
+
+/* Who has left, and a learner of whom nobody has heard for long, or whose place another may need: one that comes back gets a new one. */
+static bool is_vacant(const struct node *node, const struct standing *standing)
+{
+	if (standing->known && standing->member.state == GOSSIP_LEFT)
+		return true;
+	return !standing->seat->voter && standing->away &&
+	       (!standing->known || raft_configuration(node->raft)->count == RAFT_MEMBERS_MAX);
+}
+
+static bool newcomer(const struct node *node, uint64_t *ret_id)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct gossip_member member;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		bool seated = false;
+		for (uint32_t i = 0; i < configuration->count; i++)
+			seated = seated || configuration->members[i].id == member.id;
+		if (!seated && gossip_is_live(&member) && cluster_is_server(&member) && !member.self &&
+		    versions_suffice(node, &member)) {
+			*ret_id = member.id;
+			return configuration->count < RAFT_MEMBERS_MAX;
+		}
+	}
+	return false;
+}
+
+/* Who must go, whoever may come; false: nobody. */
+static bool next_farewell(const struct node *node, const struct standings *standings, struct raft_change *ret_change)
+{
+	for (uint32_t i = 0; i < standings->count; i++) {
+		const struct standing *standing = &standings->all[i];
+		uint64_t id = standing->seat->id;
+		bool vacant = id != node->id && is_vacant(node, standing);
+		if (!vacant && (id == node->id || !standing->seat->voter || !standing->leaving || !cluster_spares_one(node)))
+			continue;
+		*ret_change = (struct raft_change){vacant ? RAFT_REMOVE : RAFT_DEMOTE, id};
+		return true;
+	}
+	return false;
+}
+
+/* Between voters and learners; false: nothing. While one is missing of an odd number of voters nobody gets a vote beside it: that would be
+ * one more who must not be lost, too. Its own goes first, when it is away, and there is somebody to have it. */
+static bool next_vote(const struct node *node, const struct standings *standings, struct raft_change *ret_change)
+{
+	uint32_t wanted = machine_settings(node->machine)->voters;
+	uint32_t voters = 0;
+	uint32_t missing = 0;
+	const struct standing *ready = NULL; /* of the data centre with the fewest votes */
+	const struct standing *spare = NULL; /* of the one with the most */
+	const struct standing *away = NULL;
+	for (uint32_t i = 0; i < standings->count; i++) {
+		const struct standing *standing = &standings->all[i];
+		bool other = standing->seat->voter && standing->seat->id != node->id;
+		voters += standing->seat->voter;
+		missing += other && !standing->live;
+		if (standing->ready && (ready == NULL || standing->votes < ready->votes))
+			ready = standing;
+		if (other && standing->away)
+			away = standing;
+		if (other && (spare == NULL || standing->votes >= spare->votes))
+			spare = standing;
+	}
+	bool odd = voters % 2 == 1;
+	bool uneven = voters == wanted && missing == 0 && is_lopsided(spare, ready);
+	if (away != NULL && (!odd || ready != NULL || voters > wanted))
+		*ret_change = (struct raft_change){RAFT_DEMOTE, away->seat->id};
+	else if (ready != NULL && voters < RAFT_VOTERS_MAX && (voters < wanted || uneven) && (missing == 0 || !odd))
+		*ret_change = (struct raft_change){RAFT_PROMOTE, ready->seat->id};
+	else if (spare != NULL && missing == 0 && (voters > wanted || uneven))
+		*ret_change = (struct raft_change){RAFT_DEMOTE, spare->seat->id};
+	else
+		return false;
+	return true;
+}
+
+/* What should change next; false: nothing. */
+static bool next_change(const struct node *node, msec now, struct raft_change *ret_change)
+{
+	struct standings standings;
+	if (cluster_has_vote(node, node->displaced)) {
+		*ret_change = (struct raft_change){RAFT_DEMOTE, node->displaced};
+		return true;
+	}
+	look_at_all(node, now, &standings);
+	if (next_farewell(node, &standings, ret_change))
+		return true;
+	if (newcomer(node, &ret_change->member)) {
+		ret_change->kind = RAFT_ADD_LEARNER;
+		return true;
+	}
+	return next_vote(node, &standings, ret_change);
+}
+
+/* Whether something is to be looked at again though nothing new is heard: a seat that will be lost, a learner that catches up. */
+static bool unsettled(const struct node *node, msec now)
+{
+	struct standings standings;
+	const struct standing *learner = NULL; /* of the data centre with the fewest votes */
+	const struct standing *voter = NULL;   /* of the one with the most */
+	uint32_t voters = 0;
+	bool absent = false;
+	bool full = false; /* and a seat will be free */
+	look_at_all(node, now, &standings);
+	for (uint32_t i = 0; i < standings.count; i++) {
+		const struct standing *standing = &standings.all[i];
+		voters += standing->seat->voter;
+		absent = absent || (standing->seat->voter && !standing->live);
+		full = full || (!standing->seat->voter && !standing->live && standings.count == RAFT_MEMBERS_MAX);
+		if (standing->seat->voter && (voter == NULL || standing->votes > voter->votes))
+			voter = standing;
+		if (!standing->seat->voter && standing->live && (learner == NULL || standing->votes < learner->votes))
+			learner = standing;
+	}
+	bool wants = voters < machine_settings(node->machine)->voters || absent || is_lopsided(voter, learner);
+	return full || (learner != NULL && wants) || (absent && voters % 2 == 0);
+}
+
+/* Who has asked for it is answered when it is committed. */
+static void tell_displaced(struct node *node)
+{
+	if (cluster_has_vote(node, node->displaced) || raft_configuration(node->raft)->index > machine_applied_index(node->machine))
+		return;
+	node_tell(node, WAIT_DISPLACED, node->displaced);
+	node->displaced = 0;
+}
+
+/* --- who leads ----------------------------------------------------------------------------------------------------- */
+
+uint64_t roster_successor(const struct node *node, bool with_room)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	uint64_t successor = 0;
+	uint64_t most = 0;
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		const struct raft_member *seat = &configuration->members[i];
+		struct raft_progress progress;
+		struct gossip_member member;
+		if (!seat->voter || !raft_progress(node->raft, seat->id, &progress) || progress.state != RAFT_REPLICATE ||
+		    !gossip_find(node->gossip, seat->id, &member) || !gossip_is_live(&member))
+			continue;
+		if (cluster_is_leaving(&member) || (with_room && !cluster_has_room(&member)) || progress.match < most)
+			continue;
+		successor = seat->id;
+		most = progress.match;
+	}
+	return successor;
+}
+
+/* A leader without room, or that does not apply what others have, holds up everybody: another one is to lead (INVARIANTS, 28). */
+static bool holds_up_all(const struct node *node)
+{
+	bool stands = standstill_time(node) > 0 && raft_commit_index(node->raft) > machine_applied_index(node->machine);
+	return (node->refusal != NULL || stands) && !node->leaving && !node->draining;
+}
+
+static void look_for_better(struct node *node, msec now)
+{
+	if (now < node->better_at)
+		return;
+	node->better_at = now + BETTER_MS;
+	uint64_t other = raft_transferee(node->raft) == 0 ? roster_successor(node, true) : 0;
+	if (other != 0)
+		replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = other});
+}
+
+/* --- when ---------------------------------------------------------------------------------------------------------- */
+
+void roster_turn(struct node *node, msec now)
+{
+	struct raft_change wish;
+	if (holds_up_all(node))
+		look_for_better(node, now);
+	if (!node->roster_changed && now < node->roster_at)
+		return;
+	node->roster_changed = false;
+	if (now >= node->judge_at)
+		node->judge_at = now + (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
+	node->roster_at = node->judge_at;
+	if (node->displaced != 0)
+		tell_displaced(node);
+	if (!note_members(node) || unsettled(node, now) || node->displaced != 0)
+		node->roster_at = now + RETRY_MS;
+	versions_raise(node);
+	if (raft_transferee(node->raft) != 0 || !next_change(node, now, &wish))
+		return;
+	change(node, wish.kind, wish.member); /* what cannot be now is tried again */
+	node->roster_at = now + RETRY_MS;
+}
+
+msec roster_deadline(const struct node *node)
+{
+	msec at = holds_up_all(node) ? msec_earlier(node->roster_at, node->better_at) : node->roster_at;
+	return node->roster_changed ? 0 : at;
+}
+
+void roster_changed(struct node *node)
+{
+	node->roster_changed = true;
+}
+
+static void forget(struct node *node)
+{
+	struct noted *noted;
+	struct noted *next;
+	HASH_ITER(hh, node->noted, noted, next) {
+		HASH_DELETE(hh, node->noted, noted);
+		mem_free(noted);
+	}
+}
+
+/* What earlier leaders have written down is not known here: all is said once more. */
+void roster_begin_term(struct node *node)
+{
+	forget(node);
+	node->leader_since = node->host->now(node->context);
+	node->roster_changed = true;
+	node->displaced = 0;
+	node->judge_at = node->leader_since + AWAY_MS;
+}
+
+void roster_destroy(struct node *node)
+{
+	forget(node);
+}

@@ -1,0 +1,86 @@
+#include "node/jobs/placing_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* What the scheduler decides is proposed. */
+
+#define PLACED_AT_ONCE 1024 /* proposed, and not applied so far */
+#define PASSED_AT_ONCE 32   /* that wait for others, in one turn: who is to go is chosen among all nodes, which takes its time */
+#define LOOK_AGAIN_MS 100   /* after something that could not be done */
+
+/* Those that are lower make room. */
+static void put_out(struct node *node, const struct job *job, const struct scheduler_placement *found)
+{
+	struct ids victims = {0};
+	char reason[160];
+	snprintf(reason, sizeof reason, "it makes room for job %" PRIu64 " of priority %" PRIu32, found->job,
+	         job != NULL ? job->definition->job->priority : 0);
+	for (size_t i = 0; i < found->victim_count; i++) {
+		placing_note_stop(node->placing, found->victims[i]);
+		ids_add(&victims, found->victims[i]);
+	}
+	placing_propose_stop(node, &victims, slice_of(reason));
+	ids_finish(&victims);
+}
+
+/* The state machine reaches only so far beyond the tasks that were placed. Those before this one may wait for others to end: as it has room
+ * now, it becomes one of them. False: it has to wait, too. */
+static bool is_within_reach(struct placing *placing, const struct job *job, struct scheduler_placement *found)
+{
+	struct known_job *known = job_known(placing, found->job);
+	uint32_t next = known->reached > job->next_task ? known->reached : job->next_task;
+	uint32_t end = next + PLACEMENTS_MAX + 1;
+	if (job_kind(job) == JOB_SYSTEM)
+		return true;
+	if (found->task >= end)
+		found->task = scheduler_renumber(placing->scheduler, found, next, end);
+	if (found->task >= next && found->task < end)
+		known->reached = found->task + 1;
+	return found->task < end;
+}
+
+void decisions_turn(struct node *node)
+{
+	struct placing *placing = node->placing;
+	struct command_placement placements[PLACEMENTS_MAX];
+	uint32_t ports[PLACEMENTS_MAX][JOB_PORTS_MAX];
+	struct scheduler_placement found;
+	struct command command = {.kind = COMMAND_PLACE};
+	size_t count = 0, passed = 0;
+	msec now = node->host->now(node->context);
+	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && placing->placed < PLACED_AT_ONCE &&
+	       scheduler_next(placing->scheduler, now, &found)) {
+		const struct job *job = machine_job(node->machine, found.job);
+		if (found.victim_count > 0) {
+			put_out(node, job, &found);
+			passed++;
+			continue;
+		}
+		if (job == NULL) {
+			scheduler_refused(placing->scheduler, found.job, found.task);
+			continue;
+		}
+		if (!is_within_reach(placing, job, &found)) {
+			scheduler_task_waits(placing->scheduler, found.job, found.task, now + LOOK_AGAIN_MS);
+			passed++;
+			continue;
+		}
+		uint32_t port_count = job->definition->job->port_count;
+		for (uint32_t i = 0; i < port_count; i++)
+			ports[count][i] = found.ports[i];
+		placements[count] = (struct command_placement){found.job, found.task, found.node, ports[count],
+		                                               port_count};
+		count++;
+		placing->placed++;
+	}
+	command.place.placements = placements;
+	command.place.count = count;
+	if (count > 0)
+		node_propose(node, &command, true);
+}
+
+msec decisions_deadline(const struct placing *placing)
+{
+	return placing->placed < PLACED_AT_ONCE ? scheduler_deadline(placing->scheduler) : MSEC_NEVER;
+}

@@ -1,0 +1,116 @@
+/* What the files of the leader's side of tasks share:
+ *   placing.c   what the scheduler knows, what nodes report
+ *   decisions.c what the scheduler decides
+ *   tenants.c   what each node is told
+ *   periodic.c  periodic jobs that are due
+ *   drains.c    nodes that are emptied
+ *   updates.c   jobs of which a new version takes over
+ *   groups.c    groups of which not all have registered */
+#ifndef CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
+#define CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
+
+#include "coordinator/scheduler/scheduler.h"
+#include "node/node_internal.h"
+#include "node/jobs/placing.h"
+
+struct ids {
+	uint64_t *list;
+	size_t count;
+	size_t capacity;
+};
+
+/* A node, as far as it runs tasks. */
+struct tenant {
+	uint64_t member;
+	bool up;
+	bool whole; /* it is to be told all */
+	uint64_t list; /* so often it was, in this term */
+	struct ids orders;
+	struct ids stops;
+	struct ids taken;
+	UT_hash_handle hh;
+};
+
+/* What was reported and is proposed, until it is applied: it is not proposed again. */
+struct pending {
+	uint64_t id;
+	bool ended;
+	UT_hash_handle hh;
+};
+
+/* A job, as the scheduler has it. */
+struct known_job {
+	uint64_t id;
+	const struct definition *definition;
+	uint32_t count;
+	uint32_t missing; /* tasks that nodes did not have when it was told */
+	uint32_t reached; /* tasks before this one were placed once all is applied that is proposed */
+	bool updating; /* tasks of an older version may run */
+	msec update_at;  /* when to look at the next one of them */
+	uint64_t passed; /* the allocation of the last one that the new version had no place for */
+	UT_hash_handle hh;
+};
+
+struct placing {
+	uint64_t seed;
+	bool leading;
+	struct scheduler *scheduler;
+	struct tenant *tenants;
+	struct pending *pending;
+	struct known_job *jobs;
+	bool updating; /* one of them may be */
+	msec updates_at; /* when to look at those that had no place */
+	uint32_t placed; /* proposed, and not applied so far */
+	struct command_allocation *changes;
+	size_t change_count;
+	size_t change_capacity;
+	struct ids stopping; /* to be proposed */
+	struct proposed_run *runs; /* of periodic jobs */
+	msec periodic_at;    /* when one may be due */
+	struct ids groups;   /* jobs of which not all may have registered */
+	msec groups_at;      /* when one of them may be late */
+	msec drains_at;      /* when to look at nodes that are drained */
+	bool lost_due;       /* nodes that are not alive may have allocations */
+	struct arena texts;  /* of the changes */
+};
+
+void ids_add(struct ids *ids, uint64_t id);
+void ids_finish(struct ids *ids);
+
+struct tenant *tenant_of(struct placing *placing, uint64_t member); /* made when it is not known */
+void tenant_clear(struct tenant *tenant);
+/* Sends what is to be said. */
+void tenant_serve(struct node *node, struct tenant *tenant);
+/* periodic.c */
+void periodic_clear(struct placing *placing);
+void periodic_effect(struct node *node, const struct effect *effect);
+void periodic_turn(struct node *node);
+
+/* decisions.c */
+void decisions_turn(struct node *node);
+msec decisions_deadline(const struct placing *placing); /* when there may be one, if nothing else happens */
+
+/* drains.c */
+void drains_turn(struct node *node);
+
+/* updates.c */
+void updates_turn(struct node *node);
+
+/* placing.c */
+struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
+bool placing_note_stop(struct placing *placing, uint64_t id); /* false: it is proposed already that it ends */
+uint32_t job_missing(const struct job *job); /* so many of its tasks no node has */
+/* It runs, and nothing is proposed that changes this: who looks before what was proposed is applied does not end a second one. */
+bool placing_stays(const struct placing *placing, const struct allocation *allocation);
+void placing_cannot_order(struct placing *placing, uint64_t id); /* it has failed */
+void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);
+
+/* groups.c */
+void groups_note(struct placing *placing, const struct job *job); /* it has changed */
+void groups_turn(struct node *node);
+
+/* A group is begun when all of it is placed: each is told where the others are. */
+bool group_is_placed(const struct job *job);
+void stop_if_unwanted(struct placing *placing, const struct allocation *allocation);
+
+#endif

@@ -1,0 +1,1 @@
+clusterd_library(process USES clusterd_base clusterd_net)

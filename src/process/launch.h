@@ -1,0 +1,49 @@
+/* What a shim (shim.c) and a supervisor (supervisor.c) have in common: how they start the one command that they are there for; and what is
+ * to be thought of a start that failed. */
+#ifndef CLUSTERD_PROCESS_LAUNCH_H
+#define CLUSTERD_PROCESS_LAUNCH_H
+
+#include "base/error.h"
+#include "base/time.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct launch {
+	char *const *argv; /* argv[0] without a "/" is looked up in the PATH of `env` */
+	char *const *env;
+	const char *directory;  /* NULL: where the caller is */
+	int cgroup_entrance;    /* −1: none */
+	int standard[3];        /* what becomes descriptors 0, 1, 2, all above 2; −1: as it is */
+	uint64_t address_space; /* bytes; 0: as inherited, likewise the others */
+	uint64_t data;          /* bytes of memory of its own; what is only mapped and not used does not count */
+	uint64_t open_files;
+	uint64_t processes;
+};
+
+/* Whether there is such a program from here, looked up as launch_start does it in this process's PATH. */
+bool launch_finds(const char *program);
+/* Lets this process, the daemon, open as many files as the system allows it. What it starts has the limit that it had itself: there are
+ * programs that go through all descriptors they could have. */
+void launch_raise_files(void);
+uint64_t launch_files(void); /* the limit that it had; 0: it was not raised */
+/* The limit that can be raised again; 0: as it is. `pid` 0: of this process. */
+void launch_limit_files(pid_t pid, uint64_t files);
+/* Puts the signals of this process at their defaults, for the command. */
+void launch_reset_signals(void);
+/* Blocks SIGCHLD and those that ask to end, and gives a descriptor that tells of them (signalfd). −1 with errno. */
+int launch_open_signals(void);
+/* Starts the command in a session of its own; it dies with the caller. The caller stands still until it executes. The pid, or −1;
+ * `ret_failure` is errno's value when there is no process, or the one that there is (to be collected) could not execute; else 0. */
+pid_t launch_start(const struct launch *launch, int *ret_failure);
+/* "could not be executed: …", for people. `directory`: where the command would have been; NULL: here. */
+void launch_describe(char *ret_text, size_t size, const char *program, const char *directory, int failure);
+/* What errno's value says of something that was to be started, or looked at. ERR_BUSY: the machine has no process, descriptor or memory to
+ * give now, and may have a moment later; ERR_NO_SPACE; ERR_IO: all else. */
+int launch_error(int failure);
+/* When what gave ERR_BUSY is tried again; MSEC_NEVER: it has done so for a minute. `since`: when it did first, or 0. */
+msec launch_again(msec *since, msec now);
+
+#endif

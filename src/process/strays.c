@@ -1,0 +1,130 @@
+#include "process/strays.h"
+
+#include "base/memory.h"
+#include "process/cgroup.h"
+#include "process/supervisor_internal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MARK "CLUSTERD_DIRECTORY="
+#define ROUNDS_MAX 20               /* looks at all processes: who forks all the time is met sooner or later */
+#define ENVIRONMENT_READ (64 << 10) /* bytes of each */
+
+struct search {
+	const char *directory;
+	bool removed; /* whoever has a directory in this one that is not there any more; else who has this one */
+	struct stat system;
+	char text[ENVIRONMENT_READ + 1];
+};
+
+/* `text` is "NAME=value" strings with their NULs. NULL: it is not there. */
+static const char *find_variable(const char *text, size_t size, const char *name)
+{
+	size_t length = strlen(name);
+	for (size_t at = 0; at < size; at += strlen(text + at) + 1) {
+		if (strncmp(text + at, name, length) == 0)
+			return text + at + length;
+	}
+	return NULL;
+}
+
+/* The allocation's directory that the process was started in; NULL: none. */
+static const char *directory_of(const char *pid, char *text)
+{
+	char path[300];
+	snprintf(path, sizeof path, "/proc/%s/environ", pid);
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return NULL;
+	ssize_t size = 0;
+	ssize_t more;
+	while (size < ENVIRONMENT_READ && (more = read(file, text + size, (size_t)(ENVIRONMENT_READ - size))) > 0)
+		size += more;
+	close(file);
+	text[size] = '\0';
+	const char *found = find_variable(text, (size_t)size, MARK); /* it stands in front, however much follows */
+	return found != NULL && found + strlen(found) < text + size ? found : NULL;
+}
+
+/* Paths in a container are others, which may have the same names. */
+static bool is_of_this_system(const char *pid, const struct stat *system)
+{
+	char path[300];
+	struct stat status;
+	snprintf(path, sizeof path, "/proc/%s/ns/pid", pid);
+	return stat(path, &status) == 0 && status.st_ino == system->st_ino;
+}
+
+static bool is_stray(const char *pid, struct search *search)
+{
+	size_t length = strlen(search->directory);
+	const char *found = directory_of(pid, search->text);
+	if (found == NULL || !search->removed)
+		return found != NULL && strcmp(found, search->directory) == 0;
+	return strncmp(found, search->directory, length) == 0 && found[length] == '/' && access(found, F_OK) != 0 &&
+	       errno == ENOENT && is_of_this_system(pid, &search->system);
+}
+
+/* How many were met. */
+static int kill_round(struct search *search)
+{
+	struct dirent *entry;
+	int count = 0;
+	DIR *all = opendir("/proc");
+	if (all == NULL)
+		return 0;
+	while ((entry = readdir(all)) != NULL) {
+		if (entry->d_name[0] < '1' || entry->d_name[0] > '9' || !is_stray(entry->d_name, search))
+			continue;
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		if (pid != getpid() && kill(pid, SIGKILL) == 0)
+			count++;
+	}
+	closedir(all);
+	return count;
+}
+
+static int kill_all(const char *directory, bool removed)
+{
+	struct search *search = mem_zero(sizeof *search);
+	int count = 0;
+	int more = 1;
+	search->directory = directory;
+	search->removed = removed;
+	if (removed && stat("/proc/self/ns/pid", &search->system) != 0)
+		more = 0;
+	for (int round = 0; round < ROUNDS_MAX && more > 0 && (more = kill_round(search)) > 0; round++) {
+		count += more;
+		usleep(1000); /* until they are gone */
+	}
+	mem_free(search);
+	return count;
+}
+
+char *strays_mark(const char *directory)
+{
+	return mem_format(MARK "%s", directory);
+}
+
+void strays_end(const char *directory)
+{
+	char name[SUPERVISOR_GROUP_SIZE];
+	char group[CGROUP_PATH_SIZE] = "";
+	if (supervisor_group(directory, name) == 0 && cgroup_find_named(name, group) == 0)
+		cgroup_kill(group);
+	kill_all(directory, false);
+	cgroup_remove_patiently(group);
+}
+
+bool strays_end_removed(const char *parent)
+{
+	return kill_all(parent, true) > 0;
+}

@@ -1,0 +1,16 @@
+/* What a supervisor that was killed has left behind. */
+#ifndef CLUSTERD_PROCESS_STRAYS_H
+#define CLUSTERD_PROCESS_STRAYS_H
+
+#include <stdbool.h>
+
+/* "NAME=value" for the environment of all that is started in an allocation's directory; the caller's (mem_free). */
+char *strays_mark(const char *directory);
+/* Ends what runs in the control group of an allocation's directory, and whatever of this user has its mark in its environment; looks
+ * through all processes, so it is for a thread. */
+void strays_end(const char *directory);
+/* Ends whatever was started in a directory in `parent` (absolute) that is not there any more: nobody else knows it. true: there was
+ * something. Looks through all processes, too: for a start. */
+bool strays_end_removed(const char *parent);
+
+#endif

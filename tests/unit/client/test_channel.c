@@ -1,0 +1,144 @@
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "client/streams/channel.h"
+#include "client/client.h"
+#include "client/clusterd.h"
+
+#include <linux/filter.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define MINUTE 60000
+
+static struct clusterd_client *client;
+static struct channel *channel;
+static int other; /* the other end */
+static int ended;
+static msec later_ms; /* than the clock says */
+
+msec __real_timers_now(void);
+msec __wrap_timers_now(void);
+
+msec __wrap_timers_now(void)
+{
+	return __real_timers_now() + later_ms;
+}
+
+static void ready(void *context, uint32_t events)
+{
+	struct buffer input = BUFFER_EMPTY;
+	struct error error;
+	(void)context;
+	if (events & EPOLLHUP) {
+		assert_int_equal(channel_read(channel, &input, 100, &error), ERR_CLOSED);
+		channel_watch(channel, 0);
+		ended++;
+	}
+	buffer_finish(&input);
+}
+
+static int set_up(void **state)
+{
+	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t size = sizeof address;
+	int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int descriptor = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int on = 1;
+	(void)state;
+	assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
+	assert_int_equal(listen(listener, 1), 0);
+	assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
+	assert_int_equal(connect(descriptor, (struct sockaddr *)&address, size), 0);
+	other = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+	close(listener);
+	assert_int_equal(ioctl(descriptor, FIONBIO, &on), 0);
+	options.addresses = "127.0.0.1:1";
+	assert_int_equal(clusterd_client_create(&options, &client, NULL), 0);
+	channel = channel_create(&client->base, descriptor, ready, NULL);
+	channel_watch(channel, EPOLLIN);
+	ended = 0;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	channel_destroy(channel);
+	clusterd_client_destroy(client);
+	close(other);
+	return 0;
+}
+
+static ssize_t write_some(void)
+{
+	static char data[100000];
+	struct iovec part = {data, sizeof data};
+	struct error error;
+	return channel_write(channel, &part, 1, &error);
+}
+
+static void minutes_go_by(int count)
+{
+	for (int i = 0; i < count; i++) {
+		later_ms += MINUTE;
+		clusterd_client_dispatch(client);
+	}
+	clusterd_client_dispatch(client);
+}
+
+/* Its machine has no power: nothing that is sent to it arrives, and it says nothing. */
+static void who_writes_notices_that_the_other_is_gone(void **state)
+{
+	struct sock_filter nothing[] = {BPF_STMT(BPF_RET | BPF_K, 0)};
+	struct sock_fprog filter = {1, nothing};
+	(void)state;
+	assert_int_equal(setsockopt(other, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
+	assert_true(write_some() > 0);
+	minutes_go_by(1);
+	assert_int_equal(ended, 0);
+	minutes_go_by(1);
+	assert_int_equal(ended, 1);
+}
+
+/* What fits into its window arrives within a moment. */
+static void wait_for_arrival(void)
+{
+	struct tcp_info info = {.tcpi_unacked = 1};
+	socklen_t size = sizeof info;
+	for (int turns = 0; info.tcpi_unacked != 0; turns++) {
+		assert_true(turns < 10000);
+		poll(NULL, 0, 1);
+		assert_int_equal(getsockopt(channel->descriptor, IPPROTO_TCP, TCP_INFO, &info, &size), 0);
+	}
+}
+
+static void who_is_slow_is_not_gone(void **state)
+{
+	(void)state;
+	while (write_some() > 0) {
+		wait_for_arrival();
+		minutes_go_by(1);
+	}
+	minutes_go_by(5);
+	assert_int_equal(ended, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(who_writes_notices_that_the_other_is_gone, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(who_is_slow_is_not_gone, set_up, tear_down),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

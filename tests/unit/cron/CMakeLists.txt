@@ -1,0 +1,2 @@
+clusterd_unit_test(timetable clusterd_cron)
+clusterd_unit_test(zone clusterd_cron)

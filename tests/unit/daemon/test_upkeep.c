@@ -1,0 +1,210 @@
+/* Upkeep alone: the disk, the catalog and the node are what is said here, in place of the daemon's. */
+#include "daemon/storage/upkeep.h"
+
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include <stdio.h>
+
+#define MIB ((uint64_t)1 << 20)
+
+static struct {
+	uint64_t wal, log;
+	bool checkpointing, held, installing;
+	bool syncing, unsynced; /* the WAL's new header */
+	int failure;            /* of the catalog */
+	uint64_t used;       /* of a disk of 100 MiB; 0: it is endless */
+	uint64_t free_pages; /* bytes of them in the catalog */
+	uint64_t returned;   /* of them, since the last checkpoint */
+	char refusal[200];
+} world;
+
+uint64_t catalog_wal_size(const struct catalog *catalog)
+{
+	(void)catalog;
+	return world.wal;
+}
+
+int catalog_wal_restart(struct catalog *catalog)
+{
+	(void)catalog;
+	assert_true(world.held && !world.installing);
+	if (world.failure != 0 || world.wal == 0)
+		return world.failure;
+	world.wal = 0;
+	world.unsynced = true;
+	return 1;
+}
+
+void catalog_wal_synced(struct catalog *catalog)
+{
+	(void)catalog;
+	world.unsynced = false;
+}
+
+void disk_sync_wal(struct disk *disk)
+{
+	(void)disk;
+	world.syncing = true;
+}
+
+bool disk_installing(const struct disk *disk)
+{
+	(void)disk;
+	return world.installing;
+}
+
+uint64_t disk_log_size(const struct disk *disk)
+{
+	(void)disk;
+	return world.log;
+}
+
+int64_t disk_free_space(struct disk *disk)
+{
+	(void)disk;
+	return world.used != 0 ? (int64_t)(100 * MIB - world.used) : INT64_MAX;
+}
+
+bool disk_checkpointing(const struct disk *disk)
+{
+	(void)disk;
+	return world.checkpointing;
+}
+
+void disk_checkpoint(struct disk *disk)
+{
+	(void)disk;
+	world.checkpointing = true;
+}
+
+void node_hold(struct node *node, bool hold)
+{
+	(void)node;
+	world.held = hold;
+}
+
+void node_refuse(struct node *node, const char *reason)
+{
+	(void)node;
+	snprintf(world.refusal, sizeof world.refusal, "%s", reason);
+}
+
+bool node_return_pages(struct node *node)
+{
+	(void)node;
+	assert_false(world.held);
+	if (world.free_pages == 0)
+		return false;
+	world.free_pages -= MIB;
+	world.returned += MIB;
+	return true;
+}
+
+/* A turn, and all checkpoints that come of it. */
+static int checkpoints(struct upkeep *upkeep, bool complete)
+{
+	int code = 0;
+	upkeep_turn(upkeep);
+	while (world.checkpointing) {
+		world.checkpointing = false;
+		world.used -= world.returned;
+		world.returned = 0;
+		code = upkeep_checkpointed(upkeep, complete);
+	}
+	assert_int_equal(world.held, world.syncing);
+	return code;
+}
+
+static void end_sync(struct upkeep *upkeep, bool synced)
+{
+	world.syncing = false;
+	upkeep_wal_synced(upkeep, synced);
+	assert_int_equal(world.unsynced, !synced);
+	assert_false(world.held);
+}
+
+static void turn(struct upkeep *upkeep, bool complete)
+{
+	assert_int_equal(checkpoints(upkeep, complete), 0);
+	if (world.syncing)
+		end_sync(upkeep, true);
+}
+
+static void nothing_is_applied_until_the_new_wal_is_synced(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	for (int synced = 0; synced < 2; synced++) {
+		world.wal = 70 * MIB;
+		assert_int_equal(checkpoints(&upkeep, true), 0);
+		assert_true(world.held);
+		end_sync(&upkeep, synced);
+		turn(&upkeep, true);
+	}
+	world.wal = 70 * MIB;
+	world.installing = true; /* another connection writes */
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 70 * MIB);
+	world.installing = false;
+	world.wal = 140 * MIB;
+	world.failure = ERR_IO;
+	assert_int_equal(checkpoints(&upkeep, true), ERR_IO);
+	world.failure = 0;
+	world.wal = 0;
+}
+
+static void what_a_reader_made_too_long_is_taken_up_when_it_has_ended(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	while (world.refusal[0] == '\0') {
+		assert_true(world.wal < 2048 * MIB);
+		world.wal += 50 * MIB;
+		turn(&upkeep, false);
+		upkeep_room(&upkeep);
+	}
+	for (int i = 0; i < 3; i++) { /* nothing is written any more */
+		turn(&upkeep, false);
+		upkeep_room(&upkeep);
+		assert_true(upkeep_refuses(&upkeep));
+	}
+	turn(&upkeep, true); /* the reader has ended */
+	upkeep_room(&upkeep);
+	assert_false(upkeep_refuses(&upkeep));
+	assert_string_equal(world.refusal, "");
+}
+
+static void full_disk_gets_back_what_the_catalog_does_not_need(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.used = 40 * MIB;
+	world.free_pages = 10 * MIB;
+	upkeep_room(&upkeep);
+	assert_true(upkeep_refuses(&upkeep));
+	for (int i = 0; i < 10 && upkeep_refuses(&upkeep); i++) {
+		turn(&upkeep, true);
+		upkeep_room(&upkeep);
+	}
+	assert_false(upkeep_refuses(&upkeep));
+	assert_int_equal(world.free_pages, 6 * MIB); /* what is left will be used again */
+	turn(&upkeep, true);
+	world.used = 95 * MIB; /* too little is left to write what that takes */
+	upkeep_room(&upkeep);
+	assert_int_equal(world.free_pages, 6 * MIB);
+	world.used = 0;
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(nothing_is_applied_until_the_new_wal_is_synced),
+		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
+		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,7 @@
+clusterd_unit_test(loop clusterd_net)
+target_link_options(test_loop PRIVATE -Wl,--wrap=clock_gettime)
+clusterd_unit_test(stream clusterd_net)
+clusterd_unit_test(listener clusterd_net)
+clusterd_unit_test(datagram clusterd_net)
+clusterd_unit_test(jobs clusterd_net)
+clusterd_unit_test(secret_file clusterd_net)

@@ -1,0 +1,3 @@
+clusterd_unit_test(child clusterd_process)
+clusterd_unit_test(supervisor clusterd_process)
+clusterd_unit_test(supervised clusterd_process)
