@@ -1,5 +1,10 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 
-foreach(directory unit sim trace property fuzz cluster chaos layers docs)
+# Every directory with a CMakeLists.txt holds tests. Those with the label `long` run in tools/check, not in tools/test.
+file(GLOB lists CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */CMakeLists.txt)
+list(TRANSFORM lists REPLACE "/CMakeLists.txt$" "")
+set(directories unit sim cluster ${lists}) # the others use the libraries and functions of these three
+list(REMOVE_DUPLICATES directories)
+foreach(directory ${directories})
   add_subdirectory(${directory})
 endforeach()

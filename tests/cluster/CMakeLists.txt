@@ -1,8 +1,9 @@
-# Tests of real processes: shell scripts that get the programs as arguments.
+# Tests of real processes: shell scripts that get the programs as arguments. A script NAME.sh needs no line here; see the end of
+# this file.
 function(clusterd_cluster_test name timeout)
   add_test(NAME cluster/${name}
     COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
-  set_tests_properties(cluster/${name} PROPERTIES TIMEOUT ${timeout})
+  set_tests_properties(cluster/${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
 endfunction()
 
 clusterd_cluster_test(workflows 400)
@@ -82,10 +83,25 @@ clusterd_cluster_test(discovery 300 $<TARGET_FILE:fake_api_server>)
 clusterd_cluster_test(namespaces 300)
 clusterd_cluster_test(partitions 600)
 clusterd_cluster_test(names 300 $<TARGET_FILE:fake_dns>)
-set_tests_properties(cluster/namespaces cluster/partitions cluster/names cluster/no_room PROPERTIES SKIP_RETURN_CODE 77)
 
 # That these happen at all; how fast they are is measured where nothing else runs.
 foreach(name failover membership)
   add_test(NAME bench/${name} COMMAND bash ${CMAKE_SOURCE_DIR}/tools/bench/${name}.sh ${CMAKE_BINARY_DIR} 2)
   set_tests_properties(bench/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
+endforeach()
+
+# A test that needs a helper program, more arguments, another timeout or a label calls clusterd_cluster_test in its own NAME.cmake.
+file(GLOB fragments CONFIGURE_DEPENDS *.cmake)
+foreach(fragment ${fragments})
+  include(${fragment})
+endforeach()
+
+# Every other script that starts with "#!" is a test, too. Files that are only sourced have no such line, or are named *_lib.sh.
+file(GLOB scripts CONFIGURE_DEPENDS *.sh)
+foreach(script ${scripts})
+  cmake_path(GET script STEM name)
+  file(READ ${script} start LIMIT 2)
+  if(start MATCHES "^#!" AND NOT name MATCHES "_lib$" AND NOT TEST cluster/${name})
+    clusterd_cluster_test(${name} 200)
+  endif()
 endforeach()

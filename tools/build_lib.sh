@@ -1,0 +1,29 @@
+# shellcheck shell=bash
+# Sourced by tools/test and by the steps in tools/checks. Changes to the root of the source tree, stops at the first error,
+# and provides quiet builds of the CMake presets.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+mkdir -p build
+jobs=${CLUSTERD_TEST_JOBS:-$(nproc)}
+
+# Runs a command and shows its output only if it fails.
+quietly() { # LOG COMMAND...
+	"${@:2}" >"$1" 2>&1 && return
+	grep -vE '^\[[0-9]+/[0-9]+\] (Building|Linking|Generating)' "$1"
+	return 1
+}
+
+configure() { # PRESET [CMAKE OPTION...]
+	quietly "build/$1.log" cmake --preset "$@"
+}
+
+build() { # PRESET [TARGET...]
+	local targets=()
+	[ $# -eq 1 ] || targets=(--target "${@:2}")
+	echo "Building ($1)"
+	configure "$1" && quietly "build/$1.log" cmake --build --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
+}
+
+build_and_test() { # PRESET [CTEST OPTION...]
+	build "$1" && ctest --preset "$@" -j "$jobs"
+}

@@ -1,0 +1,6 @@
+#!/bin/bash
+# Each fuzz target under libFuzzer, for CLUSTERD_CHECK_FUZZ_SECONDS (default 60).
+. "$(dirname "$0")/../build_lib.sh"
+
+configure fuzz -DCLUSTERD_FUZZ_SECONDS="${CLUSTERD_CHECK_FUZZ_SECONDS:-60}" -DCLUSTERD_FUZZ_OPTIONS=
+build_and_test fuzz
