@@ -14,7 +14,8 @@ void heap_finish(struct heap *heap)
 static void put(struct heap *heap, size_t index, void *item)
 {
 	heap->items[index] = item;
-	heap->moved(item, index);
+	if (heap->moved != NULL)
+		heap->moved(item, index);
 }
 
 static size_t up(struct heap *heap, size_t index)
@@ -56,7 +57,8 @@ void heap_remove(struct heap *heap, size_t index)
 {
 	assert(index < heap->size);
 	void *item = heap->items[index], *last = heap->items[--heap->size];
-	heap->moved(item, HEAP_OUT);
+	if (heap->moved != NULL)
+		heap->moved(item, HEAP_OUT);
 	if (item == last)
 		return;
 	put(heap, index, last);

@@ -13,7 +13,7 @@ struct heap {
 	size_t size;
 	size_t capacity;
 	bool (*before)(const void *left, const void *right); /* a total order */
-	void (*moved)(void *item, size_t index);             /* keeps the index; HEAP_OUT when it has left */
+	void (*moved)(void *item, size_t index);             /* keeps the index; HEAP_OUT when it has left; optional */
 };
 
 void heap_finish(struct heap *heap);

@@ -1,7 +1,5 @@
 #include "client/timers.h"
 
-#include "base/memory.h"
-
 #include <time.h>
 
 msec timers_now(void)
@@ -13,78 +11,43 @@ msec timers_now(void)
 
 void timers_finish(struct timers *timers)
 {
-	mem_free(timers->heap);
-	*timers = (struct timers){0};
+	heap_finish(&timers->heap);
 }
 
-/* Places are counted from 1: the parent of n is n / 2. */
-static void put(struct timers *timers, size_t place, struct timer *timer)
+static bool timer_before(const void *left, const void *right)
 {
-	timers->heap[place - 1] = timer;
-	timer->place = place;
+	return ((const struct timer *)left)->at < ((const struct timer *)right)->at;
 }
 
-static void rise(struct timers *timers, struct timer *timer)
+static void timer_moved(void *item, size_t index)
 {
-	size_t place = timer->place;
-	while (place > 1 && timers->heap[place / 2 - 1]->at > timer->at) {
-		put(timers, place, timers->heap[place / 2 - 1]);
-		place /= 2;
-	}
-	put(timers, place, timer);
-}
-
-static void sink(struct timers *timers, struct timer *timer)
-{
-	size_t place = timer->place;
-	for (;;) {
-		size_t child = 2 * place;
-		if (child > timers->count)
-			break;
-		if (child < timers->count && timers->heap[child]->at < timers->heap[child - 1]->at)
-			child++;
-		if (timers->heap[child - 1]->at >= timer->at)
-			break;
-		put(timers, place, timers->heap[child - 1]);
-		place = child;
-	}
-	put(timers, place, timer);
-}
-
-static void unset(struct timers *timers, struct timer *timer)
-{
-	size_t place = timer->place;
-	struct timer *last = timers->heap[--timers->count];
-	timer->place = 0;
-	if (last == timer)
-		return;
-	put(timers, place, last);
-	rise(timers, last);
-	sink(timers, last);
+	((struct timer *)item)->place = index == HEAP_OUT ? 0 : index + 1;
 }
 
 void timers_set(struct timers *timers, struct timer *timer, msec at)
 {
 	if (timer->place != 0)
-		unset(timers, timer);
+		heap_remove(&timers->heap, timer->place - 1);
 	if (at == MSEC_NEVER)
 		return;
 	timer->at = at;
-	mem_grow(timers->heap, timers->capacity, timers->count + 1);
-	put(timers, ++timers->count, timer);
-	rise(timers, timer);
+	/* Set here, so that a zeroed struct timers is valid. */
+	timers->heap.before = timer_before;
+	timers->heap.moved = timer_moved;
+	heap_insert(&timers->heap, timer);
 }
 
 msec timers_next(const struct timers *timers)
 {
-	return timers->count != 0 ? timers->heap[0]->at : MSEC_NEVER;
+	const struct timer *first = heap_top(&timers->heap);
+	return first != NULL ? first->at : MSEC_NEVER;
 }
 
 struct timer *timers_take_due(struct timers *timers, msec now)
 {
-	struct timer *first = timers->count != 0 ? timers->heap[0] : NULL;
+	struct timer *first = heap_top(&timers->heap);
 	if (first == NULL || first->at > now)
 		return NULL;
-	unset(timers, first);
+	heap_remove(&timers->heap, 0);
 	return first;
 }

@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_CLIENT_TIMERS_H
 #define CLUSTERD_CLIENT_TIMERS_H
 
+#include "base/heap.h"
 #include "base/time.h"
 
 #include <stddef.h>
@@ -17,9 +18,7 @@ struct timer {
 };
 
 struct timers {
-	struct timer **heap;
-	size_t count;
-	size_t capacity;
+	struct heap heap;
 };
 
 /* Monotonic. It goes on while the machine is suspended, for a lease runs out meanwhile. */

@@ -1,5 +1,6 @@
 #include "coordinator/dispatch.h"
 
+#include "base/heap.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -22,7 +23,7 @@ struct work {
 	msec deadline;       /* the earliest one; MSEC_NEVER */
 	enum expiry expiry;
 	bool reported;
-	size_t heap_index;   /* SIZE_MAX: not in the heap */
+	size_t heap_index;   /* HEAP_OUT: not in the heap */
 	TAILQ_ENTRY(work) link; /* in the queue, or in the place */
 	UT_hash_handle hh;
 };
@@ -62,82 +63,44 @@ struct dispatch {
 	struct waiting *queues;
 	TAILQ_HEAD(queue_list, waiting) runnable, blocked;
 	TAILQ_HEAD(, place) places;
-	struct work **heap;
-	size_t heap_size;
-	size_t heap_capacity;
+	struct heap deadlines;
 	uint32_t waiting_count;
 	uint32_t running_count;
 };
 
+static bool deadline_before(const void *left, const void *right)
+{
+	return ((const struct work *)left)->deadline < ((const struct work *)right)->deadline;
+}
+
+static void deadline_moved(void *item, size_t index)
+{
+	((struct work *)item)->heap_index = index;
+}
+
 struct dispatch *dispatch_create(void)
 {
 	struct dispatch *dispatch = mem_zero(sizeof *dispatch);
+	dispatch->deadlines = (struct heap){.before = deadline_before, .moved = deadline_moved};
 	TAILQ_INIT(&dispatch->runnable);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
 	return dispatch;
 }
 
-/* --- the heap of deadlines ----------------------------------------------------------------------------------------- */
-
-static void heap_put(struct dispatch *dispatch, size_t index, struct work *work)
+static void work_clear_deadline(struct dispatch *dispatch, struct work *work)
 {
-	dispatch->heap[index] = work;
-	work->heap_index = index;
-}
-
-static void heap_up(struct dispatch *dispatch, size_t index)
-{
-	struct work *work = dispatch->heap[index];
-	while (index > 0 && dispatch->heap[(index - 1) / 2]->deadline > work->deadline) {
-		heap_put(dispatch, index, dispatch->heap[(index - 1) / 2]);
-		index = (index - 1) / 2;
-	}
-	heap_put(dispatch, index, work);
-}
-
-static void heap_down(struct dispatch *dispatch, size_t index)
-{
-	struct work *work = dispatch->heap[index];
-	for (;;) {
-		size_t child = 2 * index + 1;
-		if (child >= dispatch->heap_size)
-			break;
-		if (child + 1 < dispatch->heap_size &&
-		    dispatch->heap[child + 1]->deadline < dispatch->heap[child]->deadline)
-			child++;
-		if (dispatch->heap[child]->deadline >= work->deadline)
-			break;
-		heap_put(dispatch, index, dispatch->heap[child]);
-		index = child;
-	}
-	heap_put(dispatch, index, work);
-}
-
-static void heap_remove(struct dispatch *dispatch, struct work *work)
-{
-	size_t index = work->heap_index;
-	if (index == SIZE_MAX)
-		return;
-	work->heap_index = SIZE_MAX;
-	struct work *last = dispatch->heap[--dispatch->heap_size];
-	if (last == work)
-		return;
-	heap_put(dispatch, index, last);
-	heap_up(dispatch, index);
-	heap_down(dispatch, last->heap_index);
+	if (work->heap_index != HEAP_OUT)
+		heap_remove(&dispatch->deadlines, work->heap_index);
 }
 
 static void work_set_deadline(struct dispatch *dispatch, struct work *work, msec deadline, enum expiry expiry)
 {
-	heap_remove(dispatch, work);
+	work_clear_deadline(dispatch, work);
 	work->deadline = deadline;
 	work->expiry = expiry;
-	if (deadline == MSEC_NEVER)
-		return;
-	mem_grow(dispatch->heap, dispatch->heap_capacity, dispatch->heap_size + 1);
-	heap_put(dispatch, dispatch->heap_size++, work);
-	heap_up(dispatch, work->heap_index);
+	if (deadline != MSEC_NEVER)
+		heap_insert(&dispatch->deadlines, work);
 }
 
 /* --- who serves what ----------------------------------------------------------------------------------------------- */
@@ -339,7 +302,7 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 
 static void work_release(struct dispatch *dispatch, struct work *work)
 {
-	heap_remove(dispatch, work);
+	work_clear_deadline(dispatch, work);
 	HASH_DELETE(hh, dispatch->works, work);
 	work_leave(dispatch, work);
 	mem_free(work);
@@ -400,7 +363,7 @@ static struct work *work_create(struct dispatch *dispatch, struct call_id call, 
 	work->key.ref = call.ref;
 	work->attempt = call.attempt;
 	work->queue = queue_of(dispatch, process);
-	work->heap_index = SIZE_MAX;
+	work->heap_index = HEAP_OUT;
 	work->deadline = MSEC_NEVER;
 	HASH_ADD(hh, dispatch->works, key, sizeof work->key, work);
 	return work;
@@ -593,7 +556,8 @@ void dispatch_reported(struct dispatch *dispatch, struct call_id call, bool fail
 
 msec dispatch_deadline(const struct dispatch *dispatch)
 {
-	return dispatch->heap_size > 0 ? dispatch->heap[0]->deadline : MSEC_NEVER;
+	const struct work *first = heap_top(&dispatch->deadlines);
+	return first != NULL ? first->deadline : MSEC_NEVER;
 }
 
 bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_call, enum expiry *ret_expiry,
@@ -601,7 +565,7 @@ bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_c
 {
 	if (dispatch_deadline(dispatch) > now)
 		return false;
-	struct work *work = dispatch->heap[0];
+	struct work *work = heap_top(&dispatch->deadlines);
 	*ret_call = work_id(work);
 	*ret_expiry = work->expiry;
 	*ret_process = work->queue->process;
@@ -652,6 +616,6 @@ void dispatch_destroy(struct dispatch *dispatch)
 	dispatch_clear(dispatch);
 	while (!TAILQ_EMPTY(&dispatch->places))
 		dispatch_place_remove(dispatch, TAILQ_FIRST(&dispatch->places), &call);
-	mem_free(dispatch->heap);
+	heap_finish(&dispatch->deadlines);
 	mem_free(dispatch);
 }

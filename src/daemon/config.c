@@ -8,7 +8,7 @@
 #include "discovery/discovery.h"
 #include "net/address.h"
 #include "workflow/quantity.h"
-#include "workflow/suggest.h"
+#include "base/suggest.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 #include "lang/excerpt.h"
 
-#include "lang/utf8.h"
+#include "base/utf8.h"
 
 #define REPLACEMENT "\xEF\xBF\xBD"
 #define ELLIPSIS "\xE2\x80\xA6"

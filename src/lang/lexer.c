@@ -2,7 +2,7 @@
 
 #include "lang/literal.h"
 #include "lang/parser.h"
-#include "lang/utf8.h"
+#include "base/utf8.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "lang/literal.h"
 
 #include "lang/parser.h"
-#include "lang/utf8.h"
+#include "base/utf8.h"
 
 static size_t count_digits(struct slice text, size_t from)
 {
@@ -119,7 +119,7 @@ struct slice parser_unquote(struct slice string, struct arena *arena)
 			plain[plain_size++] = inner.data[at++];
 			continue;
 		}
-		plain_size += utf8_encode(character, plain + plain_size); /* never longer than its escape */
+		plain_size += utf8_write(character, plain + plain_size); /* never longer than its escape */
 		at += size;
 	}
 	return (struct slice){plain, plain_size};

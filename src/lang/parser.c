@@ -1,4 +1,5 @@
 /* file: declarations, and the door */
+#include "base/suggest.h"
 #include "lang/parser.h"
 
 #include "base/memory.h"
@@ -140,25 +141,6 @@ static const struct keyword *keyword_at(const struct parser *p, uint32_t index)
 
 #define NEAR_WORD_SIZE 16
 
-/* Levenshtein's distance of two short words. */
-static size_t word_distance(struct slice left, struct slice right)
-{
-	size_t row[NEAR_WORD_SIZE + 1];
-	for (size_t j = 0; j <= right.size; j++)
-		row[j] = j;
-	for (size_t i = 0; i < left.size; i++) {
-		size_t diagonal = row[0];
-		row[0] = i + 1;
-		for (size_t j = 0; j < right.size; j++) {
-			size_t change = diagonal + (left.data[i] != right.data[j]);
-			size_t shift = (row[j] < row[j + 1] ? row[j] : row[j + 1]) + 1;
-			diagonal = row[j + 1];
-			row[j + 1] = change < shift ? change : shift;
-		}
-	}
-	return row[right.size];
-}
-
 static void report_no_declaration(struct parser *p)
 {
 	bool word = parse_kind(p, 0) == TOKEN_LOWER;
@@ -166,7 +148,7 @@ static void report_no_declaration(struct parser *p)
 	struct diagnostic *diagnostic = parse_unexpected(p, "\"type\", \"process\", \"workflow\" or \"job\"");
 	for (size_t i = 0; i < KEYWORD_COUNT && text.size <= NEAR_WORD_SIZE && text.size > 2; i++) {
 		struct slice keyword = slice_of(keywords[i].word);
-		if (word_distance(text, keyword) <= keyword.size / 3)
+		if (edit_distance(text, keyword) <= keyword.size / 3)
 			diagnostics_hint(p->diagnostics, diagnostic, "did you mean \"%s\"?", keywords[i].word);
 	}
 	if (slice_is(text, "import") || slice_is(text, "include"))

@@ -14,7 +14,7 @@
 
 #include "lang/ast.h"
 #include "workflow/core.h"
-#include "workflow/suggest.h"
+#include "base/suggest.h"
 #include "workflow/unit.h"
 
 #define CHECK_PARAMS_MAX 256u

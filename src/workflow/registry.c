@@ -6,7 +6,7 @@
 #include "workflow/check.h"
 #include "workflow/compile.h"
 #include "workflow/fingerprint.h"
-#include "workflow/suggest.h"
+#include "base/suggest.h"
 #include "workflow/unit.h"
 
 #include <assert.h>

@@ -11,7 +11,8 @@
 
 /* What is between the servers: from each to each other a connection, on which what arrives does so in order, exchanges, and datagrams.
  * All of it is packed into frames and unpacked again, as on a wire. A direction from one server to another may be blocked: nothing
- * passes, and a connection that waits for too long breaks, with all that was under way. Who hears of what is as daemon/transport/peers.h has it:
+ * passes, and a connection that waits for too long breaks, with all that was under way. Who hears of what is as
+ * daemon/transport/peers.h has it:
  * a server is told of the connections that it has made. */
 
 #define QUEUE_MAX 2000       /* frames that wait on one connection: more are dropped, as when an outbox is full */

@@ -5,7 +5,8 @@
 #include <inttypes.h>
 #include <sqlite3.h>
 
-/* Copies of a catalog: one that is made and given away, one that is taken and becomes the catalog, as daemon/storage/snapshots.h has it. Nothing
+/* Copies of a catalog: one that is made and given away, one that is taken and becomes the catalog, as
+ * daemon/storage/snapshots.h has it. Nothing
  * of them outlives the process. */
 
 #define OUT "out.db"

@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-/* The tasks of jobs on a machine, as executor/tasks/allocations.c has them: each is a process that outlives the daemon and ends with the machine's
+/* The tasks of jobs on a machine, as executor/tasks/allocations.c has them: each is a process that outlives the
+ * daemon and ends with the machine's
  * power, and leaves a record of its end. What the daemon knows of one is reported until it was taken. What a task does is the first word of
  * its command:
  *   quick   completes soon        long    completes some seconds later      fails   ends with the exit code 3

@@ -1,5 +1,6 @@
 #include "command.h"
 
+#include "base/suggest.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -239,29 +240,6 @@ static void print_noun_help(const char *noun)
 
 /* --- which command ------------------------------------------------------------------------------------------------- */
 
-static size_t distance(const char *left, const char *right)
-{
-	size_t row[65];
-	size_t length = strlen(right);
-	if (length > 64 || strlen(left) > 64)
-		return 64;
-	for (size_t j = 0; j <= length; j++)
-		row[j] = j;
-	for (size_t i = 1; left[i - 1] != '\0'; i++) {
-		size_t diagonal = row[0];
-		row[0] = i;
-		for (size_t j = 1; j <= length; j++) {
-			size_t above = row[j];
-			size_t best = diagonal + (left[i - 1] != right[j - 1]);
-			best = above + 1 < best ? above + 1 : best;
-			best = row[j - 1] + 1 < best ? row[j - 1] + 1 : best;
-			diagonal = above;
-			row[j] = best;
-		}
-	}
-	return row[length];
-}
-
 /* What was meant is nearer than this to what was typed: a short word has few letters to get wrong. */
 static size_t reach(const char *typed)
 {
@@ -281,7 +259,7 @@ static bool find_nearest(const char *typed, char *ret_nearest, size_t size)
 			char candidate[64];
 			snprintf(candidate, sizeof candidate, "%.*s", (int)lengths[j], words);
 			bool begun = strlen(typed) > 2 && strncmp(candidate, typed, strlen(typed)) == 0;
-			size_t far = begun ? 0 : distance(typed, candidate);
+			size_t far = begun ? 0 : edit_distance(slice_of(typed), slice_of(candidate));
 			if (far < best) {
 				best = far;
 				snprintf(ret_nearest, size, "%s", candidate);
@@ -383,7 +361,7 @@ static void refuse_flag(const struct flag *table, const char *word, size_t lengt
 	size_t best = reach(typed);
 	for (int i = 0; i < 2; i++) {
 		for (const struct flag *flag = tables[i]; flag->name != NULL; flag++) {
-			size_t far = distance(typed, flag->name);
+			size_t far = edit_distance(slice_of(typed), slice_of(flag->name));
 			nearest = far < best ? flag->name : nearest;
 			best = far < best ? far : best;
 		}

@@ -226,7 +226,7 @@ msec scheduler_deadline(const struct scheduler *scheduler)
 	const struct job *job = heap_top(&scheduler->delays);
 	if (scheduler->queue.size > 0 || scheduler->outbox_head < scheduler->outbox_count)
 		return 0;
-	return job != NULL ? job->delays[0].at : MSEC_NEVER;
+	return job != NULL ? job_first_delay(job) : MSEC_NEVER;
 }
 
 uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t id)
@@ -239,7 +239,7 @@ uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t id)
 			return 0;
 		if (job_is_system(job))
 			return system_waiting(scheduler, job);
-		return job->ready + (uint32_t)job->delay_count;
+		return job->ready + (uint32_t)job->delays.size;
 	}
 	LIST_FOREACH (job, &scheduler->systems, system)
 		waiting += system_waiting(scheduler, job);

@@ -141,9 +141,7 @@ struct job {
 	size_t range_count;
 	size_t range_capacity;
 	uint32_t ready;       /* how many they are */
-	struct delay *delays; /* a heap: tasks in backoff */
-	size_t delay_count;
-	size_t delay_capacity;
+	struct heap delays;  /* of struct delay: tasks in backoff */
 	size_t delay_index;  /* in the scheduler's heap, by the first of them */
 	size_t heap_index;   /* in the shape's heap */
 	int64_t cpu, memory; /* in use */
@@ -371,6 +369,7 @@ void tasks_clear(struct scheduler *scheduler, struct job *job);
 void task_delay(struct scheduler *scheduler, struct job *job, uint32_t task, msec at);
 void tasks_due(struct scheduler *scheduler, msec now);
 void delays_init(struct scheduler *scheduler);
+msec job_first_delay(const struct job *job); /* when its first backoff ends; it must have one */
 
 /* --- scheduler_allocation.c ----------------------------------------------------------------------------------------- */
 

@@ -84,11 +84,21 @@ static bool range_remove(struct scheduler *scheduler, struct job *job, uint32_t 
 
 /* --- delays --------------------------------------------------------------------------------------------------------- */
 
+static struct delay *delay_at(const struct job *job, size_t index)
+{
+	return job->delays.items[index];
+}
+
+msec job_first_delay(const struct job *job)
+{
+	return delay_at(job, 0)->at;
+}
+
 static bool delay_before(const void *left, const void *right)
 {
 	const struct job *one = left, *other = right;
-	if (one->delays[0].at != other->delays[0].at)
-		return one->delays[0].at < other->delays[0].at;
+	if (job_first_delay(one) != job_first_delay(other))
+		return job_first_delay(one) < job_first_delay(other);
 	return one->id < other->id;
 }
 
@@ -103,41 +113,18 @@ void delays_init(struct scheduler *scheduler)
 	scheduler->delays.moved = delay_moved;
 }
 
-static bool is_earlier(struct delay left, struct delay right)
+static bool is_earlier(const void *left, const void *right)
 {
-	return left.at != right.at ? left.at < right.at : left.task < right.task;
-}
-
-static void delay_up(struct job *job, size_t index)
-{
-	struct delay delay = job->delays[index];
-	for (; index > 0 && is_earlier(delay, job->delays[(index - 1) / 2]); index = (index - 1) / 2)
-		job->delays[index] = job->delays[(index - 1) / 2];
-	job->delays[index] = delay;
-}
-
-static void delay_remove(struct job *job, size_t index)
-{
-	struct delay last = job->delays[--job->delay_count];
-	if (index == job->delay_count)
-		return;
-	for (size_t child; (child = 2 * index + 1) < job->delay_count; index = child) {
-		if (child + 1 < job->delay_count && is_earlier(job->delays[child + 1], job->delays[child]))
-			child++;
-		if (!is_earlier(job->delays[child], last))
-			break;
-		job->delays[index] = job->delays[child];
-	}
-	job->delays[index] = last;
-	delay_up(job, index);
+	const struct delay *one = left, *other = right;
+	return one->at != other->at ? one->at < other->at : one->task < other->task;
 }
 
 /* The job's place among those with tasks in backoff, after its first one may have changed. */
 static void delays_update(struct scheduler *scheduler, struct job *job)
 {
-	if (job->delay_index != HEAP_OUT && job->delay_count > 0)
+	if (job->delay_index != HEAP_OUT && job->delays.size > 0)
 		heap_fix(&scheduler->delays, job->delay_index);
-	else if (job->delay_index == HEAP_OUT && job->delay_count > 0)
+	else if (job->delay_index == HEAP_OUT && job->delays.size > 0)
 		heap_insert(&scheduler->delays, job);
 }
 
@@ -150,9 +137,10 @@ static void delays_leave(struct scheduler *scheduler, struct job *job)
 
 void task_delay(struct scheduler *scheduler, struct job *job, uint32_t task, msec at)
 {
-	mem_grow(job->delays, job->delay_capacity, job->delay_count + 1);
-	job->delays[job->delay_count++] = (struct delay){at, task};
-	delay_up(job, job->delay_count - 1);
+	struct delay *delay = mem_zero(sizeof *delay);
+	*delay = (struct delay){at, task};
+	job->delays.before = is_earlier;
+	heap_insert(&job->delays, delay);
 	delays_update(scheduler, job);
 	if (job_is_system(job))
 		return;
@@ -162,13 +150,15 @@ void task_delay(struct scheduler *scheduler, struct job *job, uint32_t task, mse
 
 static void delay_drop(struct scheduler *scheduler, struct job *job, size_t index)
 {
-	if (job->delay_count == 1)
+	if (job->delays.size == 1)
 		delays_leave(scheduler, job);
 	if (!job_is_system(job)) {
-		table_remove(&scheduler->singles, pair_key(job->slot, job->delays[index].task));
+		table_remove(&scheduler->singles, pair_key(job->slot, delay_at(job, index)->task));
 		scheduler->waiting--;
 	}
-	delay_remove(job, index);
+	struct delay *delay = delay_at(job, index);
+	heap_remove(&job->delays, index);
+	mem_free(delay);
 	delays_update(scheduler, job);
 }
 
@@ -179,7 +169,7 @@ bool tasks_remove(struct scheduler *scheduler, struct job *job, uint32_t task)
 	if (table_get(&scheduler->singles, pair_key(job->slot, task), NO_SLOT) != SINGLE_DELAYED)
 		return false;
 	size_t index = 0;
-	while (job->delays[index].task != task)
+	while (delay_at(job, index)->task != task)
 		index++;
 	delay_drop(scheduler, job, index);
 	return true;
@@ -188,8 +178,8 @@ bool tasks_remove(struct scheduler *scheduler, struct job *job, uint32_t task)
 void tasks_due(struct scheduler *scheduler, msec now)
 {
 	struct job *job;
-	while ((job = heap_top(&scheduler->delays)) != NULL && job->delays[0].at <= now) {
-		uint32_t task = job->delays[0].task;
+	while ((job = heap_top(&scheduler->delays)) != NULL && job_first_delay(job) <= now) {
+		uint32_t task = delay_at(job, 0)->task;
 		delay_drop(scheduler, job, 0);
 		if (!job_is_system(job))
 			tasks_add(scheduler, job, task, task + 1);
@@ -200,12 +190,11 @@ void tasks_due(struct scheduler *scheduler, msec now)
 
 void tasks_clear(struct scheduler *scheduler, struct job *job)
 {
-	while (job->delay_count > 0)
-		delay_drop(scheduler, job, job->delay_count - 1);
+	while (job->delays.size > 0)
+		delay_drop(scheduler, job, job->delays.size - 1);
 	count(scheduler, job, -(int64_t)job->ready);
 	mem_free(job->ranges);
-	mem_free(job->delays);
+	heap_finish(&job->delays);
 	job->ranges = NULL;
-	job->delays = NULL;
-	job->range_count = job->range_capacity = job->delay_count = job->delay_capacity = 0;
+	job->range_count = job->range_capacity = 0;
 }

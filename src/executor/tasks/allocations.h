@@ -13,7 +13,8 @@
 #include "net/loop.h"
 #include "workflow/job.h"
 
-/* The directory of an allocation, DIR/allocations/ID: what process/supervisor.h says, `order` (what must be known after a restart) and `reason`
+/* The directory of an allocation, DIR/allocations/ID: what process/supervisor.h says, `order` (what must be known
+ * after a restart) and `reason`
  * (why it was stopped, when this node wanted it). Acknowledged, it is at DIR/allocations/ended/ID, without its work/, for the output. */
 struct allocations;
 

@@ -24,7 +24,7 @@ static void they_come_in_order_whatever_is_set_and_unset(void **state)
 	size_t set = 0;
 	for (int i = 0; i < COUNT; i++)
 		set += timers[i].place != 0;
-	assert_int_equal(heap.count, set);
+	assert_int_equal(heap.heap.size, set);
 	assert_null(timers_take_due(&heap, -1));
 	msec last = 0;
 	for (struct timer *timer; (timer = timers_take_due(&heap, 1000)) != NULL; set--) {

@@ -7,7 +7,7 @@
 #include "lang/lexer.h"
 #include "lang/literal.h"
 #include "lang/parser.h"
-#include "lang/utf8.h"
+#include "base/utf8.h"
 
 /* The tokens of a text as "kind:text" with spaces between them; "!" behind those that an error was reported for. */
 static void print_tokens(struct slice text, struct diagnostics *diagnostics, struct buffer *out)
@@ -273,7 +273,7 @@ static void characters_are_decoded_strictly(void **state)
 	for (uint32_t i = 1; i <= 0x10FFFF; i += i < 0x1000 ? 1 : 97) {
 		if (i >= 0xD800 && i <= 0xDFFF)
 			continue;
-		size_t size = utf8_encode(i, bytes);
+		size_t size = utf8_write(i, bytes);
 		assert_int_equal(utf8_decode((struct slice){bytes, size}, &character), size);
 		assert_int_equal(character, i);
 		assert_int_equal(utf8_decode((struct slice){bytes, size - 1}, &character), 0);

@@ -1,12 +1,14 @@
-#include "workflow/suggest.h"
+#include "base/suggest.h"
 
 static uint32_t least(uint32_t left, uint32_t right)
 {
 	return left < right ? left : right;
 }
 
-static uint32_t edit_distance(struct slice left, struct slice right)
+uint32_t edit_distance(struct slice left, struct slice right)
 {
+	if (left.size > SUGGEST_NAME_SIZE_MAX || right.size > SUGGEST_NAME_SIZE_MAX)
+		return SUGGEST_NAME_SIZE_MAX;
 	uint32_t rows[3][SUGGEST_NAME_SIZE_MAX + 1];
 	uint32_t *before = rows[0];
 	uint32_t *last = rows[1];

@@ -1,39 +1,15 @@
-#include "lang/utf8.h"
+#include "base/utf8.h"
 
 size_t utf8_decode(struct slice text, uint32_t *ret_character)
 {
-	static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-	if (text.size == 0)
+	size_t size = text.size > 0 ? utf8_length(text.data, text.data + text.size) : 0;
+	if (size == 0)
 		return 0;
 	unsigned char lead = (unsigned char)text.data[0];
-	size_t size = lead < 0x80 ? 1 : lead < 0xC0 ? 0 : lead < 0xE0 ? 2 : lead < 0xF0 ? 3 : lead < 0xF8 ? 4 : 0;
-	if (size == 0 || size > text.size)
-		return 0;
 	uint32_t character = size == 1 ? lead : (uint32_t)lead & (0x7Fu >> size);
-	for (size_t i = 1; i < size; i++) {
-		unsigned char next = (unsigned char)text.data[i];
-		if ((next & 0xC0) != 0x80)
-			return 0;
-		character = character << 6 | (next & 0x3Fu);
-	}
-	if (character < least[size] || character > 0x10FFFF || (character >= 0xD800 && character <= 0xDFFF))
-		return 0;
+	for (size_t i = 1; i < size; i++)
+		character = character << 6 | ((unsigned char)text.data[i] & 0x3Fu);
 	*ret_character = character;
-	return size;
-}
-
-size_t utf8_encode(uint32_t character, char *ret_bytes)
-{
-	if (character < 0x80) {
-		ret_bytes[0] = (char)character;
-		return 1;
-	}
-	size_t size = character < 0x800 ? 2 : character < 0x10000 ? 3 : 4;
-	for (size_t i = size - 1; i > 0; i--) {
-		ret_bytes[i] = (char)(0x80 | (character & 0x3F));
-		character >>= 6;
-	}
-	ret_bytes[0] = (char)((0xF00u >> size & 0xFFu) | character);
 	return size;
 }
 
