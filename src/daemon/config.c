@@ -31,70 +31,81 @@ struct option {
 
 static const struct option options[] = {
 	{"data-dir", OPTION_TEXT, offsetof(struct config, data_dir), 0, 0, "DIR",
-         "where log, catalog, socket and lock are (default ./clusterd-data)"},
-	{"name", OPTION_TEXT, offsetof(struct config, name), 0, 0, "NAME", "name of this node (default: the host's name)"},
+         "directory for the Raft log, catalog, socket and lock file (default ./clusterd-data)"},
+	{"name", OPTION_TEXT, offsetof(struct config, name), 0, 0, "NAME", "name of this node (default: the host name)"},
 	{"listen", OPTION_TEXT, offsetof(struct config, listen), 0, 0, "HOST:PORT",
-         "where clients, workers and other nodes connect; port 0 takes a free one (default 127.0.0.1:9189)"},
+         "address to listen on for clients, workers and other nodes; port 0 picks a free port (default 127.0.0.1:9189)"},
 	{"advertise", OPTION_TEXT, offsetof(struct config, advertise), 0, 0, "HOST:PORT",
-         "how others reach it (default: as it listens; a guess when that is 0.0.0.0 or [::])"},
+         "address that others use to reach this node (default: the listen address; detected if that is 0.0.0.0 or [::])"},
 	{"join", OPTION_JOIN, 0, 0, 0, "WHERE",
-         "where nodes of the cluster are: HOST:PORT, dns:NAME:PORT (all its addresses), file:PATH (IP:PORT a line) or "
-         "k8s:SERVICE[.NAMESPACE][:PORT]; may be given several times"},
+         "where to find the cluster: HOST:PORT, dns:NAME:PORT (all addresses of NAME), file:PATH (one IP:PORT per line) or "
+         "k8s:SERVICE[.NAMESPACE][:PORT]; may be repeated"},
 	{"expect", OPTION_NUMBER, offsetof(struct config, expect), 1, CONFIG_EXPECT_MAX, "N",
-         "begin a cluster as soon as N servers have found one another (without join and expect: a cluster of one)"},
+         "bootstrap a cluster once N servers have found each other (without --join and --expect: a single-node cluster)"},
 	{"role", OPTION_ROLE, 0, 0, 0, "server|agent",
-         "server: keeps the catalog and may lead; agent: runs work only (default server)"},
+         "a server stores the catalog and can become leader; an agent only runs work (default server)"},
 	{"secret-file", OPTION_TEXT, offsetof(struct config, secret_file), 0, 0, "FILE",
-         "the cluster's secret, 16 bytes or more, the same on every node; needed to listen on more than loopback "
-         "(default: your own, ~/.config/clusterd/secret, made when there is none)"},
+         "file with the cluster secret: at least 16 bytes, the same on every node; required for non-loopback addresses "
+         "(default ~/.config/clusterd/secret, created if missing)"},
 	{"kubernetes-mount", OPTION_TEXT, offsetof(struct config, kubernetes_mount), 0, 0, "DIR",
-         "token, ca.crt and namespace to ask Kubernetes with (default /var/run/secrets/kubernetes.io/serviceaccount)"},
-	{"datacenter", OPTION_TEXT, offsetof(struct config, datacenter), 0, 0, "NAME", "data centre (default dc1)"},
-	{"tag", OPTION_TAG, 0, 0, 0, "KEY=VALUE", "a tag of this node; may be given several times"},
+         "directory with token, ca.crt and namespace for the Kubernetes API (default /var/run/secrets/kubernetes.io/serviceaccount)"},
+	{"datacenter", OPTION_TEXT, offsetof(struct config, datacenter), 0, 0, "NAME", "data centre of this node (default dc1)"},
+	{"tag", OPTION_TAG, 0, 0, 0, "KEY=VALUE", "add a tag to this node; may be repeated"},
 	{"exec-slots", OPTION_NUMBER, offsetof(struct config, exec_slots), 1, 10000, "N",
-         "calls of processes with `exec` at once (default: twice the processors)"},
+         "maximum number of concurrent `exec` calls (default: twice the number of CPUs)"},
 	{"pool-children", OPTION_NUMBER, offsetof(struct config, pool_children), 1, 1000, "N",
-         "children of one `pool` at most (default: the processors)"},
+         "maximum number of child processes in each `pool` (default: the number of CPUs)"},
 	{"pool-depth", OPTION_NUMBER, offsetof(struct config, pool_depth), 1, 10000, "N",
-         "calls one child of a pool has at once (default 1)"},
-	{"task-ports", OPTION_PORTS, 0, 0, 0, "LOW-HIGH", "ports that tasks of jobs may get (default 20000-29999)"},
+         "number of concurrent calls sent to each child of a pool (default 1)"},
+	{"task-ports", OPTION_PORTS, 0, 0, 0, "LOW-HIGH", "range of ports to assign to tasks (default 20000-29999)"},
 	{"connections", OPTION_NUMBER, offsetof(struct config, connections), 1, 100000, "N",
-         "connections at once at most (default 4096)"},
+         "maximum number of concurrent connections (default 4096)"},
 	{"drain-timeout", OPTION_DURATION, offsetof(struct config, drain_timeout), 0, 86400000, "DURATION",
-         "how long a stopping node waits for running calls (default 10s)"},
+         "how long to wait for running calls at shutdown (default 10s)"},
 	{"kill-grace", OPTION_DURATION, offsetof(struct config, kill_grace), 0, 3600000, "DURATION",
-         "from SIGTERM to SIGKILL for children that are stopped (default 5s)"},
+         "time between SIGTERM and SIGKILL when stopping a child process (default 5s)"},
 	{"program-max", OPTION_NUMBER, offsetof(struct config, program_max), 1, 4294967295, "BYTES",
-         "of a program that is submitted, at most (default 1073741824)"},
+         "maximum size of a submitted program (default 1073741824)"},
 	{"program-kept", OPTION_DURATION, offsetof(struct config, program_kept), 100, 31536000000, "DURATION",
-         "a program that no job needs any more is kept so long after it was used (default 10m)"},
+         "how long to keep a submitted program after its last use, once no job needs it (default 10m)"},
 	{"task-processes", OPTION_NUMBER, offsetof(struct config, task_processes), 0, 1000000, "N",
-         "a task has so many processes and threads at most, when its job does not say it; 0: no limit (default 4096)"},
+         "default limit on a task's processes and threads; 0 means unlimited (default 4096)"},
 	{"task-disk", OPTION_NUMBER, offsetof(struct config, task_disk), 0, 1LL << 50, "BYTES",
-         "a task has so much in its working directory, when its job does not say it; 0: no limit (default 0)"},
+         "default disk limit for a task's working directory; 0 means unlimited (default 0)"},
 	{"log-tail", OPTION_NUMBER, offsetof(struct config, log_tail), 0, 1000000000, "N",
-         "log entries kept behind the catalog's checkpoint (default 100000)"},
+         "number of Raft log entries to keep before the catalog's checkpoint (default 100000)"},
 	{"salvage", OPTION_TEXT, offsetof(struct config, salvage), 0, 0, "FILE",
-         "do not run: write all that a stopped node has to FILE, its log included, for clusterctl snapshot restore"},
+         "write a stopped node's catalog and Raft log to FILE for `clusterctl snapshot restore`, then exit"},
 	{"log-level", OPTION_LEVEL, 0, 0, 0, "LEVEL", "debug, info, warning or error (default info)"},
 };
 
 #define OPTION_COUNT (sizeof options / sizeof options[0])
 
+#define CONFIG_HELP "read options from FILE: one `name = value` per line, with _ instead of - in names"
+#define ENVIRONMENT_HELP                                                                                      \
+	"Every option can also be set in the environment: --data-dir is CLUSTERD_DATA_DIR, and so on.\n"      \
+	"Separate multiple tags or addresses with commas.\n"                                                  \
+	"The command line overrides the environment, which overrides the configuration file.\n"
+#define SIGNALS_HELP                                                                                          \
+	"SIGHUP reloads the log level and tags from the configuration file.\n"                                \
+	"SIGTERM waits for running calls and then stops the node.\n"
+#define EXIT_CODES_HELP "0 stopped on request, 1 fatal error, 2 usage error.\n"
+
 void config_help(struct buffer *out)
 {
 	buffer_append_string(out, "usage: clusterd [OPTION]…\n\n"
-	                          "Runs a node: workflows and their calls, a catalog to read with SQL.\n\n"
-	                          "  --config FILE            settings, one `name = value` a line, names with _ for -\n");
+	                          "Runs a node of a clusterd cluster.\n\n"
+	                          "  --config FILE            " CONFIG_HELP "\n");
 	for (size_t i = 0; i < OPTION_COUNT; i++) {
 		char head[64];
 		snprintf(head, sizeof head, "--%s %s", options[i].name, options[i].argument);
 		buffer_format(out, "  %-24s %s\n", head, options[i].help);
 	}
-	buffer_append_string(out, "  --help, --version, --man (the manual page, as troff)\n\n"
-	                          "Every option may also stand in the environment, as CLUSTERD_DATA_DIR and so on;\n"
-	                          "several tags or addresses with commas between them.\n"
-	                          "SIGHUP reads log level and tags from the file again; SIGTERM waits for running calls, and ends.\n\n"
+	buffer_append_string(out, "  --help                   print this help\n"
+	                          "  --version                print the version\n"
+	                          "  --man                    print the manual page in troff format\n"
+	                          "  --markdown               print the manual page in Markdown\n\n"
+	                          ENVIRONMENT_HELP "\n" SIGNALS_HELP "\n"
 	                          "Example:\n"
 	                          "  clusterd --data-dir /var/lib/clusterd --listen 127.0.0.1:9189\n");
 }
@@ -120,18 +131,30 @@ static void man_option(struct buffer *out, const char *name, const char *argumen
 void config_man(struct buffer *out)
 {
 	buffer_append_string(out, ".TH CLUSTERD 8 \"\" clusterd\n"
-	                          ".SH NAME\nclusterd \\- run a node: durable workflows, jobs, a catalog to read with SQL\n"
+	                          ".SH NAME\nclusterd \\- run a cluster node for durable workflows, jobs, keys and locks\n"
 	                          ".SH SYNOPSIS\n.B clusterd\n[\\fIOPTION\\fR]…\n.SH OPTIONS\n");
-	man_option(out, "config", "FILE", "settings, one `name = value` a line, names with _ for -");
+	man_option(out, "config", "FILE", CONFIG_HELP);
 	for (size_t i = 0; i < OPTION_COUNT; i++)
 		man_option(out, options[i].name, options[i].argument, options[i].help);
-	buffer_append_string(out, ".SH ENVIRONMENT\nEvery option, as CLUSTERD_DATA_DIR and so on;\n"
-	                          "several tags or addresses with commas between them.\n"
-	                          ".SH SIGNALS\nSIGHUP reads log level and tags from the file again.\n"
-	                          "SIGTERM waits for running calls, and ends.\n"
-	                          ".SH EXIT STATUS\n0 it was asked to stop, 1 it could not go on, 2 wrong usage.\n"
+	buffer_append_string(out, ".SH ENVIRONMENT\n");
+	append_troff(out, ENVIRONMENT_HELP);
+	buffer_append_string(out, ".SH SIGNALS\n" SIGNALS_HELP ".SH EXIT STATUS\n" EXIT_CODES_HELP
 	                          ".SH EXAMPLE\n.EX\nclusterd \\-\\-data\\-dir /var/lib/clusterd \\-\\-listen 127.0.0.1:9189\n.EE\n"
 	                          ".SH SEE ALSO\nclusterctl(1), sqlite3(1)\n");
+}
+
+void config_markdown(struct buffer *out)
+{
+	buffer_append_string(out, "# clusterd\n\n"
+	                          "<!-- Generated by tools/generate-reference from src/daemon/config.c. Do not edit. -->\n\n"
+	                          "`clusterd [OPTION]…` runs a node of a clusterd cluster.\n\n"
+	                          "## Options\n\n"
+	                          "- `--config FILE`: " CONFIG_HELP "\n");
+	for (size_t i = 0; i < OPTION_COUNT; i++)
+		buffer_format(out, "- `--%s %s`: %s\n", options[i].name, options[i].argument, options[i].help);
+	buffer_append_string(out, "\n`--help`, `--version`, `--man` (troff) and `--markdown` (this page) print their text and exit.\n"
+	                          "\n## Environment\n\n" ENVIRONMENT_HELP "\n## Signals\n\n" SIGNALS_HELP
+	                          "\n## Exit codes\n\n" EXIT_CODES_HELP);
 }
 
 /* --- one option ---------------------------------------------------------------------------------------------------- */
@@ -159,7 +182,7 @@ static int put_tag(struct config *config, struct slice text, struct error *error
 	const char *equals = memchr(text.data, '=', text.size);
 	struct buffer tags = BUFFER_EMPTY;
 	if (equals == NULL || equals == text.data)
-		return error_set(error, ERR_INVALID, "a tag is KEY=VALUE, as in gpu=1, not \"%.*s\"", SLICE_ARGS(text));
+		return error_set(error, ERR_INVALID, "a tag must be KEY=VALUE, as in gpu=1, not \"%.*s\"", SLICE_ARGS(text));
 	size_t length = strlen(config->tags);
 	buffer_append(&tags, config->tags, length - 1);
 	if (length > 2)
@@ -195,9 +218,9 @@ static int put_join(struct config *config, struct slice text, struct error *erro
 		const char *comma = memchr(at, ',', (size_t)(end - at));
 		size_t size = (size_t)((comma != NULL ? comma : end) - at);
 		if (config->join_count == CONFIG_JOIN_MAX)
-			return error_set(error, ERR_LIMIT, "more than %d addresses to join by", CONFIG_JOIN_MAX);
+			return error_set(error, ERR_LIMIT, "too many join addresses (the limit is %d)", CONFIG_JOIN_MAX);
 		if (size > CONFIG_JOIN_SIZE_MAX)
-			return error_set(error, ERR_LIMIT, "an address of more than %d bytes to join by", CONFIG_JOIN_SIZE_MAX);
+			return error_set(error, ERR_LIMIT, "a join address is longer than %d bytes", CONFIG_JOIN_SIZE_MAX);
 		char *address = mem_format("%.*s", (int)size, at);
 		int code = discovery_check(address, error);
 		if (code != 0) {
@@ -215,7 +238,7 @@ static int put_role(struct config *config, struct slice text, struct error *erro
 {
 	config->agent = slice_is(text, "agent");
 	if (!config->agent && !slice_is(text, "server"))
-		return error_set(error, ERR_INVALID, "role is server or agent, not \"%.*s\"", SLICE_ARGS(text));
+		return error_set(error, ERR_INVALID, "role must be server or agent, not \"%.*s\"", SLICE_ARGS(text));
 	return 0;
 }
 
@@ -242,7 +265,7 @@ static int option_put(struct config *config, const struct option *option, struct
 		break;
 	case OPTION_LEVEL:
 		if (log_level_parse(buffer_string(&plain), &config->log_level) != 0)
-			code = error_set(error, ERR_INVALID, "log-level is debug, info, warning or error, not \"%.*s\"",
+			code = error_set(error, ERR_INVALID, "log-level must be debug, info, warning or error, not \"%.*s\"",
 			                 SLICE_ARGS(text));
 		break;
 	case OPTION_PORTS:
@@ -408,7 +431,7 @@ static int config_environment(struct config *config, struct error *error)
 
 static int no_such_option(struct slice name, struct error *error)
 {
-	return error_set(error, ERR_INVALID, "there is no option --%.*s; see clusterd --help", SLICE_ARGS(name));
+	return error_set(error, ERR_INVALID, "unknown option --%.*s; see clusterd --help", SLICE_ARGS(name));
 }
 
 /* Finds the value of an argument "--name value" or "--name=value"; moves *at past it. */
@@ -422,7 +445,8 @@ static int argument_value(int argc, char **argv, int *at, struct slice *ret_name
 	*ret_name = equals != NULL ? (struct slice){argument + 2, (size_t)(equals - argument - 2)} : slice_of(argument + 2);
 	if (equals != NULL) {
 		*ret_value = slice_of(equals + 1);
-	} else if (slice_is(*ret_name, "help") || slice_is(*ret_name, "man") || slice_is(*ret_name, "version")) {
+	} else if (slice_is(*ret_name, "help") || slice_is(*ret_name, "man") || slice_is(*ret_name, "markdown") ||
+	           slice_is(*ret_name, "version")) {
 		*ret_value = SLICE("");
 	} else if (!slice_is(*ret_name, "config") && option_find(*ret_name, '-') == NULL) {
 		return no_such_option(*ret_name, error);
@@ -450,6 +474,10 @@ static int config_arguments(struct config *config, int argc, char **argv, bool o
 		}
 		if (slice_is(name, "man")) {
 			config->man = true;
+			continue;
+		}
+		if (slice_is(name, "markdown")) {
+			config->markdown = true;
 			continue;
 		}
 		if (slice_is(name, "version")) {
@@ -487,16 +515,16 @@ static int check_secret(const struct config *config, struct error *error)
 		return 0;
 	if (!is_loopback(config->listen))
 		return error_set(error, ERR_INVALID,
-		                 "listen is \"%s\": to listen on more than loopback (127.0.0.1:PORT, [::1]:PORT), a node needs the "
-		                 "secret of its cluster (secret-file)",
+		                 "listen is \"%s\": listening on an address other than loopback (127.0.0.1:PORT, [::1]:PORT) requires "
+		                 "the cluster secret; set secret-file",
 		                 config->listen);
 	if (config->advertise != NULL && !is_loopback(config->advertise))
-		return error_set(error, ERR_INVALID, "advertise is \"%s\": for nodes of other machines, a secret is needed (secret-file)",
+		return error_set(error, ERR_INVALID, "advertise is \"%s\": a non-loopback address requires the cluster secret; set secret-file",
 		                 config->advertise);
 	for (size_t i = 0; i < config->join_count; i++) {
 		if (!discovery_is_local(config->join[i]))
 			return error_set(error, ERR_INVALID,
-			                 "join is \"%s\": to join nodes of other machines, a secret is needed (secret-file)",
+			                 "join is \"%s\": joining nodes on other hosts requires the cluster secret; set secret-file",
 			                 config->join[i]);
 	}
 	return 0;
@@ -511,11 +539,11 @@ static int check(const struct config *config, struct error *error)
 		return code;
 	if (strlen(config->listen) > CONFIG_ADDRESS_MAX ||
 	    (config->advertise != NULL && strlen(config->advertise) > CONFIG_ADDRESS_MAX))
-		return error_set(error, ERR_LIMIT, "listen and advertise have at most %d bytes", CONFIG_ADDRESS_MAX);
+		return error_set(error, ERR_LIMIT, "listen and advertise must be at most %d bytes long", CONFIG_ADDRESS_MAX);
 	if (config->agent && config->expect != 0)
-		return error_set(error, ERR_INVALID, "an agent begins no cluster: expect is for servers");
+		return error_set(error, ERR_INVALID, "an agent cannot bootstrap a cluster; expect is only for servers");
 	if (config->agent && config->join_count == 0)
-		return error_set(error, ERR_INVALID, "an agent needs a cluster to join: say where one of its nodes is (join)");
+		return error_set(error, ERR_INVALID, "an agent needs a cluster to join; set join to the address of one of its nodes");
 	return check_secret(config, error);
 }
 
@@ -555,7 +583,7 @@ int config_read(int argc, char **argv, struct config *ret_config, struct error *
 	const char *file = getenv("CLUSTERD_CONFIG");
 	config.config_file = mem_string(file);
 	int code = config_arguments(&config, argc, argv, true, error);
-	if (code == 0 && config.config_file != NULL && !config.help && !config.man && !config.version)
+	if (code == 0 && config.config_file != NULL && !config.help && !config.man && !config.markdown && !config.version)
 		code = config_file(&config, error);
 	if (code == 0)
 		code = config_environment(&config, error);

@@ -45,6 +45,7 @@ struct config {
 	size_t join_capacity;
 	bool help;
 	bool man;
+	bool markdown;
 	bool version;
 };
 
@@ -55,5 +56,6 @@ void config_finish(struct config *config);
 int config_reload(struct config *config, struct error *error);
 void config_help(struct buffer *out);
 void config_man(struct buffer *out); /* the manual page, as troff */
+void config_markdown(struct buffer *out); /* docs/reference/clusterd.md */
 
 #endif

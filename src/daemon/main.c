@@ -56,9 +56,9 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	int status = 0;
-	if (config.help || config.man) {
+	if (config.help || config.man || config.markdown) {
 		struct buffer text = BUFFER_EMPTY;
-		(config.help ? config_help : config_man)(&text);
+		(config.help ? config_help : config.man ? config_man : config_markdown)(&text);
 		fputs(buffer_string(&text), stdout);
 		buffer_finish(&text);
 	} else if (config.version) {

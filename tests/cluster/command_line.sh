@@ -37,6 +37,10 @@ ctl submit --help | lines_up || exit 1
 ctl --help | lines_up || exit 1
 ok "options line up, whatever characters they have"
 
+same "help is grouped by topic" "$(ctl --help | sed -n '/^Keys and locks:$/,/^$/p' | grep -c '^  \(kv get\|lock\|job list\) ')" 2
+"$here/../../tools/generate-reference" --check "$CLUSTERD" "$CLUSTERCTL" || fail "the reference pages are out of date"
+ok "the reference pages match the help"
+
 # An apostrophe in a text must not end it: the shell would take nothing of the whole file.
 ctl completion fish >"$work/clusterctl.fish"
 sed "s/\\\\.//g; s/'[^']*'//g" "$work/clusterctl.fish" | grep "'" && fail "an apostrophe of the completion for fish is left open"
@@ -61,12 +65,12 @@ says "what is missing is shown, and where there is more" 2 "clusterctl job scale
 # --- a program that is submitted: what is wrong is told in the words that were typed
 
 printf '#!/bin/sh\n' >"$work/program"
-says "a name that cannot be one" 2 '--name is' submit "$work/program" --name "two words"
-says "nor more than a name" 2 '--name is' submit "$work/program" --name "a { exec = [\"true\"] } job b"
-says "a placement that is none" 2 '--placement is random, spread or pinned, not "here"' submit "$work/program" --placement here
-says "no executors" 2 "--executors is a number from 1 to" submit "$work/program" --executors 0
-says "no workers" 2 "--workers is a number from 1 to" submit "$work/program" --workers 0
-says "a group that is none" 2 '--group is stop or restart, not "x"' submit "$work/program" --group x
+says "a name that cannot be one" 2 '--name must start with a letter' submit "$work/program" --name "two words"
+says "nor more than a name" 2 '--name must start with a letter' submit "$work/program" --name "a { exec = [\"true\"] } job b"
+says "a placement that is none" 2 '--placement must be random, spread or pinned, not "here"' submit "$work/program" --placement here
+says "no executors" 2 "--executors must be a number from 1 to" submit "$work/program" --executors 0
+says "no workers" 2 "--workers must be a number from 1 to" submit "$work/program" --workers 0
+says "a group that is none" 2 '--group must be stop or restart, not "x"' submit "$work/program" --group x
 says "more tasks than nodes to pin them to" 2 "--on has 1 node" submit "$work/program" --on test --executors 2
 
 # --- things that are not there
@@ -84,6 +88,25 @@ says "a directory instead of a file" 1 "Is a directory" job run "$work"
 for i in $(seq 30); do echo "job job$i { exec = [\"true\"] cout = $i }"; done >"$work/wrong.flow"
 says "all that is wrong with a file is told at once" 1 "cout = 30" job check "$work/wrong.flow"
 same "each with its line" "$(grep -c '^wrong.flow:\|/wrong.flow:[0-9]*:[0-9]*: error: there is no setting' "$work/said")" 30
+
+# --- status on a terminal
+
+# on_terminal ARG…: runs clusterctl with a pseudo-terminal as its stdout
+on_terminal() { SHELL=$BASH script -qec "$(printf '%q ' "$CLUSTERCTL" --data-dir "$data" "$@")" /dev/null </dev/null | tr -d '\r'; }
+fields() { cut -d ' ' -f 1 | tr '\n' ' '; }
+summary=$(on_terminal status)
+same "a terminal gets a summary" "$(fields <<<"$summary")" \
+	"node address role state ready leader members_live members_dead calls_running calls_waiting problem Use "
+same "with the node's values" "$(grep -cE '^(node +test|ready +true|problem +none)$' <<<"$summary")" 3
+has "a pipe gets every field" "$(ctl status | fields)" " gossip_probes "
+same "so does --all" "$(on_terminal status --all | fields)" "$(ctl status | fields)"
+has "and JSON" "$(on_terminal status -o json)" '"gossip_probes":'
+"$CLUSTERD" --data-dir "$work/waiting" --listen 127.0.0.1:0 --expect 3 2>/dev/null &
+waiting=$!
+shows_problem() { data=$work/waiting on_terminal status | grep -q '^problem .*3'; }
+until_true "the summary shows a current problem" shows_problem
+kill "$waiting"
+wait "$waiting"
 
 # --- a node that does not answer
 

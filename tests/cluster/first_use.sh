@@ -45,7 +45,7 @@ wrong() {
 	[ ! -s out ] || fail "$what: something is on stdout"
 }
 wrong "an option with a typing mistake" 2 'did you mean --wait?' workflow start X --wiat
-wrong "a word too many" 2 '"extra" is one word too many' workflow list extra
+wrong "a word too many" 2 'unexpected argument "extra"' workflow list extra
 wrong "a state that there is not" 2 'not "runing"' workflow list --state runing
 cat >echo.flow <<'F'
 process Echo(a: Text) -> Text { exec = ["printf", "%s", a] stdout = text }
@@ -57,10 +57,10 @@ workflow Shout(a: Text) -> Text { Angry(a) }
 F
 ctl process register echo.flow >/dev/null || fail "a file is refused"
 same "text that begins with a dash goes behind --" "$(ctl workflow start Say --wait -- -x)" '"-x"'
-wrong "without it there is a hint" 2 'write -- before' workflow start Say -x
+wrong "without it there is a hint" 2 'put -- before' workflow start Say -x
 wrong "text that is not UTF-8 is named" 1 'argument 1 is not UTF-8' workflow start Say $'\xff'
-wrong "a version is a number" 1 'is a number from 1 on' workflow start Say@x hello
-wrong "of what is shown, too" 1 'is a number from 1 on' process show Say@x
+wrong "a version is a number" 1 'must be a positive integer' workflow start Say@x hello
+wrong "of what is shown, too" 1 'must be a positive integer' process show Say@x
 wrong "one that there is not is named" 1 'Say has no version 7' process show Say@7
 
 cat >ask.flow <<'F'
@@ -88,8 +88,8 @@ kill "$worker"
 wait "$worker" || fail "a worker does not stop as it should"
 wrong "a worker for a workflow is refused once" 1 "Wait is a workflow; a worker serves processes" worker run -p Wait -- cat
 same "and ends" "$(wc -l <said | tr -d ' ')" 2
-wrong "a worker whose program is not there" 1 "there is no program nodee, so" worker run -p Nobody -- nodee worker.js
-wrong "or cannot be run" 1 "there is no program ./beside.sh, so" worker run -p Nobody -- ./beside.sh
+wrong "a worker whose program is not there" 1 "cannot find the program nodee" worker run -p Nobody -- nodee worker.js
+wrong "or cannot be run" 1 "cannot find the program ./beside.sh" worker run -p Nobody -- ./beside.sh
 
 # --- what is printed
 
@@ -133,14 +133,14 @@ has "an option of the node is in its page" "$(cat clusterd.8)" '.B \-\-drain\-ti
 
 "$CLUSTERD" --bad >out 2>said
 same "an option that there is not: exit code" $? 2
-has "it is named" "$(cat said)" "there is no option --bad"
+has "it is named" "$(cat said)" "unknown option --bad"
 printf '\xef\xbb\xbflog_level = "info"\r\nexec_slots = 3\r\n' >node.conf
 start_node --config node.conf
 kill -HUP "$node"
 until_true "who reloads is told what that does" grep -q "node.conf was read again for log_level" node.log
 echo 'log_level = "loud"' >node.conf
 kill -HUP "$node"
-until_true "a mistake in the file is told with its place" grep -q "node.conf:1:13: error: log-level is debug" node.log
+until_true "a mistake in the file is told with its place" grep -q "node.conf:1:13: error: log-level must be debug" node.log
 same "and the node goes on" "$(ctl status -o json | grep -c '"state":"primary"')" 1
 stop_node
 finish

@@ -58,7 +58,7 @@ static void give_up_when_none_serves(struct client *client)
 		return;
 	client->failure = request->why.code != 0 ? request->why : *link_failure(client->library->link);
 	if (client->failure.code == 0)
-		error_set(&client->failure, ERR_CLOSED, "no node has answered");
+		error_set(&client->failure, ERR_CLOSED, "no node responded");
 	if (request->changes && request->sends != 0)
 		client->failure.code = ERR_TIMEOUT; /* as the library says it: it may have been carried out */
 	client->answered = true;
@@ -127,13 +127,13 @@ static void tell_when_apart(struct client *client)
 	if (!link_is_open(client->library->link)) {
 		client->apart_ms = client->apart_ms != 0 ? client->apart_ms : now;
 		if (!client->apart_told && now - client->apart_ms >= APART_MS) {
-			fprintf(stderr, "clusterctl: no node is connected (%s): it goes on when one is\n",
+			fprintf(stderr, "clusterctl: not connected to any node (%s); retrying\n",
 			        link_failure(client->library->link)->text);
 			client->apart_told = true;
 		}
 	} else {
 		if (client->apart_told)
-			fprintf(stderr, "connected again\n");
+			fprintf(stderr, "reconnected\n");
 		client->apart_ms = 0;
 		client->apart_told = false;
 	}
@@ -279,7 +279,7 @@ struct clusterd_client *client_library(struct client *client)
 static int join_loop(struct client *client, struct error *error)
 {
 	if (loop_create(&client->loop) != 0)
-		return error_set(error, ERR_IO, "the event loop cannot be made");
+		return error_set(error, ERR_IO, "cannot create the event loop");
 	client->watch = loop_watch_create(client->loop, clusterd_client_descriptor(client->library), library_is_ready, client);
 	loop_watch_set(client->watch, true, false);
 	client->due = loop_timer_create(client->loop, library_is_due, client);

@@ -1,4 +1,4 @@
-/* The commands: one table that help, completion, man pages and the dispatcher are made from. */
+/* The commands: one table for each topic (commands_*.c), from which help, completion, the manual and the dispatcher are made. */
 #ifndef CLUSTERCTL_COMMAND_H
 #define CLUSTERCTL_COMMAND_H
 
@@ -18,10 +18,13 @@ struct flag {
 	const char *help;
 };
 
-#define FLAGS_MAX 6
+#define FLAGS_MAX 32
+
+#define EXIT_CODES_TEXT "0 success, 1 failure, 2 usage error, 3 no node reachable, 4 timeout or no leader"
 
 /* What was typed after the command's words. */
 struct arguments {
+	const struct command_line *command;
 	const char *const *flags;      /* in the order of the command's flags: the value, "" for a switch, NULL: not given */
 	const char *const *values;
 	int value_count;
@@ -32,6 +35,7 @@ struct arguments {
 struct context {
 	struct client *client;        /* opened by need_client */
 	const char *address;
+	bool address_is_default;      /* no option or environment variable chose it */
 	const char *data_dir;         /* as given; NULL: not */
 	const char *token;            /* NULL: none was named */
 	enum output_form form;
@@ -52,10 +56,36 @@ struct command_line {
 	int (*run)(struct context *context, const struct arguments *arguments);
 };
 
-extern const struct command_line commands[];
-extern const size_t command_count;
-extern const struct flag global_flags[];
+/* A section of --help. Commands that share their first word must be adjacent. */
+struct command_topic {
+	const char *title;
+	const struct command_line *commands;
+	size_t count;
+};
 
+#include "commands_catalog.h"
+#include "commands_cluster.h"
+#include "commands_jobs.h"
+#include "commands_keys.h"
+#include "commands_shell.h"
+#include "commands_topics.h"
+#include "commands_workflows.h"
+
+extern const struct command_topic *const command_topics[]; /* NULL-terminated */
+extern const struct flag global_flags[FLAGS_MAX + 1];
+
+/* The commands of all topics, in order. */
+size_t command_count(void);
+const struct command_line *command_at(size_t index);
+/* The position of the option with this long name, which must be in the table. */
+size_t flag_index(const struct flag *flags, const char *name);
+/* The value of one of the command's options, by long name: "" for a switch, NULL if it was not given. */
+const char *flag_value(const struct arguments *arguments, const char *name);
+/* reference.c: prints the manual in Markdown. */
+void print_reference(void);
+
+/* The address to use when none was specified. It depends on which sockets exist at the time of the call. */
+const char *default_address(void);
 struct client_options client_options_of(const struct context *context);
 /* Connects; an exit code when it cannot. */
 int need_client(struct context *context);
@@ -86,77 +116,6 @@ bool check_text(const char *word, const char *what);
 /* NAME or NAME@V: the name, which is the caller's, and the version, 0 where there is none. */
 int parse_version(const char *word, char **ret_name, uint32_t *ret_version, struct error *error);
 bool parse_id(struct context *context, const char *word, uint64_t *ret_id);
-
-int run_run(struct context *context, const struct arguments *arguments);
-int run_register(struct context *context, const struct arguments *arguments);
-int run_process_list(struct context *context, const struct arguments *arguments);
-int run_process_show(struct context *context, const struct arguments *arguments);
-int run_start(struct context *context, const struct arguments *arguments);
-int run_workflow_list(struct context *context, const struct arguments *arguments);
-int run_workflow_show(struct context *context, const struct arguments *arguments);
-int run_history(struct context *context, const struct arguments *arguments);
-int run_wait(struct context *context, const struct arguments *arguments);
-int run_cancel(struct context *context, const struct arguments *arguments);
-int run_retry(struct context *context, const struct arguments *arguments);
-int run_signal(struct context *context, const struct arguments *arguments);
-int run_kv_put(struct context *context, const struct arguments *arguments);
-int run_kv_get(struct context *context, const struct arguments *arguments);
-int run_kv_delete(struct context *context, const struct arguments *arguments);
-int run_kv_watch(struct context *context, const struct arguments *arguments);
-int run_lease_grant(struct context *context, const struct arguments *arguments);
-int run_lease_keep_alive(struct context *context, const struct arguments *arguments);
-int run_lease_revoke(struct context *context, const struct arguments *arguments);
-int run_lease_list(struct context *context, const struct arguments *arguments);
-int run_lock(struct context *context, const struct arguments *arguments);
-int run_campaign(struct context *context, const struct arguments *arguments);
-int run_observe(struct context *context, const struct arguments *arguments);
-int run_resign(struct context *context, const struct arguments *arguments);
-int run_kv_list(struct context *context, const struct arguments *arguments);
-int run_status(struct context *context, const struct arguments *arguments);
-int run_member_list(struct context *context, const struct arguments *arguments);
-int run_member_leave(struct context *context, const struct arguments *arguments);
-int run_member_remove(struct context *context, const struct arguments *arguments);
-int run_member_promote(struct context *context, const struct arguments *arguments);
-int run_leader_transfer(struct context *context, const struct arguments *arguments);
-int run_sql(struct context *context, const struct arguments *arguments);
-int run_setting_list(struct context *context, const struct arguments *arguments);
-int run_setting_set(struct context *context, const struct arguments *arguments);
-int run_snapshot_save(struct context *context, const struct arguments *arguments);
-int run_snapshot_inspect(struct context *context, const struct arguments *arguments);
-int run_snapshot_restore(struct context *context, const struct arguments *arguments);
-int run_job_check(struct context *context, const struct arguments *arguments);
-int run_job_run(struct context *context, const struct arguments *arguments);
-int run_catalog_list(struct context *context, const struct arguments *arguments);
-int run_catalog_watch(struct context *context, const struct arguments *arguments);
-int run_topic_list(struct context *context, const struct arguments *arguments);
-int run_topic_lookup(struct context *context, const struct arguments *arguments);
-int run_topic_publish(struct context *context, const struct arguments *arguments);
-int run_topic_subscribe(struct context *context, const struct arguments *arguments);
-int run_collection_publish(struct context *context, const struct arguments *arguments);
-int run_collection_subscribe(struct context *context, const struct arguments *arguments);
-int run_service_announce(struct context *context, const struct arguments *arguments);
-int run_service_call(struct context *context, const struct arguments *arguments);
-int run_job_list(struct context *context, const struct arguments *arguments);
-int run_job_status(struct context *context, const struct arguments *arguments);
-int run_job_history(struct context *context, const struct arguments *arguments);
-int run_job_logs(struct context *context, const struct arguments *arguments);
-int run_allocation_ready(struct context *context, const struct arguments *arguments);
-int run_allocation_list(struct context *context, const struct arguments *arguments);
-int run_allocation_status(struct context *context, const struct arguments *arguments);
-int run_allocation_exec(struct context *context, const struct arguments *arguments);
-int run_allocation_logs(struct context *context, const struct arguments *arguments);
-int run_job_plan(struct context *context, const struct arguments *arguments);
-int run_submit(struct context *context, const struct arguments *arguments);
-int run_job_stop(struct context *context, const struct arguments *arguments);
-int run_job_scale(struct context *context, const struct arguments *arguments);
-int run_job_dispatch(struct context *context, const struct arguments *arguments);
-int run_job_wait(struct context *context, const struct arguments *arguments);
-int run_node_drain(struct context *context, const struct arguments *arguments);
-int run_node_status(struct context *context, const struct arguments *arguments);
-int run_node_eligibility(struct context *context, const struct arguments *arguments);
-int run_worker(struct context *context, const struct arguments *arguments);
-int run_completion(struct context *context, const struct arguments *arguments);
-int run_man(struct context *context, const struct arguments *arguments);
 
 enum registration_mode { REGISTRATION_ONLY, REGISTRATION_CHECK, REGISTRATION_RUN /* and runs the jobs */, REGISTRATION_PLAN };
 /* registration.c: registers files (with what their processes need); what the node answered goes to `ret_json`. */

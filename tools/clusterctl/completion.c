@@ -7,11 +7,11 @@
 static void words_of(const char *separator, const char *first_word)
 {
 	char last[64] = "";
-	for (size_t i = 0; i < command_count; i++) {
-		const char *space = strchr(commands[i].words, ' ');
-		size_t length = space != NULL ? (size_t)(space - commands[i].words) : strlen(commands[i].words);
+	for (size_t i = 0; i < command_count(); i++) {
+		const char *space = strchr(command_at(i)->words, ' ');
+		size_t length = space != NULL ? (size_t)(space - command_at(i)->words) : strlen(command_at(i)->words);
 		char noun[64];
-		snprintf(noun, sizeof noun, "%.*s", (int)length, commands[i].words);
+		snprintf(noun, sizeof noun, "%.*s", (int)length, command_at(i)->words);
 		if (first_word == NULL && strcmp(noun, last) != 0)
 			printf("%s%s", last[0] != '\0' ? separator : "", noun);
 		else if (first_word != NULL && space != NULL && strcmp(noun, first_word) == 0)
@@ -24,12 +24,12 @@ static void words_of(const char *separator, const char *first_word)
 static void each_noun(void (*call)(const char *noun))
 {
 	char last[64] = "";
-	for (size_t i = 0; i < command_count; i++) {
-		const char *space = strchr(commands[i].words, ' ');
+	for (size_t i = 0; i < command_count(); i++) {
+		const char *space = strchr(command_at(i)->words, ' ');
 		char noun[64];
 		if (space == NULL)
 			continue;
-		snprintf(noun, sizeof noun, "%.*s", (int)(space - commands[i].words), commands[i].words);
+		snprintf(noun, sizeof noun, "%.*s", (int)(space - command_at(i)->words), command_at(i)->words);
 		if (strcmp(noun, last) != 0)
 			call(noun);
 		snprintf(last, sizeof last, "%s", noun);
@@ -89,16 +89,16 @@ static void fish(const char *text)
 static void print_fish(void)
 {
 	char last[64] = "";
-	for (size_t i = 0; i < command_count; i++) {
-		const char *space = strchr(commands[i].words, ' ');
-		size_t length = space != NULL ? (size_t)(space - commands[i].words) : strlen(commands[i].words);
+	for (size_t i = 0; i < command_count(); i++) {
+		const char *space = strchr(command_at(i)->words, ' ');
+		size_t length = space != NULL ? (size_t)(space - command_at(i)->words) : strlen(command_at(i)->words);
 		char noun[64];
-		snprintf(noun, sizeof noun, "%.*s", (int)length, commands[i].words);
+		snprintf(noun, sizeof noun, "%.*s", (int)length, command_at(i)->words);
 		if (strcmp(noun, last) != 0)
 			printf("complete -c clusterctl -n __fish_use_subcommand -a %s\n", noun);
 		if (space != NULL) {
 			printf("complete -c clusterctl -f -n '__fish_seen_subcommand_from %s' -a %s -d '", noun, space + 1);
-			fish(commands[i].summary);
+			fish(command_at(i)->summary);
 			printf("'\n");
 		}
 		snprintf(last, sizeof last, "%s", noun);
@@ -116,7 +116,7 @@ int run_completion(struct context *context, const struct arguments *arguments)
 	} else if (strcmp(shell, "fish") == 0) {
 		print_fish();
 	} else {
-		fprintf(stderr, "clusterctl: completion is for bash, zsh or fish, not \"%s\"\n", shell);
+		fprintf(stderr, "clusterctl: the shell must be bash, zsh or fish, not \"%s\"\n", shell);
 		return EXIT_USAGE;
 	}
 	return EXIT_DONE;
@@ -148,29 +148,33 @@ static void man_flags(const struct flag *flags)
 		troff(flags->name);
 		if (flags->argument != NULL)
 			printf(" %s", flags->argument);
-		printf("\n%s\n", flags->help);
+		putchar('\n');
+		troff(flags->help);
+		putchar('\n');
 	}
 }
 
 int run_man(struct context *context, const struct arguments *arguments)
 {
 	(void)context;
-	(void)arguments;
+	if (flag_value(arguments, "--markdown") != NULL) {
+		print_reference();
+		return EXIT_DONE;
+	}
 	printf(".TH CLUSTERCTL 1 \"\" \"clusterd " CLUSTERD_VERSION "\"\n.SH NAME\nclusterctl \\- control a clusterd cluster\n"
 	       ".SH SYNOPSIS\n.B clusterctl\n[\\fIOPTION\\fR]… \\fICOMMAND\\fR\n.SH OPTIONS\n");
 	man_flags(global_flags);
 	printf(".SH COMMANDS\n");
-	for (size_t i = 0; i < command_count; i++) {
+	for (size_t i = 0; i < command_count(); i++) {
 		printf(".SS ");
-		troff(commands[i].words);
-		printf(" %s\n%s.\n", commands[i].usage, commands[i].summary);
-		man_flags(commands[i].flags);
+		troff(command_at(i)->words);
+		printf(" %s\n%s.\n", command_at(i)->usage, command_at(i)->summary);
+		man_flags(command_at(i)->flags);
 		printf(".PP\nExample:\n.PP\n.EX\n");
-		troff(commands[i].example);
+		troff(command_at(i)->example);
 		printf("\n.EE\n");
 	}
-	printf(".SH EXIT STATUS\n0 done, 1 it failed, 2 wrong usage, 3 no node could be reached, 4 the time ran out or there is no "
-	       "leader.\n.SH ENVIRONMENT\n"
-	       "CLUSTERD_SOCKET, CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR, NO_COLOR\n.SH SEE ALSO\nclusterd(8), sqlite3(1)\n");
+	printf(".SH EXIT STATUS\n" EXIT_CODES_TEXT ".\n.SH ENVIRONMENT\n"
+	       "CLUSTERD_SOCKET, CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR, CLUSTERD_TOKEN, CLUSTERD_CONSISTENCY, NO_COLOR\n.SH SEE ALSO\nclusterd(8), sqlite3(1)\n");
 	return EXIT_DONE;
 }

@@ -15,7 +15,7 @@
 #define PIECE_SIZE (64u << 10)
 #define LOOK_MS 10 /* between two times when nothing has come; longer and longer, up to */
 #define LOOK_MAX_MS 200
-#define SIGN_MS 2000 /* between two signs of life while nobody takes what is printed */
+#define SIGN_MS 2000 /* between two signs of life while cannot write to the output */
 #define EXIT_BY_SIGNAL 128
 
 struct session {
@@ -52,7 +52,7 @@ static int ask(struct session *session, Clusterd__Wire__Request *request, struct
 	int code = client_ask(context->client, request, payload, ret_reply, &context->error);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_EXEC) {
 		reply_finish(ret_reply);
-		code = error_set(&context->error, ERR_INVALID, "the node answers something else than what the command has written");
+		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected command output)");
 	}
 	return code;
 }
@@ -147,7 +147,7 @@ static int converse(struct session *session, const struct arguments *arguments)
 		bool quiet = reply.payload.size == 0 && reply.response->exec->input_taken == session->input_offset;
 		if (!take_answer(session, &reply)) {
 			reply_finish(&reply);
-			fprintf(stderr, "clusterctl: nobody takes what is printed\n");
+			fprintf(stderr, "clusterctl: cannot write to the output\n");
 			return EXIT_FAILED; /* it is killed when nobody asks for it */
 		}
 		if (reply.response->exec->ended) {
@@ -171,7 +171,7 @@ int run_allocation_exec(struct context *context, const struct arguments *argumen
 	static struct session session;
 	uint64_t id;
 	session.context = context;
-	if (!parse_number(arguments->values[0], "an allocation", &id))
+	if (!parse_number(arguments->values[0], "the allocation id", &id))
 		return EXIT_USAGE;
 	if (arguments->rest_count == 0) {
 		fprintf(stderr, "usage: clusterctl allocation exec ID -- COMMAND…\n");

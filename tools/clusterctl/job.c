@@ -16,7 +16,7 @@
 
 static bool parse_job(const char *word, uint64_t *ret_id)
 {
-	if (parse_number(word, "a job's id", ret_id))
+	if (parse_number(word, "the job id", ret_id))
 		return true;
 	fprintf(stderr, "See: clusterctl job list\n");
 	return false;
@@ -35,7 +35,7 @@ static int await_job(struct context *context, uint64_t id, bool running)
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB;
 	request.await_job = &body;
 	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
-	interrupt_say("clusterctl: job %" PRIu64 " goes on\nSee: clusterctl job status %" PRIu64 "\n", id, id);
+	interrupt_say("clusterctl: job %" PRIu64 " continues in the background\nSee: clusterctl job status %" PRIu64 "\n", id, id);
 	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
 		return report(context);
 	const Clusterd__Wire__Finished *finished = reply.response->finished;
@@ -166,7 +166,7 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__ScaleJob body = CLUSTERD__WIRE__SCALE_JOB__INIT;
 	uint64_t count;
 	if (!parse_job(arguments->values[0], &body.job) ||
-	    !parse_number(arguments->values[1], "a number of tasks", &count))
+	    !parse_number(arguments->values[1], "the task count", &count))
 		return EXIT_USAGE;
 	body.count = count > UINT32_MAX ? UINT32_MAX : (uint32_t)count;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB;
@@ -329,10 +329,10 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 	uint64_t job = 0;
 	const char *id = arguments->value_count > 0 ? arguments->values[0] : getenv("CLUSTERD_ALLOCATION");
 	if (id == NULL) {
-		fprintf(stderr, "clusterctl: which allocation? A task has CLUSTERD_ALLOCATION in its environment\n");
+		fprintf(stderr, "clusterctl: an allocation id is required outside a task (CLUSTERD_ALLOCATION is not set)\n");
 		return EXIT_USAGE;
 	}
-	if (!parse_number(id, "an allocation", &body.allocation))
+	if (!parse_number(id, "the allocation id", &body.allocation))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)
@@ -371,7 +371,7 @@ int run_allocation_list(struct context *context, const struct arguments *argumen
 int run_allocation_status(struct context *context, const struct arguments *arguments)
 {
 	uint64_t id;
-	if (!parse_number(arguments->values[0], "an allocation", &id))
+	if (!parse_number(arguments->values[0], "the allocation id", &id))
 		return EXIT_USAGE;
 	return print_record(context, "allocation", arguments->values[0], ALLOCATIONS "a.id = CAST(?1 AS INTEGER)");
 }
@@ -384,7 +384,7 @@ int run_node_eligibility(struct context *context, const struct arguments *argume
 	Clusterd__Wire__SetEligible body = CLUSTERD__WIRE__SET_ELIGIBLE__INIT;
 	bool enable = arguments->flags[0] != NULL;
 	if (enable == (arguments->flags[1] != NULL)) {
-		fprintf(stderr, "clusterctl: one of --enable and --disable is needed\n");
+		fprintf(stderr, "clusterctl: specify either --enable or --disable\n");
 		return EXIT_USAGE;
 	}
 	body.member = (char *)(uintptr_t)arguments->values[0];
@@ -425,17 +425,17 @@ static int await_drained(struct context *context, const char *name)
 	int code = EXIT_DONE;
 	int state;
 	long long waited = 0;
-	interrupt_say("clusterctl: %s is still being drained; it goes on\nSee: clusterctl node status\n", name);
+	interrupt_say("clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n", name);
 	while ((state = drain_state(context, name, &code)) == 0) {
 		if (context->timeout_given && waited >= context->timeout) {
-			fprintf(stderr, "clusterctl: %s is still being drained; it goes on\nSee: clusterctl node status\n", name);
+			fprintf(stderr, "clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n", name);
 			return EXIT_TIME;
 		}
 		usleep(LOOK_AGAIN_US);
 		waited += LOOK_AGAIN_US / 1000;
 	}
 	if (state < 0 && code == EXIT_DONE) {
-		fprintf(stderr, "clusterctl: %s is not drained any more: somebody uses it again\n", name);
+		fprintf(stderr, "clusterctl: the drain of %s was cancelled\n", name);
 		return EXIT_FAILED;
 	}
 	return code;
@@ -447,7 +447,7 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__DrainNode body = CLUSTERD__WIRE__DRAIN_NODE__INIT;
 	msec within = DRAIN_WITHIN_MS;
 	if (arguments->flags[0] != NULL && parser_duration(slice_of(arguments->flags[0]), &within) != 0) {
-		fprintf(stderr, "clusterctl: --deadline is a duration such as 30s or 1h, not \"%s\"\n", arguments->flags[0]);
+		fprintf(stderr, "clusterctl: --deadline must be a duration such as 30s or 1h, not \"%s\"\n", arguments->flags[0]);
 		return EXIT_USAGE;
 	}
 	body.member = (char *)(uintptr_t)arguments->values[0];

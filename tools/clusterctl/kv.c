@@ -16,7 +16,7 @@ bool parse_number(const char *word, const char *what, uint64_t *ret_number)
 {
 	long long number;
 	if (json_integer(slice_of(word), 0, (long long)1 << 53, &number) != 0) {
-		fprintf(stderr, "clusterctl: %s is a number, not \"%s\"\n", what, word);
+		fprintf(stderr, "clusterctl: %s must be a non-negative integer, not \"%s\"\n", what, word);
 		return false;
 	}
 	*ret_number = (uint64_t)number;
@@ -27,7 +27,7 @@ bool check_text(const char *word, const char *what)
 {
 	if (utf8_is_text(slice_of(word)))
 		return true;
-	fprintf(stderr, "clusterctl: %s is text in UTF-8, and this is not: ", what);
+	fprintf(stderr, "clusterctl: %s is not valid UTF-8: ", what);
 	for (const char *at = word; *at != '\0'; at++)
 		fprintf(stderr, (unsigned char)*at > ' ' && (unsigned char)*at < 0x7f ? "%c" : "\\x%02x", (unsigned char)*at);
 	fputc('\n', stderr);
@@ -41,7 +41,7 @@ static bool read_condition(const char *version, const char *absent, bool may_be_
                            uint64_t *ret_version)
 {
 	if (version != NULL && absent != NULL) {
-		fprintf(stderr, "clusterctl: --if-version and --if-absent exclude one another\n");
+		fprintf(stderr, "clusterctl: --if-version and --if-absent cannot be used together\n");
 		return false;
 	}
 	*ret_conditional = version != NULL || absent != NULL;
@@ -52,7 +52,7 @@ static bool read_condition(const char *version, const char *absent, bool may_be_
 		return false;
 	if (*ret_version != 0)
 		return true;
-	fprintf(stderr, "clusterctl: versions begin with 1%s\n", may_be_absent ? "; for a key that is not there, say --if-absent" : "");
+	fprintf(stderr, "clusterctl: versions start at 1%s\n", may_be_absent ? "; use --if-absent to require that the key does not exist" : "");
 	return false;
 }
 
@@ -88,7 +88,7 @@ static int read_stdin(struct buffer *out)
 		if (got < 0 && errno == EINTR)
 			continue;
 		if (got < 0) {
-			fprintf(stderr, "clusterctl: the value cannot be read from stdin: %s\n", strerror(errno));
+			fprintf(stderr, "clusterctl: cannot read the value from stdin: %s\n", strerror(errno));
 			return EXIT_FAILED;
 		}
 		if (got == 0)
@@ -103,13 +103,13 @@ int run_kv_put(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__Put body = CLUSTERD__WIRE__PUT__INIT;
 	struct buffer input = BUFFER_EMPTY;
 	int code = 0;
-	if (!check_text(arguments->values[0], "a key") ||
+	if (!check_text(arguments->values[0], "the key") ||
 	    !read_condition(arguments->flags[0], arguments->flags[1], true, &body.conditional, &body.version))
 		return EXIT_USAGE;
 	if (arguments->flags[2] != NULL && !parse_number(arguments->flags[2], "--lease", &body.lease))
 		return EXIT_USAGE;
 	if (arguments->flags[2] != NULL && body.lease == 0) {
-		fprintf(stderr, "clusterctl: there is no lease 0; for a key that stays, leave --lease out\n");
+		fprintf(stderr, "clusterctl: 0 is not a valid lease id; omit --lease to store a permanent key\n");
 		return EXIT_USAGE;
 	}
 	if (arguments->value_count > 1 && strcmp(arguments->values[1], "-") != 0)
@@ -129,7 +129,7 @@ int run_kv_delete(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__DeleteKey body = CLUSTERD__WIRE__DELETE_KEY__INIT;
-	if (!check_text(arguments->values[0], "a key") ||
+	if (!check_text(arguments->values[0], "the key") ||
 	    !read_condition(arguments->flags[0], NULL, false, &body.conditional, &body.version))
 		return EXIT_USAGE;
 	body.key = (char *)(uintptr_t)arguments->values[0];
@@ -153,7 +153,7 @@ int run_kv_get(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Get body = CLUSTERD__WIRE__GET__INIT;
 	struct reply reply;
-	if (!check_text(arguments->values[0], "a key"))
+	if (!check_text(arguments->values[0], "the key"))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)
@@ -248,7 +248,7 @@ int run_kv_list(struct context *context, const struct arguments *arguments)
 	struct clusterd_error error;
 	uint64_t limit = UINT64_MAX;
 	char *after = NULL;
-	if (arguments->value_count > 0 && !check_text(arguments->values[0], "a prefix"))
+	if (arguments->value_count > 0 && !check_text(arguments->values[0], "the prefix"))
 		return EXIT_USAGE;
 	if (arguments->flags[1] != NULL && !parse_number(arguments->flags[1], "--limit", &limit))
 		return EXIT_USAGE;
@@ -338,12 +338,12 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 	if (arguments->flags[3] != NULL && !parse_number(arguments->flags[3], "--count", &watching.left))
 		return EXIT_USAGE;
 	if ((prefix != NULL && arguments->value_count > 0) || (arguments->flags[1] != NULL && arguments->flags[2] != NULL)) {
-		fprintf(stderr, "clusterctl: a key and --prefix exclude one another, and so do --from and --state\n");
+		fprintf(stderr, "clusterctl: KEY cannot be used with --prefix, and --from cannot be used with --state\n");
 		return EXIT_USAGE;
 	}
 	options.prefix = arguments->value_count == 0;
 	options.key = !options.prefix ? arguments->values[0] : prefix != NULL ? prefix : "";
-	if (!check_text(options.key, "a key"))
+	if (!check_text(options.key, "the key"))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)
@@ -361,6 +361,6 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 		return EXIT_DONE;
 	code = report_failure(context, &watching.error);
 	if (watching.error.code == CLUSTERD_ERR_COMPACTED)
-		fprintf(stderr, "What is there now, and then all changes: clusterctl kv watch --state\n");
+		fprintf(stderr, "To print the current values and then all changes, run: clusterctl kv watch --state\n");
 	return code;
 }

@@ -14,7 +14,7 @@ int run_lease_grant(struct context *context, const struct arguments *arguments)
 	struct clusterd_error error;
 	const char *owner = arguments->flags[1] != NULL ? arguments->flags[1] : "";
 	if (arguments->flags[0] == NULL || parser_duration(slice_of(arguments->flags[0]), &ttl) != 0) {
-		fprintf(stderr, "clusterctl: --ttl is needed: a duration such as 10s\n");
+		fprintf(stderr, "clusterctl: --ttl is required and must be a duration such as 10s\n");
 		return EXIT_USAGE;
 	}
 	int code = need_client(context);
@@ -69,7 +69,7 @@ int run_lease_keep_alive(struct context *context, const struct arguments *argume
 {
 	uint64_t lease;
 	msec ttl;
-	if (!parse_number(arguments->values[0], "a lease", &lease))
+	if (!parse_number(arguments->values[0], "the lease id", &lease))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)
@@ -83,7 +83,7 @@ int run_lease_revoke(struct context *context, const struct arguments *arguments)
 {
 	uint64_t lease;
 	struct clusterd_error error;
-	if (!parse_number(arguments->values[0], "a lease", &lease))
+	if (!parse_number(arguments->values[0], "the lease id", &lease))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)

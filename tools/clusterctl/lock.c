@@ -108,7 +108,7 @@ static void become(const void *context)
 	setenv(strcmp(holder->kind, "lock") == 0 ? "CLUSTERD_LOCK" : "CLUSTERD_ELECTION", holder->name, 1);
 	setenv("CLUSTERD_FENCING_TOKEN", token, 1);
 	execvp(argv[0], (char *const *)(uintptr_t)argv);
-	fprintf(stderr, "clusterctl: %s cannot be run: %s\n", argv[0], strerror(errno));
+	fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(errno));
 	_exit(errno == ENOENT ? 127 : 126);
 }
 
@@ -128,7 +128,7 @@ static int start(struct holder *holder)
 	if (holder->child > 0)
 		return 0;
 	holder->child = 0;
-	error_set(&holder->context->error, ERR_IO, "no process can be started: %s", strerror(errno));
+	error_set(&holder->context->error, ERR_IO, "cannot start a process: %s", strerror(errno));
 	return report(holder->context);
 }
 
@@ -252,7 +252,7 @@ static int look_for_leader(struct holder *holder, bool *ret_wanted)
 	if (code == 0)
 		clusterd_reply_destroy(reply);
 	else if (code == CLUSTERD_ERR_NOT_LEADER)
-		snprintf(holder->error.text, sizeof holder->error.text, "the cluster has no leader, and without one there is no %s",
+		snprintf(holder->error.text, sizeof holder->error.text, "the cluster has no leader, so the %s is unavailable",
 		         holder->kind);
 	return code;
 }
@@ -282,7 +282,7 @@ static int contend(struct holder *holder, struct slice value, msec ttl, msec pat
 	if (holder->stopped_by != 0) {
 		code = EXIT_SIGNAL + holder->stopped_by;
 	} else if (!holder->settled) {
-		error_set(&context->error, ERR_TIMEOUT, "%s \"%s\" is held by others, and the time to wait for it is out", holder->kind,
+		error_set(&context->error, ERR_TIMEOUT, "timed out waiting for %s \"%s\", which another client holds", holder->kind,
 		          holder->name);
 		code = report(context);
 	} else {
@@ -297,7 +297,7 @@ static bool read_duration(const char *word, const char *flag, msec *duration)
 {
 	if (word == NULL || parser_duration(slice_of(word), duration) == 0)
 		return true;
-	fprintf(stderr, "clusterctl: %s is a duration such as 500ms or 30s, not \"%s\"\n", flag, word);
+	fprintf(stderr, "clusterctl: %s must be a duration such as 500ms or 30s, not \"%s\"\n", flag, word);
 	return false;
 }
 
@@ -311,10 +311,10 @@ static int run_holder(struct context *context, const struct arguments *arguments
 	    !read_duration(arguments->flags[2], "--grace", &holder.grace))
 		return EXIT_USAGE;
 	if (arguments->rest != NULL && arguments->rest_count == 0) {
-		fprintf(stderr, "clusterctl: behind \"--\" comes a command\n");
+		fprintf(stderr, "clusterctl: expected a command after \"--\"\n");
 		return EXIT_USAGE;
 	}
-	if (!check_text(holder.name, "a name"))
+	if (!check_text(holder.name, "the name"))
 		return EXIT_USAGE;
 	context->consistency = CLUSTERD_LINEARIZABLE; /* a node alone does not know who holds it */
 	int code = need_client(context);

@@ -33,7 +33,7 @@ static int read_piece(const struct source *source, int64_t offset, uint32_t size
 	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_OUTPUT) {
 		reply_finish(ret_reply);
-		code = error_set(&context->error, ERR_INVALID, "the node answers something else than output");
+		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected task output)");
 	}
 	return code;
 }
@@ -86,7 +86,7 @@ static int find_tail(const struct source *source, uint64_t lines, int64_t *ret_o
 static void tell_gap(int64_t from, uint64_t begin)
 {
 	if (begin > (uint64_t)from)
-		fprintf(stderr, "clusterctl: %" PRIu64 " bytes are missing here: they are not kept any more\n",
+		fprintf(stderr, "clusterctl: %" PRIu64 " bytes of output are missing here: they are no longer retained\n",
 		        begin - (uint64_t)from);
 }
 
@@ -165,7 +165,7 @@ static int find_task(struct source *source, const char *job, const char *task)
 	if (found == 0)
 		fprintf(stderr, "clusterctl: there is no job with the id %s\n", job);
 	else if (task[0] != '\0')
-		fprintf(stderr, "clusterctl: no task %s of job %s has been placed\nSee: clusterctl job status %s\n", task, job,
+		fprintf(stderr, "clusterctl: task %s of job %s has not been placed\nSee: clusterctl job status %s\n", task, job,
 		        job);
 	else
 		fprintf(stderr, "clusterctl: no task of job %s has been placed\nSee: clusterctl job status %s\n", job, job);
@@ -186,7 +186,7 @@ static int print_output(struct source *source, const char *follow, const char *t
 	uint64_t lines;
 	int64_t offset = 0;
 	int64_t end = INT64_MAX;
-	if (tail != NULL && !parse_number(tail, "a number of lines", &lines))
+	if (tail != NULL && !parse_number(tail, "--tail", &lines))
 		return EXIT_USAGE;
 	if ((tail != NULL && find_tail(source, lines, &offset) != 0) || (follow == NULL && find_tail(source, 0, &end) != 0))
 		return report(source->context);
@@ -203,8 +203,8 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	uint64_t number;
 	struct source source = {.context = context, .standard_error = arguments->flags[1] != NULL};
 	const char *task = arguments->flags[0];
-	if (!parse_number(arguments->values[0], "a job", &number) ||
-	    (task != NULL && !parse_number(task, "a task", &number)))
+	if (!parse_number(arguments->values[0], "the job id", &number) ||
+	    (task != NULL && !parse_number(task, "--task", &number)))
 		return EXIT_USAGE;
 	int code = find_task(&source, arguments->values[0], task != NULL ? task : "");
 	return code != 0 ? code : print_output(&source, arguments->flags[2], arguments->flags[3]);
@@ -214,7 +214,7 @@ int run_allocation_logs(struct context *context, const struct arguments *argumen
 {
 	uint64_t number;
 	struct source source = {.context = context, .standard_error = arguments->flags[0] != NULL};
-	if (!parse_number(arguments->values[0], "an allocation", &number))
+	if (!parse_number(arguments->values[0], "the allocation id", &number))
 		return EXIT_USAGE;
 	int code = find_allocation(context, arguments->values[0], &source.allocation, &source.node);
 	return code != 0 ? code : print_output(&source, arguments->flags[1], arguments->flags[2]);

@@ -79,8 +79,8 @@ static void tell_of_full_disk(const char *socket)
 		unsigned long long room = room_bytes(&disk);
 		bool no_files = room_lacks_files(&disk);
 		if (room < ROOM_RESERVE_BYTES || no_files)
-			fprintf(stderr, "Its disk is nearly full (%llu MiB are free in %s%s): a node that cannot write is down until "
-			                "there is room.\n", room >> 20, directory, no_files ? ", but it takes no more files" : "");
+			fprintf(stderr, "The disk is nearly full (%llu MiB free in %s%s). A node that cannot write stays down until "
+			                "disk space is freed.\n", room >> 20, directory, no_files ? ", but no free inodes" : "");
 	}
 	mem_free(path);
 }
@@ -96,13 +96,13 @@ int need_client(struct context *context)
 	if (context->error.code == ERR_INVALID) /* no address at all */
 		return EXIT_USAGE;
 	if (context->error.code == ERR_DENIED) {
-		fprintf(stderr, "Over TCP a node asks for the token of its cluster's secret, which is in DIR/token of each of its nodes: "
-		                "--token-file FILE, or CLUSTERD_TOKEN.\n");
+		fprintf(stderr, "TCP connections require the cluster's token, which every node stores in DIR/token. Pass it with "
+		                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;
 	}
 	if (address_is_file(context->address))
 		tell_of_full_disk(context->address);
-	fprintf(stderr, "Is clusterd running? Say where with --data-dir DIR, --address HOST:PORT or CLUSTERD_ADDRESS.\n");
+	fprintf(stderr, "Is clusterd running? Specify the node with --data-dir DIR, --address HOST:PORT or CLUSTERD_ADDRESS.\n");
 	return EXIT_UNREACHABLE;
 }
 
@@ -111,11 +111,20 @@ static char *socket_in(const char *directory)
 	return mem_format("%s/clusterd.sock", directory);
 }
 
-/* --address, --data-dir, CLUSTERD_SOCKET (tasks have it), CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR, ./clusterd-data, the service of this machine
- * for who may use its socket, the default port. */
+/* ./clusterd-data, then the system service if this user may use its socket, then the default port. */
+const char *default_address(void)
+{
+	static const char local[] = "clusterd-data/clusterd.sock";
+	static const char service[] = "/var/lib/clusterd/clusterd.sock";
+	struct stat status;
+	if (stat(local, &status) == 0)
+		return local;
+	return access(service, W_OK) == 0 ? service : "127.0.0.1:9189";
+}
+
+/* --address, --data-dir, CLUSTERD_SOCKET (tasks have it), CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR; NULL if none of them is set. */
 static char *find_address(const char *address, const char *data_dir)
 {
-	struct stat status;
 	if (address != NULL)
 		return mem_string(address);
 	if (data_dir != NULL)
@@ -126,11 +135,7 @@ static char *find_address(const char *address, const char *data_dir)
 		return mem_string(getenv("CLUSTERD_ADDRESS"));
 	if (getenv("CLUSTERD_DATA_DIR") != NULL)
 		return socket_in(getenv("CLUSTERD_DATA_DIR"));
-	if (stat("clusterd-data/clusterd.sock", &status) == 0)
-		return socket_in("clusterd-data");
-	if (access("/var/lib/clusterd/clusterd.sock", W_OK) == 0)
-		return socket_in("/var/lib/clusterd");
-	return mem_string("127.0.0.1:9189");
+	return NULL;
 }
 
 static int read_token(const char *path, char **ret_token)
@@ -156,7 +161,7 @@ static int find_token(const char *file, const char *data_dir, char **ret_token)
 	if (file != NULL) {
 		if (read_token(file, ret_token) == 0)
 			return 0;
-		fprintf(stderr, "clusterctl: there is no token to read in %s\n", file);
+		fprintf(stderr, "clusterctl: cannot read a token from %s\n", file);
 		return EXIT_USAGE;
 	}
 	if (getenv("CLUSTERD_TOKEN") != NULL) {
@@ -195,25 +200,33 @@ static bool has_noun(const struct command_line *command, const char *noun)
 	return strncmp(command->words, noun, length) == 0 && command->words[length] == ' ';
 }
 
-/* All, or those of a noun. */
+static void print_command(FILE *file, const struct command_line *command)
+{
+	char head[128];
+	snprintf(head, sizeof head, "%s%s%s", command->words, command->usage[0] != '\0' ? " " : "", command->usage);
+	print_row(file, head, 34, command->summary);
+}
+
 static void print_commands(FILE *file, const char *noun)
 {
-	for (size_t i = 0; i < command_count; i++) {
-		char head[64];
-		snprintf(head, sizeof head, "%s%s%s", commands[i].words, commands[i].usage[0] != '\0' ? " " : "", commands[i].usage);
-		if (noun == NULL || has_noun(&commands[i], noun))
-			print_row(file, head, 34, commands[i].summary);
+	for (size_t i = 0; i < command_count(); i++) {
+		if (has_noun(command_at(i), noun))
+			print_command(file, command_at(i));
 	}
 }
 
 static void print_help(void)
 {
-	printf("usage: clusterctl [--address HOST:PORT,… | --data-dir DIR] [-o table|json|jsonl] [--timeout 10s] COMMAND\n\n"
-	       "Commands:\n");
-	print_commands(stdout, NULL);
+	printf("usage: clusterctl [--address HOST:PORT,… | --data-dir DIR] [-o table|json|jsonl] [--timeout 10s] COMMAND\n");
+	for (const struct command_topic *const *topic = command_topics; *topic != NULL; topic++) {
+		printf("\n%s:\n", (*topic)->title);
+		for (size_t i = 0; i < (*topic)->count; i++)
+			print_command(stdout, &(*topic)->commands[i]);
+	}
 	printf("\nOptions:\n");
 	print_flags(global_flags);
-	printf("\nExit code: 0 done, 1 it failed, 2 wrong usage, 3 no node could be reached, 4 no leader, or the time ran out.\n"
+	printf("\nExit codes: " EXIT_CODES_TEXT ".\n"
+	       "Run clusterctl COMMAND --help for the options of a command.\n"
 	       "\nExample:\n  clusterctl run examples/countdown/countdown.flow 3\n");
 }
 
@@ -230,12 +243,12 @@ static void print_command_help(const struct command_line *command)
 
 static void print_noun_help(const char *noun)
 {
-	const struct command_line *first = commands;
-	while (!has_noun(first, noun))
+	size_t first = 0;
+	while (!has_noun(command_at(first), noun))
 		first++;
 	printf("usage: clusterctl %s VERB …\n\nCommands:\n", noun);
 	print_commands(stdout, noun);
-	printf("\nEach says more with --help.\n\nExample:\n  %s\n", first->example);
+	printf("\nRun clusterctl %s VERB --help for details.\n\nExample:\n  %s\n", noun, command_at(first)->example);
 }
 
 /* --- which command ------------------------------------------------------------------------------------------------- */
@@ -252,8 +265,8 @@ static bool find_nearest(const char *typed, char *ret_nearest, size_t size)
 {
 	size_t best = reach(typed);
 	bool found = false;
-	for (size_t i = 0; i < command_count; i++) {
-		const char *words = commands[i].words;
+	for (size_t i = 0; i < command_count(); i++) {
+		const char *words = command_at(i)->words;
 		size_t lengths[] = {strlen(words), strcspn(words, " ")};
 		for (int j = 0; j < 2; j++) {
 			char candidate[64];
@@ -272,8 +285,8 @@ static bool find_nearest(const char *typed, char *ret_nearest, size_t size)
 
 static bool is_noun(const char *word)
 {
-	for (size_t i = 0; i < command_count; i++) {
-		if (has_noun(&commands[i], word))
+	for (size_t i = 0; i < command_count(); i++) {
+		if (has_noun(command_at(i), word))
 			return true;
 	}
 	return false;
@@ -284,10 +297,10 @@ static const struct command_line *find_command(const char *const *words, int cou
 	for (int taken = count < 2 ? count : 2; taken > 0; taken--) {
 		char joined[128];
 		snprintf(joined, sizeof joined, "%s%s%s", words[0], taken > 1 ? " " : "", taken > 1 ? words[1] : "");
-		for (size_t i = 0; i < command_count; i++) {
-			if (strcmp(commands[i].words, joined) == 0) {
+		for (size_t i = 0; i < command_count(); i++) {
+			if (strcmp(command_at(i)->words, joined) == 0) {
 				*ret_taken = taken;
-				return &commands[i];
+				return command_at(i);
 			}
 		}
 	}
@@ -305,7 +318,7 @@ static void report_unknown(const char *const *words, int count)
 		return;
 	}
 	snprintf(joined, sizeof joined, "%s%s%s", words[0], count > 1 ? " " : "", count > 1 ? words[1] : "");
-	fprintf(stderr, "clusterctl: there is no command \"%s\"; ", joined);
+	fprintf(stderr, "clusterctl: unknown command \"%s\"; ", joined);
 	if (find_nearest(joined, nearest, sizeof nearest) || (!noun && find_nearest(words[0], nearest, sizeof nearest)))
 		fprintf(stderr, "did you mean \"%s\"?\n", nearest);
 	else
@@ -317,12 +330,17 @@ static void report_unknown(const char *const *words, int count)
 struct typed {
 	const char *words[WORDS_MAX];
 	int word_count;
-	const char *globals[8];
+	const char *globals[FLAGS_MAX];
 	const char *flag_words[64]; /* flags of commands, not yet known of which: name, value */
 	const char *flags[FLAGS_MAX];
 	const char *const *rest;
 	int rest_count;
 };
+
+static const char *global_value(const struct typed *typed, const char *name)
+{
+	return typed->globals[flag_index(global_flags, name)];
+}
 
 static const struct flag *flag_find(const struct flag *flags, const char *word, size_t length)
 {
@@ -344,9 +362,9 @@ static const struct flag *flags_of(const struct typed *typed)
 			continue;
 		snprintf(joined, sizeof joined, "%s%s%s", typed->words[0], taken > 1 ? " " : "",
 		         taken > 1 ? typed->words[1] : "");
-		for (size_t i = 0; i < command_count; i++) {
-			if (strcmp(commands[i].words, joined) == 0)
-				return commands[i].flags;
+		for (size_t i = 0; i < command_count(); i++) {
+			if (strcmp(command_at(i)->words, joined) == 0)
+				return command_at(i)->flags;
 		}
 	}
 	return none;
@@ -366,11 +384,11 @@ static void refuse_flag(const struct flag *table, const char *word, size_t lengt
 			best = far < best ? far : best;
 		}
 	}
-	fprintf(stderr, "clusterctl: there is no option %s here; ", typed);
+	fprintf(stderr, "clusterctl: unknown option %s; ", typed);
 	if (nearest != NULL)
 		fprintf(stderr, "did you mean %s?\n", nearest);
 	else
-		fprintf(stderr, "see --help, or write -- before words that begin with a dash\n");
+		fprintf(stderr, "see --help, or put -- before arguments that start with a dash\n");
 }
 
 static int take_flag(struct typed *typed, char **argv, int *at)
@@ -425,7 +443,7 @@ static int read_words(int argc, char **argv, struct typed *typed)
 			if (code != 0)
 				return code;
 		} else if (typed->word_count == WORDS_MAX) {
-			fprintf(stderr, "clusterctl: more than %d words\n", WORDS_MAX);
+			fprintf(stderr, "clusterctl: too many arguments (the limit is %d)\n", WORDS_MAX);
 			return EXIT_USAGE;
 		} else {
 			typed->words[typed->word_count++] = word;
@@ -445,16 +463,16 @@ static int read_consistency(const char *word, struct context *context)
 	}
 	if (word == NULL)
 		return 0;
-	fprintf(stderr, "clusterctl: --consistency is linearizable, leader or local, not \"%s\"\n", word);
+	fprintf(stderr, "clusterctl: --consistency must be linearizable, leader or local, not \"%s\"\n", word);
 	return EXIT_USAGE;
 }
 
 static int read_globals(const struct typed *typed, struct context *context)
 {
-	const char *form = typed->globals[2];
-	const char *timeout = typed->globals[3];
+	const char *form = global_value(typed, "--output");
+	const char *timeout = global_value(typed, "--timeout");
 	context->timeout = 10000;
-	context->data_dir = typed->globals[1];
+	context->data_dir = global_value(typed, "--data-dir");
 	if (form != NULL) {
 		context->form_given = true;
 		if (strcmp(form, "table") == 0)
@@ -464,18 +482,19 @@ static int read_globals(const struct typed *typed, struct context *context)
 		else if (strcmp(form, "jsonl") == 0)
 			context->form = OUTPUT_JSONL;
 		else {
-			fprintf(stderr, "clusterctl: -o is table, json or jsonl, not \"%s\"\n", form);
+			fprintf(stderr, "clusterctl: -o must be table, json or jsonl, not \"%s\"\n", form);
 			return EXIT_USAGE;
 		}
 	}
 	if (timeout != NULL) {
 		context->timeout_given = true;
 		if (parser_duration(slice_of(timeout), &context->timeout) != 0) {
-			fprintf(stderr, "clusterctl: --timeout is a duration such as 500ms or 30s, not \"%s\"\n", timeout);
+			fprintf(stderr, "clusterctl: --timeout must be a duration such as 500ms or 30s, not \"%s\"\n", timeout);
 			return EXIT_USAGE;
 		}
 	}
-	return read_consistency(typed->globals[6] != NULL ? typed->globals[6] : getenv("CLUSTERD_CONSISTENCY"), context);
+	const char *consistency = global_value(typed, "--consistency");
+	return read_consistency(consistency != NULL ? consistency : getenv("CLUSTERD_CONSISTENCY"), context);
 }
 
 /* Where no command comes behind "--", words do, whatever they begin with. */
@@ -493,6 +512,7 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 {
 	take_rest_as_words(command, typed);
 	struct arguments arguments = {
+		.command = command,
 		.flags = typed->flags,
 		.values = typed->words + taken,
 		.value_count = typed->word_count - taken,
@@ -502,7 +522,7 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	bool too_many = command->values_max >= 0 && arguments.value_count > command->values_max;
 	if (arguments.value_count < command->values_min || too_many) {
 		if (too_many)
-			fprintf(stderr, "clusterctl: \"%s\" is one word too many\n", arguments.values[command->values_max]);
+			fprintf(stderr, "clusterctl: unexpected argument \"%s\"\n", arguments.values[command->values_max]);
 		fprintf(stderr, "usage: clusterctl %s%s%s\nSee: clusterctl %s --help\n", command->words,
 		        command->usage[0] != '\0' ? " " : "", command->usage, command->words);
 		return EXIT_USAGE;
@@ -524,16 +544,16 @@ static int run(int argc, char **argv)
 		code = read_globals(&typed, &context);
 	if (code != 0)
 		return code;
-	if (typed.globals[5] != NULL) {
+	if (global_value(&typed, "--version") != NULL) {
 		puts("clusterctl " CLUSTERD_VERSION);
 		return 0;
 	}
 	if (typed.word_count == 0) {
 		print_help();
-		return typed.globals[4] != NULL ? EXIT_DONE : EXIT_USAGE;
+		return global_value(&typed, "--help") != NULL ? EXIT_DONE : EXIT_USAGE;
 	}
 	const struct command_line *command = find_command(typed.words, typed.word_count, &taken);
-	if (command == NULL && typed.globals[4] != NULL && typed.word_count == 1 && is_noun(typed.words[0])) {
+	if (command == NULL && global_value(&typed, "--help") != NULL && typed.word_count == 1 && is_noun(typed.words[0])) {
 		print_noun_help(typed.words[0]);
 		return EXIT_DONE;
 	}
@@ -541,14 +561,15 @@ static int run(int argc, char **argv)
 		report_unknown(typed.words, typed.word_count);
 		return EXIT_USAGE;
 	}
-	if (typed.globals[4] != NULL) {
+	if (global_value(&typed, "--help") != NULL) {
 		print_command_help(command);
 		return EXIT_DONE;
 	}
-	char *address = find_address(typed.globals[0], typed.globals[1]);
+	char *address = find_address(global_value(&typed, "--address"), global_value(&typed, "--data-dir"));
 	char *token = NULL;
-	code = find_token(typed.globals[7], typed.globals[1], &token);
-	context.address = address;
+	code = find_token(global_value(&typed, "--token-file"), global_value(&typed, "--data-dir"), &token);
+	context.address_is_default = address == NULL;
+	context.address = address != NULL ? address : default_address();
 	context.token = token;
 	if (code == 0)
 		code = run_command(command, &typed, taken, &context);
@@ -564,7 +585,7 @@ static int end_output(int code)
 	errno = 0;
 	if ((fflush(stdout) == 0 && !ferror(stdout)) || !output_is_read())
 		return code;
-	fprintf(stderr, "clusterctl: not all could be printed%s%s\n", errno != 0 ? ": " : "", errno != 0 ? strerror(errno) : "");
+	fprintf(stderr, "clusterctl: cannot write all output%s%s\n", errno != 0 ? ": " : "", errno != 0 ? strerror(errno) : "");
 	return code != EXIT_DONE ? code : EXIT_FAILED;
 }
 

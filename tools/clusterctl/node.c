@@ -32,6 +32,8 @@ static int await_node(struct context *context)
 		if (options.timeout <= 0 || context->error.code == ERR_DENIED)
 			return report(context);
 		usleep(20000);
+		if (context->address_is_default) /* the node may have created its socket by now */
+			options.address = context->address = default_address();
 	}
 	return 0;
 }
@@ -98,6 +100,30 @@ static int follow_members(struct context *context)
 	return code;
 }
 
+/* The fields of the status that an operator checks first. Null and missing fields are omitted. */
+static void print_status_summary(struct slice status)
+{
+	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
+	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved"};
+	struct buffer summary = BUFFER_EMPTY;
+	buffer_append_char(&summary, '{');
+	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+		struct slice value = SLICE("null");
+		json_member(status, slice_of(names[i]), &value);
+		if (json_kind(value) == JSON_NULL)
+			continue;
+		if (summary.size > 1)
+			buffer_append_char(&summary, ',');
+		json_quote(&summary, slice_of(names[i]));
+		buffer_append_char(&summary, ':');
+		buffer_append_slice(&summary, slice_is(value, "\"\"") ? SLICE("\"none\"") : value);
+	}
+	buffer_append_char(&summary, '}');
+	output_object(OUTPUT_TABLE, buffer_slice(&summary), stdout);
+	puts("Use --all to show every field.");
+	buffer_finish(&summary);
+}
+
 int run_status(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -121,7 +147,10 @@ int run_status(struct context *context, const struct arguments *arguments)
 	}
 	if (code != 0)
 		return report(context);
-	output_object(context->form, reply.payload, stdout);
+	if (context->form == OUTPUT_TABLE && flag_value(arguments, "--all") == NULL && isatty(STDOUT_FILENO))
+		print_status_summary(reply.payload);
+	else
+		output_object(context->form, reply.payload, stdout);
 	json_member(reply.payload, SLICE("ready"), &ready);
 	code = slice_is(ready, "true") ? EXIT_DONE : EXIT_TIME;
 	reply_finish(&reply);
@@ -244,7 +273,7 @@ int run_sql(struct context *context, const struct arguments *arguments)
 	struct reply reply;
 	long long limit = 0;
 	if (arguments->flags[0] != NULL && json_integer(slice_of(arguments->flags[0]), 1, 10000000, &limit) != 0) {
-		fprintf(stderr, "clusterctl: --limit is a number from 1 to 10000000\n");
+		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 10000000\n");
 		return EXIT_USAGE;
 	}
 	int code = need_client(context);
@@ -262,7 +291,7 @@ int run_sql(struct context *context, const struct arguments *arguments)
 	bool cut = reply.response->rows->truncated && limit == 0;
 	reply_finish(&reply);
 	if (cut) /* whoever reads it may think that this is all */
-		fprintf(stderr, "Ask for more of them with --limit, or for fewer rows or columns\n");
+		fprintf(stderr, "Raise the limit with --limit, or select fewer rows or columns\n");
 	return cut ? EXIT_FAILED : EXIT_DONE;
 }
 

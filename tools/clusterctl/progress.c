@@ -51,7 +51,7 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 			fprintf(stderr, " (%lld of %lld done)", done, total);
 	}
 	if (counts[3] > 0)
-		fprintf(stderr, ", %lld waiting to be tried again", counts[3]);
+		fprintf(stderr, ", %lld waiting to retry", counts[3]);
 	if (counts[4] > 0)
 		fprintf(stderr, ", %lld failed", counts[4]);
 	fputs("\n", stderr);
@@ -152,7 +152,7 @@ static int print_end(uint64_t id, const struct reply *reply)
 int await_end(struct context *context, uint64_t id)
 {
 	struct reply reply;
-	interrupt_say("%sclusterctl: workflow %" PRIu64 " goes on\nSee: clusterctl workflow wait %" PRIu64 "\n",
+	interrupt_say("%sclusterctl: workflow %" PRIu64 " continues in the background\nSee: clusterctl workflow wait %" PRIu64 "\n",
 	              isatty(STDERR_FILENO) ? "\n" : "", id, id);
 	msec timeout = context->timeout_given ? context->timeout : MSEC_NEVER;
 	msec deadline = timeout == MSEC_NEVER ? MSEC_NEVER : loop_now(client_loop(context->client)) + timeout;
@@ -165,7 +165,7 @@ int await_end(struct context *context, uint64_t id)
 	}
 	int exit_code = code == ERR_TIMEOUT ? EXIT_TIME : report(context);
 	if (request_may_pass(code)) {
-		fprintf(stderr, "clusterctl: workflow %" PRIu64 " goes on: it has not ended in time\n", id);
+		fprintf(stderr, "clusterctl: workflow %" PRIu64 " did not finish before the timeout; it continues in the background\n", id);
 		fprintf(stderr, "See: clusterctl workflow wait %" PRIu64 "\n", id);
 	}
 	return exit_code;

@@ -59,7 +59,7 @@ static int change(struct feeder *feeder, struct slice line)
 	if (!more && line.data[0] != '-') {
 		feeder->error.code = CLUSTERD_ERR_INVALID;
 		snprintf(feeder->error.text, sizeof feeder->error.text,
-		         "a line that does not begin with + or -, and the item behind it: \"%.*s\"",
+		         "invalid input line, expected +ITEM or -ITEM: \"%.*s\"",
 		         line.size < 100 ? (int)line.size : 100, line.data);
 		return CLUSTERD_ERR_INVALID;
 	}
@@ -119,7 +119,7 @@ static void read_input(struct feeder *feeder)
 	if (feeder->input.size > LINE_MAX_SIZE + READ_SIZE &&
 	    memchr(feeder->input.data, '\n', feeder->input.size) == NULL) {
 		feeder->error.code = CLUSTERD_ERR_LIMIT;
-		snprintf(feeder->error.text, sizeof feeder->error.text, "a line of more than 16 MiB");
+		snprintf(feeder->error.text, sizeof feeder->error.text, "input line is longer than 16 MiB");
 		feeder->failed = true;
 	}
 }
@@ -157,7 +157,7 @@ static bool read_slow(const char *word, int *ret_slow)
 			return true;
 		}
 	}
-	fprintf(stderr, "clusterctl: --slow is block, drop or disconnect, not \"%s\"\n", word);
+	fprintf(stderr, "clusterctl: --slow must be block, drop or disconnect, not \"%s\"\n", word);
 	return false;
 }
 
@@ -173,7 +173,7 @@ static bool read_partition(const char *word, struct clusterd_publisher_options *
 		options->partitions = parts;
 		return true;
 	}
-	fprintf(stderr, "clusterctl: --partition is N/M, part N of M, from 0 on, not \"%s\"\n", word);
+	fprintf(stderr, "clusterctl: --partition must be N/M (partition N of M, counting from 0), not \"%s\"\n", word);
 	return false;
 }
 

@@ -30,7 +30,7 @@ static int read_whole(const char *path, size_t limit, struct buffer *out, struct
 	if (failed != 0)
 		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(failed));
 	if (out->size > limit)
-		return error_set(error, ERR_LIMIT, "%s has more than %zu bytes", path, limit);
+		return error_set(error, ERR_LIMIT, "%s is larger than the limit of %zu bytes", path, limit);
 	return 0;
 }
 
@@ -80,7 +80,7 @@ static int add_attachment(struct parcel *parcel, const char *name, size_t *total
 	                   : read_whole(path, CONTENT_MAX, &content, error);
 	*total += content.size;
 	if (code == 0 && *total > CONTENT_MAX)
-		code = error_set(error, ERR_LIMIT, "the files of these processes have more than %u bytes together", CONTENT_MAX);
+		code = error_set(error, ERR_LIMIT, "the files of these processes exceed the total limit of %u bytes", CONTENT_MAX);
 	if (code == 0) {
 		char hash[CONTENT_HASH_SIZE];
 		content_hash(buffer_slice(&content), hash);

@@ -48,7 +48,7 @@ static void called(void *context, struct clusterd_service_request *request)
 	size_t size;
 	const char *data = clusterd_service_request_data(request, &size);
 	if (memchr(data, '\n', size) != NULL) {
-		clusterd_service_refuse(request, "a request is one line");
+		clusterd_service_refuse(request, "a request must be a single line");
 		return;
 	}
 	struct asked *asked = mem_zero(sizeof *asked);
@@ -74,7 +74,7 @@ static void answer(struct server *server, struct slice line)
 {
 	struct asked *asked = STAILQ_FIRST(&server->asked);
 	if (asked == NULL) {
-		fprintf(stderr, "clusterctl: a line that answers nothing: %.*s\n",
+		fprintf(stderr, "clusterctl: ignoring an output line with no pending request: %.*s\n",
 		        line.size < 100 ? (int)line.size : 100, line.data);
 		return;
 	}
@@ -102,7 +102,7 @@ static bool start_child(struct server *server, const char *const *argv)
 		if (getppid() != parent)
 			_exit(1);
 		execvp(argv[0], (char *const *)(uintptr_t)argv);
-		fprintf(stderr, "clusterctl: %s cannot be run: %s\n", argv[0], strerror(errno));
+		fprintf(stderr, "clusterctl: cannot run %s: %s\n", argv[0], strerror(errno));
 		_exit(127);
 	}
 	close(in[0]);
@@ -174,7 +174,7 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	struct server server = {.context = context};
 	STAILQ_INIT(&server.asked);
 	if (arguments->rest_count == 0) {
-		fprintf(stderr, "clusterctl: behind \"--\" comes the command that answers\n");
+		fprintf(stderr, "clusterctl: expected a command after \"--\"\n");
 		return EXIT_USAGE;
 	}
 	int code = need_client(context);
@@ -193,7 +193,7 @@ int run_service_announce(struct context *context, const struct arguments *argume
 		return report_failure(context, &server.error);
 	server.interrupt = interrupt_open();
 	if (!start_child(&server, arguments->rest)) {
-		fprintf(stderr, "clusterctl: no process can be started: %s\n", strerror(errno));
+		fprintf(stderr, "clusterctl: cannot start a process: %s\n", strerror(errno));
 		return EXIT_FAILED;
 	}
 	serve(&server);

@@ -151,14 +151,14 @@ int run_snapshot_restore(struct context *context, const struct arguments *argume
 {
 	struct restored restored;
 	if (context->data_dir == NULL) {
-		fprintf(stderr, "clusterctl: give the new data directory: --data-dir DIR\n");
+		fprintf(stderr, "clusterctl: specify the new data directory with --data-dir DIR\n");
 		return EXIT_USAGE;
 	}
 	if (restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, &restored, &context->error) != 0)
 		return report(context);
 	printf("%s\n", restored.cluster_id);
 	fflush(stdout);
-	fprintf(stderr, "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log begins behind entry %" PRIu64 "; start it with:\n",
+	fprintf(stderr, "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64 "; start it with:\n",
 	        context->data_dir, restored.node_id, restored.index);
 	fprintf(stderr, "  clusterd --data-dir %s\n", context->data_dir);
 	return EXIT_DONE;

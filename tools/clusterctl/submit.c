@@ -60,7 +60,7 @@ static int read_file(struct submission *submission, uint64_t offset, size_t size
 			continue;
 		if (got <= 0)
 			return error_set(error, ERR_IO, "cannot read %s: %s", submission->path,
-			                 got < 0 ? strerror(errno) : "it has become shorter");
+			                 got < 0 ? strerror(errno) : "the file shrank while it was being read");
 		out->size += (size_t)got;
 	}
 	return 0;
@@ -84,7 +84,7 @@ static int look_at_file(struct submission *submission)
 	if (status.st_size == 0)
 		return says("%s is empty", submission->path);
 	if ((uint64_t)status.st_size > JOB_PROGRAM_SIZE_MAX)
-		return says("%s has %lld bytes; a program has at most %u", submission->path, (long long)status.st_size,
+		return says("%s is too large: %lld bytes (the limit is %u)", submission->path, (long long)status.st_size,
 		            JOB_PROGRAM_SIZE_MAX);
 	submission->size = (uint64_t)status.st_size;
 	struct digest *digest = digest_create();
@@ -185,7 +185,7 @@ static int check_count(const struct submission *submission)
 	count_nodes(submission, &up, &voters);
 	if (strcmp(options->placement, "random") != 0 || options->tasks <= up)
 		return 0;
-	return says("%" PRIu64 " tasks are to run on as many different nodes, but only %u of this cluster %s up: ask for fewer tasks, or "
+	return says("%" PRIu64 " tasks need one node each, but only %u %s up; request fewer tasks or "
 	            "add nodes", options->tasks, up, up == 1 ? "is" : "are");
 }
 
@@ -219,7 +219,7 @@ static int check_nodes(struct submission *submission, char **words, size_t count
 	for (size_t i = 0; i < count && code == 0; i++) {
 		unsigned found = find_node(submission, words[i], &ids[i]);
 		if (found == 0)
-			code = says("%s is no node of this cluster; see clusterctl member list", words[i]);
+			code = says("%s is not a node of this cluster; see clusterctl member list", words[i]);
 		ids[i] = found == 1 ? ids[i] : 0;
 		for (size_t j = 0; j < i && code == 0; j++) {
 			if (strcmp(words[i], words[j]) == 0 || (ids[i] != 0 && ids[i] == ids[j]))
@@ -243,7 +243,7 @@ static int ask_program(struct submission *submission, Clusterd__Wire__Request *r
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM)
 		*ret_program = *reply.response->program;
 	else
-		code = error_set(&context->error, ERR_INVALID, "the node answers something else than how far it is");
+		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected upload progress)");
 	reply_finish(&reply);
 	return code;
 }
@@ -265,7 +265,7 @@ static int upload_once(struct submission *submission)
 		code = program.offset < submission->size
 		               ? read_file(submission, program.offset, piece_at(submission, program.offset), &piece,
 		                           &submission->context->error)
-		               : error_set(&submission->context->error, ERR_INVALID, "the node does not say that it has it");
+		               : error_set(&submission->context->error, ERR_INVALID, "the node did not confirm the upload");
 		if (code == 0)
 			code = ask_program(submission, &request, buffer_slice(&piece), &program);
 	}
@@ -313,7 +313,7 @@ static int copy_to(struct submission *submission, const struct node *node, const
 			patience = now + STALL_MS;
 		seen = program.offset > seen ? program.offset : seen;
 		if (now >= patience)
-			return error_set(&context->error, ERR_TIMEOUT, "%s does not get the program", node->name);
+			return error_set(&context->error, ERR_TIMEOUT, "timed out copying the program to %s", node->name);
 		client_idle(context->client, now + LOOK_MS);
 		code = ask_program(submission, &request, SLICE(""), &program);
 	}
@@ -351,7 +351,7 @@ static int make_copies(struct submission *submission, const char *asked)
 		return 0;
 	if (code == 0)
 		code = error_set(&context->error, ERR_NOT_FOUND, "too few servers of this cluster are up");
-	error_prefix(&context->error, "the program is on %u server%s only, and must be on %u", submission->copies,
+	error_prefix(&context->error, "the program is stored on only %u server%s, but %u copies are required", submission->copies,
 	             submission->copies == 1 ? "" : "s", needed);
 	return code;
 }
@@ -442,7 +442,7 @@ static int run_text(struct submission *submission, struct slice text, uint64_t *
 	}
 	reply_finish(&reply);
 	*ret_id = (uint64_t)id;
-	return id != 0 ? 0 : says("the node does not say which job it is");
+	return id != 0 ? 0 : says("unexpected response from the node (expected a job id)");
 }
 
 /* The newest version of a name is what `job dispatch` begins, for everybody: none but of a submitted program is replaced. */
@@ -462,7 +462,7 @@ static int check_name(struct submission *submission)
 		return code;
 	json_iterate(&rows, reply.payload);
 	if (json_next(&rows, &key, &row))
-		code = says("%s is registered, and not a submitted program: choose another name by --name", parameters[0]);
+		code = says("%s is already registered and is not a submitted program; choose another name with --name", parameters[0]);
 	reply_finish(&reply);
 	return code;
 }
@@ -534,7 +534,7 @@ static int give_up(struct submission *submission, uint64_t id, uint64_t begun, m
 		else
 			report(context);
 	}
-	says("job %" PRIu64 " did not run within %lld ms: %" PRIu64 " of its %" PRIu64 " tasks had begun%s; it has been stopped\n"
+	says("job %" PRIu64 " did not run within %lld ms: %" PRIu64 " of its %" PRIu64 " tasks had started%s; it has been stopped\n"
 	     "See: clusterctl job status %" PRIu64,
 	     id, (long long)waited, begun, submission->options.tasks,
 	     submission->options.group != NULL ? ", not all had registered" : "", id);
@@ -557,7 +557,8 @@ static int wait_until_it_runs(struct submission *submission, uint64_t id)
 	msec wait = context->timeout_given ? context->timeout : WAIT_MS;
 	msec deadline = client_clock(context->client) + wait;
 	uint64_t begun = 0;
-	interrupt_say("clusterctl: job %" PRIu64 " goes on, and runs when there is room\nSee: clusterctl job stop %" PRIu64 "\n", id, id);
+	interrupt_say("clusterctl: job %" PRIu64 " remains submitted and will run when capacity is available\n"
+	              "See: clusterctl job stop %" PRIu64 "\n", id, id);
 	for (;;) {
 		struct reply reply;
 		const char *state;

@@ -48,7 +48,7 @@ static bool is_one_of(const char *option, const char *word, const char *const *w
 		if (strcmp(word, words[i]) == 0)
 			return true;
 	}
-	fprintf(stderr, "clusterctl: %s is ", option);
+	fprintf(stderr, "clusterctl: %s must be ", option);
 	for (size_t i = 0; i < count; i++)
 		fprintf(stderr, "%s%s", i == 0 ? "" : i + 1 < count ? ", " : " or ", words[i]);
 	fprintf(stderr, ", not \"%s\"\n", word);
@@ -64,7 +64,7 @@ static bool read_count(const char *option, const char *word, uint64_t most, uint
 		return false;
 	if (*number >= 1 && *number <= most)
 		return true;
-	fprintf(stderr, "clusterctl: %s is a number from 1 to %" PRIu64 ", not %s\n", option, most, word);
+	fprintf(stderr, "clusterctl: %s must be a number from 1 to %" PRIu64 ", not %s\n", option, most, word);
 	return false;
 }
 
@@ -83,7 +83,7 @@ static bool read_nodes(const char *word, struct submit_options *options)
 		options->nodes[options->node_count++] = part;
 	}
 	if (options->node_count == 0)
-		fprintf(stderr, "clusterctl: --on is a list of nodes: a,b,c\n");
+		fprintf(stderr, "clusterctl: --on must be a comma-separated list of nodes, such as a,b,c\n");
 	return options->node_count > 0;
 }
 
@@ -98,8 +98,8 @@ static bool read_placement(const char *word, struct submit_options *options)
 	if (options->node_count == 0)
 		fprintf(stderr, "clusterctl: --placement pinned needs --on NODE,…\n");
 	else if (options->tasks != options->node_count)
-		fprintf(stderr, "clusterctl: --on has %zu node%s, with a task on each; so --executors cannot be %" PRIu64
-		                " (but with --placement spread or random)\n",
+		fprintf(stderr, "clusterctl: --on has %zu node%s and runs one task on each, so --executors cannot be %" PRIu64
+		                " (unless --placement is spread or random)\n",
 		        options->node_count, options->node_count == 1 ? "" : "s", options->tasks);
 	return options->node_count != 0 && options->tasks == options->node_count;
 }
@@ -112,7 +112,7 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 	*options = (struct submit_options){.group = flags[FLAG_GROUP]};
 	options->name = flags[FLAG_NAME] != NULL ? mem_string(flags[FLAG_NAME]) : name_of(arguments->values[0]);
 	if (!is_job_name(options->name)) {
-		fprintf(stderr, "clusterctl: --name is a letter, then letters, digits and _, and no word of the language; not \"%s\"\n",
+		fprintf(stderr, "clusterctl: --name must start with a letter, contain only letters, digits and _, and not be a keyword; got \"%s\"\n",
 		        options->name);
 		return false;
 	}

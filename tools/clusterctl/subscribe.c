@@ -59,7 +59,7 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	struct printer *printer = context;
 	switch ((enum clusterd_subscriber_event)news->event) {
 	case CLUSTERD_SUBSCRIBER_CONNECTED:
-		fprintf(stderr, "connected to part %u\n", news->part);
+		fprintf(stderr, "connected to partition %u\n", news->part);
 		break;
 	case CLUSTERD_SUBSCRIBER_LOST:
 		fprintf(stderr, "lost: %s\n", news->error->text);
@@ -68,13 +68,13 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 		printer->over = news->from == CLUSTERD_TIME_END;
 		break;
 	case CLUSTERD_SUBSCRIBER_MISSED:
-		fprintf(stderr, "missed %" PRIu64 " to %" PRIu64 " of part %u\n", news->from, news->to - 1, news->part);
+		fprintf(stderr, "missed epochs %" PRIu64 " to %" PRIu64 " of partition %u\n", news->from, news->to - 1, news->part);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESTARTED:
-		fprintf(stderr, "part %u begins anew\n", news->part);
+		fprintf(stderr, "partition %u restarted\n", news->part);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESET:
-		fprintf(stderr, "the state\n");
+		fprintf(stderr, "receiving the full state\n");
 		break;
 	case CLUSTERD_SUBSCRIBER_FAILED:
 		printer->error = *news->error;
@@ -92,7 +92,7 @@ static bool read_wanted(const char *word, int *ret_wanted)
 			return true;
 		}
 	}
-	fprintf(stderr, "clusterctl: --want is both, state or changes, not \"%s\"\n", word);
+	fprintf(stderr, "clusterctl: --want must be both, state or changes, not \"%s\"\n", word);
 	return false;
 }
 

@@ -16,7 +16,7 @@ int withdrawal_timeout_of(const struct context *context)
 
 void warn_not_withdrawn(const char *topic, const struct clusterd_error *failure)
 {
-	fprintf(stderr, "clusterctl: \"%s\" may stay published until the cluster has missed it for 10 s: %s\n", topic,
+	fprintf(stderr, "clusterctl: cannot withdraw \"%s\"; it may stay published until its session expires after 10 s: %s\n", topic,
 	        failure->text);
 }
 

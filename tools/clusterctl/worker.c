@@ -98,7 +98,7 @@ static int no_files(void *context, struct slice hash, struct buffer *ret_content
 	(void)context;
 	(void)hash;
 	(void)ret_content;
-	return error_set(error, ERR_UNSUPPORTED, "a worker's command brings its own files");
+	return error_set(error, ERR_UNSUPPORTED, "a worker cannot fetch files; its command must provide them");
 }
 
 static const struct executor_handler handler = {call_finished, call_heartbeat, no_files};
@@ -139,11 +139,11 @@ static void told(void *context, const struct clusterd_error *error)
 		worker->refused = report_failure(worker->context, error); /* it would be so each time */
 		client_interrupt(worker->context->client);
 	} else if (error == NULL && worker->lost)
-		fprintf(stderr, "connected again\n");
+		fprintf(stderr, "reconnected\n");
 	else if (error == NULL)
-		fprintf(stderr, "serving %s, %u calls at once\n", worker->name, worker->slots);
+		fprintf(stderr, "serving %s, up to %u concurrent calls\n", worker->name, worker->slots);
 	else if (!worker->lost)
-		fprintf(stderr, "clusterctl: the connection is lost (%s)\n", error->text);
+		fprintf(stderr, "clusterctl: connection lost (%s)\n", error->text);
 	worker->lost = error != NULL;
 }
 
@@ -233,9 +233,9 @@ static int find_signature(struct worker *worker)
 	struct buffer source = BUFFER_EMPTY;
 	int code = look_up(worker->context, slice_of(worker->name), worker->version, &worker->signature, &source);
 	if (code == 0 && worker->signature.size == 0)
-		fprintf(stderr, "clusterctl: there is no process %s so far: calls come when it is registered\n", worker->name);
+		fprintf(stderr, "clusterctl: process %s is not registered yet; calls will arrive once it is\n", worker->name);
 	else if (code == 0 && is_run_by_nodes(worker->context, buffer_slice(&source)))
-		fprintf(stderr, "clusterctl: nodes run %s themselves: no calls come to a worker\n", worker->name);
+		fprintf(stderr, "clusterctl: %s is run by the nodes themselves, so this worker will receive no calls\n", worker->name);
 	buffer_finish(&source);
 	return code;
 }
@@ -254,7 +254,7 @@ static void drain(struct worker *worker)
 	struct client *client = worker->context->client;
 	clusterd_worker_set_credit(worker->library, 0);
 	if (unfinished(worker) > 0)
-		fprintf(stderr, "stopping; calls that are finished first: %zu (the next signal ends them)\n", unfinished(worker));
+		fprintf(stderr, "stopping; waiting for running calls: %zu (signal again to abort them)\n", unfinished(worker));
 	client_go_on(client);
 	while (unfinished(worker) > 0 && !client_interrupted(client))
 		client_idle(client, client_clock(client) + DRAIN_MS);
@@ -317,7 +317,7 @@ static int worker_open(struct worker *worker, const struct arguments *arguments)
 	const char *place = getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp";
 	worker->directory = mem_format("%s/clusterctl-worker-XXXXXX", place);
 	if (mkdtemp(worker->directory) == NULL)
-		return error_set(&worker->context->error, ERR_IO, "cannot make a directory in %s: %s", place, strerror(errno));
+		return error_set(&worker->context->error, ERR_IO, "cannot create a directory in %s: %s", place, strerror(errno));
 	char *here = getcwd(NULL, 0);
 	options.directory = worker->directory;
 	options.pool_directory = here;
@@ -359,11 +359,11 @@ int run_worker(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	if (arguments->flags[1] != NULL && json_integer(slice_of(arguments->flags[1]), 1, 5000, &slots) != 0) {
-		fprintf(stderr, "clusterctl: --slots is a number from 1 to 5000\n");
+		fprintf(stderr, "clusterctl: --slots must be a number from 1 to 5000\n");
 		return EXIT_USAGE;
 	}
 	if (!launch_finds(arguments->rest[0])) {
-		fprintf(stderr, "clusterctl: there is no program %s, so no call would be served\n", arguments->rest[0]);
+		fprintf(stderr, "clusterctl: cannot find the program %s\n", arguments->rest[0]);
 		return EXIT_FAILED;
 	}
 	worker.slots = (uint32_t)slots;

@@ -14,7 +14,7 @@ bool parse_id(struct context *context, const char *word, uint64_t *ret_id)
 	long long id;
 	(void)context;
 	if (json_integer(slice_of(word), 1, (long long)1 << 53, &id) != 0) {
-		fprintf(stderr, "clusterctl: \"%s\" is not the id of a workflow (a number)\n", word);
+		fprintf(stderr, "clusterctl: the workflow id must be a positive integer, not \"%s\"\n", word);
 		return false;
 	}
 	*ret_id = (uint64_t)id;
@@ -97,7 +97,7 @@ int parse_version(const char *word, char **ret_name, uint32_t *ret_version, stru
 	const char *at = strchr(word, '@');
 	long long version = 0;
 	if (at != NULL && json_integer(slice_of(at + 1), 1, UINT32_MAX, &version) != 0)
-		return error_set(error, ERR_INVALID, "\"%s\": the version behind the @ is a number from 1 on", word);
+		return error_set(error, ERR_INVALID, "\"%s\": the version after @ must be a positive integer", word);
 	*ret_name = at != NULL ? mem_format("%.*s", (int)(at - word), word) : mem_string(word);
 	*ret_version = (uint32_t)version;
 	return 0;
@@ -222,11 +222,11 @@ int run_workflow_list(struct context *context, const struct arguments *arguments
 	                             arguments->flags[1] != NULL ? arguments->flags[1] : "50"};
 	long long limit;
 	if (json_integer(slice_of(parameters[1]), 1, 1000000, &limit) != 0) {
-		fprintf(stderr, "clusterctl: --limit is a number from 1 to 1000000\n");
+		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 1000000\n");
 		return EXIT_USAGE;
 	}
 	if (!is_state(parameters[0])) {
-		fprintf(stderr, "clusterctl: --state is running, completed, failed, cancelled or stuck, not \"%s\"\n", parameters[0]);
+		fprintf(stderr, "clusterctl: --state must be running, completed, failed, cancelled or stuck, not \"%s\"\n", parameters[0]);
 		return EXIT_USAGE;
 	}
 	const char *sql = context->form == OUTPUT_TABLE
@@ -320,7 +320,7 @@ static int inspect_instance(struct context *context, uint64_t id, const char *st
 	Clusterd__Wire__InspectInstance instance = CLUSTERD__WIRE__INSPECT_INSTANCE__INIT;
 	long long number = 0;
 	if (step != NULL && json_integer(slice_of(step), 1, UINT32_MAX, &number) != 0) {
-		fprintf(stderr, "clusterctl: --step is a number from 1 on\n");
+		fprintf(stderr, "clusterctl: --step must be a positive integer\n");
 		return EXIT_USAGE;
 	}
 	instance.instance = id;

@@ -97,7 +97,7 @@ static void environment_has_several_tags_with_commas(void **state)
 	setenv("CLUSTERD_TAG", "gpu=1,zone=b", 1);
 	int code = read_words("--tag racks=1,2");
 	setenv("CLUSTERD_TAG", "gpu=1,,zone=b", 1);
-	assert_wrong("", "CLUSTERD_TAG: a tag is KEY=VALUE");
+	assert_wrong("", "CLUSTERD_TAG: a tag must be KEY=VALUE");
 	unsetenv("CLUSTERD_TAG");
 	assert_int_equal(code, 0);
 	assert_string_equal(config.tags, "{\"gpu\":\"1\",\"zone\":\"b\",\"racks\":\"1,2\"}");
@@ -141,7 +141,7 @@ static void items_of_lists_are_taken_as_they_stand(void **state)
 {
 	(void)state;
 	assert_int_equal(read_file_of("tag = [\"a=1\", gpu]"), ERR_INVALID);
-	assert_said(":1:15: error: a tag is KEY=VALUE, as in gpu=1, not \"gpu\"");
+	assert_said(":1:15: error: a tag must be KEY=VALUE, as in gpu=1, not \"gpu\"");
 	assert_int_equal(read_file_of("tag = [[\"a=1\"]]"), ERR_INVALID);
 	assert_said(":1:8: error: tag takes a string, a number or a duration");
 	assert_int_equal(read_file_of("join = [1]"), ERR_INVALID);
@@ -193,13 +193,13 @@ static void reload_takes_the_tags_of_the_file_and_keeps_the_others(void **state)
 static void secret_is_needed_for_more_than_this_machine(void **state)
 {
 	(void)state;
-	assert_wrong("--listen 0.0.0.0:9189", "to listen on more than loopback");
+	assert_wrong("--listen 0.0.0.0:9189", "listening on an address other than loopback");
 	assert_wrong("--listen [::]:9189", "secret-file");
 	assert_wrong("--listen 192.0.2.1:9189", "secret-file");
 	assert_wrong("--listen 127.evil.example:9189", "secret-file");
-	assert_wrong("--join 192.0.2.1:9189", "to join nodes of other machines, a secret is needed");
+	assert_wrong("--join 192.0.2.1:9189", "joining nodes on other hosts requires the cluster secret");
 	assert_wrong("--join example.org:9189", "secret-file");
-	assert_wrong("--advertise 192.0.2.1:9189", "for nodes of other machines, a secret is needed");
+	assert_wrong("--advertise 192.0.2.1:9189", "a non-loopback address requires the cluster secret");
 	static const char *const fine[] = {
 		"--listen [::1]:9189", "--listen localhost:9189", "--listen 127.9.9.9:0", "--join localhost:1",
 		"--secret-file /s --listen 0.0.0.0:9189 --join example.org:9189 --advertise 192.0.2.1:9189"};
@@ -216,10 +216,10 @@ static void agent_joins_and_begins_nothing(void **state)
 	assert_true(config.agent);
 	config_finish(&config);
 	assert_wrong("--role agent", "an agent needs a cluster to join");
-	assert_wrong("--rule", "there is no option --rule");
+	assert_wrong("--rule", "unknown option --rule");
 	assert_wrong("--role", "--role needs a value");
-	assert_wrong("--role agent --join localhost:1 --expect 3", "expect is for servers");
-	assert_wrong("--role leader", "role is server or agent, not \"leader\"");
+	assert_wrong("--role agent --join localhost:1 --expect 3", "expect is only for servers");
+	assert_wrong("--role leader", "role must be server or agent, not \"leader\"");
 	assert_wrong("--tag a=1 --tag b=1 --tag a=2", "tag a=2: ");
 }
 
@@ -263,7 +263,7 @@ static void more_addresses_than_there_may_be_are_refused(void **state)
 	char line[1024] = "--join localhost:1";
 	for (int i = 0; i < CONFIG_JOIN_MAX; i++)
 		strcat(line, ",localhost:1");
-	assert_wrong(line, "more than 64 addresses to join by");
+	assert_wrong(line, "too many join addresses (the limit is 64)");
 }
 
 int main(void)

@@ -1,0 +1,128 @@
+/* The commands listed under "Cluster". Help, completion, the manual page and the reference are generated from this table. */
+#include "command.h"
+
+static const struct command_line commands[] = {
+	{
+		.words = "status",
+		.usage = "",
+		.summary = "show the status of a node; exits 0 if it is ready",
+		.example = "clusterctl status --wait",
+		.flags =
+			{
+				{"--wait", NULL, NULL, "wait until the node is ready"},
+				{"--follow", "-f", NULL,
+                                 "print the state, leader and term as a line of JSON, and again on every change"},
+				{"--all", NULL, NULL, "show every field on a terminal, instead of a summary"},
+			},
+		.run = run_status,
+	},
+	{
+		.words = "member list",
+		.usage = "",
+		.summary = "list the cluster's members, as seen by the node",
+		.example = "clusterctl member list",
+		.flags =
+			{
+				{"--follow", "-f", NULL,
+                                 "print the members as lines of JSON, then one line for each change"},
+				{"--pick", NULL, "LEVEL",
+                                 "pick other live members at random: one, two, three, quorum, local_quorum, "
+                                 "each_quorum or all"},
+			},
+		.run = run_member_list,
+	},
+	{
+		.words = "member leave",
+		.usage = "",
+		.summary = "make the node leave the cluster permanently",
+		.example = "clusterctl --data-dir /var/lib/clusterd member leave",
+		.run = run_member_leave,
+	},
+	{
+		.words = "member remove",
+		.usage = "NAME",
+		.summary = "remove a node that has failed permanently",
+		.example = "clusterctl member remove node3",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_member_remove,
+	},
+	{
+		.words = "member promote",
+		.usage = "NAME",
+		.summary = "make an up-to-date server a voter",
+		.example = "clusterctl member promote node4 --instead-of node2",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--instead-of", NULL, "OTHER",
+                                 "demote this voter, to keep the number given by the setting `voters`"},
+			},
+		.run = run_member_promote,
+	},
+	{
+		.words = "leader transfer",
+		.usage = "[NAME]",
+		.summary = "transfer leadership to NAME (default: the most up-to-date voter)",
+		.example = "clusterctl leader transfer node2",
+		.values_max = 1,
+		.run = run_leader_transfer,
+	},
+	{
+		.words = "node drain",
+		.usage = "NAME",
+		.summary = "move services off a node and wait until its batch tasks have finished",
+		.example = "clusterctl node drain node3 --deadline 10m",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--deadline", NULL, "D",
+                                 "how long to let batch tasks finish before stopping them (default 1h)"},
+				{"--cancel", NULL, NULL, "cancel the drain and use the node again"},
+				{"--detach", NULL, NULL, "do not wait for the drain to finish"},
+			},
+		.run = run_node_drain,
+	},
+	{
+		.words = "node status",
+		.usage = "[NAME]",
+		.summary = "show the resources, task count and eligibility of nodes",
+		.example = "clusterctl node status",
+		.values_max = 1,
+		.run = run_node_status,
+	},
+	{
+		.words = "node eligibility",
+		.usage = "NAME",
+		.summary = "control whether new tasks are placed on a node",
+		.example = "clusterctl node eligibility node3 --disable",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--enable", NULL, NULL, "allow new tasks"},
+				{"--disable", NULL, NULL, "place no new tasks; running tasks continue"},
+			},
+		.run = run_node_eligibility,
+	},
+	{
+		.words = "setting list",
+		.usage = "",
+		.summary = "list the cluster settings that have been changed",
+		.example = "clusterctl setting list",
+		.run = run_setting_list,
+	},
+	{
+		.words = "setting set",
+		.usage = "NAME VALUE",
+		.summary = "change a cluster setting, such as retention, value_max, reductions_max or each_window",
+		.example = "clusterctl setting set retention 30d",
+		.values_min = 2,
+		.values_max = 2,
+		.run = run_setting_set,
+	},
+};
+
+const struct command_topic commands_cluster = {"Cluster", commands, sizeof commands / sizeof commands[0]};

@@ -1,0 +1,22 @@
+/* The handlers of the commands listed under "Cluster". Include command.h instead of this file. */
+#ifndef CLUSTERCTL_COMMANDS_CLUSTER_H
+#define CLUSTERCTL_COMMANDS_CLUSTER_H
+
+struct arguments;
+struct context;
+
+extern const struct command_topic commands_cluster;
+
+int run_status(struct context *context, const struct arguments *arguments);
+int run_member_list(struct context *context, const struct arguments *arguments);
+int run_member_leave(struct context *context, const struct arguments *arguments);
+int run_member_remove(struct context *context, const struct arguments *arguments);
+int run_member_promote(struct context *context, const struct arguments *arguments);
+int run_leader_transfer(struct context *context, const struct arguments *arguments);
+int run_node_drain(struct context *context, const struct arguments *arguments);
+int run_node_status(struct context *context, const struct arguments *arguments);
+int run_node_eligibility(struct context *context, const struct arguments *arguments);
+int run_setting_list(struct context *context, const struct arguments *arguments);
+int run_setting_set(struct context *context, const struct arguments *arguments);
+
+#endif

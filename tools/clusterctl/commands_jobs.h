@@ -1,0 +1,28 @@
+/* The handlers of the commands listed under "Jobs". Include command.h instead of this file. */
+#ifndef CLUSTERCTL_COMMANDS_JOBS_H
+#define CLUSTERCTL_COMMANDS_JOBS_H
+
+struct arguments;
+struct context;
+
+extern const struct command_topic commands_jobs;
+
+int run_submit(struct context *context, const struct arguments *arguments);
+int run_job_check(struct context *context, const struct arguments *arguments);
+int run_job_run(struct context *context, const struct arguments *arguments);
+int run_job_plan(struct context *context, const struct arguments *arguments);
+int run_job_dispatch(struct context *context, const struct arguments *arguments);
+int run_job_list(struct context *context, const struct arguments *arguments);
+int run_job_status(struct context *context, const struct arguments *arguments);
+int run_job_history(struct context *context, const struct arguments *arguments);
+int run_job_logs(struct context *context, const struct arguments *arguments);
+int run_job_wait(struct context *context, const struct arguments *arguments);
+int run_job_scale(struct context *context, const struct arguments *arguments);
+int run_job_stop(struct context *context, const struct arguments *arguments);
+int run_allocation_list(struct context *context, const struct arguments *arguments);
+int run_allocation_status(struct context *context, const struct arguments *arguments);
+int run_allocation_exec(struct context *context, const struct arguments *arguments);
+int run_allocation_logs(struct context *context, const struct arguments *arguments);
+int run_allocation_ready(struct context *context, const struct arguments *arguments);
+
+#endif

@@ -1,0 +1,132 @@
+/* The commands listed under "Topics and services". Help, completion, the manual page and the reference are generated from this table. */
+#include "command.h"
+
+static const struct command_line commands[] = {
+	{
+		.words = "topic list",
+		.usage = "",
+		.summary = "list topics and their numbers of publishers and subscribers",
+		.example = "clusterctl topic list",
+		.run = run_topic_list,
+	},
+	{
+		.words = "topic lookup",
+		.usage = "NAME",
+		.summary = "show where a topic is published; NAME.N selects partition N",
+		.example = "clusterctl topic lookup prices",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--wait", NULL, NULL, "wait for the topic to be published, up to --timeout"},
+			},
+		.run = run_topic_lookup,
+	},
+	{
+		.words = "topic publish",
+		.usage = "NAME",
+		.summary = "publish lines from stdin; lines that arrive together form one epoch",
+		.example = "seq 100 | clusterctl topic publish numbers",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--slow", NULL, "HOW",
+                                 "policy for slow subscribers: block (default), drop or disconnect"},
+				{"--schema", NULL, "TEXT", "description of the message format"},
+				{"--listen", NULL, "HOST:PORT",
+                                 "address to listen on (default 127.0.0.1:0, a free local port)"},
+				{"--advertise", NULL, "HOST[:PORT]", "address that subscribers connect to"},
+				{"--subscribers", NULL, "N", "wait for N subscribers before publishing"},
+				{"--partition", NULL, "N/M", "publish partition N of M, counting from 0"},
+			},
+		.run = run_topic_publish,
+	},
+	{
+		.words = "topic subscribe",
+		.usage = "NAME",
+		.summary = "print the messages of a topic; NAME.N selects partition N",
+		.example = "clusterctl topic subscribe numbers --wait",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--schema", NULL, "TEXT", "require this schema"},
+				{"--wait", NULL, NULL, "wait for the topic to be published"},
+				{"--from", NULL, "EPOCH",
+                                 "start at this epoch, if the publisher still has it (default: new messages only)"},
+			},
+		.run = run_topic_subscribe,
+	},
+	{
+		.words = "collection publish",
+		.usage = "NAME",
+		.summary = "publish a collection; the stdin lines +ITEM and -ITEM add and remove one item",
+		.example = "echo +apple | clusterctl collection publish basket",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--slow", NULL, "HOW",
+                                 "policy for slow subscribers: block (default), drop or disconnect"},
+				{"--schema", NULL, "TEXT", "description of the item format"},
+				{"--listen", NULL, "HOST:PORT",
+                                 "address to listen on (default 127.0.0.1:0, a free local port)"},
+				{"--advertise", NULL, "HOST[:PORT]", "address that subscribers connect to"},
+				{"--subscribers", NULL, "N", "wait for N subscribers before publishing"},
+				{"--keeper", NULL, NULL, "publish as one of the workers of a keeper"},
+			},
+		.run = run_collection_publish,
+	},
+	{
+		.words = "collection subscribe",
+		.usage = "NAME",
+		.summary = "print a collection (=COUNT ITEM), then its changes (+COUNT ITEM, -COUNT ITEM)",
+		.example = "clusterctl collection subscribe basket --want state",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--schema", NULL, "TEXT", "require this schema"},
+				{"--wait", NULL, NULL, "wait for the collection to be published"},
+				{"--want", NULL, "WHAT",
+                                 "both (default), state (print the contents and exit) or changes"},
+				{"--keeper", NULL, NULL,
+                                 "subscribe to one of a keeper's workers, a different one each time"},
+			},
+		.run = run_collection_subscribe,
+	},
+	{
+		.words = "service announce",
+		.usage = "NAME -- COMMAND…",
+		.summary = "serve requests with COMMAND, which reads one line per request and prints one line per "
+                           "response",
+		.example = "clusterctl service announce echo -- cat",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--schema", NULL, "TEXT", "description of the request and response format"},
+				{"--listen", NULL, "HOST:PORT",
+                                 "address to listen on (default 127.0.0.1:0, a free local port)"},
+				{"--advertise", NULL, "HOST[:PORT]", "address that callers connect to"},
+			},
+		.run = run_service_announce,
+	},
+	{
+		.words = "service call",
+		.usage = "NAME [JSON]",
+		.summary = "send a request to a service and print the response",
+		.example = "clusterctl service call echo '{\"n\": 1}'",
+		.values_min = 1,
+		.values_max = 2,
+		.flags =
+			{
+				{"--schema", NULL, "TEXT", "require this schema"},
+				{"--wait", NULL, NULL, "wait for the service to be announced"},
+			},
+		.run = run_service_call,
+	},
+};
+
+const struct command_topic commands_topics = {"Topics and services", commands, sizeof commands / sizeof commands[0]};
