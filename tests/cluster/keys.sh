@@ -50,7 +50,7 @@ from=$(ctl kv put "odd one" "a b")
 same "a watch tells such a key from its value" "$(ctl kv watch --from "$from" --prefix odd --count 1)" "$from put \"odd one\" a b"
 said=$(ctl kv get $'\xff' 2>&1)
 same "a key that is no text" $? 2
-has "is shown" "$said" 'UTF-8, and this is not: \xff'
+has "is shown" "$said" 'is not valid UTF-8: \xff'
 
 same "a value of stdin" "$(echo piped | ctl kv put piped - >/dev/null; ctl kv get piped)" piped
 same "no lease has the number 0" "$(code_of ctl kv put a x --lease 0)" 2

@@ -75,7 +75,7 @@ ok "it can be stopped while it waits"
 rm "$data/filler"
 same "of a disk with room nothing is said" "$(ctl --timeout 1s kv get kept 2>&1 | grep -c "nearly full")" 0
 mount -o remount,nr_inodes=500 "$data"
-has "one is full when the node would say so" "$(ctl --timeout 1s kv get kept 2>&1)" "it takes no more files"
+has "one is full when the node would say so" "$(ctl --timeout 1s kv get kept 2>&1)" "no free inodes"
 mount -o remount,nr_inodes=100000 "$data"
 start_node
 fill

@@ -65,7 +65,7 @@ same "what is kept of much output ends where it ended" "$(tail -n 1 "$work/got")
 size=$(stat -c %s "$work/got")
 [ "$size" -gt 10000000 ] && [ "$size" -lt 40000000 ] || fail "of 48 MB so many bytes are kept: $size"
 ok "it is over several files, and not more than is kept"
-missing=$(sed -n 's/^clusterctl: \([0-9]*\) bytes are missing here.*/\1/p' "$work/said")
+missing=$(sed -n 's/^clusterctl: \([0-9]*\) bytes of output are missing here.*/\1/p' "$work/said")
 same "what went is said to be missing" $((missing + size)) 48000005
 
 # --- while it runs, as fast as it is taken

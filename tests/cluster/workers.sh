@@ -164,9 +164,9 @@ told() { # PROCESS WORDS
 	until_true "and serves" grep -q serving "$work/worker.log"
 	stop_worker "until it is stopped"
 }
-told Later "there is no process Later so far"
-told Own "nodes run Own themselves"
-told OwnToo "nodes run OwnToo themselves"
+told Later "process Later is not registered yet"
+told Own "Own is run by the nodes themselves"
+told OwnToo "OwnToo is run by the nodes themselves"
 stop_node
 same "workers leave no files behind" "$(ls -d "$work"/clusterctl-worker-* 2>/dev/null)" ""
 finish
