@@ -100,7 +100,7 @@ static const struct command_line commands[] = {
 		.words = "service announce",
 		.usage = "NAME -- COMMAND…",
 		.summary = "serve requests with COMMAND, which reads one line per request and prints one line per "
-                           "response",
+			   "response",
 		.example = "clusterctl service announce echo -- cat",
 		.values_min = 1,
 		.values_max = 1,

@@ -159,7 +159,7 @@ static const struct command_line commands[] = {
 		.words = "worker run",
 		.usage = "-- COMMAND…",
 		.summary = "serve calls of a process with COMMAND; SIGTERM or SIGINT waits for running calls, a second "
-                           "one fails them",
+			   "one fails them",
 		.example = "clusterctl worker run -p Resize -- node resize.js",
 		.flags =
 			{
