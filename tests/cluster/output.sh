@@ -30,7 +30,7 @@ same "without a task it is that of the first one" "$(of b job logs "$id")" "$(of
 same "by the allocation" "$(of c allocation logs "$(value_of a "SELECT id FROM allocation WHERE job = $id AND task = 2")")" \
 	"$(of c job logs "$id" --task 2)"
 of a job logs "$id" --task 7 2>"$work/said" && fail "a task that is not there has output"
-has "a task that is not there is said not to be" "$(cat "$work/said")" "no task 7 of job $id"
+has "a task that is not there is said not to be" "$(cat "$work/said")" "task 7 of job $id has not been placed"
 of a job logs 999999 2>"$work/said" && fail "a job that is not there has output"
 has "so is a job" "$(cat "$work/said")" "no job with the id 999999"
 of a allocation logs 999999 2>"$work/said" && fail "an allocation that is not there has output"

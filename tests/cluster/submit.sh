@@ -73,7 +73,7 @@ id=$(of a submit "$work/sleeper" --on 127.0.0.1) || fail "pinned to a host"
 of a job stop "$id"
 refused "a node twice is refused" "the same node" of a submit "$work/sleeper" --on "c,c"
 refused "a node by name and id is refused, too" "the same node" of a submit "$work/sleeper" --on "w,$w"
-refused "a node that is none is refused" "zebra is no node" of a submit "$work/sleeper" --on "c,zebra"
+refused "a node that is none is refused" "zebra is not a node" of a submit "$work/sleeper" --on "c,zebra"
 echo 'job report { type = batch exec = ["true"] }' >"$work/report.flow"
 of a process register "$work/report.flow" >/dev/null || fail "a job is not registered"
 refused "the name of another job is refused" "choose another name" of a submit "$work/sleeper" --name report
@@ -187,5 +187,5 @@ same "three of five have it before it is acknowledged" \
 of "$third" job stop "$id"
 kill_member e
 until_true "one of six is gone" all_see 1 failed "$third"
-refused "a task on each of six is refused at once then" "only 5 of this cluster are up" of "$third" submit "$work/sleeper" --executors 6
+refused "a task on each of six is refused at once then" "only 5 are up" of "$third" submit "$work/sleeper" --executors 6
 finish
