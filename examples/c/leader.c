@@ -24,7 +24,7 @@ static int act(struct clusterd_client *client, const char *name, uint64_t token,
 	if (code == 0 && strtoull(last, NULL, 10) > token) {
 		clusterd_free(last);
 		error->code = CLUSTERD_ERR_CONFLICT;
-		snprintf(error->text, sizeof error->text, "another one has led since token %" PRIu64, token);
+		snprintf(error->text, sizeof error->text, "another leader was elected after token %" PRIu64, token);
 		return error->code;
 	}
 	clusterd_free(last);

@@ -22,7 +22,7 @@ static void called(void *context, struct clusterd_call *call)
 	const char *argument = strstr(clusterd_call_arguments(call, NULL), "\"n\":");
 	(void)context;
 	if (argument == NULL) {
-		clusterd_call_fail(call, "there is no number n", true);
+		clusterd_call_fail(call, "argument n is missing", true);
 		return;
 	}
 	int size = snprintf(output, sizeof output, "%.17g", 2 * strtod(argument + 4, NULL));

@@ -24,16 +24,16 @@ static size_t offset_of(const struct checker *checker, const char *at)
 	return (size_t)(at - checker->start);
 }
 
-/* "byte 7: a value is due, not ']'". */
+/* "byte 7: expected a value, found ']'". */
 static int fail_due(const struct checker *checker, const char *due)
 {
 	size_t offset = offset_of(checker, checker->at);
 	if (checker->at == checker->end)
-		return error_set(checker->error, ERR_INVALID, "byte %zu: %s is due, not the end of the text", offset, due);
+		return error_set(checker->error, ERR_INVALID, "byte %zu: expected %s, found the end of the text", offset, due);
 	unsigned char byte = (unsigned char)*checker->at;
 	if (byte > 0x20 && byte < 0x7F)
-		return error_set(checker->error, ERR_INVALID, "byte %zu: %s is due, not '%c'", offset, due, byte);
-	return error_set(checker->error, ERR_INVALID, "byte %zu: %s is due, not byte 0x%02x", offset, due, byte);
+		return error_set(checker->error, ERR_INVALID, "byte %zu: expected %s, found '%c'", offset, due, byte);
+	return error_set(checker->error, ERR_INVALID, "byte %zu: expected %s, found byte 0x%02x", offset, due, byte);
 }
 
 static bool is_space(char character)
@@ -110,16 +110,16 @@ static int check_escape(struct checker *checker)
 	}
 	int32_t unit = hex_quad(at + 1, checker->end);
 	if (unit < 0)
-		return error_set(checker->error, ERR_INVALID, "byte %zu: four hex digits are due after \\u", offset);
+		return error_set(checker->error, ERR_INVALID, "byte %zu: expected four hex digits after \\u", offset);
 	if (unit == 0)
-		return error_set(checker->error, ERR_INVALID, "byte %zu: \\u0000 is refused", offset);
+		return error_set(checker->error, ERR_INVALID, "byte %zu: \\u0000 is not allowed", offset);
 	checker->at = at + 5;
 	if (unit < 0xD800 || unit > 0xDFFF)
 		return 0;
 	at = checker->at;
 	int32_t low = checker->end - at >= 6 && at[0] == '\\' && at[1] == 'u' ? hex_quad(at + 2, checker->end) : -1;
 	if (unit > 0xDBFF || low < 0xDC00 || low > 0xDFFF)
-		return error_set(checker->error, ERR_INVALID, "byte %zu: a lone surrogate \\u%04x is refused", offset,
+		return error_set(checker->error, ERR_INVALID, "byte %zu: unpaired surrogate \\u%04x", offset,
 		                 (unsigned)unit);
 	checker->at = at + 6;
 	return 0;
@@ -132,7 +132,7 @@ static int check_string(struct checker *checker)
 	for (;;) {
 		checker->at = skip_plain(checker->at, checker->end);
 		if (checker->at == checker->end)
-			return error_set(checker->error, ERR_INVALID, "byte %zu: the string begun at byte %zu has no end",
+			return error_set(checker->error, ERR_INVALID, "byte %zu: unterminated string starting at byte %zu",
 			                 offset_of(checker, checker->at), offset_of(checker, start));
 		unsigned char byte = (unsigned char)*checker->at;
 		if (byte == '"') {
@@ -147,12 +147,12 @@ static int check_string(struct checker *checker)
 		}
 		if (byte < 0x20)
 			return error_set(checker->error, ERR_INVALID,
-			                 "byte %zu: control character 0x%02x in a string; an escape is due",
+			                 "byte %zu: unescaped control character 0x%02x in a string",
 			                 offset_of(checker, checker->at), byte);
 		do {
 			size_t length = utf8_length(checker->at, checker->end);
 			if (length == 0)
-				return error_set(checker->error, ERR_INVALID, "byte %zu: 0x%02x begins no UTF-8 character",
+				return error_set(checker->error, ERR_INVALID, "byte %zu: invalid UTF-8 byte 0x%02x",
 				                 offset_of(checker, checker->at), (unsigned char)*checker->at);
 			checker->at += length;
 		} while (checker->at < checker->end && ((unsigned char)*checker->at & 0x80) != 0);
@@ -270,7 +270,7 @@ static int leave(struct checker *checker)
 	const char *key = checker->start + offset;
 	struct slice whole = {key, (size_t)(json_skip_value(key, checker->end) - key)};
 	struct slice shown = utf8_cut(whole, 80);
-	return error_set(checker->error, ERR_INVALID, "byte %u: the key %.*s%s stands twice in one object", offset,
+	return error_set(checker->error, ERR_INVALID, "byte %u: duplicate key %.*s%s in an object", offset,
 	                 SLICE_ARGS(shown), shown.size < whole.size ? "…" : "");
 }
 

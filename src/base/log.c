@@ -44,7 +44,8 @@ static void sink_stderr(enum log_level level, const char *module, const char *te
 	long ms = now.tv_nsec / 1000000;
 	unsigned missing = atomic_exchange(&left_out, 0);
 	if (missing > 0)
-		snprintf(gap, sizeof gap, "%s.%03ldZ warning log: %u lines are missing here: nobody read them\n", stamp, ms, missing);
+		snprintf(gap, sizeof gap, "%s.%03ldZ warning log: dropped %u lines because stderr was not being read\n",
+		         stamp, ms, missing);
 	snprintf(line, sizeof line, "%s%s.%03ldZ %s %s: %s\n", gap, stamp, ms, level_names[level], module, text);
 	if (!put(line, strlen(line)))
 		atomic_fetch_add(&left_out, missing + 1);

@@ -62,17 +62,17 @@ static int find_version(struct catalog *catalog, int64_t *ret_version)
 		return 0;
 	}
 	if (application != SCHEMA_APPLICATION_ID)
-		return error_set(&catalog->error, ERR_CORRUPT, "open %s: it is a database, but not a catalog of clusterd",
+		return error_set(&catalog->error, ERR_CORRUPT, "cannot open %s: the database is not a clusterd catalog",
 		                 path);
 	int64_t version = 0;
 	result = ask_number(catalog, "SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'schema_version'", &version);
 	if (result != 0)
 		return result;
 	if (version < 1)
-		return error_set(&catalog->error, ERR_CORRUPT, "open %s: its schema version is %" PRId64, path, version);
+		return error_set(&catalog->error, ERR_CORRUPT, "cannot open %s: invalid schema version %" PRId64, path, version);
 	if (version > CATALOG_SCHEMA_VERSION)
 		return error_set(&catalog->error, ERR_VERSION,
-		                 "open %s: its schema has version %" PRId64 ", this program knows up to version %d", path,
+		                 "cannot open %s: schema version %" PRId64 " is too new; this clusterd supports up to version %d", path,
 		                 version, CATALOG_SCHEMA_VERSION);
 	*ret_version = version;
 	return 0;
@@ -110,7 +110,7 @@ static int use_wal(struct catalog *catalog)
 		if (code == SQLITE_ROW || code == SQLITE_DONE)
 			code = finished != SQLITE_OK ? finished : SQLITE_CANTOPEN;
 	}
-	return catalog_failure(catalog, code, "turn on the WAL of");
+	return catalog_failure(catalog, code, "enable the SQLite WAL of");
 }
 
 static int note_wal_size(void *context, sqlite3 *database, const char *name, int frames)
@@ -143,7 +143,7 @@ static int empty_wal(struct catalog *catalog)
 		return 0;
 	int code = wal_write_again(file);
 	if (code != SQLITE_OK)
-		return catalog_failure(catalog, code, "write again the WAL of");
+		return catalog_failure(catalog, code, "rewrite the SQLite WAL of");
 	sqlite3_busy_timeout(catalog->database, 0);
 	code = sqlite3_wal_checkpoint_v2(catalog->database, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 	sqlite3_busy_timeout(catalog->database, BUSY_TIMEOUT_MS);
@@ -152,7 +152,7 @@ static int empty_wal(struct catalog *catalog)
 	if (code == SQLITE_OK)
 		code = sqlite_sync_wal(catalog->database);
 	if (code != SQLITE_OK)
-		return catalog_failure(catalog, code, "empty the WAL of");
+		return catalog_failure(catalog, code, "truncate the SQLite WAL of");
 	catalog->wal_size = 0;
 	return 0;
 }
@@ -161,7 +161,7 @@ static int set_up(struct catalog *catalog)
 {
 	int64_t version = 0, page_size = 0;
 	if (sqlite3_db_readonly(catalog->database, "main") != 0)
-		return error_set(&catalog->error, ERR_IO, "open %s: the file is not writable",
+		return error_set(&catalog->error, ERR_IO, "cannot open %s: the file is not writable",
 		                 sqlite3_db_filename(catalog->database, "main"));
 	/* What secure_delete costs buys nothing: whoever can read the free pages can read the others. */
 	int result = run(catalog,
@@ -205,7 +205,7 @@ int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog
 	sqlite3 *database;
 	struct wal_writes *writes = wal_writes_create(vfs);
 	if (writes == NULL)
-		return error_set(error, ERR_NOT_FOUND, "open %s: SQLite has no VFS \"%s\"", path, vfs != NULL ? vfs : "");
+		return error_set(error, ERR_NOT_FOUND, "cannot open %s: SQLite has no VFS \"%s\"", path, vfs != NULL ? vfs : "");
 	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, wal_writes_name(writes), &database,
 	                              error);
 	if (result != 0) {
@@ -256,7 +256,7 @@ static int sync_wal(struct catalog *catalog)
 {
 	int code = sqlite_sync_wal(catalog->database);
 	if (code != SQLITE_OK)
-		return catalog->failed = catalog_failure(catalog, code, "sync the WAL of");
+		return catalog->failed = catalog_failure(catalog, code, "sync the SQLite WAL of");
 	catalog_wal_synced(catalog);
 	return 0;
 }
@@ -365,7 +365,7 @@ int catalog_wal_restart(struct catalog *catalog)
 		return 0;
 	}
 	uint64_t one_frame = WAL_HEADER_SIZE + WAL_FRAME_HEADER_SIZE + catalog->page_size;
-	const char *action = "begin anew the WAL of";
+	const char *action = "restart the SQLite WAL of";
 	int result = run(catalog, "PRAGMA synchronous = OFF", action);
 	if (result == 0)
 		result = catalog_begin(catalog);

@@ -81,7 +81,7 @@ int catalog_wal_sync(const char *path, struct error *error)
 	if (code == SQLITE_OK)
 		code = sqlite_sync_wal(database);
 	if (code != SQLITE_OK)
-		result = sqlite_failure(database, code, error, "sync the WAL of", path);
+		result = sqlite_failure(database, code, error, "sync the SQLite WAL of", path);
 	sqlite3_close(database);
 	return result;
 }

@@ -22,7 +22,7 @@ static int system_failure(struct error *error, const char *action, const char *p
 {
 	int cause = errno;
 	int code = cause == ENOSPC || cause == EDQUOT ? ERR_NO_SPACE : ERR_IO;
-	return error_caused(error, error_set(error, code, "%s %s: %s", action, path, strerror(cause)), cause);
+	return error_caused(error, error_set(error, code, "cannot %s %s: %s", action, path, strerror(cause)), cause);
 }
 
 /* All of `from`, which may be the live catalog, into `into`, which is open as `to`. */
@@ -182,7 +182,7 @@ static int read_facts(sqlite3 *database, const char *path, struct catalog_facts 
 	uint64_t application = 0;
 	int code = ask_number(database, "PRAGMA application_id", NULL, &application);
 	if (code == SQLITE_OK && application != SCHEMA_APPLICATION_ID)
-		return error_set(error, ERR_CORRUPT, "%s is not a catalog of clusterd", path);
+		return error_set(error, ERR_CORRUPT, "%s is not a clusterd catalog", path);
 	if (code == SQLITE_OK)
 		code = ask_number(database, "PRAGMA page_size", NULL, &facts->page_size);
 	if (code == SQLITE_OK)
@@ -190,10 +190,10 @@ static int read_facts(sqlite3 *database, const char *path, struct catalog_facts 
 	int result = code != SQLITE_OK ? sqlite_failure(database, code, error, "read", path) : 0;
 	if (result == 0 && facts->schema_version > CATALOG_SCHEMA_VERSION)
 		result = error_set(error, ERR_VERSION,
-		                   "%s has a schema of version %" PRIu64 ", this program knows up to version %d", path,
+		                   "%s has schema version %" PRIu64 ", which is too new; this clusterd supports up to version %d", path,
 		                   facts->schema_version, CATALOG_SCHEMA_VERSION);
 	if (result == 0 && (facts->schema_version < 1 || cluster_id.size >= sizeof facts->cluster_id))
-		result = error_set(error, ERR_CORRUPT, "%s is a damaged catalog: its table meta cannot be", path);
+		result = error_set(error, ERR_CORRUPT, "catalog %s is damaged: invalid values in table meta", path);
 	if (result == 0 && cluster_id.size > 0)
 		memcpy(facts->cluster_id, cluster_id.data, cluster_id.size);
 	buffer_finish(&cluster_id);
@@ -392,7 +392,7 @@ int catalog_begin_cluster(const char *path, const char *cluster_id, uint64_t nod
 	if (code == SQLITE_OK)
 		code = sqlite3_exec(database, "COMMIT", NULL, NULL, NULL);
 	if (code != SQLITE_OK)
-		result = sqlite_failure(database, code, error, "begin a cluster with", path);
+		result = sqlite_failure(database, code, error, "bootstrap a cluster from", path);
 	sqlite3_close(database);
 	if (result == 0)
 		*ret_term = term;

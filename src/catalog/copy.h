@@ -41,7 +41,7 @@ int catalog_check(const char *path, struct error *error);
  * longer than `patience`. Nobody may write meanwhile. The node's own handle goes on with catalog_accept. */
 int catalog_install(const char *copy, const char *path, msec patience, struct error *error);
 
-/* A new cluster leaves out what others may have given out since the copy was made (PROTOCOL, 14). Its ids, indices of the log and terms
+/* A new cluster leaves out what others may have given out since the copy was made. Its ids, indices of the log and terms
  * begin at so many for each second since 2025: more than a cluster gets through in that time, and below 2⁵³, and 2³⁷, until 2161. */
 #define CATALOG_IDS_PER_SECOND (UINT64_C(1) << 20)
 #define CATALOG_TERMS_PER_SECOND (UINT64_C(1) << 4)

@@ -51,7 +51,7 @@ int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *r
 	}
 	statement_end(statement);
 	if (result == 0)
-		return catalog_refuse(catalog, ERR_NOT_FOUND, "there are fewer units");
+		return catalog_refuse(catalog, ERR_NOT_FOUND, "no such definition unit");
 	return result < 0 ? result : 0;
 }
 

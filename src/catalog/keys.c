@@ -213,7 +213,7 @@ static int change_version(struct catalog *catalog, uint64_t seq, uint64_t *ret_v
 		*ret_version = column_number(statement, 0);
 	statement_end(statement);
 	if (result == 0)
-		result = catalog_refuse(catalog, ERR_CORRUPT, "kv_change lacks a row between its first and its last one");
+		result = catalog_refuse(catalog, ERR_CORRUPT, "table kv_change has a gap in its sequence numbers");
 	return result < 0 ? result : 0;
 }
 

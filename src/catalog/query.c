@@ -199,17 +199,17 @@ static int query_failure(struct query_reader *reader, int code, msec time_limit,
 {
 	const char *message = sqlite3_errmsg(reader->database);
 	if (reader->refused)
-		return error_set(error, ERR_INVALID, "only a single statement that reads is accepted (%s)", message);
+		return error_set(error, ERR_INVALID, "only a single read-only statement is allowed (%s)", message);
 	switch (code & 0xFF) {
 	case SQLITE_INTERRUPT:
 		if (reader->lacks_room)
-			return error_set(error, ERR_NO_SPACE, "the query was stopped: the disk has no room for what it sorts or gathers");
+			return error_set(error, ERR_NO_SPACE, "query cancelled: not enough disk space for its temporary files");
 		if (is_unwanted(reader))
-			return error_set(error, ERR_CLOSED, "who asked has gone");
-		return error_set(error, ERR_TIMEOUT, "the query was stopped: it took longer than %lld ms",
+			return error_set(error, ERR_CLOSED, "query cancelled: the client disconnected");
+		return error_set(error, ERR_TIMEOUT, "query cancelled: it took longer than %lld ms",
 		                 (long long)time_limit);
 	case SQLITE_TOOBIG:
-		return error_set(error, ERR_LIMIT, "SQL of more than %d bytes, or a value of more than %d: %s", SQL_SIZE_MAX,
+		return error_set(error, ERR_LIMIT, "the SQL text exceeds %d bytes or a value exceeds %d bytes: %s", SQL_SIZE_MAX,
 		                 VALUE_SIZE_MAX, message);
 	case SQLITE_ERROR:
 	case SQLITE_AUTH:
@@ -253,7 +253,7 @@ static int prepare(struct query_reader *reader, const char *sql, msec time_limit
 		return error_set(error, ERR_INVALID, "no statement");
 	if (!sqlite3_stmt_readonly(statement)) {
 		sqlite3_finalize(statement);
-		return error_set(error, ERR_INVALID, "only a statement that reads is accepted");
+		return error_set(error, ERR_INVALID, "only read-only statements are allowed");
 	}
 	*ret_statement = statement;
 	return 0;
@@ -293,7 +293,7 @@ static int bind_parameters(sqlite3_stmt *statement, const char *const *parameter
 {
 	int expected = sqlite3_bind_parameter_count(statement);
 	if ((int64_t)count != expected)
-		return error_set(error, ERR_INVALID, "the statement has %d parameters, %u were given", expected, count);
+		return error_set(error, ERR_INVALID, "the statement has %d parameters, but %u were given", expected, count);
 	for (uint32_t i = 0; i < count; i++) {
 		int code = sqlite3_bind_text(statement, (int)i + 1, parameters[i], -1, SQLITE_STATIC);
 		if (code != SQLITE_OK)

@@ -201,7 +201,7 @@ int sqlite_failure(sqlite3 *database, int code, struct error *error, const char 
 	bool system = cause != 0 && ((code & 0xFF) == SQLITE_IOERR || (code & 0xFF) == SQLITE_CANTOPEN);
 	bool known = database != NULL && sqlite3_errcode(database) != SQLITE_OK; /* not of a call to one of its files */
 	const char *message = known ? sqlite3_errmsg(database) : sqlite3_errstr(code);
-	error_set(error, error_code, "%s %s: %s (SQLite code %d)%s%s", action, path, message, code, system ? ": " : "",
+	error_set(error, error_code, "cannot %s %s: %s (SQLite code %d)%s%s", action, path, message, code, system ? ": " : "",
 	          system ? strerror(cause) : "");
 	return error_caused(error, error_code, system ? cause : 0);
 }

@@ -103,7 +103,7 @@ int catalog_signal_pop(struct catalog *catalog, uint64_t instance, struct slice 
 	if (result < 0)
 		return result;
 	if (result == 0)
-		return catalog_refuse(catalog, ERR_NOT_FOUND, "no such signal waits");
+		return catalog_refuse(catalog, ERR_NOT_FOUND, "no such pending signal");
 	sqlite3_stmt *statement;
 	result = statement_get(catalog, STATEMENT_SIGNAL_DELETE, &statement);
 	if (result != 0)

@@ -107,9 +107,9 @@ int clusterd_client_create(const struct clusterd_client_options *options, struct
 	struct clusterd_client_options known = known_options(options);
 	struct error failure = {0};
 	if (known.addresses == NULL || known.addresses[0] == '\0')
-		error_set(&failure, ERR_INVALID, "a client needs the address of a node");
+		error_set(&failure, ERR_INVALID, "no node address was given");
 	else if (known.consistency < CLUSTERD_LINEARIZABLE || known.consistency > CLUSTERD_LOCAL)
-		error_set(&failure, ERR_INVALID, "there is no consistency %d", known.consistency);
+		error_set(&failure, ERR_INVALID, "invalid consistency level %d", known.consistency);
 	else if (known.silence_ms < 0)
 		error_set(&failure, ERR_INVALID, "silence_ms is %d, and must not be negative", known.silence_ms);
 	if (failure.code != 0)
@@ -210,7 +210,7 @@ int client_may_block(const struct clusterd_client *client, struct error *error)
 {
 	if (!client->turns)
 		return 0;
-	return error_set(error, ERR_CONFLICT, "what blocks cannot be called from inside a callback of the same client");
+	return error_set(error, ERR_CONFLICT, "blocking functions cannot be called from a callback of the same client");
 }
 
 static int turn(struct clusterd_client *client, const bool *flag, msec deadline, bool patiently, struct error *error)
@@ -225,7 +225,7 @@ static int turn(struct clusterd_client *client, const bool *flag, msec deadline,
 		if (*flag || (disturbed && !patiently))
 			return 0;
 		if (left <= 0)
-			return error_set(error, ERR_TIMEOUT, "the time is out");
+			return error_set(error, ERR_TIMEOUT, "timed out");
 	}
 	return 0;
 }
@@ -256,10 +256,10 @@ int clusterd_client_connect(struct clusterd_client *client, int timeout_ms, stru
 	if (link_failure(client->link)->code != 0 && code != ERR_CONFLICT)
 		failure = *link_failure(client->link);
 	else if (code == ERR_TIMEOUT)
-		error_set(&failure, ERR_TIMEOUT, "%s did not answer in time", link_address(client->link));
+		error_set(&failure, ERR_TIMEOUT, "timed out waiting for %s", link_address(client->link));
 	if (client->base.address_count > 1 && failure.code == ERR_CLOSED) {
 		struct error last = failure;
-		error_set(&failure, ERR_CLOSED, "none of %zu nodes can be reached; %s", client->base.address_count,
+		error_set(&failure, ERR_CLOSED, "cannot reach any of %zu nodes; %s", client->base.address_count,
 		          last.text);
 	}
 	return client_say(error, &failure);

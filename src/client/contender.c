@@ -63,7 +63,7 @@ static void forget_place(struct clusterd_contender *contender)
 static void lose(struct clusterd_contender *contender, int code, const char *reason)
 {
 	struct clusterd_error error = {0};
-	error_set(&contender->why, code, "%.*s is lost: %s", (int)strlen(contender->directory) - 1,
+	error_set(&contender->why, code, "lost %.*s: %s", (int)strlen(contender->directory) - 1,
 	          contender->directory, reason);
 	client_say(&error, &contender->why);
 	contender->ends = timers_now() + (msec)clusterd_contender_left_ms(contender);
@@ -176,7 +176,7 @@ static void take_queue(void *context, struct clusterd_reply *reply, const struct
 	}
 	if (error != NULL || reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_KEYS) {
 		lose(contender, error != NULL ? error->code : ERR_INVALID,
-		     error != NULL ? error->text : "the node answers something else");
+		     error != NULL ? error->text : "unexpected response from the node");
 		return;
 	}
 	const Clusterd__Wire__Keys *keys = reply->response->keys;
@@ -189,7 +189,7 @@ static void take_queue(void *context, struct clusterd_reply *reply, const struct
 	if (keys->truncated && keys->n_keys > 0)
 		look(contender, keys->keys[keys->n_keys - 1]->key);
 	else if (!contender->seen_own)
-		lose_place(contender, ERR_EXPIRED, "its key is gone");
+		lose_place(contender, ERR_EXPIRED, "its key no longer exists");
 	else if (contender->before == NULL)
 		hold(contender);
 	else
@@ -225,7 +225,7 @@ static void take_place(void *context, struct clusterd_reply *reply, const struct
 	if (error != NULL) {
 		lose_place(contender, error->code, error->text);
 	} else if (reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_WRITTEN) {
-		lose(contender, ERR_INVALID, "the node answers something else");
+		lose(contender, ERR_INVALID, "unexpected response from the node");
 	} else {
 		contender->token = reply->response->written->version;
 		look(contender, NULL);
@@ -335,7 +335,7 @@ static void give_up(struct clusterd_contender *contender)
 {
 	contender->changed = NULL;
 	if (!contender->lost)
-		lose(contender, ERR_EXPIRED, "it was given up");
+		lose(contender, ERR_EXPIRED, "it was released");
 }
 
 /* Of a call that has blocked on it. */
@@ -351,13 +351,13 @@ static void explain_waiting(const struct clusterd_contender *contender, struct e
 	const struct link *link = contender->client->link;
 	int size = (int)strlen(contender->directory) - 1;
 	if (contender->token != 0)
-		error_set(ret_error, ERR_TIMEOUT, "%.*s is held by others, and the time to wait for it is out", size,
+		error_set(ret_error, ERR_TIMEOUT, "timed out waiting for %.*s, which is held by another client", size,
 		          contender->directory);
 	else if (link_failure(link)->code != 0)
-		error_set(ret_error, ERR_TIMEOUT, "nobody could be asked for %.*s: %s", size, contender->directory,
+		error_set(ret_error, ERR_TIMEOUT, "cannot reach a node to acquire %.*s: %s", size, contender->directory,
 		          link_failure(link)->text);
 	else
-		error_set(ret_error, ERR_TIMEOUT, "no answer from %s in time", link_address(link));
+		error_set(ret_error, ERR_TIMEOUT, "timed out waiting for %s", link_address(link));
 }
 
 int clusterd_contender_wait(struct clusterd_contender *contender, uint64_t *ret_token, int timeout_ms,
@@ -465,7 +465,7 @@ static int find_leader(struct clusterd_client *client, const char *name, struct 
 			clusterd_reply_destroy(reply);
 	} while (code == 0 && leader->after != NULL);
 	if (code == 0 && leader->token == 0) {
-		error_set(&failure, ERR_NOT_FOUND, "nobody leads in %s", name);
+		error_set(&failure, ERR_NOT_FOUND, "election %s has no leader", name);
 		code = client_say(error, &failure);
 	}
 	mem_free(directory);

@@ -170,7 +170,7 @@ static void take_kept(void *context, struct clusterd_reply *reply, const struct 
 	} else if (error != NULL && error->code == ERR_NOT_FOUND && !lease->announced) {
 		grant(lease);
 	} else if (error != NULL && error->code == ERR_NOT_FOUND) {
-		lose(lease, ERR_EXPIRED, "the lease has ended");
+		lose(lease, ERR_EXPIRED, "the lease has expired or was revoked");
 	} else if (error != NULL && request_may_pass(error->code)) {
 		/* Time has gone by: another node is to answer now, whatever becomes of this one. */
 		requests_move_late(lease->client, lease->asked, error);
@@ -195,7 +195,7 @@ static void time_has_come(void *context)
 {
 	struct clusterd_lease *lease = context;
 	if (lease->announced && lease->client->base.now >= lost_at(lease))
-		lose(lease, ERR_EXPIRED, "no keep-alive of the lease was answered in time");
+		lose(lease, ERR_EXPIRED, "the lease could not be renewed in time");
 	else if (lease->request == NULL)
 		keep(lease);
 	else

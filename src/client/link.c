@@ -73,7 +73,7 @@ struct link {
 static int add_address(struct link_base *base, const char *text, size_t size, struct error *error)
 {
 	if (base->address_count == LINK_ADDRESSES_MAX)
-		return error_set(error, ERR_LIMIT, "there are more than %d addresses", LINK_ADDRESSES_MAX);
+		return error_set(error, ERR_LIMIT, "too many addresses (limit %d)", LINK_ADDRESSES_MAX);
 	char *address = mem_format("%.*s", (int)size, text);
 	base->addresses[base->address_count++] = address;
 	return address_is_file(address) ? 0 : address_check(address, error);
@@ -89,7 +89,7 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
 	base->name = mem_string(name);
 	base->token = mem_string(token);
 	if (strlen(name) > CONNECTION_NAME_MAX)
-		return error_set(error, ERR_LIMIT, "the name of the program has more than %d bytes",
+		return error_set(error, ERR_LIMIT, "the program name is longer than %d bytes",
 		                 CONNECTION_NAME_MAX);
 	if (strchr(addresses, ',') == NULL || access(addresses, F_OK) == 0) {
 		code = add_address(base, addresses, strlen(addresses), error);
@@ -101,13 +101,13 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
 			at += size;
 		}
 		if (code == 0 && base->address_count == 0)
-			code = error_set(error, ERR_INVALID, "\"%s\" has no address", addresses);
+			code = error_set(error, ERR_INVALID, "\"%s\" contains no address", addresses);
 	}
 	if (code != 0)
 		return code;
 	base->epoll = epoll_create1(EPOLL_CLOEXEC);
 	if (base->epoll < 0)
-		return error_set(error, ERR_IO, "the system gives no descriptor for epoll: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot create an epoll descriptor: %s", strerror(errno));
 	return 0;
 }
 
@@ -196,8 +196,8 @@ static bool next_address(struct link *link)
 static void refused(struct link *link, const char *text)
 {
 	char *own = link->shows_own ? secret_file_own() : NULL;
-	error_set(&link->failure, ERR_DENIED, "the node at %s refuses: %s%s%s", link_address(link), text,
-	          own != NULL ? "; when none is named, it is that of " : "", own != NULL ? own : "");
+	error_set(&link->failure, ERR_DENIED, "the node at %s refused the connection: %s%s%s", link_address(link), text,
+	          own != NULL ? "; the default token is derived from " : "", own != NULL ? own : "");
 	mem_free(own);
 }
 
@@ -210,11 +210,11 @@ static void failed(struct link *link, int code, const char *text)
 	else if (code == ERR_DENIED)
 		refused(link, text);
 	else if (code == ERR_TIMEOUT)
-		error_set(&link->failure, ERR_CLOSED, "%s did not answer in time", address);
+		error_set(&link->failure, ERR_CLOSED, "timed out waiting for %s", address);
 	else if (code == ERR_CONFLICT)
-		error_set(&link->failure, ERR_CLOSED, "the node at %s is of another cluster: %s", address, text);
+		error_set(&link->failure, ERR_CLOSED, "the node at %s belongs to another cluster: %s", address, text);
 	else
-		error_set(&link->failure, code == ERR_VERSION ? code : ERR_CLOSED, "no node answers at %s: %s", address,
+		error_set(&link->failure, code == ERR_VERSION ? code : ERR_CLOSED, "cannot connect to a node at %s: %s", address,
 		          text);
 	disconnect(link);
 	timers_set(&link->base->timers, &link->timer, MSEC_NEVER);
@@ -335,7 +335,7 @@ static void try_choices(struct link *link, int last_errno)
 		last_errno = errno;
 		hang_up(link);
 	}
-	failed(link, ERR_CLOSED, last_errno == EAGAIN ? "it has too many connections waiting" : strerror(last_errno));
+	failed(link, ERR_CLOSED, last_errno == EAGAIN ? "its listen backlog is full" : strerror(last_errno));
 }
 
 static void dial(struct link *link)
@@ -426,7 +426,7 @@ static void time_is_out(void *context)
 			link->heard = now; /* from here on its answer is waited for */
 			listen_for(link);
 		} else {
-			failed(link, ERR_CLOSED, "it is silent");
+			failed(link, ERR_CLOSED, "the node stopped responding");
 		}
 		break;
 	}
@@ -503,7 +503,7 @@ static void readable(struct link *link)
 		if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
 			return;
 		if (got <= 0) {
-			failed(link, ERR_CLOSED, got == 0 ? "the other side closed it" : strerror(errno));
+			failed(link, ERR_CLOSED, got == 0 ? "closed by the remote side" : strerror(errno));
 			return;
 		}
 		link->input.size += (size_t)got;

@@ -43,7 +43,7 @@ static bool has_told(struct watcher *watcher, const struct clusterd_reply *reply
 		return false;
 	struct slice told = buffer_slice(&reply->payload);
 	if (reply->response->text->seen == 0)
-		error_set(&failure, ERR_UNSUPPORTED, "this node is an older one, which cannot be followed");
+		error_set(&failure, ERR_UNSUPPORTED, "this node runs an older version that cannot report changes; upgrade it");
 	else if (json_check(told, &failure) == 0 && json_kind(told) != kind)
 		request_unexpected(&failure);
 	if (failure.code != 0) {
@@ -230,12 +230,12 @@ static int pick(const struct clusterd_member_watch *watch, const char *level_nam
 			nodes[live++] = (struct selector_node){member->id, slice_of(member->datacenter)};
 	}
 	if (selector_level_parse(slice_of(level_name), &level) != 0)
-		code = error_set(error, ERR_INVALID, "a level is one, two, three, quorum, local_quorum, each_quorum or all, not \"%s\"",
+		code = error_set(error, ERR_INVALID, "invalid level \"%s\"; use one, two, three, quorum, local_quorum, each_quorum or all",
 		                 level_name);
 	else if (local == NULL)
-		code = error_set(error, ERR_NOT_FOUND, "there is no member %s", local_name);
+		code = error_set(error, ERR_NOT_FOUND, "no member named %s", local_name);
 	else if (getrandom(&random, sizeof random, 0) != (ssize_t)sizeof random)
-		code = error_set(error, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+		code = error_set(error, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
 	else
 		code = selector_pick(level, local->id, slice_of(local->datacenter), nodes, live, &random, ret_ids, ret_count, NULL, error);
 	mem_free(nodes);

@@ -16,7 +16,7 @@ static void request_free(struct clusterd_request *request);
 
 int request_unexpected(struct error *error)
 {
-	return error_set(error, ERR_INVALID, "the node has answered something else than was asked");
+	return error_set(error, ERR_INVALID, "unexpected response from the node");
 }
 
 /* --- replies ------------------------------------------------------------------------------------------------------- */
@@ -162,7 +162,7 @@ static void give_up(struct clusterd_request *request)
 	if (request->stream == 0 && !link_is_open(link) && failure->code != 0)
 		request->why = *failure;
 	else if (request->stream != 0 || request->why.code == 0)
-		error_set(&request->why, ERR_TIMEOUT, "no answer from %s in time", link_address(link));
+		error_set(&request->why, ERR_TIMEOUT, "timed out waiting for %s", link_address(link));
 	if (request->changes && request->sends != 0)
 		request->why.code = ERR_TIMEOUT; /* whatever stands in the way now: it may have been carried out before */
 	doom(request);
@@ -459,7 +459,7 @@ void requests_take_frame(struct clusterd_client *client, const struct frame *fra
 		return;
 	struct clusterd_reply *reply = reply_unpack(frame, &error);
 	if (reply == NULL) {
-		error_prefix(&error, "%s has sent what is no answer", link_address(client->link));
+		error_prefix(&error, "malformed response from %s", link_address(client->link));
 		requests_move(client, &error);
 		return;
 	}
@@ -488,7 +488,7 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 		message->consistency = client->consistency;
 	if (!message_fits(FRAME_REQUEST, &message->base, payload)) {
 		error_set(&request->why, ERR_LIMIT,
-		          "the request is larger than a frame (%u bytes, %u of them without the value)", FRAME_SIZE_MAX,
+		          "the request is too large (limit %u bytes, or %u bytes excluding the value)", FRAME_SIZE_MAX,
 		          FRAME_MESSAGE_MAX);
 		doom(request);
 		return request;
@@ -499,7 +499,7 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 	/* A node that cannot read it hangs up, and so would each that it is sent to after that, with all else that was asked. */
 	int code = message_check(&clusterd__wire__request__descriptor, buffer_slice(&request->body), &request->why);
 	if (code == 0 && session->ended)
-		code = error_set(&request->why, ERR_EXPIRED, "the session has ended");
+		code = error_set(&request->why, ERR_EXPIRED, "the session has expired or was closed");
 	if (code != 0)
 		doom(request);
 	else

@@ -99,7 +99,7 @@ int selector_pick(enum selector_level level, uint64_t local_id, struct slice loc
                   size_t *ret_count, struct selector_shortage *ret_shortage, struct error *error)
 {
 	if ((unsigned)level >= SELECTOR_LEVEL_END)
-		return error_set(error, ERR_INVALID, "there is no consistency level %d", (int)level);
+		return error_set(error, ERR_INVALID, "invalid consistency level %d", (int)level);
 	struct candidate *candidates = mem_array(count + 1, sizeof *candidates);
 	size_t live = draw(nodes, count, local_id, local_datacenter, random, candidates);
 	size_t required = 0;
@@ -124,7 +124,7 @@ int selector_pick(enum selector_level level, uint64_t local_id, struct slice loc
 	if (required > live) {
 		if (ret_shortage != NULL)
 			*ret_shortage = (struct selector_shortage){.live = live, .required = required};
-		code = error_set(error, ERR_BUSY, "level %s needs %zu other nodes, %zu are live", level_names[level],
+		code = error_set(error, ERR_BUSY, "level %s needs %zu other nodes, but only %zu are alive", level_names[level],
 		                 required, live);
 	} else if (level == SELECTOR_LOCAL_QUORUM || level == SELECTOR_EACH_QUORUM) {
 		rank(candidates, live);

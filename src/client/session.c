@@ -28,7 +28,7 @@ static void take_kept(void *context, struct clusterd_reply *reply, const struct 
 	if (error == NULL && reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_OPENED) {
 		timers_set(&base->timers, &session->timer, base->now + session->ttl / 3);
 	} else if (error != NULL && error->code == ERR_EXPIRED) {
-		error_set(&why, ERR_EXPIRED, "the session has ended, and with it all that it owned");
+		error_set(&why, ERR_EXPIRED, "the session has expired; everything it owned was released");
 		end(session, &why);
 	} else if (error != NULL && request_may_pass(error->code)) {
 		/* Time has gone by: another node is to answer now, whatever becomes of this one. */

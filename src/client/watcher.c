@@ -31,7 +31,7 @@ bool watcher_has(struct watcher *watcher, const struct clusterd_reply *reply, co
 	struct clusterd_error why;
 	watcher->request = NULL;
 	if (watcher->kind->counts && watcher->clusters_left != watcher->client->base.clusters_left) {
-		error_set(&unexpected, ERR_COMPACTED, "the nodes are of another cluster now: what was watched is not there any more");
+		error_set(&unexpected, ERR_COMPACTED, "the nodes now belong to a different cluster; the watch cannot be resumed");
 		client_say(&why, &unexpected);
 		watcher->kind->end(watcher, &why);
 		return false;

@@ -103,7 +103,7 @@ static void call_end(struct clusterd_call *call, struct slice value, bool failed
 		return;
 	buffer_clear(&call->value);
 	buffer_clear(&call->metadata);
-	buffer_append_string(&call->value, "the result is larger than a frame (16 MiB)");
+	buffer_append_string(&call->value, "the result is too large (limit 16 MiB)");
 	call->failed = call->final = true;
 	send_result(call);
 }
@@ -321,9 +321,9 @@ static int check(const struct clusterd_worker_options *options, struct error *er
 {
 	if (options->offer_count == 0 || options->called == NULL)
 		return error_set(error, ERR_INVALID,
-		                 "a worker offers at least one process, and has a function for its calls");
+		                 "a worker requires at least one process and a call callback");
 	if (options->credit == 0 || options->credit > CREDIT_MAX)
-		return error_set(error, ERR_LIMIT, "a worker takes 1 to %d calls at once, not %u", CREDIT_MAX,
+		return error_set(error, ERR_LIMIT, "a worker must accept 1 to %d concurrent calls, not %u", CREDIT_MAX,
 		                 options->credit);
 	return 0;
 }
@@ -337,7 +337,7 @@ int clusterd_worker_create(struct clusterd_client *client, const struct clusterd
 	memcpy(&known, options, options->size < sizeof known ? options->size : sizeof known);
 	int code = check(&known, &failure);
 	if (code == 0 && (getrandom(&id, sizeof id, 0) != (ssize_t)sizeof id || id == 0))
-		error_set(&failure, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+		error_set(&failure, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
 	if (failure.code != 0)
 		return client_say(error, &failure);
 	struct clusterd_worker *worker = mem_zero(sizeof *worker);
@@ -392,10 +392,10 @@ int clusterd_worker_drain(struct clusterd_worker *worker, int timeout_ms, struct
 	int code = client_turn_until(worker->client, &worker->empty, client_deadline(worker->client, timeout_ms),
 	                             &failure);
 	if (code == ERR_TIMEOUT)
-		error_set(&failure, code, "%zu calls were not answered, and %zu results not taken, in time",
+		error_set(&failure, code, "timed out with %zu calls unfinished and %zu results unacknowledged",
 		          clusterd_worker_calls(worker), clusterd_worker_results(worker));
 	else if (code == 0 && worker->destroyed)
-		code = error_set(&failure, ERR_CONFLICT, "the worker was destroyed meanwhile");
+		code = error_set(&failure, ERR_CONFLICT, "the worker was destroyed while waiting");
 	release(worker);
 	return code != 0 ? client_say(error, &failure) : 0;
 }

@@ -93,22 +93,22 @@ int zone_parse(struct slice file, struct zone **ret_zone, struct error *error)
 {
 	struct counts counts;
 	if (file.size > ZONE_SIZE_MAX)
-		return error_set(error, ERR_LIMIT, "a file of a time zone has at most %u bytes, not %zu", ZONE_SIZE_MAX,
+		return error_set(error, ERR_LIMIT, "the time zone file is too large (limit %u bytes, got %zu)", ZONE_SIZE_MAX,
 		                 file.size);
 	/* The first block has times of 32 bits, and is skipped. */
 	if (!read_header(file, 0, 4, &counts))
-		return error_set(error, ERR_INVALID, "this is no file of a time zone, or one of the first version");
+		return error_set(error, ERR_INVALID, "not a time zone file (TZif version 2 or later)");
 	size_t second = HEADER_SIZE + block_size(&counts, 4);
 	if (!read_header(file, second, 8, &counts) || counts.types == 0)
-		return error_set(error, ERR_INVALID, "this file of a time zone is cut, or damaged");
+		return error_set(error, ERR_INVALID, "the time zone file is truncated or damaged");
 	if (counts.leaps != 0)
-		return error_set(error, ERR_INVALID, "this time zone counts leap seconds");
+		return error_set(error, ERR_INVALID, "time zones with leap seconds are not supported");
 	struct zone *zone = mem_zero(sizeof *zone);
 	size_t rest = second + HEADER_SIZE + block_size(&counts, 8);
 	if (!read_changes(file, second + HEADER_SIZE, &counts, zone) ||
 	    !read_rule((struct slice){file.data + rest, file.size - rest}, zone)) {
 		zone_destroy(zone);
-		return error_set(error, ERR_INVALID, "this file of a time zone is damaged");
+		return error_set(error, ERR_INVALID, "the time zone file is damaged");
 	}
 	*ret_zone = zone;
 	return 0;

@@ -54,7 +54,7 @@ int desk_create(struct loop *loop, struct allocations *allocations, desk_answer 
 	int code = jobs_create("desk", &desk->jobs);
 	if (code != 0) {
 		desk_destroy(desk);
-		return error_set(error, code, "the desk's thread cannot be started");
+		return error_set(error, code, "cannot start the task log thread");
 	}
 	desk->watch = loop_watch_create(loop, jobs_descriptor(desk->jobs), jobs_ready, desk);
 	loop_watch_set(desk->watch, true, false);
@@ -197,7 +197,7 @@ int desk_ask(struct desk *desk, uint64_t connection, uint32_t stream, const Clus
 		return 0;
 	}
 	struct errand *errand = errand_create(desk, connection, stream, refused_run, refused_done);
-	errand->code = error_set(&errand->error, ERR_UNSUPPORTED, "this node does not know this request");
+	errand->code = error_set(&errand->error, ERR_UNSUPPORTED, "this node does not support this request");
 	send(desk, errand);
 	return 0;
 }

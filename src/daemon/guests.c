@@ -170,7 +170,7 @@ static int read_environment(int pid, struct arena *arena, const char *const **re
 		size = read(file, buffer_reserve(&text, 65536), 65536);
 		text.size += size > 0 ? (size_t)size : 0;
 	}
-	int code = file >= 0 && size == 0 ? 0 : error_set(error, ERR_CONFLICT, "the task has just ended");
+	int code = file >= 0 && size == 0 ? 0 : error_set(error, ERR_CONFLICT, "the task has just exited");
 	if (file >= 0)
 		close(file);
 	const char *copy = arena_string(arena, buffer_slice(&text));
@@ -273,11 +273,11 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 		return;
 	}
 	if (guest != NULL || body->exec == 0)
-		error_set(&error, ERR_INVALID, "this number cannot be used");
+		error_set(&error, ERR_INVALID, "the exec session id is invalid or already in use");
 	else if (body->n_argv == 0 || body->n_argv > WORDS_MAX)
-		error_set(&error, ERR_LIMIT, "a command has 1 to %u words, not %zu", WORDS_MAX, body->n_argv);
+		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX, body->n_argv);
 	else if (HASH_COUNT(guests->all) >= GUESTS_MAX)
-		error_set(&error, ERR_LIMIT, "%u commands run beside tasks on this node already, the limit", GUESTS_MAX);
+		error_set(&error, ERR_LIMIT, "too many exec sessions on this node (limit %u)", GUESTS_MAX);
 	if (error.code != 0) {
 		refuse(guests, connection, stream, &error);
 		return;
@@ -321,7 +321,7 @@ static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, c
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
 	if (guest == NULL || guest->connection != connection) {
-		error_set(&error, ERR_NOT_FOUND, "the command is not there any more: nobody has asked for it in time");
+		error_set(&error, ERR_NOT_FOUND, "the exec session no longer exists: the client did not poll it in time");
 		refuse(guests, connection, stream, &error);
 		return;
 	}

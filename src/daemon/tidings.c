@@ -16,9 +16,9 @@ void tidings_turn(struct tidings *tidings, const struct node *node)
 	if (leader != 0 && node_leader_name(node)[0] == '\0')
 		return; /* it has yet to be heard of */
 	if (leader != 0)
-		log_write(LOG_INFO, "cluster", "%s leads, term %" PRIu64, node_leader_name(node), term);
+		log_write(LOG_INFO, "cluster", "%s is the leader, term %" PRIu64, node_leader_name(node), term);
 	else
-		log_write(LOG_INFO, "cluster", "nobody leads any more, term %" PRIu64, term);
+		log_write(LOG_INFO, "cluster", "leader lost, term %" PRIu64, term);
 	tidings->leader = leader;
 	tidings->term = term;
 }
@@ -45,7 +45,7 @@ void tidings_look(struct tidings *tidings, const struct node *node, msec now)
 		tidings->told = problem;
 		tidings->told_at = now;
 	} else if (!troubled && tidings->told.code != 0) {
-		log_write(LOG_INFO, "cluster", "all is well again");
+		log_write(LOG_INFO, "cluster", "the node is healthy again");
 		tidings->told = (struct error){0};
 	}
 	tidings->troubled = troubled;

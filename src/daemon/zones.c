@@ -64,7 +64,7 @@ static int read_zone(const struct zones *zones, struct slice name, struct zone *
 	mem_free(path);
 	if (code == 0)
 		return 0;
-	return error_set(error, code, "%s does not know the time zone %.*s: %s", zones->directory, SLICE_ARGS(name),
+	return error_set(error, code, "%s has no usable time zone %.*s: %s", zones->directory, SLICE_ARGS(name),
 	                 cause.text);
 }
 
@@ -73,7 +73,7 @@ int zones_find(struct zones *zones, struct slice name, struct timetable_zone *re
 	struct known *known;
 	struct zone *zone;
 	if (!is_plain(name))
-		return error_set(error, ERR_NOT_FOUND, "%.*s is no name of a time zone", SLICE_ARGS(name));
+		return error_set(error, ERR_NOT_FOUND, "%.*s is not a valid time zone name", SLICE_ARGS(name));
 	HASH_FIND(hh, zones->known, name.data, name.size, known);
 	if (known == NULL) {
 		int code = read_zone(zones, name, &zone, error);

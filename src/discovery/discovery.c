@@ -45,7 +45,7 @@ static void changed(void *context)
 	if (places_equal(&all, &discovery->told))
 		return;
 	if (all.left_out > 0 && discovery->told.left_out == 0)
-		log_write(LOG_WARNING, "discovery", "%zu addresses were found, %d of them are used", all.count + all.left_out, PLACES_MAX);
+		log_write(LOG_WARNING, "discovery", "found %zu addresses; using only %d", all.count + all.left_out, PLACES_MAX);
 	discovery->told = all;
 	discovery->found(discovery->context, &all);
 }
@@ -54,7 +54,7 @@ int discovery_create(struct loop *loop, const struct discovery_options *options,
                      struct discovery **ret_discovery, struct error *error)
 {
 	int code = options->source_count > DISCOVERY_SOURCES_MAX
-	                   ? error_set(error, ERR_LIMIT, "more than %d addresses to join by", DISCOVERY_SOURCES_MAX)
+	                   ? error_set(error, ERR_LIMIT, "too many --join addresses (limit %d)", DISCOVERY_SOURCES_MAX)
 	                   : 0;
 	for (size_t i = 0; i < options->source_count && code == 0; i++)
 		code = discovery_check(options->sources[i], error);

@@ -18,7 +18,7 @@ struct reading {
 
 static int check(const char *text, struct error *error)
 {
-	return text[0] != '\0' ? 0 : error_set(error, ERR_INVALID, "\"file:\" is to be followed by a path");
+	return text[0] != '\0' ? 0 : error_set(error, ERR_INVALID, "\"file:\" must be followed by a path");
 }
 
 static void read_file(struct job *job)

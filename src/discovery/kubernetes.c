@@ -57,7 +57,7 @@ static int take_name(const char **at, const char *ends, const char *what, char r
 {
 	size_t size = strcspn(*at, ends);
 	if (size == 0 || size > KUBERNETES_NAME_MAX || strspn(*at, "abcdefghijklmnopqrstuvwxyz0123456789-") < size)
-		return error_set(error, ERR_INVALID, "\"%.*s\" is not the name of a %s: up to %d small letters, digits and -",
+		return error_set(error, ERR_INVALID, "\"%.*s\" is not a valid %s name: use up to %d lowercase letters, digits and hyphens",
 		                 size < 100 ? (int)size : 100, *at, what, KUBERNETES_NAME_MAX);
 	memcpy(ret_name, *at, size);
 	ret_name[size] = '\0';
@@ -79,7 +79,7 @@ static int parse(const char *text, struct kubernetes *ret, struct error *error)
 	}
 	bool number = ret->port[0] != '\0' && ret->port[strspn(ret->port, "0123456789")] == '\0';
 	if (code == 0 && number && (strlen(ret->port) > 5 || strtoul(ret->port, NULL, 10) - 1 >= UINT16_MAX))
-		code = error_set(error, ERR_INVALID, "port %s is not from 1 to 65535", ret->port);
+		code = error_set(error, ERR_INVALID, "port %s must be between 1 and 65535", ret->port);
 	return code;
 }
 
@@ -107,7 +107,7 @@ static int read_part(const struct pod *pod, const char *name, size_t size_max, s
 	int code = whole_file_read(path, size_max, out, error);
 	trim(out);
 	if (code == 0 && (out->size == 0 || memchr(out->data, '\0', out->size) != NULL))
-		code = error_set(error, ERR_INVALID, "%s is not what it should be: it is empty, or no text", path);
+		code = error_set(error, ERR_INVALID, "%s is empty or not a text file", path);
 	mem_free(path);
 	return code;
 }
@@ -129,8 +129,9 @@ static void look_at_pod(struct job *job)
 	struct pod *pod = (struct pod *)job;
 	struct error *error = &pod->error;
 	if (pod->host_port == NULL) {
-		error_set(error, ERR_NOT_FOUND, "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not in the environment, as "
-		          "they are in a pod");
+		error_set(error, ERR_NOT_FOUND,
+		          "KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set; k8s: discovery must run in a "
+		          "pod");
 		return;
 	}
 	int code = read_part(pod, "token", KUBERNETES_TOKEN_MAX, &pod->token, error);
@@ -141,7 +142,7 @@ static void look_at_pod(struct job *job)
 	if (code == 0)
 		code = address_resolve(pod->host_port, false, pod->addresses, &pod->address_count, error);
 	if (code == 0 && pod->address_count == 0)
-		error_set(error, ERR_NOT_FOUND, "address \"%s\": no addresses", pod->host_port);
+		error_set(error, ERR_NOT_FOUND, "cannot resolve \"%s\": no addresses found", pod->host_port);
 }
 
 static void drop(struct job *job)
@@ -198,7 +199,7 @@ static void ask(struct kubernetes *kubernetes)
 	int code = https_get(kubernetes->source->loop, &request, answered, kubernetes, &kubernetes->https, &kubernetes->error);
 	mem_free(path);
 	if (code != 0) {
-		error_prefix(&kubernetes->error, "asking %s", kubernetes->host_port);
+		error_prefix(&kubernetes->error, "querying %s", kubernetes->host_port);
 		failed(kubernetes);
 	}
 }
@@ -208,7 +209,7 @@ static void refused(struct kubernetes *kubernetes, int status, struct slice body
 	struct buffer message = BUFFER_EMPTY;
 	slices_message(body, &message);
 	error_set(&kubernetes->error, status == 401 || status == 403 ? ERR_DENIED : status == 404 ? ERR_NOT_FOUND : ERR_CLOSED,
-	          "%s answers %d for %s%s%.*s", kubernetes->host_port, status,
+	          "%s returned HTTP %d for %s%s%.*s", kubernetes->host_port, status,
 	          kubernetes->endpoints ? "endpoints" : "endpointslices", message.size > 0 ? ": " : "",
 	          message.size < KUBERNETES_MESSAGE_MAX ? (int)message.size : KUBERNETES_MESSAGE_MAX,
 	          message.size > 0 ? message.data : "");
@@ -222,7 +223,7 @@ static void answered(void *context, int status, struct slice body, const struct 
 	struct places places;
 	if (error != NULL) {
 		kubernetes->error = *error;
-		error_prefix(&kubernetes->error, "asking %s", kubernetes->host_port);
+		error_prefix(&kubernetes->error, "querying %s", kubernetes->host_port);
 		failed(kubernetes);
 		return;
 	}
@@ -238,7 +239,7 @@ static void answered(void *context, int status, struct slice body, const struct 
 		return;
 	}
 	if ((kubernetes->endpoints ? endpoints_read : slices_read)(body, kubernetes->port, &places, &kubernetes->error) != 0) {
-		error_prefix(&kubernetes->error, "asking %s for %s", kubernetes->host_port,
+		error_prefix(&kubernetes->error, "querying %s for %s", kubernetes->host_port,
 		             kubernetes->endpoints ? "endpoints" : "endpointslices");
 		failed(kubernetes);
 		return;

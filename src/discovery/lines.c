@@ -25,7 +25,7 @@ static int read_line(struct slice line, size_t number, struct places *places, st
 	int length = snprintf(text, sizeof text, "%.*s", SLICE_ARGS(line));
 	if ((size_t)length != line.size || (size_t)length >= sizeof text || !address_parse(text, &address))
 		return error_set(error, ERR_INVALID,
-		                 "line %zu is \"%.*s\", not IP:PORT (for a name, there is --join dns:NAME:PORT)", number,
+		                 "line %zu is \"%.*s\", not IP:PORT (for a host name, use --join dns:NAME:PORT)", number,
 		                 line.size < 60 ? (int)line.size : 60, line.data);
 	places_add(places, &address, SLICE(""), false);
 	return 0;

@@ -23,7 +23,7 @@ static void look_up(struct job *job)
 	struct lookup *lookup = (struct lookup *)job;
 	if (address_resolve_many(lookup->text, false, lookup->addresses, PLACES_MAX, &lookup->count, &lookup->error) == 0 &&
 	    lookup->count == 0)
-		error_set(&lookup->error, ERR_NOT_FOUND, "address \"%s\": no addresses", lookup->text);
+		error_set(&lookup->error, ERR_NOT_FOUND, "cannot resolve \"%s\": no addresses found", lookup->text);
 }
 
 static void drop(struct job *job)

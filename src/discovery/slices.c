@@ -31,9 +31,9 @@ static bool object_begins(struct slice json, struct error *error)
 {
 	int code = json_check(json, error);
 	if (code != 0)
-		error_prefix(error, "the answer is not JSON");
+		error_prefix(error, "the response is not JSON");
 	else if (json_kind(json_trim(json)) != JSON_OBJECT)
-		error_set(error, ERR_INVALID, "the answer is no object");
+		error_set(error, ERR_INVALID, "the response is not a JSON object");
 	else
 		return true;
 	return false;
@@ -91,7 +91,7 @@ static int choose_port(struct slice owner, const char *wanted, struct port *ret_
 			look_at_port(entry, wanted, by_number, &port);
 	}
 	if (port.number == 0 && wanted[0] != '\0' && !by_number)
-		return error_set(error, ERR_NOT_FOUND, "no TCP port is called %s", wanted);
+		return error_set(error, ERR_NOT_FOUND, "no TCP port named %s", wanted);
 	if (port.number == 0)
 		port.number = by_number ? (uint16_t)strtoul(wanted, NULL, 10) : SLICES_PORT;
 	*ret_port = port;
@@ -112,7 +112,7 @@ static int add(struct places *places, struct slice number, struct slice owner, c
 	const char *ip = buffer_string(&plain);
 	int length = snprintf(text, sizeof text, strchr(ip, ':') != NULL ? "[%s]:%u" : "%s:%u", ip, port->number);
 	if ((size_t)length >= sizeof text || plain.size != strlen(ip) || !address_parse(text, &address))
-		code = error_set(error, ERR_INVALID, "the answer has \"%.60s\" for an address", ip);
+		code = error_set(error, ERR_INVALID, "invalid address \"%.60s\" in the response", ip);
 	if (code == 0 && member(owner, "targetRef", JSON_OBJECT, &target))
 		text_of(target, "uid", &plain);
 	else
@@ -132,7 +132,7 @@ static int read_endpoint(struct slice endpoint, const struct port *port, struct 
 	struct slice key;
 	struct slice first;
 	if (json_kind(endpoint) != JSON_OBJECT)
-		return error_set(error, ERR_INVALID, "an endpoint is no object");
+		return error_set(error, ERR_INVALID, "an endpoint is not an object");
 	if (member(endpoint, "conditions", JSON_OBJECT, &value) && member(value, "ready", JSON_FALSE, &first))
 		return 0;
 	if (!member(endpoint, "addresses", JSON_ARRAY, &value))
@@ -141,7 +141,7 @@ static int read_endpoint(struct slice endpoint, const struct port *port, struct 
 	if (!json_next(&iterator, &key, &first))
 		return 0;
 	if (json_kind(first) != JSON_STRING)
-		return error_set(error, ERR_INVALID, "an address is no text");
+		return error_set(error, ERR_INVALID, "an address is not a string");
 	return add(places, first, endpoint, port, error);
 }
 
@@ -153,7 +153,7 @@ static int read_slice(struct slice slice, const char *port, struct places *place
 	struct slice endpoint;
 	struct port chosen;
 	if (json_kind(slice) != JSON_OBJECT)
-		return error_set(error, ERR_INVALID, "a slice is no object");
+		return error_set(error, ERR_INVALID, "an EndpointSlice is not an object");
 	if (text_is(slice, "addressType", "FQDN") || !member(slice, "endpoints", JSON_ARRAY, &endpoints) || json_count(endpoints) == 0)
 		return 0;
 	int code = choose_port(slice, port, &chosen, error);
@@ -172,7 +172,7 @@ static int read_subset(struct slice subset, const char *port, struct places *pla
 	struct slice number;
 	struct port chosen;
 	if (json_kind(subset) != JSON_OBJECT)
-		return error_set(error, ERR_INVALID, "a subset is no object");
+		return error_set(error, ERR_INVALID, "a subset is not an object");
 	if (!member(subset, "addresses", JSON_ARRAY, &addresses) || json_count(addresses) == 0)
 		return 0;
 	int code = choose_port(subset, port, &chosen, error);
@@ -209,7 +209,7 @@ int slices_read(struct slice json, const char *port, struct places *ret_places, 
 	if (!object_begins(json, &why))
 		code = why.code;
 	else if (!member(json_trim(json), "items", JSON_ARRAY, &items))
-		code = error_set(&why, ERR_INVALID, "the answer has no items: it is no list of EndpointSlices");
+		code = error_set(&why, ERR_INVALID, "the response is not a list of EndpointSlices: it has no items");
 	else
 		code = read_list(items, read_slice, port, ret_places, &why);
 	if (code != 0 && error != NULL)
@@ -225,7 +225,7 @@ int endpoints_read(struct slice json, const char *port, struct places *ret_place
 	if (!object_begins(json, &why))
 		code = why.code;
 	else if (!text_is(json_trim(json), "kind", "Endpoints"))
-		code = error_set(&why, ERR_INVALID, "the answer is not of the kind Endpoints");
+		code = error_set(&why, ERR_INVALID, "the response is not of kind Endpoints");
 	else if (member(json_trim(json), "subsets", JSON_ARRAY, &subsets))
 		code = read_list(subsets, read_subset, port, ret_places, &why);
 	else

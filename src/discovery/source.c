@@ -67,7 +67,7 @@ static int need_thread(struct source *source, struct error *error)
 	if (source->kind->drop == NULL)
 		return 0;
 	if (jobs_create("discovery", &source->jobs) != 0)
-		return error_set(error, ERR_IO, "the system gives no thread to look for \"%s\" with", source->spelled);
+		return error_set(error, ERR_IO, "cannot start the discovery thread for \"%s\"", source->spelled);
 	source->watch = loop_watch_create(source->loop, jobs_descriptor(source->jobs), jobs_ready, source);
 	loop_watch_set(source->watch, true, false);
 	return 0;
@@ -108,7 +108,7 @@ void source_found(struct source *source, const struct places *places)
 	assert(source->looking);
 	source->looking = false;
 	if (source->failures > 0)
-		log_write(LOG_INFO, "discovery", "%s: answers again, after %u looks that failed", source->spelled, source->failures);
+		log_write(LOG_INFO, "discovery", "%s: lookup succeeded after %u failures", source->spelled, source->failures);
 	source->failures = 0;
 	source->problem.code = 0;
 	look_again_in(source, source->kind->period);
@@ -126,7 +126,7 @@ void source_failed(struct source *source, const struct error *error)
 	source->errors++;
 	source->problem = *error;
 	if (source->failures == 0 || now - source->logged_at >= DISCOVERY_LOG_MS) {
-		log_write(LOG_WARNING, "discovery", "%s: %s; what was found before stays, %zu addresses (%" PRIu64 " looks failed)",
+		log_write(LOG_WARNING, "discovery", "%s: lookup failed: %s; keeping %zu known addresses (%" PRIu64 " failures so far)",
 		          source->spelled, error->text, source->places.count, source->errors);
 		source->logged_at = now;
 	}

@@ -15,14 +15,14 @@ static int read_all(int descriptor, const char *path, size_t size_max, struct bu
 	if (fstat(descriptor, &status) != 0)
 		return error_set(error, ERR_IO, "%s: %s", path, strerror(errno));
 	if (!S_ISREG(status.st_mode))
-		return error_set(error, ERR_INVALID, "%s is not a file", path);
+		return error_set(error, ERR_INVALID, "%s is not a regular file", path);
 	do {
 		got = read(descriptor, buffer_reserve(out, CHUNK), CHUNK);
 		if (got < 0)
 			return error_set(error, ERR_IO, "%s: %s", path, strerror(errno));
 		out->size += (size_t)got;
 		if (out->size > size_max)
-			return error_set(error, ERR_LIMIT, "%s has more than %zu bytes", path, size_max);
+			return error_set(error, ERR_LIMIT, "%s is larger than %zu bytes", path, size_max);
 	} while (got > 0);
 	return 0;
 }

@@ -29,7 +29,7 @@ msec clock_time(const struct clock *clock, msec wall, msec now);
 /* Looks which of both it is: often, and before clock_time. */
 void clock_turn(struct clock *clock, msec wall, msec now);
 /* A stamp came from elsewhere: later ones of this clock are above it. ERR_LIMIT: it is more than drift_ms ahead of the *physical*
- * clock; it is counted and changes nothing (PROTOCOL, 21). */
+ * clock; it is counted and changes nothing. */
 int clock_observe(struct clock *clock, uint64_t stamp, msec wall);
 /* A stamp that must be followed whatever the wall clock says: of an entry of the log. */
 void clock_raise(struct clock *clock, uint64_t stamp);

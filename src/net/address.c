@@ -44,13 +44,13 @@ static int split(const char *address, char ret_host[HOST_SIZE], const char **ret
 		size -= 2;
 	} else if (memchr(host, ':', size) != NULL) {
 		return error_set(error, ERR_INVALID,
-		                 "address \"%s\": an IPv6 address is written in brackets, [::1]:9189", address);
+		                 "address \"%s\": an IPv6 address must be in brackets, as in [::1]:9189", address);
 	}
 	if (size == 0)
 		return error_set(error, ERR_INVALID,
-		                 "address \"%s\" has no host; all addresses: 0.0.0.0:PORT or [::]:PORT", address);
+		                 "address \"%s\" has no host; for all interfaces, use 0.0.0.0:PORT or [::]:PORT", address);
 	if (size >= HOST_SIZE)
-		return error_set(error, ERR_INVALID, "the host of an address is %zu bytes long, the limit is %d", size,
+		return error_set(error, ERR_INVALID, "the host name is too long (%zu bytes, limit %d)", size,
 		                 HOST_SIZE - 1);
 	memcpy(ret_host, host, size);
 	ret_host[size] = '\0';
@@ -167,7 +167,7 @@ int address_of_file(const char *path, struct address_file *ret_file, struct addr
 	if (name_size == 0)
 		return error_set(error, ERR_INVALID, "address \"%s\" names a directory, not a socket", path);
 	if (directory_size >= sizeof directory || name_size >= sizeof file.name)
-		return error_set(error, ERR_LIMIT, "the path of a socket is longer than %zu bytes",
+		return error_set(error, ERR_LIMIT, "the socket path is longer than %zu bytes",
 		                 sizeof directory - 1);
 	memcpy(directory, path, directory_size);
 	directory[directory_size] = '\0';
@@ -182,7 +182,7 @@ int address_of_file(const char *path, struct address_file *ret_file, struct addr
 			snprintf(by_descriptor, sizeof by_descriptor, "/proc/self/fd/%d/%s", file.directory, file.name);
 		if ((size_t)size >= sizeof local->sun_path) {
 			close(file.directory);
-			return error_set(error, ERR_LIMIT, "the name of socket %s is longer than a socket's may be",
+			return error_set(error, ERR_LIMIT, "the file name of socket %s is too long",
 			                 path);
 		}
 		path = by_descriptor;

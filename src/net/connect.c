@@ -90,7 +90,7 @@ static void try_next(void *context)
 			return;
 	}
 	const char *reason =
-		dial->last_errno == EAGAIN ? "it has too many connections waiting" : strerror(dial->last_errno);
+		dial->last_errno == EAGAIN ? "its listen backlog is full" : strerror(dial->last_errno);
 	stream_not_connected(dial->stream, reason); /* destroys the dial */
 }
 

@@ -87,7 +87,7 @@ int datagram_open(struct loop *loop, const char *address, datagram_received *rec
 	for (; at < count && descriptor < 0; at++)
 		descriptor = open_at(&addresses[at]);
 	if (descriptor < 0)
-		return error_set(error, errno == EADDRINUSE ? ERR_EXISTS : ERR_IO, "cannot take datagrams on %s: %s", address,
+		return error_set(error, errno == EADDRINUSE ? ERR_EXISTS : ERR_IO, "cannot listen on %s (UDP): %s", address,
 		                 strerror(errno));
 	struct datagram_socket *socket = mem_zero(sizeof *socket);
 	socket->loop = loop;

@@ -50,7 +50,7 @@ static int trust(SSL_CTX *tls, struct slice authorities, struct error *error)
 	}
 	BIO_free(text);
 	ERR_clear_error(); /* the end of the text counts as one */
-	return count > 0 ? 0 : error_set(error, ERR_INVALID, "no certificate to trust (PEM) is in it");
+	return count > 0 ? 0 : error_set(error, ERR_INVALID, "no PEM CA certificate found");
 }
 
 static bool is_number(const char *host)
@@ -74,14 +74,14 @@ static int open_tls(struct https *https, const struct https_request *request, st
 {
 	https->tls = SSL_CTX_new(TLS_client_method());
 	if (https->tls == NULL || SSL_CTX_set_min_proto_version(https->tls, TLS1_2_VERSION) != 1)
-		return error_set(error, ERR_IO, "TLS cannot be had: %s", ERR_reason_error_string(ERR_get_error()));
+		return error_set(error, ERR_IO, "cannot initialize TLS: %s", ERR_reason_error_string(ERR_get_error()));
 	SSL_CTX_set_verify(https->tls, SSL_VERIFY_PEER, NULL);
 	int code = trust(https->tls, request->authorities, error);
 	if (code != 0)
 		return code;
 	https->session = SSL_new(https->tls);
 	if (https->session == NULL || !expect_host(https->session, request->host))
-		return error_set(error, ERR_INVALID, "\"%s\" is no host that a certificate can be for", request->host);
+		return error_set(error, ERR_INVALID, "\"%s\" is not a valid host name for certificate verification", request->host);
 	return 0;
 }
 
@@ -105,7 +105,7 @@ static void late(void *context)
 	struct https *https = context;
 	if (https->done.queued)
 		return;
-	error_set(&https->error, ERR_TIMEOUT, "no answer within %lld ms", (long long)https->timeout);
+	error_set(&https->error, ERR_TIMEOUT, "no response within %lld ms", (long long)https->timeout);
 	evhttp_connection_free(https->connection);
 	https->connection = NULL;
 	end(https);
@@ -116,14 +116,15 @@ static void failed(enum evhttp_request_error what, void *context)
 	struct https *https = context;
 	switch (what) {
 	case EVREQ_HTTP_DATA_TOO_LONG:
-		error_set(&https->error, ERR_LIMIT, "the answer is larger than %zu bytes, or its headers than %d", https->answer_max,
-		          HTTPS_HEADERS_MAX);
+		error_set(&https->error, ERR_LIMIT,
+		          "the response is too large (limit %zu bytes for the body, %d for the headers)",
+		          https->answer_max, HTTPS_HEADERS_MAX);
 		break;
 	case EVREQ_HTTP_INVALID_HEADER:
-		error_set(&https->error, ERR_INVALID, "the answer is not HTTP");
+		error_set(&https->error, ERR_INVALID, "the response is not HTTP");
 		break;
 	case EVREQ_HTTP_TIMEOUT:
-		error_set(&https->error, ERR_TIMEOUT, "no answer within %lld ms", (long long)https->timeout);
+		error_set(&https->error, ERR_TIMEOUT, "no response within %lld ms", (long long)https->timeout);
 		break;
 	case EVREQ_HTTP_EOF:
 	case EVREQ_HTTP_BUFFER_ERROR:
@@ -138,14 +139,14 @@ static void find_reason(struct https *https)
 	struct bufferevent *bytes = evhttp_connection_get_bufferevent(https->connection);
 	const char *reason = ERR_reason_error_string(bufferevent_get_openssl_error(bytes)); /* NULL: the system's, not of TLS */
 	if (verified != X509_V_OK)
-		error_set(&https->error, ERR_DENIED, "its certificate is not one to trust for %s: %s", https->host,
+		error_set(&https->error, ERR_DENIED, "certificate verification failed for %s: %s", https->host,
 		          X509_verify_cert_error_string(verified));
 	else if (reason != NULL)
 		error_set(&https->error, ERR_CLOSED, "TLS: %s", reason);
 	else if (SSL_is_init_finished(https->session))
-		error_set(&https->error, ERR_CLOSED, "the connection ended before the answer did");
+		error_set(&https->error, ERR_CLOSED, "the connection closed before the response was complete");
 	else
-		error_set(&https->error, ERR_CLOSED, "no connection: nobody listens there, or it ended before TLS was agreed on");
+		error_set(&https->error, ERR_CLOSED, "the connection was refused or closed before the TLS handshake finished");
 }
 
 static void answered(struct evhttp_request *request, void *context)
@@ -175,7 +176,7 @@ static int connect_to(struct https *https, const struct https_request *request, 
 		bufferevent_openssl_socket_new(loop_base(https->loop), -1, https->session, BUFFEREVENT_SSL_CONNECTING,
 		                               BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS);
 	if (bytes == NULL)
-		return error_set(error, ERR_IO, "no connection can be made");
+		return error_set(error, ERR_IO, "cannot create a connection");
 	/* A number: nothing is looked up. */
 	char *colon = strrchr(text, ':');
 	*colon = '\0';
@@ -185,7 +186,7 @@ static int connect_to(struct https *https, const struct https_request *request, 
 	mem_free(number);
 	if (https->connection == NULL) {
 		bufferevent_free(bytes);
-		return error_set(error, ERR_IO, "no connection can be made");
+		return error_set(error, ERR_IO, "cannot create a connection");
 	}
 	evhttp_connection_set_max_headers_size(https->connection, HTTPS_HEADERS_MAX);
 	evhttp_connection_set_max_body_size(https->connection, (ev_ssize_t)request->answer_max);
@@ -207,11 +208,11 @@ static int ask(struct https *https, const struct https_request *request, struct 
 	mem_free(host);
 	if (!fine) {
 		evhttp_request_free(question);
-		return error_set(error, ERR_INVALID, "the token has characters that no header can hold");
+		return error_set(error, ERR_INVALID, "the token contains characters that are invalid in an HTTP header");
 	}
 	evhttp_request_set_error_cb(question, failed);
 	if (evhttp_make_request(https->connection, question, EVHTTP_REQ_GET, request->path) != 0)
-		return error_set(error, ERR_CLOSED, "no connection: %s", strerror(errno));
+		return error_set(error, ERR_CLOSED, "cannot connect: %s", strerror(errno));
 	return 0;
 }
 

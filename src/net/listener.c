@@ -137,7 +137,7 @@ static int remove_stale(const struct listener *listener, const char *path, const
 	int result = connect(probe, &address->any, address->size) == 0 ? 0 : errno;
 	close(probe);
 	if (result == 0 || result == EAGAIN)
-		return error_set(error, ERR_EXISTS, "cannot listen on %s: another process does", path);
+		return error_set(error, ERR_EXISTS, "cannot listen on %s: another process is already listening there", path);
 	if (result != ECONNREFUSED)
 		return error_set(error, ERR_IO, "cannot tell whether another process listens on %s: %s", path,
 		                 strerror(result));

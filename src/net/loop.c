@@ -305,7 +305,7 @@ struct loop_timer *loop_timer_create(struct loop *loop, loop_call *call, void *c
 	struct loop_timer *timer = mem_zero(sizeof *timer);
 	*timer = (struct loop_timer){.loop = loop, .call = call, .context = context, .deadline = MSEC_NEVER};
 	timer->event = event_new(loop->base, -1, 0, timer_fired, timer);
-	must(timer->event != NULL, "make a timer");
+	must(timer->event != NULL, "create a timer");
 	loop->object_count++;
 	return timer;
 }

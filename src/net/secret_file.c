@@ -79,7 +79,7 @@ int secret_file_make(const char *path, struct error *error)
 	mem_free(temporary);
 	if (failure == 0)
 		return 0;
-	return error_set(error, ERR_IO, "the secret file %s cannot be made: %s; name one that is there (secret-file)", path,
+	return error_set(error, ERR_IO, "cannot create secret file %s: %s; specify an existing file with --secret-file", path,
 	                 strerror(failure));
 }
 
@@ -92,7 +92,7 @@ static int read_descriptor(int descriptor, const char *path, struct buffer *out,
 		return error_set(error, ERR_IO, "secret file %s: %s", path, strerror(errno));
 	if ((status.st_mode & (S_IROTH | S_IWOTH)) != 0)
 		return error_set(error, ERR_DENIED,
-		                 "secret file %s: everybody on this machine may read or change it: chmod o-rwx %s", path, path);
+		                 "secret file %s is readable or writable by all users; run chmod o-rwx %s", path, path);
 	ssize_t size = read(descriptor, buffer_reserve(out, READ_SIZE), READ_SIZE);
 	if (size < 0)
 		return error_set(error, ERR_IO, "secret file %s: %s", path, strerror(errno));

@@ -153,7 +153,7 @@ void stream_write_slices(struct stream *stream, const struct slice *slices, size
 		return;
 	for (size_t i = 0; i < count; i++) {
 		if (slices[i].size > STREAM_QUEUE_MAX - stream->outbox.size) {
-			failed(stream, mem_format("more than %u bytes wait for a peer that does not read them",
+			failed(stream, mem_format("the peer is not reading: more than %u bytes are queued",
 			                          STREAM_QUEUE_MAX));
 			return;
 		}
@@ -209,7 +209,7 @@ static void show_input(struct stream *stream, struct buffer *input)
 		*input = smaller;
 	}
 	if (input->size > STREAM_INPUT_MAX)
-		failed(stream, mem_format("%zu bytes came that make no whole message (limit %u)", input->size,
+		failed(stream, mem_format("received %zu bytes without a complete message (limit %u)", input->size,
 		                          STREAM_INPUT_MAX));
 }
 

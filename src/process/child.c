@@ -226,7 +226,7 @@ static void describe_lost_shim(const struct child *child, int status, struct chi
 	int number = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
 	char path[CGROUP_PATH_SIZE];
 	*how = (struct child_exit){.code = -1, .signal = number != 0 ? number : SIGKILL};
-	snprintf(how->text, sizeof how->text, "its shim was ended by signal %d", number);
+	snprintf(how->text, sizeof how->text, "its shim was killed by signal %d", number);
 	if (cgroup_find(child->pid, path) == 0) {
 		cgroup_kill(path);
 		leave_remains(child->children, child->pid, true);
@@ -316,7 +316,7 @@ int children_create(struct loop *loop, struct children **ret_children, struct er
 	struct jobs *jobs;
 	int code = jobs_create("start", &jobs);
 	if (code != 0)
-		return error_set(error, code, "the thread that starts children cannot be started");
+		return error_set(error, code, "cannot start the thread that spawns child processes");
 	struct children *children = mem_zero(sizeof *children);
 	children->loop = loop;
 	children->jobs = jobs;

@@ -187,7 +187,7 @@ static void find_interpreter(int place, const char *program, char *ret_name, siz
 		close(file);
 	line[length > 0 ? length : 0] = '\0';
 	line[strcspn(line, "\n")] = '\0';
-	*ret_fault = strchr(line, '\r') != NULL ? "and ends with a carriage return, as in Windows" : "which is not there";
+	*ret_fault = strchr(line, '\r') != NULL ? "followed by a carriage return (Windows line ending)" : "which does not exist";
 	char *name = line + 2 + strspn(line[0] == '#' && line[1] == '!' ? line + 2 : "", " \t");
 	if (strncmp(line, "#!", 2) != 0)
 		ret_name[0] = '\0';
@@ -203,7 +203,7 @@ void launch_describe(char *ret_text, size_t size, const char *program, const cha
 	bool is_there = strchr(program, '/') != NULL && faccessat(place, program, F_OK, 0) == 0;
 	if (failure == ENOEXEC) {
 		snprintf(ret_text, size,
-		         "could not be executed: exec format error: %.150s is neither a program nor has a #! line",
+		         "could not be executed: exec format error: %.150s is not a binary and has no #! line",
 		         program);
 	} else if (failure == ENOENT && is_there) {
 		find_interpreter(place, program, interpreter, sizeof interpreter, &fault);
@@ -213,11 +213,11 @@ void launch_describe(char *ret_text, size_t size, const char *program, const cha
 			         interpreter, fault);
 		else
 			snprintf(ret_text, size,
-			         "could not be executed: %.150s: the loader or a library that it names is not there",
+			         "could not be executed: %.150s: its dynamic loader or a library it needs is missing",
 			         program);
 	} else if (failure == ENOENT && strchr(program, '/') == NULL && faccessat(place, program, F_OK, 0) == 0) {
 		snprintf(ret_text, size,
-		         "could not be executed: %.100s: it is in the working directory, and not on the PATH: write ./%.100s", program,
+		         "could not be executed: %.100s: it is in the working directory but not on the PATH; use ./%.100s", program,
 		         program);
 	} else if (failure == EACCES && is_there && faccessat(place, program, X_OK, AT_EACCESS) != 0) {
 		snprintf(ret_text, size, "could not be executed: %.150s: %s: it is not marked as executable", program,

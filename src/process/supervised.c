@@ -293,13 +293,13 @@ static void look(struct supervised *supervised)
 	else if (code != ERR_NOT_FOUND || (failure != ECONNREFUSED && !is_absent(failure)))
 		look_later(supervised, LOOK_AGAIN_MS);
 	else if (failure == ECONNREFUSED)
-		lose(supervised, "its supervisor is gone: it was killed, or the machine was restarted");
+		lose(supervised, "its supervisor is gone: it was killed, or the host was rebooted");
 	else if (supervised->order < 0 && take_name(supervised->directory))
-		lose(supervised, "the daemon ended before it was started, or its directory was removed");
+		lose(supervised, "the daemon exited before the task started, or the task's directory was removed");
 	else if (supervised->order < 0)
 		look_later(supervised, LOOK_AGAIN_MS);
 	else if (supervised->starts >= START_TRIES || send_again(supervised) != 0)
-		tell_not_started(supervised, true, "the process that is to start it dies again and again");
+		tell_not_started(supervised, true, "the fork server keeps crashing");
 }
 
 /* ---- The starter ---- */
@@ -370,7 +370,7 @@ static void fail_waiting(struct supervisors *supervisors, int failure)
 	struct supervised_queue failed = TAILQ_HEAD_INITIALIZER(failed);
 	struct supervised *supervised;
 	char text[120];
-	snprintf(text, sizeof text, "no new process: %s", strerror(failure));
+	snprintf(text, sizeof text, "cannot create a process: %s", strerror(failure));
 	TAILQ_CONCAT(&failed, &supervisors->waiting, link);
 	while ((supervised = TAILQ_FIRST(&failed)) != NULL) {
 		TAILQ_REMOVE(&failed, supervised, link);
@@ -562,7 +562,7 @@ int supervisors_create(struct loop *loop, struct supervisors **ret_supervisors, 
 	struct jobs *jobs;
 	int code = jobs_create("supervise", &jobs);
 	if (code != 0)
-		return error_set(error, code, "the thread that looks after supervisors cannot be started");
+		return error_set(error, code, "cannot start the thread that monitors supervisors");
 	struct supervisors *supervisors = mem_zero(sizeof *supervisors);
 	supervisors->loop = loop;
 	supervisors->jobs = jobs;

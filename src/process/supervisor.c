@@ -93,7 +93,7 @@ static const char *no(int failure)
 
 static void refuse(const struct supervisor *supervisor, int failure)
 {
-	tell(supervisor, "%sno new process: %s", no(failure), strerror(failure));
+	tell(supervisor, "%scannot create a process: %s", no(failure), strerror(failure));
 }
 
 static void tell_running(const struct supervisor *supervisor)
@@ -329,7 +329,7 @@ static void start_command(struct supervisor *supervisor)
 	launch.standard[2] = open_output(&supervisor->outputs[COMPLAINTS], "stderr", order);
 	if (launch.standard[1] < 0 || launch.standard[2] < 0) {
 		failure = errno;
-		snprintf(text, sizeof text, "could not be executed: no pipes for its output: %s", strerror(failure));
+		snprintf(text, sizeof text, "could not be executed: cannot create output pipes: %s", strerror(failure));
 		not_started(supervisor, failure, text);
 		return;
 	}
@@ -357,7 +357,7 @@ static void run(struct supervisor *supervisor)
 	while (take_order(supervisor))
 		; /* those that came before it was started */
 	if (supervisor->stopping || supervisor->killed) {
-		not_started(supervisor, 0, "stopped before it had started");
+		not_started(supervisor, 0, "stopped before it started");
 		return;
 	}
 	start_command(supervisor);
@@ -416,7 +416,7 @@ static bool begin(struct supervisor *supervisor, const char *directory)
 		return false;
 	}
 	if (failure != 0) {
-		tell(supervisor, "%scannot make %.200s/" SUPERVISOR_CONTROL ": %s", no(failure), directory, strerror(failure));
+		tell(supervisor, "%scannot create %.200s/" SUPERVISOR_CONTROL ": %s", no(failure), directory, strerror(failure));
 		return false;
 	}
 	supervisor->record = exit_record_prepare(AT_FDCWD);

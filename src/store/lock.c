@@ -38,7 +38,7 @@ static int make_directory(const char *directory, struct error *error)
 {
 	struct stat status;
 	if (strlen(directory) > PATH_MAX - 6)
-		return error_set(error, ERR_LIMIT, "the name of the data directory has %zu bytes, more than %d",
+		return error_set(error, ERR_LIMIT, "the data directory path is too long (%zu bytes, limit %d)",
 		                 strlen(directory), PATH_MAX - 6);
 	if (mkdir(directory, 0700) == 0)
 		return sync_parent(directory, error);

@@ -78,13 +78,13 @@ int reader_next(struct reader *reader, struct record *ret_record, const char **r
 	if (result < 0)
 		return result;
 	if (result == 0)
-		return ended(reader, "the file is shorter than it was made", true);
+		return ended(reader, "the file is truncated", true);
 	if (!record_decode(data, reader->generation, &record))
-		return ended(reader, "no record with a right checksum", false);
+		return ended(reader, "no record with a valid checksum", false);
 	if (!follows(reader, &record))
-		return ended(reader, "the record does not follow the one before it", false);
+		return ended(reader, "the record is out of sequence", false);
 	if (record.body_size > reader->body_size_max)
-		return ended(reader, "the body is larger than the limit body_size_max", true);
+		return ended(reader, "the record body exceeds body_size_max", true);
 	uint64_t size = record_size(record.body_size);
 	if (size > room)
 		return ended(reader, "the record is longer than the segment", true);
@@ -93,9 +93,9 @@ int reader_next(struct reader *reader, struct record *ret_record, const char **r
 		if (result < 0)
 			return result;
 		if (result == 0)
-			return ended(reader, "the file is shorter than it was made", true);
+			return ended(reader, "the file is truncated", true);
 		if (!record_body_matches(&record, reader->generation, data + RECORD_HEADER_SIZE))
-			return ended(reader, "the body has a wrong checksum", false);
+			return ended(reader, "checksum mismatch in the record body", false);
 		*ret_body = data + RECORD_HEADER_SIZE;
 	}
 	reader->at = (struct place){

@@ -72,14 +72,14 @@ int segment_header_decode(const char *bytes, struct segment_header *ret_header, 
 		.size = get_u64(bytes + 48),
 		.zeroed = (get_u32(bytes + 20) & SEGMENT_ZEROED) != 0,
 	};
-	*ret_problem = "the header of the segment is damaged";
+	*ret_problem = "the segment header is damaged";
 	if (memcmp(bytes + 8, segment_magic, sizeof segment_magic) != 0)
 		return ERR_CORRUPT;
 	if (get_u64(bytes) != XXH3_64bits_withSeed(bytes + 8, SEGMENT_HEADER_SIZE - 8, header.generation))
 		return ERR_CORRUPT;
 	if (get_u32(bytes + 16) != SEGMENT_VERSION)
 		return ERR_VERSION;
-	*ret_problem = "the header of the segment makes no sense";
+	*ret_problem = "the segment header has invalid values";
 	if (header.generation == 0 || header.generation > SEGMENT_INDEX_MAX || header.previous >= header.generation)
 		return ERR_CORRUPT;
 	if (header.first == 0 || header.first > SEGMENT_INDEX_MAX)

@@ -43,10 +43,10 @@ static int set_options(struct wal *wal, const struct wal_options *options, struc
 	uint64_t low = chosen.first_segment_size < chosen.segment_size ? chosen.first_segment_size : chosen.segment_size;
 	uint64_t high = chosen.first_segment_size > chosen.segment_size ? chosen.first_segment_size : chosen.segment_size;
 	if (low < SEGMENT_SIZE_MIN || high > SEGMENT_SIZE_MAX)
-		return error_set(error, ERR_LIMIT, "a log segment of %" PRIu64 " bytes: it must be between %u and %" PRIu64,
+		return error_set(error, ERR_LIMIT, "invalid log segment size %" PRIu64 ": it must be between %u and %" PRIu64,
 		                 low < SEGMENT_SIZE_MIN ? low : high, SEGMENT_SIZE_MIN, SEGMENT_SIZE_MAX);
 	if (chosen.body_size_max > SEGMENT_SIZE_MAX / 2)
-		return error_set(error, ERR_LIMIT, "a limit of %" PRIu32 " bytes for an entry is more than %" PRIu64,
+		return error_set(error, ERR_LIMIT, "the entry size limit of %" PRIu32 " bytes exceeds the maximum of %" PRIu64,
 		                 chosen.body_size_max, SEGMENT_SIZE_MAX / 2);
 	chosen.segment_size &= ~(uint64_t)(RECORD_ALIGNMENT - 1);
 	chosen.first_segment_size &= ~(uint64_t)(RECORD_ALIGNMENT - 1);
@@ -78,14 +78,14 @@ static int read_header(struct wal *wal, const char *name, uint64_t number, struc
 	if (result < 0 || size < 0)
 		return wal_error(error, result < 0 ? result : size, "read", name);
 	if ((size_t)result < sizeof bytes)
-		return wal_damaged(error, &named, (uint64_t)result, "the file ends within the header of the segment");
+		return wal_damaged(error, &named, (uint64_t)result, "the segment header is truncated");
 	result = segment_header_decode(bytes, ret_header, &problem);
 	if (result == ERR_VERSION)
-		return error_set(error, ERR_VERSION, "log/%s was written by a version of clusterd unknown to this one", name);
+		return error_set(error, ERR_VERSION, "log/%s was written by an unsupported version of clusterd", name);
 	if (result < 0)
 		return wal_damaged(error, &named, 0, "%s", problem);
 	if (ret_header->generation != number)
-		return wal_damaged(error, &named, 0, "it is the segment %016" PRIx64 " under another name",
+		return wal_damaged(error, &named, 0, "its header belongs to segment %016" PRIx64 "; the file was renamed",
 		                   ret_header->generation);
 	*ret_size = (uint64_t)size;
 	return 0;
@@ -152,10 +152,10 @@ static int drop_void(struct wal *wal, struct error *error)
 		const struct segment_header *before = older > 0 ? &wal->segments[older - 1].header : NULL;
 		if (before != NULL && before->generation != header->previous)
 			return wal_damaged(error, &wal->segments[at], 0,
-			                   "it continues %016" PRIx64 ".seg, which is missing", header->previous);
+			                   "the previous segment %016" PRIx64 ".seg is missing", header->previous);
 		if (before != NULL && before->first >= header->first)
 			return wal_damaged(error, &wal->segments[at], 0,
-			                   "it begins at entry %" PRIu64 ", not behind the segment it continues",
+			                   "it starts at entry %" PRIu64 ", which is not after the start of the previous segment",
 			                   header->first);
 		int result = wal_retire(wal, older, at - older, error);
 		if (result < 0 || older == 0)
@@ -189,7 +189,7 @@ static int check_whole(struct wal *wal, size_t i, uint64_t *ret_term, struct err
 			result = read_failed(segment, result, error);
 		else if (result == 0)
 			result = wal_damaged(error, segment, reader->at.offset,
-			                     "%s; entry %" PRIu64 ", which was synced, should be there",
+			                     "%s; synced entry %" PRIu64 " is missing",
 			                     reader->problem, reader->at.index);
 		else if (record.kind == RECORD_ENTRY)
 			*ret_term = record.term;
@@ -224,7 +224,7 @@ static int walk_tail(struct wal *wal, struct tail *tail, struct error *error)
 	wal->epoch = reader->at.epoch;
 	wal->last = reader->at.index - 1;
 	if (reader->damage)
-		return wal_damaged(error, segment, reader->at.offset, "%s, which no power cut can cause", reader->problem);
+		return wal_damaged(error, segment, reader->at.offset, "%s, which a power failure cannot explain", reader->problem);
 	return 0;
 }
 
@@ -333,7 +333,7 @@ static int recover_tail(struct wal *wal, struct wal_recovery *recovery, struct e
 		return result;
 	if (survey.synced > wal->last)
 		return wal_damaged(error, segment, wal->position,
-		                   "%s; entry %" PRIu64 " should be there, and all up to entry %" PRIu64 " was synced",
+		                   "%s; entry %" PRIu64 " is missing, although entries up to %" PRIu64 " were synced",
 		                   problem, wal->last + 1, survey.synced);
 	if (survey.torn_end > wal->position) {
 		recovery->torn_bytes = survey.torn_end - wal->position;

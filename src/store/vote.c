@@ -65,7 +65,7 @@ static int damaged(struct error *error, const char *how)
 static int decode_base(const char *bytes, struct vote_state *state, struct error *error)
 {
 	if (bytes[79] != '\0')
-		return damaged(error, "the cluster id has no end");
+		return damaged(error, "the cluster id is not terminated");
 	state->term = get_u64(bytes + 16);
 	state->voted_for = get_u64(bytes + 24);
 	state->node_id = get_u64(bytes + 32);
@@ -80,9 +80,9 @@ static int decode_rest(const char *bytes, struct vote_state *state, struct error
 {
 	uint64_t count = get_u64(bytes + 128);
 	if (bytes[119] != '\0')
-		return damaged(error, "the id of the cluster that it is pledged to has no end");
+		return damaged(error, "the cluster id of the bootstrap promise is not terminated");
 	if (count > VOTE_FOUNDERS_MAX)
-		return damaged(error, "it has too many founders");
+		return damaged(error, "it lists too many initial voters");
 	memcpy(state->pledged_id, bytes + 80, sizeof state->pledged_id);
 	state->starts = get_u64(bytes + 120);
 	state->founder_count = (uint32_t)count;
@@ -97,15 +97,15 @@ static int decode(const char *bytes, size_t size, struct vote_state *ret_state, 
 	if (size < VOTE_SIZE_1 || size > VOTE_SIZE_MAX)
 		return damaged(error, size < VOTE_SIZE_1 ? "it is too short" : "it is too long");
 	if (memcmp(bytes, vote_magic, sizeof vote_magic) != 0)
-		return damaged(error, "it does not begin as such a file does");
+		return damaged(error, "wrong magic number");
 	if (get_u64(bytes + size - CHECKSUM_SIZE) != XXH3_64bits(bytes, size - CHECKSUM_SIZE))
-		return damaged(error, "its checksum is wrong");
+		return damaged(error, "checksum mismatch");
 	uint64_t version = get_u64(bytes + 8);
 	if (version > VOTE_VERSION)
-		return error_set(error, ERR_VERSION, VOTE_FILE " has version %" PRIu64 "; this clusterd knows versions up to %u",
+		return error_set(error, ERR_VERSION, VOTE_FILE " has version %" PRIu64 "; this clusterd supports versions up to %u",
 		                 version, VOTE_VERSION);
 	if (size != (version == 1 ? VOTE_SIZE_1 : VOTE_SIZE))
-		return damaged(error, "it has not the size of its version");
+		return damaged(error, "its size does not match its version");
 	int code = decode_base(bytes, &state, error);
 	if (code == 0 && version > 1)
 		code = decode_rest(bytes, &state, error);

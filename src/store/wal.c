@@ -8,8 +8,8 @@
 
 #define BATCH_KEPT (4u << 20) /* a larger batch buffer is given back */
 #define REJOIN \
-	"If other servers have what was in it, remove this data directory, and let it join with an empty one; if there are none, begin" \
-	" again from a copy (clusterctl snapshot restore)"
+	"If other servers have the data, remove this data directory and rejoin with an empty one; " \
+	"otherwise restore from a backup (clusterctl snapshot restore)"
 
 int wal_error(struct error *error, int64_t result, const char *doing, const char *name)
 {
@@ -28,7 +28,7 @@ int wal_fail(struct wal *wal, struct error *error, int64_t result, const char *d
 int wal_usable(const struct wal *wal, struct error *error)
 {
 	if (wal->failed)
-		return error_set(error, ERR_IO, "the log has failed: %s", wal->failure.text);
+		return error_set(error, ERR_IO, "the Raft log has failed: %s", wal->failure.text);
 	return 0;
 }
 
@@ -173,12 +173,12 @@ static int check_batch(const struct wal *wal, const struct wal_record *records, 
 		assert(records[i].index == records[0].index + i);
 		if (records[i].body.size > wal->options.body_size_max)
 			return error_set(error, ERR_LIMIT,
-			                 "entry %" PRIu64 " has %zu bytes, more than the log's limit of %" PRIu32,
+			                 "entry %" PRIu64 " has %zu bytes, more than the Raft log's limit of %" PRIu32,
 			                 records[i].index, records[i].body.size, wal->options.body_size_max);
 		size += record_size(records[i].body.size);
 		if (size > SEGMENT_SIZE_MAX - 2 * SEGMENT_HEADER_SIZE)
 			return error_set(error, ERR_LIMIT,
-			                 "a batch of the log has more than its limit of %" PRIu64 " bytes",
+			                 "a Raft log batch exceeds the limit of %" PRIu64 " bytes",
 			                 SEGMENT_SIZE_MAX - 2 * SEGMENT_HEADER_SIZE);
 	}
 	*ret_size = size;

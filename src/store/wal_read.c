@@ -55,7 +55,7 @@ static int find(struct wal *wal, struct segment *segment, uint64_t from, struct 
 		if (result < 0)
 			return read_failed(segment, result, error);
 		if (result == 0)
-			return wal_damaged(error, segment, reader->at.offset, "%s; entry %" PRIu64 " should be there",
+			return wal_damaged(error, segment, reader->at.offset, "%s; entry %" PRIu64 " is missing",
 			                   reader->problem, reader->at.index);
 		segment_note(segment, at);
 	}
@@ -74,7 +74,7 @@ static int take(struct reading *reading, struct segment *segment, uint64_t last,
 		if (result < 0)
 			return read_failed(segment, result, error);
 		if (result == 0)
-			return wal_damaged(error, segment, reader->at.offset, "%s; entry %" PRIu64 " should be there",
+			return wal_damaged(error, segment, reader->at.offset, "%s; entry %" PRIu64 " is missing",
 			                   reader->problem, reader->at.index);
 		segment_note(segment, at);
 		if (record.kind != RECORD_ENTRY)
@@ -152,7 +152,7 @@ int wal_read(struct wal *wal, uint64_t from, size_t count, size_t body_bytes, st
 		return result;
 	if (from < wal_first_index(wal))
 		return error_set(error, ERR_NOT_FOUND,
-		                 "entry %" PRIu64 " is no longer in the log, which begins at %" PRIu64, from,
+		                 "entry %" PRIu64 " is no longer in the Raft log, which starts at %" PRIu64, from,
 		                 wal_first_index(wal));
 	if (from > wal->last || count == 0)
 		return 0;

@@ -325,7 +325,7 @@ static int decode_results(const Clusterd__Log__Results *message, struct arena *a
 	for (size_t i = 0; i < message->n_returned; i++) {
 		const Clusterd__Log__Returned *from = message->returned[i];
 		if (from->cause >= CAUSE_END)
-			return error_set(error, ERR_VERSION, "a log entry has the unknown cause of failure %u", from->cause);
+			return error_set(error, ERR_VERSION, "a log entry has unknown failure cause %u", from->cause);
 		returned[i] = (struct command_returned){
 			.ref = from->ref,
 			.attempt = from->attempt,
@@ -361,7 +361,7 @@ static int decode_configuration(const Clusterd__Log__Configuration *message, str
 {
 	struct command_member *members = arena_alloc(arena, message->n_members * sizeof *members);
 	if (message->n_members == 0 || message->n_members > COMMAND_MEMBERS_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry has a configuration of %zu members; 1 to %d are possible",
+		return error_set(error, ERR_CORRUPT, "a log entry has a Raft configuration of %zu members (must be 1 to %d)",
 		                 message->n_members, COMMAND_MEMBERS_MAX);
 	for (size_t i = 0; i < message->n_members; i++)
 		members[i] = (struct command_member){message->members[i]->id, message->members[i]->voter != 0};
@@ -374,7 +374,7 @@ static int decode_configuration(const Clusterd__Log__Configuration *message, str
 static int decode_open(const Clusterd__Log__OpenSession *message, struct command *command, struct error *error)
 {
 	if ((message->proof.len != 0 && message->proof.len != SESSION_PROOF_SIZE) || message->ttl_ms > SESSION_TTL_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry opens a session that cannot be");
+		return error_set(error, ERR_CORRUPT, "a log entry opens an invalid session");
 	command->kind = COMMAND_OPEN_SESSION;
 	command->open_session.ttl = (msec)message->ttl_ms;
 	command->open_session.proof = to_slice(message->proof);
@@ -473,11 +473,11 @@ int command_decode(struct slice body, struct arena *arena, struct command *ret_c
 	if (unpacked == ERR_VERSION)
 		return unpacked;
 	if (unpacked != 0)
-		return error_set(error, ERR_CORRUPT, "a log entry of %zu bytes cannot be decoded", body.size);
+		return error_set(error, ERR_CORRUPT, "cannot decode a log entry of %zu bytes", body.size);
 	const Clusterd__Log__Entry *entry = (const Clusterd__Log__Entry *)message;
 	if (entry->machine_version == 0 || entry->machine_version > MACHINE_VERSION)
 		return error_set(error, ERR_VERSION,
-		                 "a log entry was made by state machine version %u; this clusterd knows versions up to %u",
+		                 "a log entry requires state machine version %u; this clusterd supports versions up to %u",
 		                 entry->machine_version, MACHINE_VERSION);
 	struct command command = {
 		.machine_version = entry->machine_version,

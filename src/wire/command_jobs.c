@@ -121,13 +121,13 @@ static int decode_place(const Clusterd__Log__Place *place, struct arena *arena, 
                         struct error *error)
 {
 	if (place->n_placements > PLACEMENTS_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry places %zu tasks at once; at most %d",
+		return error_set(error, ERR_CORRUPT, "a log entry places %zu tasks (limit %d)",
 		                 place->n_placements, PLACEMENTS_MAX);
 	struct command_placement *placements = arena_alloc(arena, place->n_placements * sizeof *placements);
 	for (size_t i = 0; i < place->n_placements; i++) {
 		const Clusterd__Log__Placement *from = place->placements[i];
 		if (from->n_ports > ALLOCATION_PORTS_MAX)
-			return error_set(error, ERR_CORRUPT, "a log entry places a task with %zu ports; at most %d",
+			return error_set(error, ERR_CORRUPT, "a log entry places a task with %zu ports (limit %d)",
 			                 from->n_ports, ALLOCATION_PORTS_MAX);
 		placements[i] = (struct command_placement){from->job, from->task, from->node, from->ports,
 		                                           from->n_ports};
@@ -142,18 +142,18 @@ static int decode_allocations(const Clusterd__Log__Allocations *allocations, str
                               struct command *command, struct error *error)
 {
 	if (allocations->n_changes > PLACEMENTS_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry changes %zu allocations at once; at most %d",
+		return error_set(error, ERR_CORRUPT, "a log entry changes %zu allocations (limit %d)",
 		                 allocations->n_changes, PLACEMENTS_MAX);
 	struct command_allocation *changes = arena_alloc(arena, allocations->n_changes * sizeof *changes);
 	for (size_t i = 0; i < allocations->n_changes; i++) {
 		const Clusterd__Log__AllocationChange *from = allocations->changes[i];
 		if (from->event >= ALLOCATION_EVENT_END)
 			return error_set(error, ERR_VERSION,
-			                 "a log entry tells of an allocation what is not known here: %u", from->event);
+			                 "a log entry has unknown allocation event %u", from->event);
 		if (from->text.len > ALLOCATION_TEXT_MAX || from->exit_signal > INT8_MAX)
-			return error_set(error, ERR_CORRUPT, "a log entry has an end of an allocation that cannot be");
+			return error_set(error, ERR_CORRUPT, "a log entry has an invalid allocation exit status");
 		if (from->output >= OUTPUT_END || from->cause >= CAUSE_END)
-			return error_set(error, ERR_VERSION, "a log entry has output of a kind that is not known here");
+			return error_set(error, ERR_VERSION, "a log entry has an unknown output kind or failure cause");
 		changes[i] = (struct command_allocation){
 			.id = from->id,
 			.event = (enum command_allocation_event)from->event,
@@ -176,11 +176,11 @@ static int decode_stop_allocations(const Clusterd__Log__StopAllocations *stop, s
                                    struct error *error)
 {
 	if (stop->n_ids > PLACEMENTS_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry stops %zu allocations at once; at most %d",
+		return error_set(error, ERR_CORRUPT, "a log entry stops %zu allocations (limit %d)",
 		                 stop->n_ids, PLACEMENTS_MAX);
 	command->kind = COMMAND_STOP_ALLOCATIONS;
 	if (stop->reason.len > ALLOCATION_TEXT_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry has a reason of %zu bytes; at most %d", stop->reason.len,
+		return error_set(error, ERR_CORRUPT, "a log entry has a reason of %zu bytes (limit %d)", stop->reason.len,
 		                 ALLOCATION_TEXT_MAX);
 	command->stop_allocations.reason = to_slice(stop->reason);
 	command->stop_allocations.ids = stop->ids;
@@ -191,7 +191,7 @@ static int decode_stop_allocations(const Clusterd__Log__StopAllocations *stop, s
 static int decode_drain(const Clusterd__Log__Drain *drain, struct command *command, struct error *error)
 {
 	if (drain->state >= DRAIN_END || drain->within_ms > DRAIN_WITHIN_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry has a drain that cannot be");
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid drain");
 	command->kind = COMMAND_DRAIN;
 	command->drain.node = drain->node;
 	command->drain.member = to_slice(drain->member);
@@ -203,7 +203,7 @@ static int decode_drain(const Clusterd__Log__Drain *drain, struct command *comma
 static int decode_job_due(const Clusterd__Log__JobDue *job_due, struct command *command, struct error *error)
 {
 	if (job_due->due > INT64_MAX || job_due->next > INT64_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry has a time of a job that cannot be");
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid job timestamp");
 	command->kind = COMMAND_JOB_DUE;
 	command->job_due.job = job_due->job;
 	command->job_due.version = job_due->version;

@@ -104,7 +104,7 @@ static int decode_key(ProtobufCBinaryData bytes, struct slice *ret_key, struct e
 {
 	struct slice key = to_slice(bytes);
 	if (key.size == 0 || key.size > KEY_SIZE_MAX || !utf8_is_text(key))
-		return error_set(error, ERR_CORRUPT, "a log entry has a key of %zu bytes that cannot be one", key.size);
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid key of %zu bytes", key.size);
 	*ret_key = key;
 	return 0;
 }
@@ -161,7 +161,7 @@ static int decode_transact(const Clusterd__Log__Transact *transact, struct arena
 static int decode_grant(const Clusterd__Log__GrantLease *grant, struct command *command, struct error *error)
 {
 	if (grant->ttl_ms < LEASE_TTL_MIN || grant->ttl_ms > LEASE_TTL_MAX || grant->owner.len > LEASE_OWNER_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry grants a lease that cannot be");
+		return error_set(error, ERR_CORRUPT, "a log entry grants an invalid lease");
 	command->kind = COMMAND_GRANT_LEASE;
 	command->grant_lease.ttl = (msec)grant->ttl_ms;
 	command->grant_lease.owner = to_slice(grant->owner);
@@ -189,6 +189,6 @@ int command_keys_decode(const Clusterd__Log__Entry *entry, struct arena *arena, 
 		command->end_leases.count = entry->end_leases->n_leases;
 		return 0;
 	default:
-		return error_set(error, ERR_VERSION, "a log entry holds a command that this version of clusterd does not know");
+		return error_set(error, ERR_VERSION, "a log entry has a command that this version of clusterd does not support");
 	}
 }

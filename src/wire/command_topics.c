@@ -85,12 +85,12 @@ static int decode_publish(const Clusterd__Log__Publish *publish, struct command 
 	command->publish.address = to_slice(publish->address);
 	command->publish.allocation = publish->allocation;
 	if (publish->kind == TOPIC_ANY || publish->kind >= TOPIC_KIND_END)
-		return error_set(error, ERR_VERSION, "a log entry publishes a topic of the unknown kind %u", publish->kind);
+		return error_set(error, ERR_VERSION, "a log entry publishes a topic of unknown kind %u", publish->kind);
 	bool parts_fit = publish->partitions == 0 ? publish->part == 0
 	                                          : publish->partitions <= TOPIC_PARTS_MAX && publish->part < publish->partitions;
 	if (publish->topic.len == 0 || !is_text(command->publish.topic, TOPIC_NAME_MAX) || !parts_fit ||
 	    !is_text(command->publish.schema, TOPIC_SCHEMA_MAX) || !is_text(command->publish.address, TOPIC_ADDRESS_MAX))
-		return error_set(error, ERR_CORRUPT, "a log entry publishes a topic that cannot be");
+		return error_set(error, ERR_CORRUPT, "a log entry publishes an invalid topic");
 	return 0;
 }
 
@@ -103,9 +103,9 @@ static int decode_subscribe(const Clusterd__Log__Subscribe *subscribe, struct co
 	command->subscribe.kind = (enum topic_kind)subscribe->kind;
 	command->subscribe.schema = to_slice(subscribe->schema);
 	if (subscribe->kind >= TOPIC_KIND_END)
-		return error_set(error, ERR_VERSION, "a log entry subscribes to a topic of the unknown kind %u", subscribe->kind);
+		return error_set(error, ERR_VERSION, "a log entry subscribes to a topic of unknown kind %u", subscribe->kind);
 	if (!is_text(command->subscribe.topic, TOPIC_NAME_MAX) || !is_text(command->subscribe.schema, TOPIC_SCHEMA_MAX))
-		return error_set(error, ERR_CORRUPT, "a log entry subscribes to a topic that cannot be");
+		return error_set(error, ERR_CORRUPT, "a log entry subscribes to an invalid topic");
 	return 0;
 }
 

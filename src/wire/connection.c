@@ -219,7 +219,7 @@ static int check_cluster(struct connection *connection, const char *theirs, cons
 		return code;
 	if (mine[0] != '\0' && theirs[0] != '\0' && strcmp(mine, theirs) != 0)
 		return refused(connection, REFUSAL_CLUSTER,
-		               error_set(error, ERR_CONFLICT, "%s cluster %s, this is cluster %s", who, theirs, mine));
+		               error_set(error, ERR_CONFLICT, "%s cluster %s, but this is cluster %s", who, theirs, mine));
 	return 0;
 }
 
@@ -236,17 +236,18 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 	bool same = introduction->node == node->id;
 	if (same && introduction->generation == node->generation && strcmp(introduction->address, node->address) == 0)
 		return refused(connection, REFUSAL_ITSELF,
-		               error_set(error, ERR_CONFLICT, "node %llu has reached itself", (unsigned long long)node->id));
+		               error_set(error, ERR_CONFLICT, "node %llu connected to itself", (unsigned long long)node->id));
 	if (same)
 		return refused(connection, REFUSAL_SAME_ID,
 		               error_set(error, ERR_CONFLICT,
-		                         "the node at %s says to be node %llu, which the one at %s is: one of the two runs on a "
+		                         "the node at %s has the same id %llu as the node at %s; one of them runs on a "
 		                         "copy of the other's data directory",
 		                         introduction->address, (unsigned long long)node->id, node->address));
 	if (introduction->has_secret != (node->secret != NULL))
 		return refused(connection, REFUSAL_NO_SECRET,
 		               error_set(error, ERR_DENIED,
-		                         "the node at %s has %s cluster secret, the one at %s has %s: give both the same (secret-file)",
+		                         "the node at %s has %s cluster secret, but the node at %s has %s; give both "
+		                         "the same --secret-file",
 		                         introduction->address, introduction->has_secret ? "a" : "no", node->address,
 		                         introduction->has_secret ? "none" : "one"));
 	connection->peer_id = introduction->node;
@@ -258,7 +259,7 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 static int wrong_proof(struct connection *connection, struct error *error)
 {
 	return refused(connection, REFUSAL_PROOF,
-	               error_set(error, ERR_DENIED, "the other side does not have the cluster secret of this one (secret-file)"));
+	               error_set(error, ERR_DENIED, "authentication failed: the peer has a different cluster secret (--secret-file)"));
 }
 
 static int accept_hello(struct connection *connection, const Clusterd__Wire__Hello *hello, struct error *error)
@@ -266,32 +267,34 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 	const struct connection_config *config = connection->config;
 	if (hello->magic != PROTOCOL_MAGIC)
 		return error_set(error, ERR_INVALID,
-		                 "the hello's magic is 0x%08x, not 0x%08x: it speaks another protocol",
+		                 "not the clusterd protocol: the handshake magic is 0x%08x, not 0x%08x",
 		                 (unsigned)hello->magic, PROTOCOL_MAGIC);
 	if (hello->version_low > hello->version_high)
-		return error_set(error, ERR_INVALID, "the hello's versions %u to %u are in the wrong order",
+		return error_set(error, ERR_INVALID, "invalid protocol version range %u to %u in the handshake",
 		                 (unsigned)hello->version_low, (unsigned)hello->version_high);
 	if (hello->version_low > config->version_high || hello->version_high < config->version_low)
 		return refused(connection, REFUSAL_VERSION,
 		               error_set(error, ERR_VERSION,
-		                         "you speak versions %u to %u of the protocol, this node speaks %u to %u",
+		                         "protocol version mismatch: the connecting side supports %u to %u, this node %u to %u",
 		                         (unsigned)hello->version_low, (unsigned)hello->version_high,
 		                         (unsigned)config->version_low, (unsigned)config->version_high));
 	int code = check_name(hello->name, "a name", error);
 	if (code == 0)
-		code = check_cluster(connection, hello->cluster_id, "you look for", error);
+		code = check_cluster(connection, hello->cluster_id, "the connecting side expects", error);
 	if (code != 0)
 		return code;
 	if (hello->role != CLUSTERD__WIRE__ROLE__ROLE_CLIENT && hello->role != CLUSTERD__WIRE__ROLE__ROLE_WORKER &&
 	    hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER)
-		return error_set(error, ERR_INVALID, "the hello's role %d is not known", (int)hello->role);
+		return error_set(error, ERR_INVALID, "unknown role %d in the handshake", (int)hello->role);
 	bool is_peer = hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;
 	if (!is_peer && config->token[0] != '\0' && !is_token(hello->token, config->token))
 		return refused(connection, REFUSAL_TOKEN,
-		               error_set(error, ERR_DENIED, hello->token[0] != '\0' ? "the token is not right"
-		                                                                     : "a token is asked for here"));
+		               error_set(error, ERR_DENIED, hello->token[0] != '\0' ? "authentication failed: wrong token"
+		                                                                     : "authentication failed: a token is required"));
 	if (is_peer && config->node == NULL)
-		return refused(connection, REFUSAL_ROLE, error_set(error, ERR_DENIED, "other nodes are not taken here"));
+		return refused(
+			connection, REFUSAL_ROLE,
+			error_set(error, ERR_DENIED, "this address does not accept connections from other nodes"));
 	code = is_peer ? accept_introduction(connection, hello->peer, error) : 0;
 	if (code != 0)
 		return code;
@@ -331,8 +334,8 @@ static int accept_peer(struct connection *connection, const Clusterd__Wire__Welc
 	if (connection->aimed_at != 0 && connection->peer_id != connection->aimed_at)
 		return refused(connection, REFUSAL_OTHER_NODE,
 		               error_set(error, ERR_CONFLICT,
-		                         "node %llu was to be reached at %s, but node %llu is there: data directories were swapped, "
-		                         "or the address was given to another",
+		                         "expected node %llu at %s, but found node %llu; data directories were swapped "
+		                         "or the address was reassigned",
 		                         (unsigned long long)connection->aimed_at, connection->peer_address,
 		                         (unsigned long long)connection->peer_id));
 	introduction_prove(connection->secret, INTRODUCTION_PROOF_LABEL, &connection->transcript, bytes, &proof.proof);
@@ -355,7 +358,7 @@ static int accept_welcome(struct connection *connection, const Clusterd__Wire__W
 	const struct connection_config *config = connection->config;
 	if (welcome->version < config->version_low || welcome->version > config->version_high)
 		return refused(connection, REFUSAL_VERSION,
-		               error_set(error, ERR_VERSION, "the node wants version %u of the protocol, this side speaks %u to %u",
+		               error_set(error, ERR_VERSION, "protocol version mismatch: the node chose %u, this side supports %u to %u",
 		                         (unsigned)welcome->version, (unsigned)config->version_low,
 		                         (unsigned)config->version_high));
 	int code = check_name(welcome->node, "a name", error);
@@ -416,7 +419,7 @@ static int check_header(const struct connection *connection, const struct frame_
 	uint64_t size = (uint64_t)header->message_size + header->payload_size;
 	if (connection->state != OPEN) {
 		if (header->type != first && header->type != FRAME_GOODBYE)
-			return error_set(error, ERR_INVALID, "a %s frame came before the %s", name,
+			return error_set(error, ERR_INVALID, "received a %s frame before the %s", name,
 			                 frame_type_name(first));
 		if (size > HELLO_SIZE_MAX)
 			return error_set(error, ERR_LIMIT, "a %s of %llu bytes (limit %d)", name,
@@ -426,14 +429,14 @@ static int check_header(const struct connection *connection, const struct frame_
 		                                       : (is_server ? server_takes : client_takes)[connection->role];
 		if ((takes & MAY(header->type)) == 0)
 			return error_set(error, ERR_INVALID,
-			                 is_server ? "a %s may not send a %s frame" : "a %s gets no %s frame",
+			                 is_server ? "a %s may not send a %s frame" : "a %s may not receive a %s frame",
 			                 role_name(connection->role), name);
 	}
 	if ((own && header->stream != 0) || (asked && header->stream == 0))
-		return error_set(error, ERR_INVALID, "a %s frame on stream %u", name, (unsigned)header->stream);
+		return error_set(error, ERR_INVALID, "unexpected %s frame on stream %u", name, (unsigned)header->stream);
 	bool is_bare = header->type == FRAME_CANCEL || header->type == FRAME_FORWARD_CANCEL || header->type == FRAME_SET_BACK;
 	if (is_bare && size != 0)
-		return error_set(error, ERR_INVALID, "a %s frame with %llu bytes in it", name,
+		return error_set(error, ERR_INVALID, "a %s frame must be empty, but has %llu bytes", name,
 		                 (unsigned long long)size);
 	return 0;
 }
@@ -477,7 +480,7 @@ static bool take_farewell(struct connection *connection, const struct frame *fra
 		farewell = farewell || (reason != NULL && reason->code != 0);
 	}
 	if (farewell) {
-		take_text(error, reason, "the other side ends the connection and does not say why");
+		take_text(error, reason, "the remote side closed the connection without a reason");
 		connection->retry_after_ms = reason != NULL ? reason->retry_after_ms : 0;
 		if (connection->state != OPEN)
 			connection->refusal = REFUSAL_BY_PEER;

@@ -84,7 +84,7 @@ int frame_parse(struct slice input, struct frame *ret_frame, size_t *ret_size, s
 		return 0;
 	uint32_t checksum = (uint32_t)XXH3_64bits(input.data + CHECKSUM_SIZE, size - CHECKSUM_SIZE);
 	if (checksum != header.checksum)
-		return error_set(error, ERR_CORRUPT, "%s frame of %zu bytes: its checksum is %08x, its bytes make %08x",
+		return error_set(error, ERR_CORRUPT, "checksum mismatch in %s frame of %zu bytes: expected %08x, computed %08x",
 		                 frame_type_name(header.type), size, (unsigned)header.checksum, (unsigned)checksum);
 	const char *message = input.data + FRAME_HEADER_SIZE;
 	*ret_frame = (struct frame){.type = header.type,

@@ -228,7 +228,7 @@ int gossip_decode(struct slice bytes, struct arena *arena, struct gossip_message
 {
 	ProtobufCMessage *unpacked;
 	if (bytes.size > GOSSIP_PIECE_MAX)
-		return error_set(error, ERR_LIMIT, "a message of %zu bytes between members (limit %u)", bytes.size,
+		return error_set(error, ERR_LIMIT, "gossip message of %zu bytes is too large (limit %u)", bytes.size,
 		                 GOSSIP_PIECE_MAX);
 	int code = message_unpack(&clusterd__gossip__message__descriptor, bytes, arena, &unpacked, error);
 	if (code != 0)
@@ -244,15 +244,15 @@ int gossip_decode(struct slice bytes, struct arena *arena, struct gossip_message
 		.sequence = from->sequence,
 	};
 	if (decode_cluster_id(from->cluster_id, message.cluster_id) != 0 || !gossip_message_valid(&message))
-		return error_set(error, ERR_INVALID, "a message between members does not say whose it is");
+		return error_set(error, ERR_INVALID, "gossip message has an invalid sender or cluster id");
 	if (from->protocol != GOSSIP_PROTOCOL) {
 		if (from->kind != 0 && from->kind <= GOSSIP_MESSAGE_END)
 			message.kind = (enum gossip_message_kind)(from->kind - 1);
 		code = error_set(error, ERR_VERSION,
-		                 "a member speaks version %u of the gossip protocol, this node version %d",
+		                 "a member uses gossip protocol version %u, but this node uses version %d",
 		                 from->protocol, GOSSIP_PROTOCOL);
 	} else if (decode_body(from, arena, &message) != 0) {
-		return error_set(error, ERR_INVALID, "a message between members holds what none says");
+		return error_set(error, ERR_INVALID, "gossip message has an invalid body");
 	}
 	*ret_message = message;
 	return code;

@@ -59,11 +59,11 @@ bool introduction_is_proof(const struct secret *secret, const char *label, const
 int introduction_check(const Clusterd__Wire__Introduction *introduction, struct error *error)
 {
 	if (introduction == NULL)
-		return error_set(error, ERR_INVALID, "a peer that does not introduce itself");
+		return error_set(error, ERR_INVALID, "the peer did not identify itself");
 	if (introduction->node == 0 || introduction->generation == 0)
-		return error_set(error, ERR_INVALID, "a peer without id or generation");
+		return error_set(error, ERR_INVALID, "the peer sent no node id or generation");
 	if (introduction->nonce.len != INTRODUCTION_NONCE_SIZE)
-		return error_set(error, ERR_INVALID, "a peer with a nonce of %zu bytes, it has %d", introduction->nonce.len,
+		return error_set(error, ERR_INVALID, "the peer sent a nonce of %zu bytes (expected %d)", introduction->nonce.len,
 		                 INTRODUCTION_NONCE_SIZE);
 	return 0;
 }

@@ -1,4 +1,4 @@
-/* How two nodes show one another who they are (PROTOCOL, 26), shared by the files of this directory. Each side sends a nonce and all that
+/* How two nodes show one another who they are, shared by the files of this directory. Each side sends a nonce and all that
  * it says of itself; then each proves, with the cluster secret, over everything that both have said. A proof of one side is none of
  * the other (the labels differ), nor of another connection (the nonces differ). What follows the handshake is not protected: who can
  * change bytes on the way can still do harm, which takes TLS to prevent. */

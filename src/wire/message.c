@@ -99,7 +99,7 @@ static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor 
 	uint64_t length = 0;
 	*found = (struct found){.at = *at};
 	if (!varint(scan, at, end, &key) || key > UINT32_MAX || key >> 3 == 0 || *at - found->at > 5)
-		return malformed(scan, type, found->at, "not a field's tag");
+		return malformed(scan, type, found->at, "invalid field tag");
 	found->tag = key >> 3;
 	found->wire_type = (unsigned)(key & 7);
 	found->field = find_field(type, found->tag);
@@ -107,7 +107,7 @@ static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor 
 	switch (found->wire_type) {
 	case PROTOBUF_C_WIRE_TYPE_VARINT:
 		if (!varint(scan, at, end, &length))
-			return malformed(scan, type, found->at, "a number that does not end");
+			return malformed(scan, type, found->at, "unterminated varint");
 		found->end = *at;
 		return 0;
 	case PROTOBUF_C_WIRE_TYPE_64BIT:
@@ -118,14 +118,14 @@ static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor 
 		break;
 	case PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED:
 		if (!varint(scan, at, end, &length) || *at - found->begin > 5)
-			return malformed(scan, type, found->at, "a length that does not end");
+			return malformed(scan, type, found->at, "unterminated length");
 		found->begin = *at;
 		break;
 	default:
-		return malformed(scan, type, found->at, "a field of a kind that is not used");
+		return malformed(scan, type, found->at, "unsupported wire type");
 	}
 	if (length > end - *at)
-		return malformed(scan, type, found->at, "the field is longer than what holds it");
+		return malformed(scan, type, found->at, "the field extends past the end of its message");
 	*at += length;
 	found->end = *at;
 	return 0;
@@ -171,13 +171,13 @@ static int scan_packed(struct scan *scan, const ProtobufCMessageDescriptor *type
 	uint64_t value;
 	if (wire_type != PROTOBUF_C_WIRE_TYPE_VARINT) {
 		if (size % width != 0)
-			return bad_field(scan, type, found, "is cut off within a number");
+			return bad_field(scan, type, found, "is truncated within a number");
 		count = size / width;
 		at = found->end;
 	}
 	while (at < found->end) {
 		if (!varint(scan, &at, found->end, &value))
-			return bad_field(scan, type, found, "is cut off within a number");
+			return bad_field(scan, type, found, "is truncated within a number");
 		count++;
 	}
 	/* Without numbers in it, it is not free either: protobuf-c notes where it was. */
@@ -205,7 +205,7 @@ static bool see(const ProtobufCMessageDescriptor *type, const ProtobufCFieldDesc
 static int scan_unknown(struct scan *scan, const ProtobufCMessageDescriptor *type, const struct found *found)
 {
 	if (scan->known_only)
-		return error_set(scan->error, ERR_VERSION, "%s at byte %zu: field %llu is not known to this version",
+		return error_set(scan->error, ERR_VERSION, "%s at byte %zu: field %llu is unknown to this version",
 		                 type->short_name, found->at, (unsigned long long)found->tag);
 	return count_elements(scan, type, 1);
 }
@@ -221,13 +221,13 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 	if (repeated && found->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && wire_type != found->wire_type)
 		return scan_packed(scan, type, found);
 	if (found->wire_type != wire_type)
-		return bad_field(scan, type, found, "is not of its type");
+		return bad_field(scan, type, found, "has the wrong wire type");
 	if (repeated) {
 		int code = count_elements(scan, type, 1);
 		if (code != 0)
 			return code;
 	} else if (!see(type, field, seen)) {
-		return bad_field(scan, type, found, "is given twice, or with another that excludes it");
+		return bad_field(scan, type, found, "is duplicated or conflicts with another field");
 	}
 	if (field->type == PROTOBUF_C_TYPE_STRING &&
 	    !is_string((struct slice){scan->bytes.data + found->begin, found->end - found->begin}))
@@ -285,7 +285,7 @@ static int unpack(struct scan *scan, const ProtobufCMessageDescriptor *descripto
 		protobuf_c_message_unpack(descriptor, &allocator, bytes.size, (const uint8_t *)bytes.data);
 	arena->limit = limit;
 	if (message == NULL)
-		return error_set(scan->error, ERR_LIMIT, "%s of %zu bytes takes more memory than it may (limit %zu)",
+		return error_set(scan->error, ERR_LIMIT, "%s of %zu bytes needs too much memory to decode (limit %zu)",
 		                 descriptor->short_name, bytes.size, room);
 	*ret_message = message;
 	return 0;

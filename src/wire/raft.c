@@ -123,7 +123,7 @@ static int unpack_configuration(const Clusterd__Wire__RaftConfiguration *packed,
 {
 	struct raft_configuration configuration = {.index = packed->index, .count = (uint32_t)packed->n_members};
 	if (packed->n_members > RAFT_MEMBERS_MAX)
-		return error_set(error, ERR_LIMIT, "a configuration of %zu members; at most %d are possible", packed->n_members,
+		return error_set(error, ERR_LIMIT, "Raft configuration of %zu members is too large (limit %d)", packed->n_members,
 		                 RAFT_MEMBERS_MAX);
 	for (size_t i = 0; i < packed->n_members; i++)
 		configuration.members[i] = (struct raft_member){packed->members[i]->id, packed->members[i]->voter != 0};
@@ -135,7 +135,7 @@ static int unpack_snapshot(const Clusterd__Wire__SnapshotHead *packed, struct ar
                            const struct raft_snapshot **ret_snapshot, struct error *error)
 {
 	if (packed == NULL || packed->configuration == NULL)
-		return error_set(error, ERR_INVALID, "a piece of a snapshot does not say of which");
+		return error_set(error, ERR_INVALID, "a snapshot chunk has no snapshot metadata");
 	struct raft_snapshot *snapshot = arena_alloc(arena, sizeof *snapshot);
 	*snapshot = (struct raft_snapshot){packed->index, packed->term, packed->id, packed->size, {0}};
 	*ret_snapshot = snapshot;
@@ -151,7 +151,7 @@ static int decode_configuration(struct slice body, struct arena *arena, const st
 	if (code != 0)
 		return code;
 	if (command.kind != COMMAND_CONFIGURATION)
-		return error_set(error, ERR_INVALID, "an entry that is said to hold a configuration holds none");
+		return error_set(error, ERR_INVALID, "an entry marked as a Raft configuration does not contain one");
 	struct raft_configuration *configuration = arena_alloc(arena, sizeof *configuration);
 	*configuration = (struct raft_configuration){.count = (uint32_t)command.configuration.count};
 	for (size_t i = 0; i < command.configuration.count; i++)
@@ -169,12 +169,12 @@ static int split_bodies(const Clusterd__Wire__RaftMessage *packed, struct slice 
 		struct command_head head;
 		size_t size = packed->sizes[i];
 		if (size > payload.size - at)
-			return error_set(error, ERR_INVALID, "%zu entries are said to be larger than the %zu bytes that came",
+			return error_set(error, ERR_INVALID, "the sizes of %zu entries exceed the %zu bytes received",
 			                 packed->n_sizes, payload.size);
 		bodies[i] = (struct slice){payload.data + at, size};
 		at += size;
 		if (command_peek(bodies[i], &head) != 0)
-			return error_set(error, ERR_CORRUPT, "entry %zu of %zu is none", i, packed->n_sizes);
+			return error_set(error, ERR_CORRUPT, "entry %zu of %zu is malformed", i, packed->n_sizes);
 		if (head.configuration) {
 			int code = decode_configuration(bodies[i], arena, &entries[i].configuration, error);
 			if (code != 0)
@@ -182,7 +182,7 @@ static int split_bodies(const Clusterd__Wire__RaftMessage *packed, struct slice 
 		}
 	}
 	if (at != payload.size)
-		return error_set(error, ERR_INVALID, "%zu bytes came that belong to no entry", payload.size - at);
+		return error_set(error, ERR_INVALID, "received %zu extra bytes after the last entry", payload.size - at);
 	return 0;
 }
 
@@ -197,7 +197,7 @@ static int fill_terms(const Clusterd__Wire__RaftMessage *packed, struct raft_ent
 			entries[at++].term = run->term;
 	}
 	if (at != packed->n_sizes)
-		return error_set(error, ERR_INVALID, "the terms of %zu entries do not fit", packed->n_sizes);
+		return error_set(error, ERR_INVALID, "the terms do not match the %zu entries", packed->n_sizes);
 	return 0;
 }
 
@@ -206,7 +206,7 @@ static int unpack_entries(const Clusterd__Wire__RaftMessage *packed, struct slic
 {
 	size_t count = packed->n_sizes;
 	if (count > RAFT_MESSAGE_ENTRIES_MAX)
-		return error_set(error, ERR_LIMIT, "%zu entries in one message; at most %d are possible", count,
+		return error_set(error, ERR_LIMIT, "%zu entries in one message (limit %d)", count,
 		                 RAFT_MESSAGE_ENTRIES_MAX);
 	struct slice *bodies = arena_alloc(arena, (count + 1) * sizeof *bodies);
 	struct raft_entry *entries = arena_alloc(arena, (count + 1) * sizeof *entries);
@@ -228,10 +228,10 @@ int raft_unpack(const Clusterd__Wire__RaftMessage *packed, uint64_t from, uint64
 	struct raft_message message = {.from = from, .to = to, .term = packed->term};
 	int code = 0;
 	if (packed->kind > RAFT_READ_RESPONSE)
-		return error_set(error, ERR_INVALID, "an unknown kind %u of message of Raft", packed->kind);
+		return error_set(error, ERR_INVALID, "unknown Raft message kind %u", packed->kind);
 	message.kind = (enum raft_message_kind)packed->kind;
 	if (payload.size > 0 && message.kind != RAFT_APPEND_REQUEST && message.kind != RAFT_SNAPSHOT_CHUNK)
-		return error_set(error, ERR_INVALID, "%zu bytes came with a message that carries none", payload.size);
+		return error_set(error, ERR_INVALID, "unexpected payload of %zu bytes in a Raft message", payload.size);
 	switch (message.kind) {
 	case RAFT_VOTE_REQUEST:
 		message.vote_request = (struct raft_vote_request){packed->flag != 0, packed->granted != 0, packed->for_term,

@@ -47,8 +47,8 @@ int secret_create(struct slice text, struct secret **ret_secret, struct error *e
 	while (text.size > 0 && is_blank(text.data[text.size - 1]))
 		text.size--;
 	if (text.size < SECRET_SIZE_MIN || text.size > SECRET_SIZE_MAX)
-		return error_set(error, ERR_LIMIT, "a cluster secret of %zu bytes; it must have %d to %d", text.size, SECRET_SIZE_MIN,
-		                 SECRET_SIZE_MAX);
+		return error_set(error, ERR_LIMIT, "the cluster secret is %zu bytes long; it must be %d to %d bytes",
+		                 text.size, SECRET_SIZE_MIN, SECRET_SIZE_MAX);
 	struct secret *secret = mem_alloc(sizeof *secret);
 	secret->hmac = hmac_create(text);
 	*ret_secret = secret;

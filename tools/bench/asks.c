@@ -15,10 +15,10 @@
 #define TIMES_MAX 1000000
 
 static const char usage[] =
-	"usage: clusterd-asks ADDRESS JOB\n"
-	"\n"
-	"Asks for the node's status, and then for the row of the job as `clusterctl job status -o json` does, until the job has\n"
-	"ended. Prints for each of the two: how many answers, p50, p99 and the slowest one in ms. CLUSTERD_TOKEN as for clusterctl.\n";
+	"usage: clusterd-asks ADDRESS JOB\n\n"
+	"Alternately requests the node's status and the job's row (like `clusterctl job status -o json`) until the job finishes.\n"
+	"For each request type, prints the number of responses and the p50, p99 and maximum latency in ms.\n"
+	"Reads CLUSTERD_TOKEN like clusterctl.\n";
 
 static const char job_sql[] =
 	"SELECT id, name, version, type, state, (SELECT exit_code FROM allocation WHERE job = job.id"

@@ -17,7 +17,7 @@ int directory_create(const char *parent, char **ret_path, struct error *error)
 {
 	char *path = mem_format("%s/clusterd-bench-XXXXXX", parent);
 	if (mkdtemp(path) == NULL) {
-		error_set(error, ERR_IO, "cannot make a directory in %s: %s", parent, strerror(errno));
+		error_set(error, ERR_IO, "cannot create a directory in %s: %s", parent, strerror(errno));
 		mem_free(path);
 		return ERR_IO;
 	}

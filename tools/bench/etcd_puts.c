@@ -30,8 +30,8 @@
 #define BODY_SIZE (5 + 2 + KEY_SIZE + 3 + VALUE_SIZE)
 
 static const char usage[] = "usage: etcd-puts HOST:PORT,… CONNECTIONS WARM-UP-SECONDS SECONDS PID,…\n"
-                            "Prints: puts per second, p50, p99 and longest in ms, µs of processor time for each put of the processes, and "
-                            "of this one.\n";
+			    "Prints puts per second; p50, p99 and maximum latency in ms; and CPU µs per put for the "
+                            "given processes and for itself.\n";
 
 struct load;
 
@@ -119,7 +119,7 @@ static void put(struct putter *putter)
 	putter->accepted = false;
 	putter->since_us = clock_us();
 	if (nghttp2_submit_request(putter->session, NULL, headers, sizeof headers / sizeof headers[0], &body, NULL) < 0)
-		putter->load->problem = "a request cannot be made";
+		putter->load->problem = "cannot create a request";
 }
 
 static int take_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_size,
@@ -190,7 +190,7 @@ static void flush(struct putter *putter)
 	ssize_t size;
 	while ((size = nghttp2_session_mem_send(putter->session, &data)) > 0) {
 		if (send(putter->descriptor, data, (size_t)size, MSG_NOSIGNAL) != size)
-			putter->load->problem = "a connection does not take what is sent";
+			putter->load->problem = "cannot send a request";
 	}
 }
 
@@ -277,7 +277,7 @@ static int measure(struct load *load, double warm_up, double seconds, const char
 	cpu = cpu_of(pids) - cpu;
 	own = process_cpu_us(getpid()) - own;
 	if (load->problem != NULL || load->count == 0) {
-		fprintf(stderr, "etcd-puts: %s\n", load->problem != NULL ? load->problem : "no put was answered");
+		fprintf(stderr, "etcd-puts: %s\n", load->problem != NULL ? load->problem : "no put completed");
 		return 1;
 	}
 	qsort(load->latencies, load->count, sizeof *load->latencies, compare);

@@ -24,12 +24,11 @@
 #define TOO_LONG_US 60e6
 
 static const char usage[] =
-	"usage: clusterd-failover --address A,B,…\n"
-	"\n"
-	"Puts keys, one after the other, and reads from standard input what happens:\n"
-	"  kill PID, stop PID   sends the signal; prints after how many milliseconds a put was accepted that began behind it\n"
-	"  begin, done          the same for what the caller does in between: from \"begin\" to a put that began behind \"done\"\n"
-	"Ends with its input. Over TCP, CLUSTERD_TOKEN has the cluster's token.\n";
+	"usage: clusterd-failover --address A,B,…\n\n"
+	"Puts keys sequentially and reads commands from standard input:\n"
+	"  kill PID, stop PID   send the signal; print the milliseconds until a put started after it succeeds\n"
+	"  begin, done          print the milliseconds from \"begin\" until a put started after \"done\" succeeds\n"
+	"Exits at the end of input. Over TCP, set CLUSTERD_TOKEN to the cluster's token.\n";
 
 struct node {
 	struct writer *writer;
@@ -220,7 +219,7 @@ static void take_line(void *context, char *line)
 	} else if (strcmp(line, "done") == 0) {
 		writer->counts_us = now;
 	} else {
-		fail(writer, "a line that is none of kill, stop, begin, done");
+		fail(writer, "unknown command (expected kill, stop, begin or done)");
 	}
 }
 

@@ -300,7 +300,7 @@ int load_run(const struct load_plan *plan, struct load_report *ret_report, struc
 	*ret_report = (struct load_report){0};
 	error->code = 0;
 	if (loop_create(&load.loop) != 0)
-		return error_set(error, ERR_IO, "the event loop cannot be made");
+		return error_set(error, ERR_IO, "cannot create the event loop");
 	TAILQ_INIT(&load.open);
 	load.slots = mem_array(plan->in_flight, sizeof *load.slots);
 	load.timer = loop_timer_create(load.loop, time_is_up, &load);

@@ -44,7 +44,7 @@ static void processor_name(char *name, size_t size)
 {
 	char line[256];
 	FILE *file = fopen("/proc/cpuinfo", "re");
-	snprintf(name, size, "unknown processor");
+	snprintf(name, size, "unknown CPU");
 	while (file != NULL && fgets(line, sizeof line, file) != NULL) {
 		const char *colon = strchr(line, ':');
 		if (strncmp(line, "model name", 10) != 0 || colon == NULL)
@@ -96,7 +96,7 @@ static void report_facts(struct bench *bench)
 	report_fact(bench->report, "sqlite", "%s", rows_sqlite_version());
 	report_fact(bench->report, "clusterd", "%s", bench->program);
 	if (getloadavg(load, 1) == 1)
-		report_fact(bench->report, "load", "%.2f when it began%s", load[0],
+		report_fact(bench->report, "load", "%.2f at the start%s", load[0],
 		            load[0] > 0.5 ? ": the machine was not idle" : "");
 	report_fact(bench->report, "duration", "%.1f s for each measurement", (double)bench->duration / 1e3);
 }

@@ -20,18 +20,18 @@
 
 static const char help[] =
 	"usage: clusterd-bench [OPTION]…\n\n"
-	"Measures a clusterd that it starts itself, in a temporary directory, and the machine beside it.\n\n"
-	"  --quick            1 s for each measurement instead of 5, and without what takes minutes\n"
-	"  --only PATTERN     scenarios whose name contains this, or matches it: native, */steps-3/64, start, idle\n"
-	"  --seconds N        for each measurement\n"
-	"  --node PATH        clusterd to measure (default: beside this program, in its build tree, or in PATH)\n"
-	"  --dir DIR          where the temporary directory is made: its disk is measured (default $TMPDIR, /tmp)\n"
-	"  --puts             puts of keys instead: connections with one put of 128 bytes in flight each, random keys\n"
-	"  --address HOST:PORT[,HOST:PORT…]  the nodes to put to, which run already (default: one that it starts)\n"
-	"  --connections N    for --puts (default 1, 16, 64 and 256, one after another)\n"
-	"  --keys N           different keys for --puts (default 100000)\n"
-	"  --check            says which targets were met\n"
-	"  -o table|json      how to print it (default table)\n"
+	"Starts clusterd in a temporary directory and benchmarks it, along with the host for comparison.\n\n"
+	"  --quick            measure for 1 s instead of 5 s, and skip scenarios that take minutes\n"
+	"  --only PATTERN     run scenarios whose name contains or matches PATTERN: native, */steps-3/64, start, idle\n"
+	"  --seconds N        duration of each measurement\n"
+	"  --node PATH        clusterd to measure (default: next to this program, in its build tree, or in PATH)\n"
+	"  --dir DIR          parent of the temporary directory; its disk is measured (default $TMPDIR, /tmp)\n"
+	"  --puts             measure key puts instead: one 128-byte put in flight per connection, random keys\n"
+	"  --address HOST:PORT[,HOST:PORT…]  running nodes to send the puts to (default: start one node)\n"
+	"  --connections N    number of connections for --puts (default 1, 16, 64 and 256 in turn)\n"
+	"  --keys N           number of distinct keys for --puts (default 100000)\n"
+	"  --check            report which targets were met\n"
+	"  -o table|json      output format (default table)\n"
 	"  --help\n\n"
 	"Example:\n"
 	"  clusterd-bench --only 'native/steps-3/*' --seconds 2\n";
@@ -173,21 +173,21 @@ static int read_options(int argc, char **argv, struct bench *bench, const char *
 			known = strcmp(option, "--seconds") == 0 || strcmp(option, "-o") == 0 ||
 			        strcmp(option, "--connections") == 0 || strcmp(option, "--keys") == 0;
 		if (!known)
-			return usage("there is no option ", option, "");
+			return usage("unknown option ", option, "");
 		if (value == NULL)
 			return usage("", option, " needs a value");
 		if (strcmp(option, "--seconds") == 0 && !take_seconds(value, &bench->duration))
-			return usage("--seconds is a number from 0.1 to 3600, not ", value, "");
+			return usage("--seconds must be a number from 0.1 to 3600, not ", value, "");
 		if (strcmp(option, "--connections") == 0 && !take_number(value, 10000, &number))
-			return usage("--connections is a number from 1 to 10000, not ", value, "");
+			return usage("--connections must be a number from 1 to 10000, not ", value, "");
 		if (strcmp(option, "--connections") == 0)
 			bench->connections = (uint32_t)number;
 		if (strcmp(option, "--keys") == 0 && !take_number(value, UINT64_C(1) << 48, &bench->keys))
-			return usage("--keys is a number from 1 on, not ", value, "");
+			return usage("--keys must be a positive number, not ", value, "");
 		if (strcmp(option, "-o") == 0 && strcmp(value, "json") == 0)
 			bench->format = REPORT_JSON;
 		else if (strcmp(option, "-o") == 0 && strcmp(value, "table") != 0)
-			return usage("-o is table or json, not ", value, "");
+			return usage("-o must be table or json, not ", value, "");
 		i++;
 	}
 	return 0;
@@ -289,7 +289,7 @@ int main(int argc, char **argv)
 		bench.duration = bench.quick ? DURATION_QUICK_MS : DURATION_MS;
 	program = bench.program != NULL ? realpath(bench.program, NULL) : find_program();
 	if (program == NULL) {
-		fprintf(stderr, "clusterd-bench: there is no clusterd%s%s; --node PATH says where it is\n",
+		fprintf(stderr, "clusterd-bench: cannot find clusterd%s%s; specify it with --node PATH\n",
 		        bench.program != NULL ? " at " : "", bench.program != NULL ? bench.program : "");
 		return 1;
 	}

@@ -23,11 +23,10 @@
 #define TOO_LONG_US 60e6
 
 static const char usage[] =
-	"usage: clusterd-members < LINES\n"
-	"\n"
-	"  node NAME ADDRESS   from now on this node is asked, too (at most 64)\n"
-	"  kill PID NAME       kills it; prints after how many milliseconds the first and the last of the others have it as failed\n"
-	"  join NAME           the same, from now on, until the others have it as alive\n";
+	"usage: clusterd-members < LINES\n\n"
+	"  node NAME ADDRESS   also poll this node (at most 64)\n"
+	"  kill PID NAME       kill the node; print the milliseconds until the first and the last other node mark it failed\n"
+	"  join NAME           print the milliseconds until the first and the last other node mark it alive\n";
 
 struct observer {
 	struct watcher *watcher;
@@ -149,7 +148,7 @@ static void tick(void *context)
 	for (size_t i = 0; i < watcher->count; i++)
 		ask(&watcher->observers[i]);
 	if (watcher->subject[0] != '\0' && clock_us() - watcher->since_us > TOO_LONG_US)
-		fail(watcher, "not all have seen it within a minute");
+		fail(watcher, "some nodes did not see the change within a minute");
 }
 
 /* --- what happens -------------------------------------------------------------------------------------------------- */
@@ -197,7 +196,7 @@ static void take_line(void *context, char *line)
 			fail(watcher, strerror(errno));
 		await(watcher, second, "failed");
 	} else {
-		fail(watcher, "a line that is none of node, join, kill");
+		fail(watcher, "unknown command (expected node, join or kill)");
 	}
 }
 

@@ -51,7 +51,7 @@ static void run_program(const char *program, const struct node *node, const char
 	    dup2(messages, STDERR_FILENO) < 0)
 		_exit(126);
 	execv(program, (char *const *)(uintptr_t)argv);
-	dprintf(STDERR_FILENO, "%s cannot be run: %s\n", program, strerror(errno));
+	dprintf(STDERR_FILENO, "cannot run %s: %s\n", program, strerror(errno));
 	_exit(127);
 }
 
@@ -71,7 +71,7 @@ static void last_words(const struct node *node, int status, struct error *error)
 		size--;
 	text[size] = '\0';
 	const char *line = strrchr(text, '\n');
-	error_set(error, ERR_CLOSED, "clusterd ended (%s %d); its last words: %s",
+	error_set(error, ERR_CLOSED, "clusterd exited (%s %d); last log line: %s",
 	          WIFSIGNALED(status) ? "signal" : "exit code",
 	          WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), line != NULL ? line + 1 : text);
 }
@@ -154,7 +154,7 @@ static int await_listening(struct node *node, struct error *error)
 		    node_has_ended(node, error))
 			return ERR_CLOSED;
 		if (clock_us() > until)
-			return error_set(error, ERR_TIMEOUT, "clusterd did not listen in %d ms", START_PATIENCE_MS);
+			return error_set(error, ERR_TIMEOUT, "clusterd did not start listening within %d ms", START_PATIENCE_MS);
 		pause_us(200);
 	}
 	return 0;
@@ -178,7 +178,7 @@ static int take_token(const struct node *node, struct error *error)
 	if (file != NULL)
 		fclose(file);
 	token[strcspn(token, "\n")] = '\0';
-	int code = found && setenv("CLUSTERD_TOKEN", token, 1) == 0 ? 0 : error_set(error, ERR_IO, "%s cannot be read", path);
+	int code = found && setenv("CLUSTERD_TOKEN", token, 1) == 0 ? 0 : error_set(error, ERR_IO, "cannot read %s", path);
 	mem_free(path);
 	return code;
 }
@@ -198,7 +198,7 @@ static int launch(const char *program, const char *directory, const char *const 
 	node->child = fork();
 	if (node->child == 0)
 		run_program(program, node, arguments, self);
-	int code = node->child < 0 ? error_set(error, ERR_IO, "clusterd cannot be started: %s", strerror(errno))
+	int code = node->child < 0 ? error_set(error, ERR_IO, "cannot start clusterd: %s", strerror(errno))
 	                           : await_listening(node, error);
 	if (code == 0)
 		code = take_token(node, error);
@@ -235,7 +235,7 @@ static int write_secret(const char *path, struct error *error)
 		done = dprintf(file, "%02x", bytes[i]) == 2;
 	if (file >= 0)
 		close(file);
-	return done ? 0 : error_set(error, ERR_IO, "%s cannot be written: %s", path, strerror(errno));
+	return done ? 0 : error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
 }
 
 int node_start_group(const char *program, const char *directory, struct node *ret_nodes[NODE_GROUP], struct error *error)

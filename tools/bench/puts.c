@@ -138,7 +138,7 @@ static void time_is_up(void *context)
 {
 	struct load *load = context;
 	if (load->phase == PHASE_OPENING)
-		fail(load, ERR_TIMEOUT, "not all connections have got a session in time");
+		fail(load, ERR_TIMEOUT, "timed out opening a session on every connection");
 	else if (load->phase == PHASE_WARMING)
 		begin_measuring(load);
 	else
@@ -257,7 +257,7 @@ static void retry(void *context)
 	struct load *load = context;
 	load->retrying = false;
 	if (clock_us() - load->last_us > PATIENCE_MS * 1e3) {
-		fail(load, ERR_TIMEOUT, "no put has been answered for half a minute");
+		fail(load, ERR_TIMEOUT, "no put completed for 30 seconds");
 		return;
 	}
 	for (uint32_t i = 0; i < load->plan->connections; i++) {
@@ -334,7 +334,7 @@ int puts_run(const struct puts_plan *plan, struct puts_report *ret_report, struc
 	*ret_report = (struct puts_report){0};
 	error->code = 0;
 	if (loop_create(&load.loop) != 0)
-		return error_set(error, ERR_IO, "the event loop cannot be made");
+		return error_set(error, ERR_IO, "cannot create the event loop");
 	begin(&load);
 	loop_run(load.loop);
 	tell(&load);

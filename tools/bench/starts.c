@@ -102,7 +102,7 @@ static int start_again(struct bench *bench, const char *name, const struct statu
 		/* What it had not committed when it was killed may be lost. */
 		if (status.applied_index < before->applied_index)
 			report_note(bench->report, name,
-			            "it said that it is ready, but had applied %" PRIu64 " of %" PRIu64 " entries",
+			            "the node reported ready but had applied only %" PRIu64 " of %" PRIu64 " entries",
 			            status.applied_index, before->applied_index);
 	}
 	bench_end_node(bench, node);
@@ -114,7 +114,7 @@ static int start_with_log(struct bench *bench, const char *name, uint64_t entrie
 {
 	struct node *node = NULL;
 	struct status before;
-	bench_say(bench, "%s: makes a log of %" PRIu64 " entries", name, entries);
+	bench_say(bench, "%s: writing a log of %" PRIu64 " entries", name, entries);
 	int code = bench_start_node(bench, WORKER_NATIVE, keep_log, &node, error);
 	if (code != 0)
 		return code;
@@ -164,7 +164,7 @@ int bench_starts(struct bench *bench, struct error *error)
 		if (!bench_wants(bench, name))
 			continue;
 		if (scenarios[i].takes_long && bench->quick && bench->only == NULL) {
-			report_note(bench->report, name, "left out: it takes a minute or more (--quick)");
+			report_note(bench->report, name, "skipped: takes a minute or more (--quick)");
 			continue;
 		}
 		int code = scenarios[i].run(bench, name, error);

@@ -67,11 +67,11 @@ static struct told wait_for_children(void)
 	for (int i = 0; i < RECEIVERS; i++) {
 		int status;
 		if (read(reports[i], &told, sizeof told) != (ssize_t)sizeof told)
-			errx(1, "a receiver says nothing");
+			errx(1, "a receiver sent no report");
 		close(reports[i]);
 		waitpid(children[i], &status, 0);
 		if (status != 0 || (i > 0 && (told.messages != last.messages || told.bytes != last.bytes)))
-			errx(1, "the receivers did not get the same");
+			errx(1, "the receivers got different data");
 		last = told;
 	}
 	return told;
@@ -127,7 +127,7 @@ static double copy_plainly(double seconds)
 	struct told told = wait_for_children();
 	double took = now_s() - begin;
 	if (told.bytes != bytes)
-		errx(1, "the plain copy lost something");
+		errx(1, "the plain copy lost data");
 	return (double)bytes / took;
 }
 
@@ -241,7 +241,7 @@ static double stream(size_t size, double seconds)
 	struct told told = wait_for_children();
 	double took = now_s() - begin;
 	if (told.messages != messages || told.bytes != messages * size)
-		errx(1, "the stream lost something");
+		errx(1, "the stream lost data");
 	clusterd_publisher_destroy(publisher);
 	clusterd_client_destroy(client);
 	return (double)messages / took;
@@ -254,7 +254,7 @@ static unsigned long resident_kib(void)
 	unsigned long pages = 0;
 	FILE *file = fopen("/proc/self/statm", "re");
 	if (file == NULL || fscanf(file, "%*u %lu", &pages) != 1)
-		errx(1, "/proc/self/statm cannot be read");
+		errx(1, "cannot read /proc/self/statm");
 	fclose(file);
 	return pages * (unsigned long)sysconf(_SC_PAGESIZE) / 1024;
 }
@@ -277,9 +277,8 @@ static bool stand_still(void)
 		most = resident_kib() > most ? resident_kib() : most;
 	}
 	clusterd_publisher_figures(publisher, &figures);
-	printf("\nOne of %d stands still while %llu MiB are published (drop): resident %lu KiB before, %lu KiB at "
-	       "most; "
-	       "the library holds %zu KiB\n",
+	printf("\nOne of %d subscribers stalls while %llu MiB are published (drop): resident %lu KiB before, %lu KiB "
+	       "peak; the library holds %zu KiB\n",
 	       RECEIVERS, STILL_BYTES >> 20, before, most, figures.memory >> 10);
 	for (int i = 0; i < RECEIVERS; i++) {
 		kill(children[i], SIGKILL);

@@ -101,11 +101,11 @@ int worker_start(const char *address, const char *process, uint32_t credit, stru
 	pid_t self = getpid();
 	struct shared *shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (shared == MAP_FAILED)
-		return error_set(error, ERR_IO, "no memory to share with a worker: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot map shared memory for a worker: %s", strerror(errno));
 	pid_t pid = fork();
 	if (pid < 0) {
 		munmap(shared, sizeof *shared);
-		return error_set(error, ERR_IO, "the worker cannot be started: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot start the worker: %s", strerror(errno));
 	}
 	if (pid == 0) {
 		/* The parent's connections: they would not close when the parent closes them. */

@@ -106,7 +106,7 @@ static void report(struct run *run, const char *name, const struct shape *shape,
 	_Static_assert(sizeof values / sizeof *values == sizeof columns / sizeof *columns, "a value for each column");
 	report_row(run->bench->report, name, values);
 	if (finished < in_flight)
-		report_note(run->bench->report, name, "only %.0f finished in %.0f s: figures for each are rough",
+		report_note(run->bench->report, name, "only %.0f finished in %.0f s: per-workflow figures are approximate",
 		            finished, found->seconds);
 	if (found->busy != 0)
 		report_note(run->bench->report, name, "the node was busy %" PRIu64 " times", found->busy);
@@ -177,7 +177,7 @@ static int choose_node(struct node *nodes[NODE_GROUP], bool leads, struct error 
 		code = node_status(nodes[0], &status, error);
 	}
 	if (code == 0 && status.leads != leads)
-		code = error_set(error, ERR_NOT_LEADER, "none of the nodes leads");
+		code = error_set(error, ERR_NOT_LEADER, "no node is the leader");
 	return code;
 }
 
@@ -237,13 +237,13 @@ static int run_kind(struct bench *bench, enum worker_kind kind, struct error *er
 		char *name = mem_format("%s/%s/%u", prefix, shape->name, in_flight);
 		bool long_one = bench->quick && bench->only == NULL && shape->steps * in_flight > QUICK_CALLS;
 		if (long_one)
-			report_note(bench->report, name, "left out: it takes its time (--quick)");
+			report_note(bench->report, name, "skipped: takes too long (--quick)");
 		else if (bench_wants(bench, name) && can)
 			code = run_one(bench, name, shape, kind, in_flight, error);
 		mem_free(name);
 	}
 	if (!can)
-		report_note(bench->report, prefix, "left out: Node.js (node) is not in PATH");
+		report_note(bench->report, prefix, "skipped: Node.js (node) is not in PATH");
 	return code;
 }
 

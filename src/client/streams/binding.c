@@ -93,7 +93,7 @@ static void time_is_out(void *context)
 	struct clusterd_service_call *call = context;
 	struct error why = call->why;
 	if (why.code == 0)
-		error_set(&why, ERR_TIMEOUT, "%s did not answer in time", call->binding->topic);
+		error_set(&why, ERR_TIMEOUT, "timed out waiting for %s", call->binding->topic);
 	call_end(call, SLICE(""), &why);
 }
 
@@ -140,7 +140,7 @@ static void lost(struct clusterd_binding *binding, const struct error *error)
 	struct error why;
 	dialogue_end(&binding->dialogue);
 	binding->doubted = !binding->fixed;
-	error_set(&why, ERR_CLOSED, "%s: the service was lost, and may have done what was asked: %.300s",
+	error_set(&why, ERR_CLOSED, "%s: lost the connection to the service; the request may have been executed: %.300s",
 	          binding->topic, error->text);
 	fail_all(binding, true, &why);
 	if (binding->calls != NULL)
@@ -175,7 +175,7 @@ static void binding_ready(void *context, uint32_t events)
 			take_answer(binding, &frame);
 		} else {
 			got = ERR_INVALID;
-			error_set(&error, ERR_INVALID, "it says what is no answer");
+			error_set(&error, ERR_INVALID, "malformed response");
 			if (frame.type == STREAM_REFUSAL)
 				refusal_read(&frame, &error);
 		}
@@ -253,7 +253,7 @@ static bool placed(void *context, uint32_t part, const char *address)
 	}
 	/* The host of the old one may be gone, which nothing says for long. */
 	if (moved && binding->dialogue.channel != NULL) {
-		error_set(&why, ERR_CLOSED, "it runs at %s now", address);
+		error_set(&why, ERR_CLOSED, "the service moved to %s", address);
 		lost(binding, &why);
 	}
 	binding->doubted = false;
@@ -299,7 +299,7 @@ int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_
 	struct error failure = {0};
 	memcpy(&known, options, options->size < sizeof known ? options->size : sizeof known);
 	if (known.topic == NULL || strlen(known.topic) > GREETING_TOPIC_MAX)
-		error_set(&failure, ERR_INVALID, "a service has a name of up to %d bytes", GREETING_TOPIC_MAX);
+		error_set(&failure, ERR_INVALID, "a service name of at most %d bytes is required", GREETING_TOPIC_MAX);
 	else if (known.address != NULL)
 		address_check(known.address, &failure);
 	if (failure.code == 0)
@@ -331,12 +331,12 @@ int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_
 static int check(const struct clusterd_binding *binding, size_t size, struct error *error)
 {
 	if (size > STREAM_MESSAGE_MAX)
-		return error_set(error, ERR_LIMIT, "a request has up to %u bytes, not %zu", STREAM_MESSAGE_MAX, size);
+		return error_set(error, ERR_LIMIT, "the request is too large (limit %u bytes, got %zu)", STREAM_MESSAGE_MAX, size);
 	if (HASH_COUNT(binding->calls) > binding->calls_max)
-		return error_set(error, ERR_BUSY, "%zu calls of %s are under way, and no more may be",
+		return error_set(error, ERR_BUSY, "too many concurrent calls (limit %zu) to %s",
 		                 binding->calls_max, binding->topic);
 	if (binding->waiting > CALLS_SIZE || binding->dialogue.out.size > CALLS_SIZE)
-		return error_set(error, ERR_BUSY, "more than %u bytes wait to be sent to %s", CALLS_SIZE,
+		return error_set(error, ERR_BUSY, "more than %u bytes are queued for %s", CALLS_SIZE,
 		                 binding->topic);
 	return 0;
 }

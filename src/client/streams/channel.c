@@ -89,7 +89,7 @@ ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size,
 	if (got < 0 && is_only_for_now())
 		return 0;
 	if (got == 0)
-		return error_set(error, ERR_CLOSED, "the other side closed the connection");
+		return error_set(error, ERR_CLOSED, "connection closed by the remote side");
 	if (got < 0)
 		return error_set(error, ERR_CLOSED, "the connection was lost: %s", strerror(errno));
 	input->size += (size_t)got;
@@ -149,6 +149,6 @@ void channel_tune(int descriptor)
 int channel_draw(void *ret_bytes, size_t size, struct error *error)
 {
 	if (getrandom(ret_bytes, size, 0) != (ssize_t)size)
-		return error_set(error, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
 	return 0;
 }

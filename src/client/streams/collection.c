@@ -92,12 +92,12 @@ static int check(const struct clusterd_collection *collection, const struct item
 	int64_t there = item != NULL ? item->count + item->change : 0;
 	int64_t sum;
 	if (size > STREAM_MESSAGE_MAX)
-		return error_set(error, ERR_LIMIT, "an item has up to %u bytes, not %zu", STREAM_MESSAGE_MAX, size);
+		return error_set(error, ERR_LIMIT, "the item is too large (limit %u bytes, got %zu)", STREAM_MESSAGE_MAX, size);
 	if (__builtin_add_overflow(there, count, &sum) || sum < 0)
-		return error_set(error, ERR_CONFLICT, "there are %lld of the item, which cannot become %lld more",
+		return error_set(error, ERR_CONFLICT, "the item's count is %lld; adding %lld would make it negative or overflow",
 		                 (long long)there, (long long)count);
 	if (item == NULL && collection->size + sizeof *item + size > collection->size_max)
-		return error_set(error, ERR_LIMIT, "the collection would have more than %zu bytes",
+		return error_set(error, ERR_LIMIT, "the collection would exceed %zu bytes",
 		                 collection->size_max);
 	return 0;
 }

@@ -71,7 +71,7 @@ int dialogue_turn(struct dialogue *dialogue, uint32_t events, struct error *erro
 {
 	int code = flush(dialogue, error);
 	if (code == 0 && (events & (EPOLLHUP | EPOLLERR | EPOLLRDHUP)) != 0 && dialogue->deaf)
-		return error_set(error, ERR_CLOSED, "the other side closed the connection");
+		return error_set(error, ERR_CLOSED, "connection closed by the remote side");
 	if (code != 0 || dialogue->deaf || (events & (EPOLLIN | EPOLLHUP | EPOLLERR | EPOLLRDHUP)) == 0)
 		return code;
 	ssize_t got = channel_read(dialogue->channel, &dialogue->input, READ_SIZE, error);

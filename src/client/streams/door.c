@@ -59,7 +59,7 @@ static void is_late(void *context)
 {
 	struct stranger *stranger = context;
 	struct error error;
-	error_set(&error, ERR_TIMEOUT, "no greeting came within %d ms", DOOR_GREETING_MS);
+	error_set(&error, ERR_TIMEOUT, "no handshake within %d ms", DOOR_GREETING_MS);
 	refusal_append(&stranger->out, &error);
 	send_off(stranger);
 }
@@ -161,15 +161,14 @@ static int listen_at(struct door *door, const struct address *address, const cha
 	int on = 1;
 	if (token[0] == '\0' && !address_is_loopback(address))
 		return error_set(error, ERR_DENIED,
-		                 "%s can be reached from other machines: a topic is published there only by clients "
-		                 "that have the token of the cluster's clients",
+		                 "%s is reachable from other hosts; publishing a topic there requires the cluster's client token",
 		                 text);
 	int descriptor = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (descriptor < 0)
-		return error_set(error, ERR_IO, "no socket for %s: %s", text, strerror(errno));
+		return error_set(error, ERR_IO, "cannot create a socket for %s: %s", text, strerror(errno));
 	setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
 	if (bind(descriptor, &address->any, address->size) != 0 || listen(descriptor, BACKLOG) != 0) {
-		error_set(error, ERR_IO, "%s cannot be listened at: %s", text, strerror(errno));
+		error_set(error, ERR_IO, "cannot listen on %s: %s", text, strerror(errno));
 		close(descriptor);
 		return ERR_IO;
 	}
@@ -191,7 +190,7 @@ int door_advertised(const char *advertise, uint16_t port, struct buffer *ret_add
 	else
 		buffer_format(ret_address, "%s:%u", advertise, port);
 	if (ret_address->size > DOOR_ADDRESS_MAX)
-		return error_set(error, ERR_LIMIT, "an address has up to %d bytes, not %zu", DOOR_ADDRESS_MAX,
+		return error_set(error, ERR_LIMIT, "the address is too long (limit %d bytes, got %zu)", DOOR_ADDRESS_MAX,
 		                 ret_address->size);
 	return address_check(buffer_string(ret_address), error);
 }
@@ -201,13 +200,12 @@ static int say_where(struct door *door, const char *advertise, struct error *err
 	struct address at = {.size = sizeof at.storage};
 	char text[ADDRESS_TEXT_SIZE];
 	if (getsockname(door->channel->descriptor, &at.any, &at.size) != 0)
-		return error_set(error, ERR_IO, "the port is not known: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot determine the listening port: %s", strerror(errno));
 	if (advertise != NULL)
 		return door_advertised(advertise, address_port(&at), &door->address, error);
 	if (address_is_any(&at))
 		return error_set(error, ERR_INVALID,
-		                 "where it listens is no address that others could connect to: say which one is "
-		                 "to be advertised");
+		                 "cannot advertise a wildcard listen address; specify the address to advertise");
 	address_format(&at, text);
 	buffer_append_string(&door->address, text);
 	buffer_string(&door->address);
@@ -226,11 +224,11 @@ static int check(const struct door_options *options, struct error *error)
 {
 	size_t size = strlen(options->topic);
 	if (size == 0 || size > GREETING_TOPIC_MAX)
-		return error_set(error, ERR_LIMIT, "the name of a topic has 1 to %d bytes, not %zu", GREETING_TOPIC_MAX,
+		return error_set(error, ERR_LIMIT, "a topic name must be 1 to %d bytes long, not %zu", GREETING_TOPIC_MAX,
 		                 size);
 	size = strlen(options->schema);
 	if (size > GREETING_SCHEMA_MAX)
-		return error_set(error, ERR_LIMIT, "a schema has up to %d bytes, not %zu", GREETING_SCHEMA_MAX, size);
+		return error_set(error, ERR_LIMIT, "the schema is too long (limit %d bytes, got %zu)", GREETING_SCHEMA_MAX, size);
 	return 0;
 }
 

@@ -60,7 +60,7 @@ int epochs_add(struct epochs *epochs, const struct stream_frame *frame, struct e
 		return 0;
 	struct epoch *epoch = epoch_of(epochs, frame);
 	if (epoch == NULL)
-		return error_set(error, ERR_LIMIT, "more than %d epochs are open at once", EPOCHS_OPEN_MAX);
+		return error_set(error, ERR_LIMIT, "too many open epochs (limit %d)", EPOCHS_OPEN_MAX);
 	if (!epoch->lost && epochs->held + frame->body.size > epochs->held_max) {
 		epochs->held -= epoch->body.size;
 		buffer_finish(&epoch->body);

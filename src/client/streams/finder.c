@@ -60,7 +60,7 @@ static bool place(struct finder *finder, const struct clusterd_reply *reply, con
 		if (!finder->handler->found(finder->context, topic, finder->part))
 			return false;
 	} else if (topic->partitions != finder->partitions) {
-		fail(finder, ERR_CONFLICT, "the topic is divided into another number of parts than before");
+		fail(finder, ERR_CONFLICT, "the topic's number of partitions has changed");
 		return false;
 	}
 	for (size_t i = 0; i < topic->publication_count; i++) {
@@ -112,7 +112,7 @@ static void subscribed(void *context, struct clusterd_reply *reply, const struct
 		return;
 	}
 	if (code != 0) {
-		fail(finder, code, error != NULL ? error->text : "the topic has ended");
+		fail(finder, code, error != NULL ? error->text : "the topic no longer exists");
 		return;
 	}
 	finder->subscribed = topic.id;
@@ -150,9 +150,9 @@ static void use_worker(struct finder *finder, const struct clusterd_reply *reply
 {
 	struct clusterd_topic topic = {0};
 	if (!clusterd_reply_topic(reply, &topic) || topic.kind != CLUSTERD_TOPIC_KEEPER)
-		fail(finder, ERR_CONFLICT, "the topic is no keeper");
+		fail(finder, ERR_CONFLICT, "the topic is not a keeper");
 	else if (finder->schema != NULL && strcmp(finder->schema, topic.schema) != 0)
-		fail(finder, ERR_TYPE, "the keeper has another schema");
+		fail(finder, ERR_TYPE, "the keeper has a different schema");
 	else
 		place(finder, reply, &topic);
 }

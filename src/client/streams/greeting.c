@@ -33,7 +33,7 @@ void refusal_read(const struct stream_frame *frame, struct error *ret_error)
 		const Clusterd__Stream__Refusal *refusal = (const Clusterd__Stream__Refusal *)message;
 		bool known = refusal->code < 0 && refusal->code >= ERR_COMPACTED;
 		error_set(ret_error, known ? refusal->code : ERR_INVALID, "%s",
-		          refusal->text[0] != '\0' ? refusal->text : "the other side refuses, and gives no reason");
+		          refusal->text[0] != '\0' ? refusal->text : "the remote side refused the connection without a reason");
 	}
 	arena_finish(&arena);
 }
@@ -73,15 +73,16 @@ static const char *kind_name(Clusterd__Stream__Kind kind)
 static int check_hello(const struct greeting_config *config, const Clusterd__Stream__Hello *hello, struct error *error)
 {
 	if (hello->magic != STREAM_MAGIC)
-		return error_set(error, ERR_INVALID, "this is no data plane of clusterd's");
+		return error_set(error, ERR_INVALID, "the remote side does not use the clusterd stream protocol");
 	if (hello->version_low > STREAM_VERSION || hello->version_high < STREAM_VERSION)
-		return error_set(error, ERR_VERSION, "here version %d is spoken, there %u to %u", STREAM_VERSION,
-		                 hello->version_low, hello->version_high);
+		return error_set(error, ERR_VERSION,
+		                 "stream protocol version mismatch: the publisher supports %d, the client %u to %u",
+		                 STREAM_VERSION, hello->version_low, hello->version_high);
 	if (hello->nonce.len != GREETING_NONCE_SIZE)
-		return error_set(error, ERR_INVALID, "a hello has %d random bytes, not %zu", GREETING_NONCE_SIZE,
+		return error_set(error, ERR_INVALID, "invalid handshake: the nonce must be %d bytes long, not %zu", GREETING_NONCE_SIZE,
 		                 hello->nonce.len);
 	if (strcmp(hello->topic, config->topic) != 0)
-		return error_set(error, ERR_NOT_FOUND, "here is the topic %s, not %.*s", config->topic,
+		return error_set(error, ERR_NOT_FOUND, "this address serves topic %s, not %.*s", config->topic,
 		                 GREETING_TOPIC_MAX, hello->topic);
 	if (hello->kind != config->kind)
 		return error_set(error, ERR_TYPE, "%s is a %s, not a %s", config->topic, kind_name(config->kind),
@@ -124,21 +125,23 @@ static int take_welcome(struct greeting *greeting, const Clusterd__Stream__Welco
 	unsigned char proof[SECRET_PROOF_SIZE];
 	Clusterd__Stream__Proof message = CLUSTERD__STREAM__PROOF__INIT;
 	if (welcome->version != STREAM_VERSION)
-		return error_set(error, ERR_VERSION, "it speaks version %u, which was not offered", welcome->version);
+		return error_set(error, ERR_VERSION,
+		                 "the publisher chose stream protocol version %u, which was not offered",
+		                 welcome->version);
 	if (welcome->nonce.len != GREETING_NONCE_SIZE || strlen(welcome->schema) > GREETING_SCHEMA_MAX)
-		return error_set(error, ERR_INVALID, "its welcome is not of the form that it must have");
+		return error_set(error, ERR_INVALID, "malformed handshake response");
 	if (config->secret == NULL && welcome->proof.len != 0)
 		return error_set(error, ERR_DENIED,
-		                 "%s asks for the token of the cluster's clients, which is not given here",
+		                 "authentication failed: %s requires the cluster's client token, but none was given",
 		                 config->topic);
 	if (config->secret != NULL && welcome->proof.len == 0)
 		return error_set(error, ERR_DENIED,
-		                 "who publishes %s does not show that it has the token of the cluster's clients",
+		                 "authentication failed: the publisher of %s did not prove that it has the cluster's client token",
 		                 config->topic);
 	if (config->secret != NULL) {
 		prove(greeting, true, welcome->nonce.data, config->topic, proof);
 		if (!is_proof(welcome->proof, proof))
-			return error_set(error, ERR_DENIED, "who publishes %s has another token than this program",
+			return error_set(error, ERR_DENIED, "authentication failed: the publisher of %s uses a different token",
 			                 config->topic);
 		prove(greeting, false, welcome->nonce.data, config->topic, proof);
 		message.proof = (ProtobufCBinaryData){sizeof proof, proof};
@@ -154,9 +157,11 @@ static int take_proof(struct greeting *greeting, const Clusterd__Stream__Proof *
 {
 	const struct greeting_config *config = greeting->config;
 	if (config->secret == NULL && message->proof.len != 0)
-		return error_set(error, ERR_DENIED, "%s has no token, and knows none", config->topic);
+		return error_set(error, ERR_DENIED,
+		                 "authentication failed: %s is published without a token, but the client uses one",
+		                 config->topic);
 	if (config->secret != NULL && !is_proof(message->proof, greeting->proof_expected))
-		return error_set(error, ERR_DENIED, "%s is for those who have the token of the cluster's clients",
+		return error_set(error, ERR_DENIED, "authentication failed: %s requires the cluster's client token",
 		                 config->topic);
 	greeting->open = true;
 	return 0;
@@ -180,7 +185,7 @@ static int take_frame(struct greeting *greeting, const struct stream_frame *fram
 		return error_set(error, told.code, "%s", told.text);
 	}
 	if (frame->type != due)
-		return error_set(error, ERR_INVALID, "a frame of type %d where one of type %d is due", (int)frame->type,
+		return error_set(error, ERR_INVALID, "unexpected frame of type %d (expected type %d)", (int)frame->type,
 		                 (int)due);
 	int code = message_unpack(descriptor, frame->body, &arena, &message, error);
 	greeting->greeted = true;

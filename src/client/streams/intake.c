@@ -143,7 +143,7 @@ static int take_frame(struct intake *intake, const struct stream_frame *frame, s
 		return take_state(intake, frame, error);
 	if (!intake->started ||
 	    (frame->type != STREAM_FRONTIER && frame->type != (collection ? STREAM_CHANGES : STREAM_DATA)))
-		return error_set(error, ERR_INVALID, "a frame of type %d, which is not due", (int)frame->type);
+		return error_set(error, ERR_INVALID, "unexpected frame of type %d", (int)frame->type);
 	if (frame->type != STREAM_FRONTIER)
 		return take_data(intake, frame, error);
 	take_frontier(intake, frame->time);

@@ -155,10 +155,10 @@ static void feed_ready(void *context, uint32_t events)
 static int check_guest(const struct clusterd_publisher *publisher, const struct buffer *rest, struct error *error)
 {
 	if (publisher->feed_count >= publisher->options.subscribers_max)
-		return error_set(error, ERR_BUSY, "there are %u subscribers, and no more may come",
+		return error_set(error, ERR_BUSY, "too many subscribers (limit %u)",
 		                 publisher->options.subscribers_max);
 	if (rest->size != 0)
-		return error_set(error, ERR_INVALID, "a subscriber says nothing behind its greeting");
+		return error_set(error, ERR_INVALID, "unexpected data from a subscriber after the handshake");
 	return 0;
 }
 
@@ -172,7 +172,7 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	if (code != 0)
 		return code;
 	if (wants_state && (state = publisher->state(publisher->state_context)) == NULL)
-		return error_set(error, ERR_BUSY, "the state is on its way to too many others");
+		return error_set(error, ERR_BUSY, "too many subscribers are receiving the state; try again later");
 	buffer_finish(take_rest);
 	struct feed *feed = mem_zero(sizeof *feed);
 	feed->publisher = publisher;
@@ -269,7 +269,7 @@ int publisher_make_room(struct clusterd_publisher *publisher, size_t size, struc
 		return 0;
 	publisher->blocked = true;
 	publisher->can_send = false;
-	return error_set(error, ERR_BUSY, "a subscriber is so slow that more than %zu bytes wait for it",
+	return error_set(error, ERR_BUSY, "a subscriber is too slow: more than %zu bytes are queued for it",
 	                 publisher->options.queue_size);
 }
 
@@ -288,10 +288,10 @@ int publisher_add(struct clusterd_publisher *publisher, uint64_t time, struct sl
                   struct error *error)
 {
 	if (part.size > STREAM_MESSAGE_MAX)
-		return error_set(error, ERR_LIMIT, "a message has up to %u bytes, not %zu", STREAM_MESSAGE_MAX,
+		return error_set(error, ERR_LIMIT, "the message is too large (limit %u bytes, got %zu)", STREAM_MESSAGE_MAX,
 		                 part.size);
 	if (time < publisher->frontier || time == STREAM_TIME_END)
-		return error_set(error, ERR_INVALID, "the epoch %" PRIu64 " is complete: the frontier is %" PRIu64,
+		return error_set(error, ERR_INVALID, "epoch %" PRIu64 " is already complete: the frontier is %" PRIu64,
 		                 time, publisher->frontier);
 	int code = publisher_make_room(publisher, part.size + STREAM_ITEM_HEAD + STREAM_HEADER_SIZE, error);
 	if (code == 0)
@@ -302,7 +302,7 @@ int publisher_add(struct clusterd_publisher *publisher, uint64_t time, struct sl
 int publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, struct error *error)
 {
 	if (frontier < publisher->frontier)
-		return error_set(error, ERR_INVALID, "the frontier is at %" PRIu64 " already", publisher->frontier);
+		return error_set(error, ERR_INVALID, "the frontier is already at %" PRIu64 " and cannot move back", publisher->frontier);
 	publisher->frontier = frontier;
 	if (publisher_has_room(publisher, STREAM_HEADER_SIZE))
 		catch_up(publisher);
@@ -316,9 +316,9 @@ int publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, s
 static int check(const struct clusterd_publisher_options *options, struct error *error)
 {
 	if (options->topic == NULL)
-		return error_set(error, ERR_INVALID, "what is published has a name");
+		return error_set(error, ERR_INVALID, "a topic name is required");
 	if (options->slow < CLUSTERD_SLOW_BLOCK || options->slow > CLUSTERD_SLOW_DISCONNECT)
-		return error_set(error, ERR_INVALID, "there is no way %d to deal with slow subscribers", options->slow);
+		return error_set(error, ERR_INVALID, "invalid slow-subscriber policy %d", options->slow);
 	return 0;
 }
 
@@ -449,7 +449,7 @@ int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms
 	publisher->blocked = !publisher->can_send;
 	int code = client_turn_until(client, &publisher->can_send, client_deadline(client, timeout_ms), &failure);
 	if (code == ERR_TIMEOUT)
-		error_set(&failure, code, "a subscriber was too slow all the time");
+		error_set(&failure, code, "timed out waiting for a slow subscriber");
 	return code == 0 ? 0 : client_say(error, &failure);
 }
 
@@ -461,7 +461,7 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 	send_soon(publisher);
 	int code = client_turn_until(client, &publisher->drained, client_deadline(client, timeout_ms), &failure);
 	if (code == ERR_TIMEOUT)
-		error_set(&failure, code, "not all subscribers took all that is there");
+		error_set(&failure, code, "timed out waiting for subscribers to receive all messages");
 	return code == 0 ? 0 : client_say(error, &failure);
 }
 

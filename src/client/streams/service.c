@@ -80,7 +80,7 @@ static void answer(struct clusterd_service_request *request, enum stream_frame_t
 void clusterd_service_answer(struct clusterd_service_request *request, const void *data, size_t size)
 {
 	if (size > STREAM_MESSAGE_MAX)
-		answer(request, STREAM_FAILURE, SLICE("the answer is larger than 16 MiB"));
+		answer(request, STREAM_FAILURE, SLICE("the response is larger than 16 MiB"));
 	else
 		answer(request, STREAM_RESPONSE, (struct slice){data, size});
 }
@@ -191,7 +191,7 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	struct clusterd_service *service = context;
 	(void)greeting;
 	if (service->caller_count >= service->callers_max)
-		return error_set(error, ERR_BUSY, "there are %zu callers, and no more may come", service->callers_max);
+		return error_set(error, ERR_BUSY, "too many callers (limit %zu)", service->callers_max);
 	struct caller *caller = mem_zero(sizeof *caller);
 	caller->service = service;
 	TAILQ_INIT(&caller->requests);
@@ -226,7 +226,7 @@ static int open_door(struct clusterd_service *service, const struct clusterd_ser
 		.context = service,
 	};
 	if (options->topic == NULL || options->called == NULL)
-		return error_set(error, ERR_INVALID, "a service has a name, and a function for its requests");
+		return error_set(error, ERR_INVALID, "a service requires a name and a request callback");
 	return door_open(&service->client->base, &door, &service->door, error);
 }
 

@@ -49,15 +49,15 @@ int stream_frame_parse(struct slice input, size_t size_max, struct stream_frame 
 	uint32_t size = get_u32(input.data + 4);
 	uint32_t type = get_u32(input.data + 8);
 	if (type == 0 || type >= STREAM_TYPE_COUNT)
-		return error_set(error, ERR_INVALID, "there is no frame of type %u", type);
+		return error_set(error, ERR_INVALID, "unknown frame type %u", type);
 	if (size > size_max)
-		return error_set(error, ERR_LIMIT, "a frame of %u bytes; there may be %zu", size, size_max);
+		return error_set(error, ERR_LIMIT, "frame of %u bytes is too large (limit %zu)", size, size_max);
 	*ret_size = STREAM_HEADER_SIZE + (size_t)size;
 	if (input.size < *ret_size)
 		return 0;
 	struct slice body = {input.data + STREAM_HEADER_SIZE, size};
 	if (get_u32(input.data) != checksum(input.data, body))
-		return error_set(error, ERR_CORRUPT, "the checksum of a frame is wrong");
+		return error_set(error, ERR_CORRUPT, "frame checksum mismatch");
 	*ret_frame = (struct stream_frame){(enum stream_frame_type)type, get_u64(input.data + 12), body};
 	return 1;
 }
@@ -74,7 +74,7 @@ int stream_parts_check(enum stream_frame_type type, struct slice body, struct er
 	while (at < body.size) {
 		size_t left = body.size - at;
 		if (left < head || get_u32(body.data + at) > left - head)
-			return error_set(error, ERR_CORRUPT, "at byte %zu of a frame a part is cut off", at);
+			return error_set(error, ERR_CORRUPT, "truncated part at byte %zu of a frame", at);
 		at += head + get_u32(body.data + at);
 	}
 	return 0;

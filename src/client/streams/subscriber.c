@@ -122,12 +122,12 @@ void subscriber_look_around(struct clusterd_subscriber *subscriber)
 static int check(const struct clusterd_subscriber_options *options, struct error *error)
 {
 	if (options->topic == NULL || options->topic[0] == '\0' || options->came == NULL)
-		return error_set(error, ERR_INVALID, "a subscriber has a topic, and a function for what comes");
+		return error_set(error, ERR_INVALID, "a subscriber requires a topic and a message callback");
 	if (strlen(options->topic) > GREETING_TOPIC_MAX)
-		return error_set(error, ERR_LIMIT, "the name of a topic has up to %d bytes, not %zu",
+		return error_set(error, ERR_LIMIT, "the topic name is too long (limit %d bytes, got %zu)",
 		                 GREETING_TOPIC_MAX, strlen(options->topic));
 	if (options->wanted < CLUSTERD_STATE_AND_CHANGES || options->wanted > CLUSTERD_CHANGES)
-		return error_set(error, ERR_INVALID, "there is nothing %d to be wanted of a collection",
+		return error_set(error, ERR_INVALID, "invalid value %d for the subscriber option `wanted`",
 		                 options->wanted);
 	return options->address != NULL ? address_check(options->address, error) : 0;
 }

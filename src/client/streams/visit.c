@@ -113,7 +113,7 @@ static void dial_next(struct visit *visit, int last_errno)
 			return;
 		}
 	}
-	error_set(&error, ERR_CLOSED, "it cannot be connected to: %s", strerror(last_errno));
+	error_set(&error, ERR_CLOSED, "cannot connect: %s", strerror(last_errno));
 	end(visit, &error);
 }
 
@@ -149,7 +149,7 @@ static void time_is_out(void *context)
 		return;
 	}
 	if (visit->channel != NULL) {
-		error_set(&error, ERR_TIMEOUT, "no answer within %d ms", VISIT_MS);
+		error_set(&error, ERR_TIMEOUT, "no response within %d ms", VISIT_MS);
 		end(visit, &error);
 		return;
 	}

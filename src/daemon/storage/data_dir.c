@@ -49,7 +49,7 @@ void data_dir_set_identity(struct vote_state *vote, const struct node_identity *
 static int random_bytes(void *bytes, size_t size, struct error *error)
 {
 	if (getrandom(bytes, size, 0) != (ssize_t)size)
-		return error_set(error, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
 	return 0;
 }
 
@@ -114,7 +114,8 @@ static int fit_role(const struct config *config, struct data_dir *data, const ch
 	bool served = applied > 0 || data->recovery.last_index > 0 || data->vote.founder_count > 0;
 	if (config->agent && served)
 		return error_set(error, ERR_CONFLICT,
-		                 "%s is a server's directory, and cannot be an agent's: let the server leave, and remove it",
+		                 "%s is a server's data directory and cannot be used by an agent; remove the server "
+		                 "from the cluster, then delete the directory",
 		                 config->data_dir);
 	bool fetched = !served && catalog_unit_read(data->catalog, 1, &files, &attachments) == 0;
 	if (!served && catalog_nodes(data->catalog, note_any, &fetched) != 0)
@@ -137,8 +138,8 @@ static int check_cluster_id(struct data_dir *data, const char *path, struct erro
 			code = catalog_commit(data->catalog);
 	} else if (code == 0 && !slice_equal(buffer_slice(&known), own)) {
 		code = error_set(error, ERR_CORRUPT,
-		                 "%s is the catalog of cluster %.*s, but the log beside it belongs to %s%.*s: files of two "
-		                 "nodes were mixed",
+		                 "%s is the catalog of cluster %.*s, but the Raft log belongs to %s%.*s: the data "
+		                 "directory mixes files from two nodes",
 		                 path, SLICE_ARGS(buffer_slice(&known)), own.size != 0 ? "cluster " : "no cluster",
 		                 SLICE_ARGS(own));
 		buffer_finish(&known);
@@ -221,7 +222,9 @@ static int scan_log(struct data_dir *data, const char *path, struct error *error
 static void tell_alone(const struct config *config, const struct vote_state *vote)
 {
 	if (vote->founder_count == 1 && (config->expect > 1 || config->join_count > 0))
-		log_write(LOG_INFO, "node", "this node has begun cluster %s by itself, and joins no other, unless %s is removed first",
+		log_write(LOG_INFO, "node",
+		          "this node bootstrapped cluster %s on its own and will not join another unless %s is removed "
+		          "first",
 		          vote->cluster_id, config->data_dir);
 }
 
@@ -235,9 +238,8 @@ int data_dir_check(const struct config *config, struct error *error)
 	if (!foreign)
 		return 0;
 	return error_set(error, ERR_DENIED,
-	                 "%s is the directory of a node that runs as %s (user %u): start it as that user, who could not write what "
-	                 "another one leaves there",
-	                 config->data_dir, owner != NULL ? owner->pw_name : "somebody else", (unsigned)vote.st_uid);
+	                 "data directory %s belongs to %s (uid %u); start the node as that user, so that new files stay writable for it",
+	                 config->data_dir, owner != NULL ? owner->pw_name : "another user", (unsigned)vote.st_uid);
 }
 
 /* It holds everything: who may enter the directory, which may have been there before, is not to read it for that. */
@@ -276,7 +278,7 @@ int data_dir_open(const struct config *config, struct data_dir *data, struct err
 	if (code == 0)
 		tell_alone(config, &data->vote);
 	if (code == 0 && data->recovery.torn_bytes > 0)
-		log_write(LOG_WARNING, "store", "%s: the last %" PRIu64 " bytes were not written whole, and are cut off",
+		log_write(LOG_WARNING, "store", "%s: truncated an incomplete write of %" PRIu64 " bytes at the end",
 		          data->recovery.torn_file, data->recovery.torn_bytes);
 	return code;
 }

@@ -19,7 +19,7 @@
 static int open_fs(const char *path, bool create, struct fs **ret_fs, struct error *error)
 {
 	if (create && mkdir(path, 0700) != 0 && errno != EEXIST)
-		return error_set(error, errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot make the directory %s: %s", path,
+		return error_set(error, errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot create the directory %s: %s", path,
 		                 strerror(errno));
 	int code = fs_posix_create(path, ret_fs);
 	if (code != 0)
@@ -123,7 +123,7 @@ int disk_run(struct disk *disk, struct loop *loop, const struct disk_handler *ha
 	if (code == 0)
 		code = jobs_create("checkpoint", &disk->keeper);
 	if (code != 0)
-		return error_set(error, code, "the disk's threads cannot be started");
+		return error_set(error, code, "cannot start the disk threads");
 	disk->watch = loop_watch_create(loop, jobs_descriptor(disk->jobs), jobs_ready, disk->jobs);
 	disk->keeper_watch = loop_watch_create(loop, jobs_descriptor(disk->keeper), jobs_ready, disk->keeper);
 	disk->pause = loop_pause_create(loop, run_here, ran_here, disk->jobs);
@@ -205,7 +205,7 @@ bool disk_job_again(struct disk_job *job)
 	if (job->code == 0 || !disk_lacks_files(&job->error))
 		return false;
 	if (!job->waited)
-		log_write(LOG_WARNING, "store", "the disk waits: %s", job->error.text);
+		log_write(LOG_WARNING, "store", "out of file descriptors, retrying disk operation: %s", job->error.text);
 	job->waited = true;
 	nanosleep(&pause, NULL);
 	return true;
@@ -221,7 +221,7 @@ static long long now_us(void)
 static int append_entries(struct disk_job *job)
 {
 	if (job->disk->uncut)
-		return error_set(&job->error, ERR_IO, "the log could not be cut, and takes no more entries");
+		return error_set(&job->error, ERR_IO, "the Raft log could not be truncated and accepts no more entries");
 	return wal_append(job->disk->wal, job->records, job->count, &job->error);
 }
 

@@ -56,7 +56,7 @@ static void checkpoint_run(struct job *base)
 	if (job->code == 0)
 		job->code = catalog_checkpoint(job->disk->catalog_path, &job->applied, &job->complete, &job->error);
 	if (job->code != 0 && disk_lacks_files(&job->error)) {
-		log_write(LOG_WARNING, "store", "a checkpoint is left out: %s", job->error.text);
+		log_write(LOG_WARNING, "store", "out of file descriptors, skipping a checkpoint: %s", job->error.text);
 		job->code = 0;
 	}
 }

@@ -99,7 +99,7 @@ int reader_create(struct loop *loop, const char *catalog_path, const char *copy_
 		code = thread_start(&reader->copies, "copies", loop);
 	if (code != 0) {
 		reader_destroy(reader);
-		return error_set(error, code, "the readers' threads cannot be started");
+		return error_set(error, code, "cannot start the query threads");
 	}
 	*ret_reader = reader;
 	return 0;
@@ -153,7 +153,7 @@ static bool is_wanted(struct reader_job *job)
 {
 	bool unwanted = is_unwanted(job);
 	if (unwanted)
-		job->answer.code = error_set(&job->answer.error, ERR_CLOSED, "who asked has gone");
+		job->answer.code = error_set(&job->answer.error, ERR_CLOSED, "query cancelled: the client disconnected");
 	return !unwanted;
 }
 

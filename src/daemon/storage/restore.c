@@ -46,7 +46,7 @@ static int check_empty(const char *path, struct error *error)
 	while (code == 0 && (entry = readdir(directory)) != NULL)
 		if (!is_nothing(entry->d_name))
 			code = error_set(error, ERR_CONFLICT,
-			                 "%s holds something already (%s): a node is restored into a directory that is absent or empty",
+			                 "%s is not empty (it contains %s); restore into a new or empty directory",
 			                 path, entry->d_name);
 	closedir(directory);
 	return code;
@@ -56,7 +56,7 @@ static int draw_ids(struct vote_state *vote, struct error *error)
 {
 	unsigned char bytes[24];
 	if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
-		return error_set(error, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
 	for (size_t i = 0; i < 16; i++)
 		snprintf(vote->cluster_id + 2 * i, 3, "%02x", bytes[i]);
 	memcpy(&vote->node_id, bytes + 16, sizeof vote->node_id);

@@ -1,4 +1,4 @@
-/* A data directory from a copy of the catalog (PROTOCOL, 14). Offline. */
+/* A data directory from a copy of the catalog. Offline. */
 #ifndef CLUSTERD_DAEMON_STORAGE_RESTORE_H
 #define CLUSTERD_DAEMON_STORAGE_RESTORE_H
 

@@ -43,7 +43,7 @@ static int apply(void *context, const struct wal_record *record, struct error *e
 		code = machine_apply(salvaging->machine, record->index, record->term, &command, error);
 	arena_reset(&salvaging->arena);
 	if (code != 0) {
-		error_prefix(error, "entry %" PRIu64 " of the log", record->index);
+		error_prefix(error, "Raft log entry %" PRIu64, record->index);
 		return code;
 	}
 	return salvaging->pending < BATCH_ENTRIES ? 0 : commit(salvaging, error);
@@ -122,9 +122,9 @@ int salvage(const char *data_dir, const char *file, struct salvaged *ret_salvage
 	int lock = -1;
 	int code = 0;
 	if (access(vote_path, F_OK) != 0)
-		code = error_set(error, ERR_NOT_FOUND, "%s is not the data directory of a node", data_dir);
+		code = error_set(error, ERR_NOT_FOUND, "%s is not a clusterd data directory", data_dir);
 	else if (access(file, F_OK) == 0)
-		code = error_set(error, ERR_EXISTS, "%s is there already", file);
+		code = error_set(error, ERR_EXISTS, "%s already exists", file);
 	if (code == 0)
 		code = lock_take(data_dir, &lock, error);
 	if (code == 0)

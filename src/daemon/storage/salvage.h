@@ -1,4 +1,4 @@
-/* What a stopped node has, as one file: the way out when the others are lost for good (PROTOCOL, 14). */
+/* What a stopped node has, as one file: the way out when the others are lost for good. */
 #ifndef CLUSTERD_DAEMON_STORAGE_SALVAGE_H
 #define CLUSTERD_DAEMON_STORAGE_SALVAGE_H
 

@@ -97,7 +97,7 @@ static void jobs_ready(void *context, bool readable, bool writable)
 static int clear_directory(const char *path, struct error *error)
 {
 	if (mkdir(path, 0700) != 0 && errno != EEXIST)
-		return system_failure(error, "make the directory", path);
+		return system_failure(error, "create the directory", path);
 	DIR *directory = opendir(path);
 	if (directory == NULL)
 		return system_failure(error, "read the directory", path);
@@ -107,7 +107,7 @@ static int clear_directory(const char *path, struct error *error)
 		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
 			continue;
 		if (unlinkat(dirfd(directory), entry->d_name, 0) != 0 && errno != ENOENT)
-			code = system_failure(error, "remove a file left in", path);
+			code = system_failure(error, "remove a leftover file in", path);
 	}
 	closedir(directory);
 	return code;
@@ -148,7 +148,7 @@ int snapshots_create(struct loop *loop, const struct snapshots_options *options,
 	snapshots->in = -1;
 	int code = clear_directory(snapshots->directory, error);
 	if (code == 0 && jobs_create("snapshots", &snapshots->jobs) != 0)
-		code = error_set(error, ERR_IO, "the thread for copies of the catalog cannot be started");
+		code = error_set(error, ERR_IO, "cannot start the snapshot thread");
 	if (code != 0) {
 		snapshots_destroy(snapshots);
 		return code;
@@ -210,7 +210,7 @@ static int describe(const char *path, struct raft_snapshot *snapshot, struct err
 	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
 	int code = catalog_facts_read(path, &facts, error);
 	if (code == 0 && read_configuration(&facts, &snapshot->configuration) != 0)
-		code = error_set(error, ERR_CORRUPT, "%s: its configuration cannot be", path);
+		code = error_set(error, ERR_CORRUPT, "%s: invalid Raft configuration", path);
 	snapshot->index = facts.applied_index;
 	snapshot->term = facts.applied_term;
 	catalog_facts_finish(&facts);
@@ -225,7 +225,7 @@ int snapshots_copy(const char *catalog_path, const char *destination, struct err
 	struct statvfs disk;
 	if (stat(catalog_path, &catalog) == 0 && statvfs(catalog_path, &disk) == 0 &&
 	    room_bytes(&disk) < (uint64_t)catalog.st_size + ROOM_LEFT)
-		return error_set(error, ERR_NO_SPACE, "the disk has no room for a copy of the catalog, which has %lld MiB",
+		return error_set(error, ERR_NO_SPACE, "not enough disk space for a snapshot of the catalog (%lld MiB)",
 		                 (long long)catalog.st_size >> 20);
 	return catalog_copy(catalog_path, destination, error);
 }
@@ -254,7 +254,7 @@ static void make_done(struct job *base)
 	if (job->code == ERR_CORRUPT && !snapshots->closing)
 		snapshots->handler->failed(snapshots->context, &job->error);
 	if (wanted && job->code != 0) {
-		log_write(LOG_WARNING, "catalog", "no copy of the catalog for another node: %s", job->error.text);
+		log_write(LOG_WARNING, "catalog", "cannot create a snapshot for a follower: %s", job->error.text);
 		loop_timer_set(snapshots->pause, loop_now(snapshots->loop) + snapshots->pause_ms);
 	} else if (wanted) {
 		snapshots->out = job->out;
@@ -322,7 +322,7 @@ static int check_room(const struct snapshot_job *job, struct error *error)
 	uint64_t growth = size > (uint64_t)catalog.st_size ? size - (uint64_t)catalog.st_size : 0;
 	if (room_bytes(&disk) >= 2 * size + growth + ROOM_LEFT)
 		return 0;
-	return error_set(error, ERR_NO_SPACE, "the disk has no room to take over the catalog, which has %" PRIu64 " MiB", size >> 20);
+	return error_set(error, ERR_NO_SPACE, "not enough disk space to install a snapshot of %" PRIu64 " MiB", size >> 20);
 }
 
 static int begin(const struct snapshot_job *job, struct error *error)
@@ -358,8 +358,7 @@ static void write_run(struct job *base)
 	if (job->code == 0 && (snapshots->in < 0 || job->offset != snapshots->in_size ||
 	                       job->bytes.size > job->snapshot.size - job->offset))
 		job->code = error_set(&job->error, ERR_INVALID,
-		                      "bytes %" PRIu64 " … %" PRIu64 " of a copy of the catalog do not follow the %" PRIu64
-		                      " that are there",
+		                      "snapshot bytes %" PRIu64 " to %" PRIu64 " do not follow the %" PRIu64 " bytes received so far",
 		                      job->offset, job->offset + job->bytes.size, snapshots->in_size);
 	if (job->code == 0)
 		job->code = write_all(snapshots, buffer_slice(&job->bytes), &job->error);
@@ -381,7 +380,7 @@ static bool hold(struct snapshot_job *job)
 	if (job->code == 0 || snapshots->closing || !(lacks_room || disk_lacks_files(&job->error)))
 		return false;
 	if (job->held++ % HELD_TOLD == 0)
-		log_write(LOG_WARNING, "catalog", "this node is behind, and waits: %s", job->error.text);
+		log_write(LOG_WARNING, "catalog", "this node cannot catch up yet: %s", job->error.text);
 	snapshots->held = job;
 	loop_timer_set(snapshots->again, loop_now(snapshots->loop) + snapshots->pause_ms);
 	return true;
@@ -417,13 +416,13 @@ static int compare(const struct snapshot_job *job, const struct catalog_facts *f
 	const struct raft_snapshot *snapshot = &job->snapshot;
 	if (facts->applied_index != snapshot->index || facts->applied_term != snapshot->term)
 		return error_set(error, ERR_CORRUPT,
-		                 "it is as of entry %" PRIu64 " of term %" PRIu64 ", not %" PRIu64 " of term %" PRIu64,
+		                 "it ends at entry %" PRIu64 " of term %" PRIu64 ", not at entry %" PRIu64 " of term %" PRIu64,
 		                 facts->applied_index, facts->applied_term, snapshot->index, snapshot->term);
 	if (job->cluster_id[0] != '\0' && strcmp(job->cluster_id, facts->cluster_id) != 0)
-		return error_set(error, ERR_CORRUPT, "it is of cluster %s, and this node of %s", facts->cluster_id,
+		return error_set(error, ERR_CORRUPT, "it belongs to cluster %s, but this node belongs to %s", facts->cluster_id,
 		                 job->cluster_id);
 	if (facts->page_size != page_size)
-		return error_set(error, ERR_CORRUPT, "it has pages of %" PRIu64 " bytes, the catalog of %" PRIu64,
+		return error_set(error, ERR_CORRUPT, "its page size is %" PRIu64 " bytes, but the catalog's is %" PRIu64,
 		                 facts->page_size, page_size);
 	return 0;
 }
@@ -440,7 +439,7 @@ static int verify(const struct snapshot_job *job, struct error *error)
 	if (code == 0)
 		code = catalog_file_hash(snapshots->in_path, &size, &hash, error);
 	if (code == 0 && (size != job->snapshot.size || hash != job->snapshot.id))
-		code = error_set(error, ERR_CORRUPT, "its %" PRIu64 " bytes are not what was sent", size);
+		code = error_set(error, ERR_CORRUPT, "size or checksum mismatch in the %" PRIu64 " bytes received", size);
 	if (code == 0)
 		code = catalog_check(snapshots->in_path, error);
 	if (code == 0)
@@ -449,7 +448,7 @@ static int verify(const struct snapshot_job *job, struct error *error)
 		code = compare(job, &facts, page_size, error);
 	catalog_facts_finish(&facts);
 	if (code != 0)
-		error_prefix(error, "a copy of the catalog that was taken from another node cannot be used");
+		error_prefix(error, "cannot use the snapshot received from another node");
 	return code;
 }
 

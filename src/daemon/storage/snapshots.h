@@ -1,4 +1,4 @@
-/* Copies of the catalog between nodes (PROTOCOL, 13): one that is made and given away, one that is taken and becomes the catalog.
+/* Copies of the catalog between nodes: one that is made and given away, one that is taken and becomes the catalog.
  * Files of DIR/snapshot, on a thread of their own; nothing there outlives the process. All functions are called, and answer, on the
  * loop's thread. */
 #ifndef CLUSTERD_DAEMON_STORAGE_SNAPSHOTS_H

@@ -70,12 +70,15 @@ static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal
 	size_t size = sizeof upkeep->refusal;
 	ret_refusal[0] = '\0';
 	if (room == 0)
-		snprintf(ret_refusal, size, "the disk is nearly full: it takes no more files");
+		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files");
 	else if (room > 0 && room < ROOM_RESERVE_BYTES)
-		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB are free, %u are kept in reserve",
+		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB free, below the reserve of %u MiB",
 		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20);
 	else if (wal > WAL_BUSY_BYTES)
-		snprintf(ret_refusal, size, "catalog.db-wal has %" PRIu64 " MiB: a reader of the catalog does not end", wal >> 20);
+		snprintf(ret_refusal, size,
+		         "catalog.db-wal has grown to %" PRIu64
+		         " MiB: a long-running reader of the catalog blocks checkpoints",
+		         wal >> 20);
 }
 
 /* What was deleted leaves room in the catalog's file. A full disk needs it; a checkpoint then cuts the file. */
@@ -93,11 +96,14 @@ void upkeep_room(struct upkeep *upkeep)
 	bool refused = upkeep_refuses(upkeep);
 	find_refusal(upkeep, room, wal, upkeep->refusal);
 	if (upkeep_refuses(upkeep) && !refused)
-		log_write(LOG_ERROR, "store", "%s: nothing new is begun", upkeep->refusal);
+		log_write(LOG_ERROR, "store", "%s; rejecting new work until disk space is freed", upkeep->refusal);
 	if (!upkeep_refuses(upkeep) && refused)
-		log_write(LOG_INFO, "store", "there is room again");
+		log_write(LOG_INFO, "store", "disk space is available again; accepting new work");
 	if (wal > WAL_WARNING_BYTES && !upkeep->wal_warned)
-		log_write(LOG_WARNING, "catalog", "catalog.db-wal has %" PRIu64 " MiB: a reader of the catalog does not end", wal >> 20);
+		log_write(LOG_WARNING, "catalog",
+		          "catalog.db-wal has grown to %" PRIu64
+		          " MiB: a long-running reader of the catalog blocks checkpoints",
+		          wal >> 20);
 	upkeep->wal_warned = wal > WAL_WARNING_BYTES;
 	if (wal > WAL_BUSY_BYTES) /* nothing grows meanwhile that would ask for one; the reader may have ended */
 		disk_checkpoint(upkeep->disk);

@@ -28,11 +28,11 @@ void peers_exchange(struct peers *peers, const char *address, struct slice bytes
 	struct link *link = find(peers, address);
 	if (link == NULL) {
 		bool too_many = peers->exchanges_out >= PEERS_EXCHANGES_OUT_MAX;
-		link = link_create(peers, address, NULL, loop_now(peers->loop));
+		link = peer_connection_create(peers, address, NULL, loop_now(peers->loop));
 		peers->exchanges_out++;
 		link->hopeless = too_many;
 	}
-	if (!link_send(link, FRAME_EXCHANGE, 0, NULL, &bytes, bytes.size != 0 ? 1 : 0))
+	if (!peer_connection_send(link, FRAME_EXCHANGE, 0, NULL, &bytes, bytes.size != 0 ? 1 : 0))
 		peers->counts.frames_dropped++;
 	wait_for_answer(link);
 }
@@ -54,7 +54,7 @@ static void answer(struct link *link, struct slice bytes)
 	peers->handler->exchange(peers->context, link->address, bytes, &reply);
 	struct slice piece = buffer_slice(&reply);
 	bool says_something = piece.size != 0 || !link->outgoing;
-	if (says_something && !link_send(link, FRAME_EXCHANGE, 0, NULL, &piece, piece.size != 0 ? 1 : 0))
+	if (says_something && !peer_connection_send(link, FRAME_EXCHANGE, 0, NULL, &piece, piece.size != 0 ? 1 : 0))
 		peers->counts.frames_dropped++;
 	if (says_something && link->outgoing)
 		wait_for_answer(link);
@@ -97,8 +97,8 @@ void exchanges_link_due(struct link *link)
 {
 	struct error error = {0};
 	if (link->outgoing && link->unanswered > 0)
-		error_set(&error, ERR_TIMEOUT, "no answer within %lld ms", (long long)link->peers->answer_ms);
+		error_set(&error, ERR_TIMEOUT, "no response within %lld ms", (long long)link->peers->answer_ms);
 	else
-		error_set(&error, ERR_CLOSED, "this connection is not used any more");
+		error_set(&error, ERR_CLOSED, "the connection is idle");
 	link_end(link, &error);
 }

@@ -36,7 +36,7 @@ static void link_free(struct link *link)
 	mem_free(link);
 }
 
-void link_destroy(struct link *link)
+void peer_connection_destroy(struct link *link)
 {
 	if (link == NULL)
 		return;
@@ -59,7 +59,7 @@ void link_fail(struct link *link, const char *reason)
 {
 	if (link->phase != LINK_ENDING)
 		over(link, reason);
-	link_destroy(link);
+	peer_connection_destroy(link);
 }
 
 /* What is to be said goes out, then it closes; `cause` is why, for the owner. */
@@ -68,7 +68,7 @@ static void finish(struct link *link, const char *reason)
 	over(link, reason);
 	move(link, LINK_ENDING);
 	if (link->stream == NULL) {
-		link_destroy(link);
+		peer_connection_destroy(link);
 		return;
 	}
 	stream_finish(link->stream);
@@ -103,7 +103,7 @@ static void ended_by_peer(struct link *link, enum connection_event event, const 
 		peers->counts.failed++;
 		if (loop_now(peers->loop) >= peers->failed_quiet_until) {
 			peers->failed_quiet_until = loop_now(peers->loop) + FAILED_QUIET_MS;
-			log_write(LOG_WARNING, "peers", "connection with %s (%s) ended: %s", connection_peer(link->connection),
+			log_write(LOG_WARNING, "peers", "connection with %s (%s) closed: %s", connection_peer(link->connection),
 			          who, error->text);
 		}
 	}
@@ -132,7 +132,7 @@ static void take_frame(struct link *link, const struct frame *frame, struct buff
 	struct error error = {0};
 	peers->counts.frames_received++;
 	if (message_of_frame(frame->type) == NULL && frame->message.size != 0) {
-		error_set(&error, ERR_INVALID, "a %s frame with a message of %zu bytes, it has none", frame_type_name(frame->type),
+		error_set(&error, ERR_INVALID, "%s frame with an unexpected message of %zu bytes", frame_type_name(frame->type),
 		          frame->message.size);
 		connection_fail(link->connection, &error, out);
 		ended_by_peer(link, CONNECTION_FAILED, &error, out);
@@ -246,8 +246,7 @@ static void dial(struct link *link)
 	int code = resolver_find(peers->resolver, link->address, addresses, &count, &error);
 	if (code > 0 && !may_connect(peers, addresses, count)) {
 		code = error_set(&error, ERR_DENIED,
-		                 "%s is not on this machine: other nodes are connected to only when the cluster's secret is named "
-		                 "(secret-file)",
+		                 "%s is on another host; connecting to remote nodes requires a cluster secret (--secret-file)",
 		                 link->address);
 		peers_refused(peers, REFUSAL_NO_SECRET, link->address, error.text);
 	}
@@ -285,11 +284,11 @@ static void waited(struct link *link)
 	if (link->tell_down && !tell_down(link))
 		return;
 	if (link->hopeless)
-		link_fail(link, "there are too many exchanges at once");
+		link_fail(link, "too many concurrent gossip exchanges");
 	else if (link->look)
 		dial(link);
 	else
-		link_fail(link, "its name was not found in time");
+		link_fail(link, "name resolution timed out");
 }
 
 static void link_due(void *context)
@@ -301,7 +300,7 @@ static void link_due(void *context)
 		waited(link);
 		break;
 	case LINK_GREETING:
-		error_set(&late, ERR_TIMEOUT, "no answer from %s within %lld ms", link->address,
+		error_set(&late, ERR_TIMEOUT, "no response from %s within %lld ms", link->address,
 		          (long long)link->peers->connect_ms);
 		peers_refused(link->peers, REFUSAL_LATE, link->address, late.text);
 		link_end(link, &late);
@@ -310,12 +309,12 @@ static void link_due(void *context)
 		peers_link_due(link);
 		break;
 	default:
-		link_destroy(link);
+		peer_connection_destroy(link);
 		break;
 	}
 }
 
-struct link *link_create(struct peers *peers, const char *address, struct peer *peer, msec dial_at)
+struct link *peer_connection_create(struct peers *peers, const char *address, struct peer *peer, msec dial_at)
 {
 	struct link *link = mem_zero(sizeof *link);
 	link->peers = peers;
@@ -350,7 +349,7 @@ struct link *link_take(struct peers *peers, struct stream *take_stream, struct c
 
 /* --- going out ----------------------------------------------------------------------------------------------------- */
 
-bool link_send(struct link *link, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
+bool peer_connection_send(struct link *link, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
                const struct slice *payload, size_t payload_count)
 {
 	struct buffer *out = &link->peers->out;

@@ -55,7 +55,7 @@ static char *make_secret(const char *directory, struct error *error)
 			mem_free(file);
 			return own;
 		}
-		log_write(LOG_WARNING, "network", "%s. This node has one of its own now: %s", failure.text, file);
+		log_write(LOG_WARNING, "network", "%s. Using a separate secret for this node: %s", failure.text, file);
 	}
 	mem_free(own);
 	if (secret_file_make(file, error) == 0)
@@ -152,14 +152,14 @@ static int guess_address(struct network *network, bool ipv6, uint16_t port, stru
 	}
 	if (text[0] != '\0') {
 		network->address = with_port(text, port);
-		log_write(LOG_INFO, "network", "others are told to reach this node at %s (interface %s); advertise says otherwise",
+		log_write(LOG_INFO, "network", "advertising %s (interface %s); override with --advertise",
 		          network->address, name);
 	}
 	if (interfaces != NULL)
 		freeifaddrs(interfaces);
 	if (network->address == NULL)
 		return error_set(error, ERR_INVALID,
-		                 "listen is \"%s\", and no interface tells how others reach this node: say it (advertise)",
+		                 "cannot determine an address to advertise for listen address \"%s\"; specify one with --advertise",
 		                 network->config->listen);
 	return 0;
 }
@@ -185,7 +185,7 @@ static void warn_when_out_of_reach(const struct network *network)
 	if (other != NULL && address_resolve(network->address, false, choices, &count, &error) == 0 && count > 0 &&
 	    address_is_loopback(&choices[0]))
 		log_write(LOG_WARNING, "network",
-		          "%s cannot reach this node, which is at %s: say with --listen where it is to be reached", other,
+		          "%s cannot reach this node at the loopback address %s; specify a reachable address with --listen", other,
 		          network->address);
 }
 
@@ -199,7 +199,9 @@ static int find_address(struct network *network, struct error *error)
 	network->listening = with_port(config->listen, port);
 	if (address_parse(advertise, &address) && address_is_any(&address)) {
 		if (config->advertise != NULL)
-			return error_set(error, ERR_INVALID, "advertise is \"%s\": nobody can reach that", advertise);
+			return error_set(error, ERR_INVALID,
+			                 "cannot advertise \"%s\": other nodes cannot connect to that address",
+			                 advertise);
 		return guess_address(network, address.any.sa_family == AF_INET6, port, error);
 	}
 	network->address = strcmp(colon, ":0") == 0 ? with_port(advertise, port) : mem_string(advertise);

@@ -63,7 +63,7 @@ static void drop_out(struct peers *peers, struct peer *peer)
 	peers->counts.frames_dropped += link->pending_count;
 	peer->out = NULL;
 	link->peer = NULL;
-	link_destroy(link);
+	peer_connection_destroy(link);
 	not_up(peers, peer);
 }
 
@@ -76,7 +76,7 @@ static void drop_in(struct peers *peers, struct peer *peer)
 	link->peer = NULL;
 	peers->incoming_count--;
 	peers->counts.incoming--;
-	link_destroy(link);
+	peer_connection_destroy(link);
 }
 
 static msec next_try(struct peers *peers, struct peer *peer, bool was_steady)
@@ -107,7 +107,7 @@ void peers_address(struct peers *peers, uint64_t member, const char *address)
 		drop_in(peers, peer);
 		peer_trim(peers, peer);
 	} else if (peer->wanted) {
-		peer->out = link_create(peers, address, peer, loop_now(peers->loop));
+		peer->out = peer_connection_create(peers, address, peer, loop_now(peers->loop));
 		peer->out->tell_down = was_up;
 	}
 }
@@ -118,7 +118,7 @@ void peers_renew(struct peers *peers, uint64_t member)
 	if (peer == NULL || !peer->is_up)
 		return;
 	drop_out(peers, peer);
-	peer->out = link_create(peers, peer->address, peer, loop_now(peers->loop));
+	peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
 	peer->out->tell_down = true;
 }
 
@@ -132,10 +132,10 @@ void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t s
 	}
 	peer->wanted = true;
 	if (peer->out == NULL)
-		peer->out = link_create(peers, peer->address, peer, loop_now(peers->loop));
+		peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
 	struct link *link = peer->out;
 	bool full = frame_type == FRAME_RAFT && link->phase == LINK_OPEN && stream_queued(link->stream) > PEERS_QUEUE_MAX;
-	if (full || !link_send(link, (enum frame_type)frame_type, stream, message, payload, payload_count)) {
+	if (full || !peer_connection_send(link, (enum frame_type)frame_type, stream, message, payload, payload_count)) {
 		peers->counts.frames_dropped++;
 		return;
 	}
@@ -184,13 +184,13 @@ static void out_over(struct link *link, const char *reason)
 	bool was_open = link->phase == LINK_OPEN;
 	bool steady = was_open && loop_now(peers->loop) - link->opened_at >= STEADY_MS;
 	uint64_t id = peer->id;
-	log_write(was_open ? LOG_WARNING : LOG_DEBUG, "peers", was_open ? "lost %s: %s" : "cannot reach %s: %s", link->address,
-	          reason);
+	log_write(was_open ? LOG_WARNING : LOG_DEBUG, "peers",
+	          was_open ? "lost connection to %s: %s" : "cannot reach %s: %s", link->address, reason);
 	if (!was_open)
 		peers_note_apart(peers, link->address, reason);
 	not_up(peers, peer);
 	link->peer = NULL;
-	peer->out = link_create(peers, peer->address, peer, next_try(peers, peer, steady));
+	peer->out = peer_connection_create(peers, peer->address, peer, next_try(peers, peer, steady));
 	peers->handler->down(peers->context, id);
 }
 
@@ -234,7 +234,7 @@ void peers_link_due(struct link *link)
 		return;
 	}
 	peers->counts.stalled++;
-	error_set(&stalled, ERR_TIMEOUT, "it has taken nothing for %lld ms, %zu bytes wait", (long long)peers->stall_ms,
+	error_set(&stalled, ERR_TIMEOUT, "the peer has read nothing for %lld ms (%zu bytes queued)", (long long)peers->stall_ms,
 	          stream_queued(link->stream));
 	log_write(LOG_WARNING, "peers", "%s: %s", link->address, stalled.text);
 	link_fail(link, stalled.text);
@@ -257,12 +257,12 @@ static void take_member(struct peers *peers, struct link *link)
 	uint64_t generation = connection_peer_generation(link->connection);
 	struct peer *peer = peer_find(peers, id);
 	if (peer != NULL && generation < peer->generation) {
-		refuse(link, REFUSAL_GENERATION, ERR_CONFLICT, "this node is known in a later life: it was started again since");
+		refuse(link, REFUSAL_GENERATION, ERR_CONFLICT, "connection rejected: stale generation (the node has restarted since)");
 		return;
 	}
 	bool has_room = peers->incoming_count < peers->connections_max || (peer != NULL && peer->in != NULL);
 	if (!has_room) {
-		refuse(link, REFUSAL_LIMIT, ERR_BUSY, "more nodes are connected than there may be");
+		refuse(link, REFUSAL_LIMIT, ERR_BUSY, "too many nodes are connected");
 		return;
 	}
 	peer = peer_need(peers, id);
@@ -279,7 +279,7 @@ static void take_member(struct peers *peers, struct link *link)
 		stream_set_reading(link->stream, false);
 	struct link *out = peer->out;
 	if (out != NULL && out->phase == LINK_OPEN && connection_peer_generation(out->connection) < generation)
-		link_fail(out, "it was started again"); /* before the system notices that nobody is there any more */
+		link_fail(out, "the peer restarted"); /* before the system notices that nobody is there any more */
 	peer = peer_find(peers, id); /* who was told of it may have let go of it all */
 	if (peer != NULL && peer->out != NULL)
 		link_wake(peer->out); /* it is there again: no need to wait */
@@ -292,7 +292,7 @@ void peers_take(struct peers *peers, struct stream *take_stream, struct connecti
 		take_member(peers, link);
 	} else if (peers->exchanges_in >= PEERS_EXCHANGES_MAX) {
 		link->exchanges = false; /* nobody's */
-		refuse(link, REFUSAL_LIMIT, ERR_BUSY, "more exchanges than there may be at once");
+		refuse(link, REFUSAL_LIMIT, ERR_BUSY, "too many concurrent gossip exchanges");
 	} else {
 		exchanges_link_open(link);
 	}
@@ -315,8 +315,9 @@ void peers_refused(struct peers *peers, enum connection_refusal refusal, const c
 	peers->quiet_until[refusal] = now + REFUSED_QUIET_MS;
 	if (refusal == REFUSAL_OTHER_NODE)
 		snprintf(peers->other_node, sizeof peers->other_node, "%s", text);
-	log_write(harmless ? LOG_DEBUG : LOG_WARNING, "peers", "no connection with %s: %s%s%s (%s, %u more since the last time)", who,
-	          text, secret ? "; the secret of this node is in " : "", secret ? peers->secret_file : "",
+	log_write(harmless ? LOG_DEBUG : LOG_WARNING, "peers",
+	          "connection with %s failed: %s%s%s (%s; %u similar messages suppressed)", who, text,
+	          secret ? "; this node's secret is in " : "", secret ? peers->secret_file : "",
 	          connection_refusal_name(refusal), peers->unsaid[refusal]);
 	peers->unsaid[refusal] = 0;
 }
@@ -413,7 +414,7 @@ void peers_destroy(struct peers *peers)
 		return;
 	resolver_forget(peers->resolver, names_changed, peers);
 	while ((link = TAILQ_FIRST(&peers->links)) != NULL)
-		link_destroy(link);
+		peer_connection_destroy(link);
 	HASH_ITER(hh, peers->members, peer, next)
 		peer_destroy(peers, peer);
 	buffer_finish(&peers->out);

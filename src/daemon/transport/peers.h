@@ -1,4 +1,4 @@
-/* Connections with other nodes (PROTOCOL, 26). Knows no node: what comes is told to a handler.
+/* Connections with other nodes. Knows no node: what comes is told to a handler.
  *
  * To each member that anything is sent to there is one outgoing connection, made with the first frame and made again whenever it breaks.
  * It carries frames to the member, in order; what the member has to say comes over the member's own. Exchanges of gossip go over

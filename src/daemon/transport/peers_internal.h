@@ -100,16 +100,16 @@ struct peers {
 void peers_note_apart(struct peers *peers, const char *who, const char *reason);
 
 /* link.c */
-struct link *link_create(struct peers *peers, const char *address, struct peer *peer, msec dial_at);
+struct link *peer_connection_create(struct peers *peers, const char *address, struct peer *peer, msec dial_at);
 struct link *link_take(struct peers *peers, struct stream *take_stream, struct connection *take_connection);
-void link_destroy(struct link *link); /* at once, without a word; NULL is fine */
+void peer_connection_destroy(struct link *link); /* at once, without a word; NULL is fine */
 /* Tells the other side why, lets that go out, then closes. The owner has let go of it, or is told by peers_link_over. */
 void link_end(struct link *link, const struct error *cause);
 /* It is of no use any more: the owner is told, nothing is said to the other side. */
 void link_fail(struct link *link, const char *reason);
 void link_wake(struct link *link); /* WAITING: dials soon, from the loop */
 /* Queues a frame. false: it is too large or there is no room. */
-bool link_send(struct link *link, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
+bool peer_connection_send(struct link *link, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
                const struct slice *payload, size_t payload_count);
 
 /* From link.c to the owner. */

@@ -85,7 +85,7 @@ static void look_up(struct job *job)
 	struct lookup *lookup = (struct lookup *)job;
 	if (address_resolve(lookup->address, false, lookup->addresses, &lookup->count, &lookup->error) == 0 &&
 	    lookup->count == 0)
-		error_set(&lookup->error, ERR_NOT_FOUND, "address \"%s\": no addresses", lookup->address);
+		error_set(&lookup->error, ERR_NOT_FOUND, "cannot resolve \"%s\": no addresses found", lookup->address);
 }
 
 static void drop(struct job *job)
@@ -126,7 +126,7 @@ static int need_thread(struct resolver *resolver, struct error *error)
 	if (resolver->jobs != NULL)
 		return 0;
 	if (jobs_create("names", &resolver->jobs) != 0)
-		return error_set(error, ERR_IO, "the system gives no thread to look up names with");
+		return error_set(error, ERR_IO, "cannot start the name resolution thread");
 	resolver->watch = loop_watch_create(resolver->loop, jobs_descriptor(resolver->jobs), jobs_ready, resolver);
 	loop_watch_set(resolver->watch, true, false);
 	return 0;
@@ -177,7 +177,7 @@ int resolver_find(struct resolver *resolver, const char *address, struct address
                   size_t *ret_count, struct error *error)
 {
 	if (address_is_file(address))
-		return error_set(error, ERR_INVALID, "address \"%s\" is a path; other nodes are at HOST:PORT", address);
+		return error_set(error, ERR_INVALID, "address \"%s\" is a path; the address of another node must be HOST:PORT", address);
 	if (address_parse(address, &ret_addresses[0])) {
 		*ret_count = 1;
 		return 1;
@@ -188,7 +188,7 @@ int resolver_find(struct resolver *resolver, const char *address, struct address
 		if (code != 0)
 			return code;
 		if (!make_room(resolver))
-			return error_set(error, ERR_LIMIT, "more than %d names of hosts", RESOLVER_NAMES_MAX);
+			return error_set(error, ERR_LIMIT, "too many host names (limit %d)", RESOLVER_NAMES_MAX);
 		name = mem_zero(sizeof *name);
 		name->address = mem_string(address);
 		HASH_ADD_KEYPTR(hh, resolver->names, name->address, strlen(name->address), name);

@@ -101,7 +101,7 @@ static void respond_now(struct client *client, uint32_t stream, const Clusterd__
 		Clusterd__Wire__Response refusal = CLUSTERD__WIRE__RESPONSE__INIT;
 		Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 		error.code = ERR_LIMIT;
-		error.text = (char *)(uintptr_t)"the answer is larger than a frame (16 MiB): ask for less";
+		error.text = (char *)(uintptr_t)"the response is too large (limit 16 MiB); request less data";
 		refusal.error = &error;
 		message_frame(out, FRAME_RESPONSE, stream, &refusal.base, SLICE(""));
 	}
@@ -121,7 +121,7 @@ static void transfer_go_on(struct client *client)
 		response.more = size > 0;
 		if (size < 0) {
 			error.code = ERR_IO;
-			error.text = (char *)(uintptr_t)"the copy of the catalog cannot be read";
+			error.text = (char *)(uintptr_t)"cannot read the snapshot";
 			response.error = &error;
 		}
 		respond_now(client, transfer->stream, &response, (struct slice){chunk, size > 0 ? (size_t)size : 0});
@@ -143,7 +143,7 @@ void service_send_file(struct service *service, uint64_t connection, uint32_t st
 		Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 		Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 		error.code = ERR_IO;
-		error.text = (char *)(uintptr_t)"the copy of the catalog cannot be opened";
+		error.text = (char *)(uintptr_t)"cannot open the snapshot";
 		response.error = &error;
 		respond_now(client, stream, &response, SLICE(""));
 		return;
@@ -205,7 +205,7 @@ static void client_end(struct client *client, const struct error *error)
 		peers_refused(client->service->peers, refusal, stream_peer(client->stream), error->text);
 		return;
 	}
-	log_write(LOG_INFO, "service", "connection from %s ended: %s", stream_peer(client->stream), error->text);
+	log_write(LOG_INFO, "service", "connection from %s closed: %s", stream_peer(client->stream), error->text);
 }
 
 static int take_worker_frame(struct client *client, const struct frame *frame, const ProtobufCMessage *message,
@@ -274,7 +274,7 @@ static bool client_opened(struct client *client, struct buffer *out)
 	door->open++;
 	client->open = true;
 	if (door->open > service->connections_max) {
-		error_set(&error, ERR_BUSY, "%u clients are connected already, the limit of this node", service->connections_max);
+		error_set(&error, ERR_BUSY, "too many client connections (this node's limit is %u)", service->connections_max);
 		connection_end(client->connection, &error, 1000, out);
 		client_end(client, &error);
 	}
@@ -343,7 +343,7 @@ static void client_create(struct door *door, int descriptor)
 	client->stream = stream_create(service->loop, descriptor, &client_handler, client);
 	if (door->pending > service->pending_max) {
 		if (service->peers != NULL)
-			peers_refused(service->peers, REFUSAL_LATE, "those that have not said hello", "there are too many of them");
+			peers_refused(service->peers, REFUSAL_LATE, "unauthenticated clients", "too many pending handshakes");
 		client_destroy(TAILQ_FIRST(&door->waiting));
 	}
 }
@@ -374,7 +374,7 @@ void service_sweep(struct service *service)
 		bool late = !client->open && !client->ended && client->since + SERVICE_HELLO_MS < now;
 		bool lingering = client->ended && client->since + SERVICE_HELLO_MS < now;
 		if (late && service->peers != NULL)
-			peers_refused(service->peers, REFUSAL_LATE, stream_peer(client->stream), "it has not said who it is in time");
+			peers_refused(service->peers, REFUSAL_LATE, stream_peer(client->stream), "handshake timed out");
 		if (late || lingering)
 			client_destroy(client);
 	}
@@ -414,7 +414,7 @@ static void set_limits(struct service *service, uint32_t connections_max)
 	if (room < (rlim_t)2 * (connections_max + service->pending_max)) {
 		rlim_t each = room / 2 > service->pending_max ? room / 2 - service->pending_max : 1;
 		service->connections_max = (uint32_t)each;
-		log_write(LOG_WARNING, "service", "the system allows %llu open files: at most %u connections of clients, not %u",
+		log_write(LOG_WARNING, "service", "the open file limit is %llu; allowing %u client connections instead of %u",
 		          (unsigned long long)limit.rlim_cur, service->connections_max, connections_max);
 	}
 }

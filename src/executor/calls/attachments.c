@@ -161,7 +161,7 @@ static int open_kept(struct attachments *attachments, struct slice hash, struct 
 		forget(attachments, attachment);
 		attachment = NULL;
 	}
-	return error_set(error, ERR_IO, "the attachment %.*s cannot be kept in %s", SLICE_ARGS(hash), attachments->cache);
+	return error_set(error, ERR_IO, "cannot store attachment %.*s in %s", SLICE_ARGS(hash), attachments->cache);
 }
 
 /* ---- Placing ---- */
@@ -219,7 +219,7 @@ static int place(struct attachments *attachments, const struct process_file *fil
 	struct attachment *attachment = NULL;
 	int kept = -1;
 	if (!is_plain_path(file->path))
-		return error_set(error, ERR_INVALID, "the path of an attachment is not plain and relative: %.*s",
+		return error_set(error, ERR_INVALID, "an attachment's path must be a normalized relative path: %.*s",
 		                 SLICE_ARGS(file->path));
 	snprintf(path, sizeof path, "%.*s", SLICE_ARGS(file->path));
 	int result = open_kept(attachments, file->hash, &attachment, &kept, error);

@@ -55,8 +55,8 @@ static int refuse_json(int result, struct slice printed, struct error *error)
 			text.size--;
 	}
 	output_plain(&excerpt, text);
-	error_set(error, result, "stdout is not one JSON value: %s. It is: %s%s%s", cause.text, buffer_string(&excerpt),
-	          cut ? "…" : "", plain ? " (a plain text needs the setting stdout = text)" : "");
+	error_set(error, result, "stdout is not a single JSON value: %s. Output: %s%s%s", cause.text, buffer_string(&excerpt),
+	          cut ? "…" : "", plain ? " (for plain text, set stdout = text)" : "");
 	buffer_finish(&excerpt);
 	return result;
 }
@@ -65,7 +65,7 @@ static int json_value(struct slice printed, struct slice *ret_value, struct erro
 {
 	int result;
 	if (printed.size == 0)
-		return error_set(error, ERR_INVALID, "nothing was printed on stdout, where one JSON value is due");
+		return error_set(error, ERR_INVALID, "stdout is empty; expected one JSON value");
 	result = json_check(printed, error);
 	if (result != 0)
 		return refuse_json(result, printed, error);
@@ -117,9 +117,9 @@ static void append_signal(struct buffer *out, int number)
 {
 	const char *name = sigabbrev_np(number);
 	if (name != NULL)
-		buffer_format(out, "ended by SIG%s", name);
+		buffer_format(out, "killed by SIG%s", name);
 	else
-		buffer_format(out, "ended by signal %d", number);
+		buffer_format(out, "killed by signal %d", number);
 }
 
 /* Without white space around it, and without the part of a character at which it was cut off. */

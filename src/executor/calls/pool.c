@@ -131,7 +131,7 @@ static struct pool_child *start_child(struct pool *pool)
 	struct pool_child *child;
 	int code = pool_child_start(pool, &child, &error);
 	if (code != 0) {
-		log_write(LOG_WARNING, pool->name, "a pool child cannot be started: %s", error.text);
+		log_write(LOG_WARNING, pool->name, "cannot start a pool child: %s", error.text);
 		back_off(pool);
 		fail_waiting(pool, code == ERR_BUSY, error.text);
 		return NULL;
@@ -176,11 +176,11 @@ void pool_pump(struct pool *pool)
 static void describe_end(const struct pool_child *child, const struct child_exit *how, struct buffer *message)
 {
 	if (child->breach != NULL) {
-		buffer_format(message, "the pool child was killed, for it %s", child->breach);
+		buffer_format(message, "the pool child was killed because it %s", child->breach);
 	} else if (how->not_started) {
 		output_exit(message, how, SLICE(""));
 	} else {
-		buffer_append_string(message, "the pool child ended: ");
+		buffer_append_string(message, "the pool child exited: ");
 		output_exit(message, how, piped_complaints(child->piped));
 	}
 }

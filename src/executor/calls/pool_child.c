@@ -166,8 +166,9 @@ static struct pool_call *find_call(struct pool_child *child, long long id)
 	HASH_FIND(by_id, child->calls, &key, sizeof key, call);
 	if (call == NULL && !child->warned) {
 		child->warned = true;
-		log_write(LOG_WARNING, child->pool->name, "a pool child answered call %lld, which it does not have (any more); "
-		          "this is said once", id);
+		log_write(LOG_WARNING, child->pool->name,
+		          "a pool child responded to unknown or finished call %lld; further occurrences are not logged",
+		          id);
 	}
 	return call;
 }
@@ -206,7 +207,7 @@ static void succeed_call(struct pool_call *call, const struct answer *answer)
 		call_succeed(&call->call, answer->output, has_metadata ? answer->metadata : SLICE(""));
 		return;
 	}
-	buffer_append_string(&message, "answered with more than ");
+	buffer_append_string(&message, "responded with more than ");
 	output_size(&message, most);
 	call_fail(&call->call, false, buffer_slice(&message));
 	buffer_finish(&message);
@@ -233,7 +234,7 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 	else if (answer->output.data != NULL)
 		succeed_call(call, answer);
 	else
-		call_fail(&call->call, false, SLICE("the answer has neither output nor error"));
+		call_fail(&call->call, false, SLICE("the response has neither output nor error"));
 	mem_free(call);
 }
 
@@ -252,9 +253,9 @@ static void take_line(struct pool_child *child, struct slice line)
 		return;
 	}
 	if (result == 0)
-		error_set(&error, ERR_INVALID, "no object with an integer \"call\"");
+		error_set(&error, ERR_INVALID, "expected an object with an integer \"call\"");
 	output_plain(&excerpt, (struct slice){line.data, line.size < EXCERPT_SIZE ? line.size : EXCERPT_SIZE});
-	offend(child, mem_format("printed a line that is no answer (%s): %s", error.text, buffer_string(&excerpt)));
+	offend(child, mem_format("printed a line that is not a valid response (%s): %s", error.text, buffer_string(&excerpt)));
 	buffer_finish(&excerpt);
 }
 

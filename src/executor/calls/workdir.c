@@ -188,7 +188,7 @@ static int start_thread(struct workdirs *workdirs, struct error *error)
 	workdirs->job.run = sweep_run;
 	workdirs->job.done = sweep_done;
 	if (jobs_create("sweep", &workdirs->jobs) != 0)
-		return error_set(error, ERR_IO, "the thread that empties %s/trash cannot be started", workdirs->root);
+		return error_set(error, ERR_IO, "cannot start the thread that empties %s/trash", workdirs->root);
 	workdirs->jobs_watch = loop_watch_create(workdirs->loop, jobs_descriptor(workdirs->jobs), jobs_ready,
 	                                         workdirs->jobs);
 	loop_watch_set(workdirs->jobs_watch, true, false);
@@ -203,7 +203,7 @@ static int renew(struct workdirs *workdirs, const char *name, struct error *erro
 	if (discard(workdirs, workdirs->root_handle, name) != 0 && errno != ENOENT)
 		return error_set(error, ERR_IO, "cannot empty %s/%s: %s", workdirs->root, name, strerror(errno));
 	if (mkdirat(workdirs->root_handle, name, 0700) != 0)
-		return error_set(error, ERR_IO, "cannot make %s/%s: %s", workdirs->root, name, strerror(errno));
+		return error_set(error, ERR_IO, "cannot create %s/%s: %s", workdirs->root, name, strerror(errno));
 	return 0;
 }
 
@@ -214,7 +214,7 @@ static int open_directories(struct workdirs *workdirs, struct error *error)
 	if (workdirs->root_handle < 0)
 		return error_set(error, ERR_IO, "cannot open %s: %s", workdirs->root, strerror(errno));
 	if (mkdirat(workdirs->root_handle, "trash", 0700) != 0 && errno != EEXIST)
-		return error_set(error, ERR_IO, "cannot make %s/trash: %s", workdirs->root, strerror(errno));
+		return error_set(error, ERR_IO, "cannot create %s/trash: %s", workdirs->root, strerror(errno));
 	workdirs->trash = openat(workdirs->root_handle, "trash", flags | O_NOFOLLOW);
 	if (workdirs->trash < 0)
 		return error_set(error, ERR_IO, "cannot open %s/trash: %s", workdirs->root, strerror(errno));
@@ -238,7 +238,7 @@ int workdirs_create(struct loop *loop, const char *directory, struct workdirs **
 {
 	char root[PATH_MAX];
 	if (mkdir(directory, 0700) != 0 && errno != EEXIST)
-		return error_set(error, ERR_IO, "cannot make %s: %s", directory, strerror(errno));
+		return error_set(error, ERR_IO, "cannot create %s: %s", directory, strerror(errno));
 	if (realpath(directory, root) == NULL)
 		return error_set(error, ERR_IO, "cannot find %s: %s", directory, strerror(errno));
 	struct workdirs *workdirs = mem_zero(sizeof *workdirs);
@@ -287,7 +287,7 @@ int workdirs_add(struct workdirs *workdirs, char **ret_path, struct error *error
 	char *path = mem_format("%s/work/%llu", workdirs->root, (unsigned long long)++workdirs->next_work);
 	if (!add_directory(workdirs, path)) {
 		int code = errno == ENOSPC ? ERR_NO_SPACE : ERR_IO;
-		int result = error_set(error, code, "cannot make %s: %s", path, strerror(errno));
+		int result = error_set(error, code, "cannot create %s: %s", path, strerror(errno));
 		mem_free(path);
 		return result;
 	}

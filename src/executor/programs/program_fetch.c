@@ -171,7 +171,7 @@ static void begin_round(struct fetch *fetch)
 		ask_or_open(fetch);
 		return;
 	}
-	error_set(&fetch->error, ERR_NOT_FOUND, "no other node is there");
+	error_set(&fetch->error, ERR_NOT_FOUND, "no other node is available");
 	end_round(fetch);
 }
 
@@ -204,7 +204,7 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 		error_set(&fetch->error, response->error->code < 0 ? response->error->code : ERR_INVALID, "%s",
 		          response->error->text);
 	else
-		error_set(&fetch->error, ERR_INVALID, "a node has answered something else than a piece of it");
+		error_set(&fetch->error, ERR_INVALID, "unexpected response from a node (expected a chunk of the program)");
 	move(fetch, FETCH_NEXT, 0);
 }
 
@@ -216,7 +216,7 @@ static void tell(struct fetch *fetch)
 	struct programs *programs = fetch->programs;
 	char *path = program_path(programs, fetch->hash);
 	char why[ERROR_TEXT_SIZE];
-	snprintf(why, sizeof why, "the program %.12s… cannot be had from any of %zu nodes: %.300s", fetch->hash, fetch->source_count,
+	snprintf(why, sizeof why, "cannot fetch program %.12s… from any of %zu nodes: %.300s", fetch->hash, fetch->source_count,
 	         fetch->error.text);
 	fetch->told = true;
 	programs->handler.supplied(programs->context, fetch->hash, fetch->state == FETCH_THERE ? path : NULL, why);
@@ -228,7 +228,7 @@ static bool look_at(struct fetch *fetch, msec now)
 {
 	switch (fetch->state) {
 	case FETCH_ASKS:
-		error_set(&fetch->error, ERR_TIMEOUT, "a node has not answered in time");
+		error_set(&fetch->error, ERR_TIMEOUT, "timed out waiting for a node");
 		move(fetch, FETCH_NEXT, 0);
 		break;
 	case FETCH_NEXT:
@@ -376,11 +376,12 @@ void fetch_request(struct programs *programs, uint64_t connection, uint32_t stre
 		answer(programs, connection, stream, body->size, body->size, true);
 	} else if (fetch != NULL && fetch->state == FETCH_FAILED) {
 		program_refuse(programs, connection, stream, fetch->error.code != 0 ? fetch->error.code : ERR_NOT_FOUND,
-		               "the program cannot be had: %s", fetch->error.text);
+		               "cannot fetch the program: %s", fetch->error.text);
 		if (fetch->told)
 			fetch_free(fetch);
 	} else if (fetch == NULL && programs->fetch_count >= PROGRAM_FETCHES_MAX) {
-		program_refuse(programs, connection, stream, ERR_BUSY, "%u programs are being fetched here already", PROGRAM_FETCHES_MAX);
+		program_refuse(programs, connection, stream, ERR_BUSY,
+		               "too many concurrent program downloads on this node (limit %u)", PROGRAM_FETCHES_MAX);
 	} else {
 		if (fetch == NULL) {
 			fetch = find_or_add(programs, body->hash, body->size);

@@ -83,7 +83,7 @@ static int make(struct part *part, struct error *error)
 {
 	struct statvfs room;
 	if (statvfs(part->directory, &room) == 0 && room_bytes(&room) < part->size + ROOM_LEFT)
-		return error_set(error, ERR_NO_SPACE, "the disk has no room for a program of %" PRIu64 " bytes", part->size);
+		return error_set(error, ERR_NO_SPACE, "not enough disk space for a program of %" PRIu64 " bytes", part->size);
 	part->file = open(part->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (part->file < 0)
 		return fails("make", part, error);
@@ -128,7 +128,7 @@ static int add(struct part *part, struct slice bytes, struct error *error)
 		return 0;
 	digest_end(part->digest, found);
 	if (strcmp(found, part->hash) != 0)
-		return error_set(error, ERR_CORRUPT, "the program has been altered on its way: its SHA-256 is %s, not %s", found,
+		return error_set(error, ERR_CORRUPT, "the program was corrupted in transit: its SHA-256 is %s, not %s", found,
 		                 part->hash);
 	return become_program(part, error);
 }

@@ -87,7 +87,8 @@ static struct upload *find(const struct programs *programs, uint64_t id, uint64_
 static void begin(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body)
 {
 	if (programs->upload_count >= PROGRAM_UPLOADS_MAX) {
-		program_refuse(programs, connection, stream, ERR_BUSY, "%u programs are being sent here already", PROGRAM_UPLOADS_MAX);
+		program_refuse(programs, connection, stream, ERR_BUSY,
+		               "too many concurrent program uploads to this node (limit %u)", PROGRAM_UPLOADS_MAX);
 		return;
 	}
 	struct upload *upload = mem_zero(sizeof *upload);
@@ -107,20 +108,20 @@ static void go_on(struct programs *programs, uint64_t connection, uint32_t strea
 	struct upload *upload = find(programs, body->upload, connection);
 	if (upload == NULL)
 		program_refuse(programs, connection, stream, ERR_NOT_FOUND,
-		               "nothing is being sent under this number on this connection: begin again");
+		               "no upload with this id on this connection; restart the upload");
 	else if (upload->busy)
-		program_refuse(programs, connection, stream, ERR_CONFLICT, "the piece before this one was not acknowledged");
+		program_refuse(programs, connection, stream, ERR_CONFLICT, "the previous chunk has not been acknowledged yet");
 	else if (strcmp(upload->part->hash, body->hash) != 0 || upload->part->size != body->size)
-		program_refuse(programs, connection, stream, ERR_CONFLICT, "this is another program than the one that was begun");
+		program_refuse(programs, connection, stream, ERR_CONFLICT, "the hash or size differs from the start of this upload");
 	else if (body->offset != upload->part->offset)
 		program_refuse(programs, connection, stream, ERR_CONFLICT,
-		               "a piece at byte %" PRIu64 ", where %" PRIu64 " bytes are there", body->offset, upload->part->offset);
+		               "received a chunk at offset %" PRIu64 ", expected offset %" PRIu64, body->offset, upload->part->offset);
 	else if (payload.size == 0 || payload.size > PROGRAM_PIECE_MAX)
-		program_refuse(programs, connection, stream, ERR_LIMIT, "a piece has 1 to %u bytes, not %zu", PROGRAM_PIECE_MAX,
+		program_refuse(programs, connection, stream, ERR_LIMIT, "a chunk must be 1 to %u bytes long, not %zu", PROGRAM_PIECE_MAX,
 		               payload.size);
 	else if (payload.size > upload->part->size - upload->part->offset)
 		program_refuse(programs, connection, stream, ERR_INVALID,
-		               "more than the %" PRIu64 " bytes that the program was said to have", upload->part->size);
+		               "the upload exceeds the declared size of %" PRIu64 " bytes", upload->part->size);
 	else
 		give(upload, stream, payload);
 }
@@ -136,7 +137,7 @@ void upload_request(struct programs *programs, uint64_t connection, uint32_t str
 	else if (program_is_here(programs, body->hash, body->size))
 		answer(programs, connection, stream, 0, body->size, body->size, true);
 	else if (payload.size != 0)
-		program_refuse(programs, connection, stream, ERR_INVALID, "what begins has no bytes yet");
+		program_refuse(programs, connection, stream, ERR_INVALID, "the request that starts an upload must not contain data");
 	else
 		begin(programs, connection, stream, body);
 }

@@ -60,7 +60,7 @@ bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
 	bool there = lstat(path, &status) == 0 && S_ISREG(status.st_mode);
 	mem_free(path);
 	if (!there || status.st_mtim.tv_sec != 1 || status.st_mtim.tv_nsec != 0) {
-		log_write(LOG_WARNING, "programs", "%s was changed by somebody: it is let go of", hash);
+		log_write(LOG_WARNING, "programs", "stored program %s was modified or removed on disk; discarding it", hash);
 		forget(programs, program);
 		return false;
 	}
@@ -71,11 +71,11 @@ bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
 int program_check(const struct programs *programs, struct slice hash, uint64_t size, struct error *error)
 {
 	if (!digest_is_hex(hash))
-		return error_set(error, ERR_INVALID, "a program is named by 64 hex digits, its SHA-256");
+		return error_set(error, ERR_INVALID, "a program must be identified by its SHA-256 (64 hex digits)");
 	if (size == 0)
-		return error_set(error, ERR_INVALID, "a program of no bytes");
+		return error_set(error, ERR_INVALID, "the program is empty");
 	if (size > programs->size_max)
-		return error_set(error, ERR_LIMIT, "the program has %" PRIu64 " bytes; at most %" PRIu64 " are taken (program-max)",
+		return error_set(error, ERR_LIMIT, "the program is too large: %" PRIu64 " bytes, limit %" PRIu64 " (--program-max)",
 		                 size, programs->size_max);
 	return 0;
 }
@@ -126,7 +126,7 @@ static void reading_run(struct job *job)
 	struct stat status;
 	int file = open(reading->path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 	if (file < 0 || fstat(file, &status) != 0) {
-		reading->code = error_set(&reading->error, ERR_NOT_FOUND, "the program is not here");
+		reading->code = error_set(&reading->error, ERR_NOT_FOUND, "the program is not stored on this node");
 	} else {
 		char *place = buffer_reserve(&reading->bytes, reading->size + (size_t)1);
 		ssize_t size = pread(file, place, reading->size, (off_t)reading->offset);
@@ -169,11 +169,11 @@ static void read_request(struct programs *programs, uint64_t connection, uint32_
 {
 	struct stored *program = digest_is_hex(slice_of(body->hash)) ? find(programs, body->hash) : NULL;
 	if (program == NULL) {
-		program_refuse(programs, connection, stream, ERR_NOT_FOUND, "the program is not here");
+		program_refuse(programs, connection, stream, ERR_NOT_FOUND, "the program is not stored on this node");
 		return;
 	}
 	if (programs->reading >= PROGRAM_QUEUE_MAX) {
-		program_refuse(programs, connection, stream, ERR_BUSY, "too many read programs here: come back later");
+		program_refuse(programs, connection, stream, ERR_BUSY, "too many concurrent program reads on this node; try again later");
 		return;
 	}
 	program->used = loop_now(programs->loop);
@@ -240,7 +240,7 @@ static int look_through(struct programs *programs, struct error *error)
 {
 	struct dirent *entry;
 	if (mkdir(programs->directory, 0700) != 0 && errno != EEXIST)
-		return error_set(error, ERR_IO, "cannot make %s: %s", programs->directory, strerror(errno));
+		return error_set(error, ERR_IO, "cannot create %s: %s", programs->directory, strerror(errno));
 	DIR *directory = opendir(programs->directory);
 	if (directory == NULL)
 		return error_set(error, ERR_IO, "cannot open %s: %s", programs->directory, strerror(errno));
@@ -274,7 +274,7 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	if (code == 0) {
 		code = jobs_create("programs", &programs->jobs);
 		if (code != 0)
-			error_set(error, code, "the programs' thread cannot be started");
+			error_set(error, code, "cannot start the program store thread");
 	}
 	if (code != 0) {
 		programs_destroy(programs);

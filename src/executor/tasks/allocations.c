@@ -204,7 +204,7 @@ static void take_exit(struct task *task, const struct supervised_exit *how)
 		snprintf(task->text, sizeof task->text, "out of memory%s%s", how->text[0] != '\0' ? ": " : "",
 		         how->text);
 	else if (task->text[0] == '\0' && how->text[0] == '\0' && how->dropped > 0)
-		snprintf(task->text, sizeof task->text, "%llu bytes of its output could not be kept",
+		snprintf(task->text, sizeof task->text, "%llu bytes of its output could not be saved",
 		         (unsigned long long)how->dropped);
 	else if (task->text[0] == '\0')
 		snprintf(task->text, sizeof task->text, "%s", how->text);
@@ -219,7 +219,7 @@ static void stop(struct task *task)
 		return;
 	task->stopping = true;
 	if (is_held(task)) {
-		end_without_start(task, "it was stopped before it was started");
+		end_without_start(task, "stopped before it started");
 		return;
 	}
 	task_reason_write(task->directory, task->text);
@@ -351,7 +351,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 	const struct allocations_options *options = &allocations->options;
 	struct arena arena = {0};
 	char *work = mem_format("%s/work", task->directory);
-	int code = order->argv_count > 0 ? 0 : error_set(error, ERR_INVALID, "there is nothing to execute");
+	int code = order->argv_count > 0 ? 0 : error_set(error, ERR_INVALID, "no command to execute");
 	if (code == 0)
 		code = task_make_directories(task->directory, work, error);
 	if (code == 0)
@@ -389,7 +389,7 @@ static void end_without_start(struct task *task, const char *text)
 	snprintf(how.text, sizeof how.text, "%.300s", text);
 	mkdir(task->directory, 0700); /* it may have ended before anything was made */
 	if (supervised_write_exit(task->directory, &how, NULL) != 0)
-		log_write(LOG_WARNING, "jobs", "cannot write down the end of %s", task->directory);
+		log_write(LOG_WARNING, "jobs", "cannot write the exit record in %s", task->directory);
 	take_exit(task, &how);
 	note(task);
 }
@@ -401,7 +401,7 @@ static void report_lost(struct allocations *allocations, uint64_t id, uint64_t j
 	task->facts.job = job;
 	task->facts.task = index;
 	task->put_by = true;
-	take_exit(task, &(struct supervised_exit){.code = -1, .lost = true, .text = "it is not known here any more"});
+	take_exit(task, &(struct supervised_exit){.code = -1, .lost = true, .text = "the node no longer has a record of this task"});
 	note(task);
 }
 
@@ -512,7 +512,7 @@ static int take_up_all(struct allocations *allocations, struct error *error)
 	char *end;
 	DIR *directory = opendir(allocations->directory);
 	if (strays_end_removed(allocations->directory))
-		log_write(LOG_WARNING, "jobs", "tasks were ended that ran on after their data directory was removed");
+		log_write(LOG_WARNING, "jobs", "killed tasks that were still running after their data directory was removed");
 	if (directory == NULL)
 		return error_set(error, ERR_IO, "cannot open %s: %s", allocations->directory, strerror(errno));
 	while ((entry = readdir(directory)) != NULL) {

@@ -17,10 +17,10 @@ int allocations_find_process(const struct allocations *allocations, uint64_t id,
 	const struct task *task;
 	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
 	if (task == NULL)
-		return error_set(error, ERR_NOT_FOUND, "allocation %llu does not run on %s", (unsigned long long)id,
+		return error_set(error, ERR_NOT_FOUND, "allocation %llu is not running on %s", (unsigned long long)id,
 		                 allocations->options.node_name);
 	if (task->state != ALLOCATION_RUNNING || task->pid <= 0)
-		return error_set(error, ERR_CONFLICT, "allocation %llu does not run now", (unsigned long long)id);
+		return error_set(error, ERR_CONFLICT, "allocation %llu is not running", (unsigned long long)id);
 	snprintf(ret_path, size, "%s", task->directory);
 	*ret_pid = task->pid;
 	return 0;
@@ -34,7 +34,7 @@ int allocations_find_output(const struct allocations *allocations, uint64_t id, 
 	if (task != NULL)
 		snprintf(ret_path, size, "%s", task->directory);
 	else if (!retention_has(allocations->retention, id, ret_path, size))
-		return error_set(error, ERR_NOT_FOUND, "the output of allocation %llu is not kept on %s any more",
+		return error_set(error, ERR_NOT_FOUND, "the output of allocation %llu is no longer stored on %s",
 		                 (unsigned long long)id, allocations->options.node_name);
 	*ret_ended = task == NULL || task->state == ALLOCATION_ENDED;
 	return 0;

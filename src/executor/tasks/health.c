@@ -126,7 +126,7 @@ static void on_ended(void *context, const struct child_exit *how)
 		return;
 	}
 	if (health->late)
-		buffer_format(&text, "no end within %lld ms", (long long)health->facts->check.timeout);
+		buffer_format(&text, "timed out after %lld ms", (long long)health->facts->check.timeout);
 	else
 		output_exit(&text, how, piped_complaints(health->command));
 	fail(health, buffer_string(&text));
@@ -166,7 +166,7 @@ static void judge_answer(struct health *health)
 	char text[64];
 	health->answer[health->answer_size] = '\0';
 	if (sscanf(health->answer, "HTTP/%*d.%*d %d", &status) != 1) {
-		fail(health, "the answer is not HTTP");
+		fail(health, "the response is not HTTP");
 	} else if (status < 200 || status > 399) {
 		snprintf(text, sizeof text, "status %d", status);
 		fail(health, text);
@@ -201,7 +201,7 @@ static void ask(struct health *health)
 	bool sent = size == (ssize_t)request.size;
 	buffer_finish(&request);
 	if (!sent)
-		fail(health, size < 0 ? strerror(errno) : "it does not read");
+		fail(health, size < 0 ? strerror(errno) : "cannot send the whole request");
 	else
 		loop_watch_set(health->watch, true, false);
 }
@@ -263,7 +263,7 @@ static void on_timer(void *context)
 		health->late = true;
 		piped_kill(health->command); /* its end follows */
 	} else {
-		snprintf(text, sizeof text, "no answer within %lld ms", (long long)health->facts->check.timeout);
+		snprintf(text, sizeof text, "no response within %lld ms", (long long)health->facts->check.timeout);
 		fail(health, text);
 	}
 }

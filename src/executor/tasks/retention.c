@@ -134,7 +134,7 @@ int retention_create(const char *directory, struct workdirs *workdirs, msec kept
 {
 	DIR *handle = mkdir(directory, 0700) == 0 || errno == EEXIST ? opendir(directory) : NULL;
 	if (handle == NULL)
-		return error_set(error, ERR_IO, "cannot make %s: %s", directory, strerror(errno));
+		return error_set(error, ERR_IO, "cannot create %s: %s", directory, strerror(errno));
 	struct retention *retention = mem_zero(sizeof *retention);
 	retention->directory = mem_string(directory);
 	retention->workdirs = workdirs;

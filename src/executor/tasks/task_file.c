@@ -70,7 +70,7 @@ int task_make_directories(const char *directory, const char *work, struct error 
 {
 	if (mkdir(directory, 0700) == 0 && mkdir(work, 0700) == 0)
 		return 0;
-	return error_set(error, launch_error(errno), "cannot make %s: %s", work, strerror(errno));
+	return error_set(error, launch_error(errno), "cannot create %s: %s", work, strerror(errno));
 }
 
 /* Not synced: after a power cut nothing runs any more, and what is not whole is as if it had never come. */
@@ -198,7 +198,7 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 			parse_check(check, arena, &facts);
 		*ret_facts = facts;
 	} else {
-		code = error_set(error, ERR_CORRUPT, "%s is not whole", path);
+		code = error_set(error, ERR_CORRUPT, "%s is incomplete or damaged", path);
 	}
 	buffer_finish(&text);
 	return code;

@@ -75,7 +75,7 @@ int task_place_program(const struct job_program *program, const char *from, cons
 	if (program->path.size == 0)
 		return 0;
 	char *path = mem_format("%s/%.*s", work, SLICE_ARGS(program->path));
-	int code = link(from, path) == 0 ? 0 : error_set(error, ERR_IO, "cannot make %s: %s", path, strerror(errno));
+	int code = link(from, path) == 0 ? 0 : error_set(error, ERR_IO, "cannot create %s: %s", path, strerror(errno));
 	mem_free(path);
 	return code;
 }

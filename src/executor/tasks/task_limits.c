@@ -146,13 +146,13 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 	if (subject == NULL)
 		return; /* it has ended meanwhile */
 	if (seen->limit.processes > 0 && seen->count > seen->limit.processes) {
-		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads, and may have %" PRIu64, seen->count,
+		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64, seen->count,
 		         seen->limit.processes);
 		limits->exceeded(limits->context, seen->limit.id, "too many processes", text);
 	} else if (seen->limit.disk > 0 && seen->bytes > seen->limit.disk) {
-		snprintf(text, sizeof text, "its working directory had %" PRIu64 " bytes, and may have %" PRIu64, seen->bytes,
+		snprintf(text, sizeof text, "its working directory used %" PRIu64 " bytes; the limit is %" PRIu64, seen->bytes,
 		         seen->limit.disk);
-		limits->exceeded(limits->context, seen->limit.id, "too much on the disk", text);
+		limits->exceeded(limits->context, seen->limit.id, "disk usage too high", text);
 	}
 }
 
@@ -240,9 +240,9 @@ static char *find_largest(const char *root, bool in_files)
 /* First what it has written is removed, so that its end can be written down. */
 static void end_for_room(const char *directory)
 {
-	static const char why[] = "too much on the disk: there was no room left for the node itself";
+	static const char why[] = "disk usage too high: the node ran out of disk space";
 	char *work = mem_format("%s/work", directory);
-	log_write(LOG_ERROR, "jobs", "%s is ended and removed: %s", work, why);
+	log_write(LOG_ERROR, "jobs", "killing the task and removing %s: %s", work, why);
 	remove_tree(work);
 	strays_end(directory);
 	remove_tree(work); /* what it has written meanwhile */
@@ -334,7 +334,7 @@ int task_limits_create(struct loop *loop, const char *directory,
 	struct jobs *jobs;
 	int code = jobs_create("task-limits", &jobs);
 	if (code != 0)
-		return error_set(error, code, "the thread that looks at tasks cannot be started");
+		return error_set(error, code, "cannot start the task monitoring thread");
 	struct task_limits *limits = mem_zero(sizeof *limits);
 	limits->loop = loop;
 	limits->jobs = jobs;

@@ -97,7 +97,7 @@ int task_output_read(const char *directory, const char *name, int64_t offset, si
 	bool done = false;
 	DIR *place = opendir(directory);
 	if (place == NULL)
-		return error_set(error, ERR_NOT_FOUND, "there is no output in %s: %s", directory, strerror(errno));
+		return error_set(error, ERR_NOT_FOUND, "cannot open the output in %s: %s", directory, strerror(errno));
 	if (size > READ_MAX)
 		size = READ_MAX;
 	for (int i = 0; i < TRIES && !done; i++) {
@@ -134,7 +134,7 @@ static int read_all(const char *directory, uint64_t limit, struct buffer *out, s
 		if (out->size > limit || offset != before) /* or what was first is not kept any more */
 			return printed_too_much(limit, error);
 		if (!at_end && out->size == before)
-			return error_set(error, ERR_IO, "its output in %s cannot be read", directory);
+			return error_set(error, ERR_IO, "cannot read its output in %s", directory);
 	}
 	return 0;
 }
@@ -148,9 +148,9 @@ enum task_outcome task_output_value(const char *directory, enum task_output outp
 	struct slice value;
 	enum task_outcome outcome = TASK_OUTCOME_FAULT;
 	if (output > TASK_OUTPUT_UNIT) {
-		buffer_append_string(ret_value, "what it returns is to be read in a way that is not known here");
+		buffer_append_string(ret_value, "this node does not support the task's output format");
 	} else if (output != TASK_OUTPUT_UNIT && dropped > 0) {
-		buffer_format(ret_value, "%" PRIu64 " bytes of its output could not be kept", dropped);
+		buffer_format(ret_value, "%" PRIu64 " bytes of its output could not be saved", dropped);
 	} else if (output != TASK_OUTPUT_UNIT && read_all(directory, output_max, &printed, &error) != 0) {
 		buffer_append_string(ret_value, error.text);
 	} else if (output_value((enum stdout_form)(output - TASK_OUTPUT_JSON), buffer_slice(&printed), &scratch, &value,

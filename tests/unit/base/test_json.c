@@ -55,61 +55,61 @@ static void every_kind_of_value_is_accepted(void **state)
 static void malformed_text_is_refused_with_place_and_cause(void **state)
 {
 	(void)state;
-	refuses("", "byte 0: a value is due, not the end of the text");
-	refuses("  ", "byte 2: a value is due, not the end of the text");
-	refuses("[1,]", "byte 3: a value is due, not ']'");
-	refuses("[1 2]", "byte 3: a comma or ] is due, not '2'");
-	refuses("[1", "byte 2: a comma or ] is due, not the end of the text");
-	refuses("[1}", "byte 2: a comma or ] is due, not '}'");
-	refuses("{\"a\":1,}", "byte 7: a key in double quotes is due, not '}'");
-	refuses("{\"a\" 1}", "byte 5: a colon is due, not '1'");
-	refuses("{\"a\":}", "byte 5: a value is due, not '}'");
-	refuses("{\"a\":1 \"b\":2}", "byte 7: a comma or } is due, not '\"'");
-	refuses("{a:1}", "byte 1: a key in double quotes is due, not 'a'");
-	refuses("{1:1}", "byte 1: a key in double quotes is due, not '1'");
-	refuses("]", "byte 0: a value is due, not ']'");
-	refuses("1 2", "byte 2: the end of the text is due, not '2'");
-	refuses("nul", "byte 0: a value is due, not 'n'");
-	refuses("truer", "byte 4: the end of the text is due, not 'r'");
-	refuses("'a'", "byte 0: a value is due, not '''");
-	refuses("\xEF\xBB\xBF" "1", "byte 0: a value is due, not byte 0xef");
-	refuses("/**/1", "byte 0: a value is due, not '/'");
-	refuses("\v1", "byte 0: a value is due, not byte 0x0b");
-	refuses("NaN", "byte 0: a value is due, not 'N'");
-	refuses_slice((struct slice){NULL, 0}, ERR_INVALID, "byte 0: a value is due, not the end of the text");
-	refuses_slice((struct slice){"1\0", 2}, ERR_INVALID, "byte 1: the end of the text is due, not byte 0x00");
+	refuses("", "byte 0: expected a value, found the end of the text");
+	refuses("  ", "byte 2: expected a value, found the end of the text");
+	refuses("[1,]", "byte 3: expected a value, found ']'");
+	refuses("[1 2]", "byte 3: expected a comma or ], found '2'");
+	refuses("[1", "byte 2: expected a comma or ], found the end of the text");
+	refuses("[1}", "byte 2: expected a comma or ], found '}'");
+	refuses("{\"a\":1,}", "byte 7: expected a key in double quotes, found '}'");
+	refuses("{\"a\" 1}", "byte 5: expected a colon, found '1'");
+	refuses("{\"a\":}", "byte 5: expected a value, found '}'");
+	refuses("{\"a\":1 \"b\":2}", "byte 7: expected a comma or }, found '\"'");
+	refuses("{a:1}", "byte 1: expected a key in double quotes, found 'a'");
+	refuses("{1:1}", "byte 1: expected a key in double quotes, found '1'");
+	refuses("]", "byte 0: expected a value, found ']'");
+	refuses("1 2", "byte 2: expected the end of the text, found '2'");
+	refuses("nul", "byte 0: expected a value, found 'n'");
+	refuses("truer", "byte 4: expected the end of the text, found 'r'");
+	refuses("'a'", "byte 0: expected a value, found '''");
+	refuses("\xEF\xBB\xBF" "1", "byte 0: expected a value, found byte 0xef");
+	refuses("/**/1", "byte 0: expected a value, found '/'");
+	refuses("\v1", "byte 0: expected a value, found byte 0x0b");
+	refuses("NaN", "byte 0: expected a value, found 'N'");
+	refuses_slice((struct slice){NULL, 0}, ERR_INVALID, "byte 0: expected a value, found the end of the text");
+	refuses_slice((struct slice){"1\0", 2}, ERR_INVALID, "byte 1: expected the end of the text, found byte 0x00");
 }
 
 static void malformed_numbers_are_refused(void **state)
 {
 	(void)state;
-	refuses("01", "byte 1: the end of the text is due, not '1'");
-	refuses("-", "byte 1: a digit is due, not the end of the text");
-	refuses("-a", "byte 1: a digit is due, not 'a'");
-	refuses("+1", "byte 0: a value is due, not '+'");
-	refuses(".5", "byte 0: a value is due, not '.'");
-	refuses("1.", "byte 2: a digit is due, not the end of the text");
-	refuses("1.e5", "byte 2: a digit is due, not 'e'");
-	refuses("1e", "byte 2: a digit is due, not the end of the text");
-	refuses("1e+", "byte 3: a digit is due, not the end of the text");
-	refuses("0x10", "byte 1: the end of the text is due, not 'x'");
+	refuses("01", "byte 1: expected the end of the text, found '1'");
+	refuses("-", "byte 1: expected a digit, found the end of the text");
+	refuses("-a", "byte 1: expected a digit, found 'a'");
+	refuses("+1", "byte 0: expected a value, found '+'");
+	refuses(".5", "byte 0: expected a value, found '.'");
+	refuses("1.", "byte 2: expected a digit, found the end of the text");
+	refuses("1.e5", "byte 2: expected a digit, found 'e'");
+	refuses("1e", "byte 2: expected a digit, found the end of the text");
+	refuses("1e+", "byte 3: expected a digit, found the end of the text");
+	refuses("0x10", "byte 1: expected the end of the text, found 'x'");
 }
 
 static void malformed_strings_are_refused(void **state)
 {
 	(void)state;
-	refuses("\"abc", "byte 4: the string begun at byte 0 has no end");
-	refuses("\"abc\\\"", "byte 6: the string begun at byte 0 has no end");
-	refuses("\"a\nb\"", "byte 2: control character 0x0a in a string; an escape is due");
-	refuses("\"0123456789abcdef\x1f\"", "byte 17: control character 0x1f in a string; an escape is due");
-	refuses("\"\\x\"", "byte 2: one of \" \\ / b f n r t u after \\ is due, not 'x'");
-	refuses("\"\\", "byte 2: one of \" \\ / b f n r t u after \\ is due, not the end of the text");
-	refuses("\"\\u12g4\"", "byte 1: four hex digits are due after \\u");
-	refuses("\"\\u12", "byte 1: four hex digits are due after \\u");
+	refuses("\"abc", "byte 4: unterminated string starting at byte 0");
+	refuses("\"abc\\\"", "byte 6: unterminated string starting at byte 0");
+	refuses("\"a\nb\"", "byte 2: unescaped control character 0x0a in a string");
+	refuses("\"0123456789abcdef\x1f\"", "byte 17: unescaped control character 0x1f in a string");
+	refuses("\"\\x\"", "byte 2: expected one of \" \\ / b f n r t u after \\, found 'x'");
+	refuses("\"\\", "byte 2: expected one of \" \\ / b f n r t u after \\, found the end of the text");
+	refuses("\"\\u12g4\"", "byte 1: expected four hex digits after \\u");
+	refuses("\"\\u12", "byte 1: expected four hex digits after \\u");
 	refuses_slice((struct slice){"\"\0\"", 3}, ERR_INVALID,
-	              "byte 1: control character 0x00 in a string; an escape is due");
+	              "byte 1: unescaped control character 0x00 in a string");
 	refuses_slice((struct slice){"\"\\\0\"", 4}, ERR_INVALID,
-	              "byte 2: one of \" \\ / b f n r t u after \\ is due, not byte 0x00");
+	              "byte 2: expected one of \" \\ / b f n r t u after \\, found byte 0x00");
 }
 
 /* Strings are read by the word: each byte of it must count, whatever stands beside it. */
@@ -133,15 +133,15 @@ static void every_byte_of_a_string_is_looked_at(void **state)
 static void zero_characters_and_lone_surrogates_are_refused(void **state)
 {
 	(void)state;
-	refuses("\"a\\u0000\"", "byte 2: \\u0000 is refused");
-	refuses("\"\\ud83d\"", "byte 1: a lone surrogate \\ud83d is refused");
-	refuses("\"\\ude00\"", "byte 1: a lone surrogate \\ude00 is refused");
-	refuses("\"\\ud83dxxxxxx\"", "byte 1: a lone surrogate \\ud83d is refused");
-	refuses("\"\\ud83d\\u0041\"", "byte 1: a lone surrogate \\ud83d is refused");
-	refuses("\"\\ud83d\\ud83d\\ude00\"", "byte 1: a lone surrogate \\ud83d is refused");
-	refuses("\"\\ud83d\\udbff\"", "byte 1: a lone surrogate \\ud83d is refused");
-	refuses("\"\\ud83d\\ue000\"", "byte 1: a lone surrogate \\ud83d is refused");
-	refuses("\"\\ud83d\\n1234\"", "byte 1: a lone surrogate \\ud83d is refused");
+	refuses("\"a\\u0000\"", "byte 2: \\u0000 is not allowed");
+	refuses("\"\\ud83d\"", "byte 1: unpaired surrogate \\ud83d");
+	refuses("\"\\ude00\"", "byte 1: unpaired surrogate \\ude00");
+	refuses("\"\\ud83dxxxxxx\"", "byte 1: unpaired surrogate \\ud83d");
+	refuses("\"\\ud83d\\u0041\"", "byte 1: unpaired surrogate \\ud83d");
+	refuses("\"\\ud83d\\ud83d\\ude00\"", "byte 1: unpaired surrogate \\ud83d");
+	refuses("\"\\ud83d\\udbff\"", "byte 1: unpaired surrogate \\ud83d");
+	refuses("\"\\ud83d\\ue000\"", "byte 1: unpaired surrogate \\ud83d");
+	refuses("\"\\ud83d\\n1234\"", "byte 1: unpaired surrogate \\ud83d");
 	accepts("\"\\uD83D\\uDE00\\ud7ff\\ue000\"");
 }
 
@@ -160,7 +160,7 @@ static void utf8_is_strict(void **state)
 		struct buffer text = BUFFER_EMPTY;
 		char why[80];
 		buffer_format(&text, "\"0123456789%s\"", bad[i]);
-		snprintf(why, sizeof why, "byte 11: 0x%02x begins no UTF-8 character", (unsigned char)bad[i][0]);
+		snprintf(why, sizeof why, "byte 11: invalid UTF-8 byte 0x%02x", (unsigned char)bad[i][0]);
 		refuses_slice(buffer_slice(&text), ERR_INVALID, why);
 		buffer_finish(&text);
 	}
@@ -196,12 +196,12 @@ static void depth_is_limited(void **state)
 static void duplicate_keys_are_refused(void **state)
 {
 	(void)state;
-	refuses("{\"a\":1,\"a\":2}", "byte 7: the key \"a\" stands twice in one object");
-	refuses("{\"a\":1,\"\\u0061\":2}", "byte 7: the key \"\\u0061\" stands twice in one object");
-	refuses("{\"\\u00e9\":1,\"é\":2}", "byte 12: the key \"é\" stands twice in one object");
-	refuses("{\"\":1,\"\":2}", "byte 6: the key \"\" stands twice in one object");
-	refuses("[{\"b\":{\"x\":1,\"y\":2,\"x\":3}}]", "byte 19: the key \"x\" stands twice in one object");
-	refuses("{\"a\":{\"b\":1},\"b\":2,\"a\":3}", "byte 19: the key \"a\" stands twice in one object");
+	refuses("{\"a\":1,\"a\":2}", "byte 7: duplicate key \"a\" in an object");
+	refuses("{\"a\":1,\"\\u0061\":2}", "byte 7: duplicate key \"\\u0061\" in an object");
+	refuses("{\"\\u00e9\":1,\"é\":2}", "byte 12: duplicate key \"é\" in an object");
+	refuses("{\"\":1,\"\":2}", "byte 6: duplicate key \"\" in an object");
+	refuses("[{\"b\":{\"x\":1,\"y\":2,\"x\":3}}]", "byte 19: duplicate key \"x\" in an object");
+	refuses("{\"a\":{\"b\":1},\"b\":2,\"a\":3}", "byte 19: duplicate key \"a\" in an object");
 	accepts("{\"a\":{\"a\":{\"a\":1}},\"b\":[{\"a\":1},{\"a\":2}]}");
 	accepts("{\"a\":1,\"A\":2,\"a \":3,\"\":4}");
 	accepts("{\"a\\\"b\":1,\"a\\\\b\":2}");
@@ -222,7 +222,7 @@ static void duplicates_are_found_among_many_keys(void **state)
 			text.size--;
 			size_t offset = text.size + 1;
 			buffer_format(&text, ",\"\\u006bey %u\":0}", i);
-			snprintf(why, sizeof why, "byte %zu: the key \"\\u006bey %u\" stands twice in one object", offset, i);
+			snprintf(why, sizeof why, "byte %zu: duplicate key \"\\u006bey %u\" in an object", offset, i);
 			refuses_slice(buffer_slice(&text), ERR_INVALID, why);
 			text.size = offset - 1;
 			buffer_append_char(&text, '}');
@@ -244,7 +244,7 @@ static void long_key_is_cut_in_the_message(void **state)
 		buffer_append_string(&text, "é");
 	buffer_append_string(&text, "\":1}");
 	assert_int_equal(json_check(buffer_slice(&text), &error), ERR_INVALID);
-	assert_non_null(strstr(error.text, "éé… stands twice"));
+	assert_non_null(strstr(error.text, "éé… in an object"));
 	buffer_finish(&text);
 }
 

@@ -192,7 +192,7 @@ static void what_nobody_reads_is_left_out_and_counted(void **state)
 	log_write(LOG_WARNING, "store", "read again");
 	assert_int_equal(read_lines(pair[0], text, sizeof text), 2);
 	assert_true(dup2(saved, STDERR_FILENO) >= 0);
-	snprintf(gap, sizeof gap, "warning log: %zu lines are missing here", LINES - count);
+	snprintf(gap, sizeof gap, "warning log: dropped %zu lines", LINES - count);
 	assert_non_null(strstr(text, gap));
 	assert_non_null(strstr(text, "warning store: read again\n"));
 	close(saved);

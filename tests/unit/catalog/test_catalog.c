@@ -45,7 +45,7 @@ static void new_file_has_the_documented_form(void **state)
 	                 CATALOG_SCHEMA_VERSION);
 }
 
-/* INTERFACE, "The catalog": these columns, in this order; more may follow. */
+/* The public tables have these columns, in this order; more may follow. */
 static void tables_begin_with_the_promised_columns(void **state)
 {
 	static const char *const promises[][2] = {
@@ -122,7 +122,7 @@ static void file_of_a_newer_program_is_refused_with_both_versions(void **state)
 {
 	struct fixture *fixture = *state;
 	outside_run(fixture, "UPDATE meta SET value = 12345 WHERE key = 'schema_version'");
-	refused(fixture, ERR_VERSION, "version 12345, this program knows up to version 3");
+	refused(fixture, ERR_VERSION, "version 12345 is too new; this clusterd supports up to version 3");
 }
 
 static void database_of_somebody_else_is_refused_and_left_alone(void **state)
@@ -134,7 +134,7 @@ static void database_of_somebody_else_is_refused_and_left_alone(void **state)
 	sqlite3 *database = outside_open(fixture, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
 	assert_int_equal(sqlite3_exec(database, "CREATE TABLE theirs (a)", NULL, NULL, NULL), SQLITE_OK);
 	sqlite3_close(database);
-	refused(fixture, ERR_CORRUPT, "not a catalog");
+	refused(fixture, ERR_CORRUPT, "not a clusterd catalog");
 	assert_int_equal(outside_number(fixture, "SELECT count(*) FROM sqlite_schema"), 1);
 	char *mode = outside_text(fixture, "PRAGMA journal_mode");
 	assert_string_equal(mode, "delete");

@@ -98,7 +98,7 @@ static void what_is_no_copy_is_told(void **state)
 	assert_int_equal(sqlite3_exec(database, "CREATE TABLE meta (key, value)", NULL, NULL, NULL), SQLITE_OK);
 	sqlite3_close(database);
 	assert_int_equal(catalog_facts_read(path, &facts, &fixture->error), ERR_CORRUPT);
-	assert_non_null(strstr(fixture->error.text, "not a catalog"));
+	assert_non_null(strstr(fixture->error.text, "not a clusterd catalog"));
 	outside_run(fixture, "UPDATE meta SET value = value + 1 WHERE key = 'schema_version'");
 	assert_int_equal(catalog_facts_read(fixture->path, &facts, &fixture->error), ERR_VERSION);
 	catalog_facts_finish(&facts);

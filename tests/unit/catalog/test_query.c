@@ -147,7 +147,7 @@ static void only_one_reading_statement_is_accepted(void **state)
 	struct query_fixture *query = *state;
 	for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++)
 		refuses(query, writes[i], ERR_INVALID, "");
-	refuses(query, "DELETE FROM meta", ERR_INVALID, "only a single statement that reads is accepted");
+	refuses(query, "DELETE FROM meta", ERR_INVALID, "only a single read-only statement is allowed");
 	refuses(query, "SELECT 1; SELECT 2", ERR_INVALID, "more than one statement");
 	refuses(query, "SELECT 1; DELETE FROM meta", ERR_INVALID, "more than one statement");
 	refuses(query, "SELECT 1; nonsense", ERR_INVALID, "more than one statement");
@@ -190,7 +190,7 @@ static void parameters_are_bound_in_order(void **state)
 		query_result_finish(&result);
 	}
 	assert_int_equal(query_run(query->reader, sql, parameters, 2, 0, 0, &result, &query->error), ERR_INVALID);
-	assert_string_equal(query->error.text, "the statement has 3 parameters, 2 were given");
+	assert_string_equal(query->error.text, "the statement has 3 parameters, but 2 were given");
 	assert_int_equal(query_run(query->reader, "SELECT 1", parameters, 1, 0, 0, &result, &query->error), ERR_INVALID);
 }
 
@@ -292,7 +292,7 @@ static void query_ends_before_the_disk_is_full(void **state)
 	gives(query, COUNT_TO("100000") "SELECT count(*) FROM n", "[[100000]]"); /* it takes nothing of the little that there is */
 	room = 1 << 30;
 	room_taken = 1 << 20;
-	refuses(query, COUNT_TO("1000000000") "SELECT count(*) FROM n", ERR_NO_SPACE, "no room");
+	refuses(query, COUNT_TO("1000000000") "SELECT count(*) FROM n", ERR_NO_SPACE, "not enough disk space");
 	assert_in_range(room, 100 << 20, 128 << 20);
 	room_taken = 0;
 	gives(query, "SELECT 1", "[[1]]");

@@ -256,7 +256,7 @@ static void time_runs_out(void **state)
 	begin(IS_SILENT, IS_SILENT);
 	struct outcome outcome = put(50);
 	assert_int_equal(outcome.code, CLUSTERD_ERR_TIMEOUT);
-	assert_non_null(strstr(outcome.text, "no answer from 127.0.0.1:"));
+	assert_non_null(strstr(outcome.text, "timed out waiting for 127.0.0.1:"));
 }
 
 /* It says nothing before it has all of it. */
@@ -300,7 +300,7 @@ static void nobody_there_is_said_when_the_time_is_out(void **state)
 	begin(CLOSES, CLOSES);
 	struct outcome outcome = put(50);
 	assert_int_equal(outcome.code, CLUSTERD_ERR_CLOSED);
-	assert_non_null(strstr(outcome.text, "no node answers at 127.0.0.1:"));
+	assert_non_null(strstr(outcome.text, "cannot connect to a node at 127.0.0.1:"));
 }
 
 /* The first node may have carried it out before it went. */
@@ -317,7 +317,7 @@ static void change_that_was_sent_may_have_been_carried_out_though_nobody_is_ther
 	}
 	assert_int_equal(fakes[0].asked, 1);
 	assert_int_equal(outcome.code, CLUSTERD_ERR_TIMEOUT);
-	assert_non_null(strstr(outcome.text, "no node answers at 127.0.0.1:"));
+	assert_non_null(strstr(outcome.text, "cannot connect to a node at 127.0.0.1:"));
 }
 
 static void refused_token_ends_it(void **state)

@@ -297,8 +297,8 @@ static void who_has_no_place_in_the_queue_hears_why(void **state)
 	fake_stop(&node);
 	contend(10000);
 	assert_int_equal(clusterd_contender_wait(contender, NULL, 50, &error), CLUSTERD_ERR_TIMEOUT);
-	assert_non_null(strstr(error.text, "no node answers"));
-	assert_null(strstr(error.text, "held by others"));
+	assert_non_null(strstr(error.text, "cannot connect to a node"));
+	assert_null(strstr(error.text, "held by another client"));
 }
 
 static void destroy_when(void *context, enum clusterd_standing standing, uint64_t token, const struct clusterd_error *why)

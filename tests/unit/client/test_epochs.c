@@ -91,7 +91,7 @@ static void there_are_not_any_number_of_epochs_open(void **state)
 	for (frame.time = 0; frame.time < EPOCHS_OPEN_MAX; frame.time++)
 		assert_int_equal(epochs_add(&epochs, &frame, NULL), 0);
 	assert_int_equal(epochs_add(&epochs, &frame, &error), ERR_LIMIT);
-	assert_string_equal(error.text, "more than 10000 epochs are open at once");
+	assert_string_equal(error.text, "too many open epochs (limit 10000)");
 }
 
 int main(void)

@@ -148,7 +148,7 @@ static void who_wants_something_else_hears_so(void **state)
 	(void)state;
 	guest.topic = "u";
 	assert_int_equal(meet(100, &a, &b), ERR_NOT_FOUND);
-	assert_string_equal(refused, "here is the topic t, not u");
+	assert_string_equal(refused, "this address serves topic t, not u");
 	guest.topic = "t";
 	guest.kind = CLUSTERD__STREAM__KIND__KIND_SERVICE;
 	assert_int_equal(meet(100, &a, &b), ERR_TYPE);

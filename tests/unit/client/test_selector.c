@@ -139,7 +139,7 @@ static void too_few_nodes_is_an_error_with_both_numbers(void **state)
 	assert_int_equal(shortage.required, 3);
 	assert_int_equal(picked, 77);
 	assert_non_null(strstr(error.text, "needs 3"));
-	assert_non_null(strstr(error.text, "2 are live"));
+	assert_non_null(strstr(error.text, "2 are alive"));
 	/* Nobody at all. */
 	assert_int_equal(selector_pick(SELECTOR_ONE, 1, SLICE(""), NULL, 0, &random, ids, &picked, &shortage, &error),
 	                 ERR_BUSY);

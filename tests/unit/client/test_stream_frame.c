@@ -73,7 +73,7 @@ static void what_is_too_large_is_refused_before_it_has_come(void **state)
 	append(&bytes, STREAM_DATA, 1, SLICE("12345"));
 	bytes.size = STREAM_HEADER_SIZE;
 	assert_int_equal(stream_frame_parse(buffer_slice(&bytes), 4, &frame, &size, &error), ERR_LIMIT);
-	assert_string_equal(error.text, "a frame of 5 bytes; there may be 4");
+	assert_string_equal(error.text, "frame of 5 bytes is too large (limit 4)");
 	buffer_finish(&bytes);
 }
 
@@ -98,7 +98,7 @@ static void parts_that_are_cut_off_are_noticed(void **state)
 	struct error error;
 	(void)state;
 	assert_int_equal(stream_parts_check(STREAM_DATA, (struct slice){"\1\0\0\0a\2\0\0\0b", 10}, &error), ERR_CORRUPT);
-	assert_string_equal(error.text, "at byte 5 of a frame a part is cut off");
+	assert_string_equal(error.text, "truncated part at byte 5 of a frame");
 	assert_int_equal(stream_parts_check(STREAM_DATA, (struct slice){"\377\377\377\377a", 5}, NULL), ERR_CORRUPT);
 	assert_int_equal(stream_parts_check(STREAM_STATE, (struct slice){"\0\0\0\0a", 5}, NULL), ERR_CORRUPT);
 }

@@ -176,7 +176,7 @@ static void files_of_two_nodes_are_refused(void **state)
 	assert_int_equal(catalog_meta_set_text(data.catalog, "cluster_id", SLICE("another")), 0);
 	assert_int_equal(catalog_commit(data.catalog), 0);
 	assert_int_equal(refusal(), ERR_CORRUPT);
-	assert_non_null(strstr(error.text, "mixed"));
+	assert_non_null(strstr(error.text, "mixes files from two nodes"));
 	close_data();
 	char *vote = path_of("vote");
 	assert_int_equal(unlink(vote), 0);
@@ -214,7 +214,7 @@ static void server_does_not_become_an_agent(void **state)
 	apply_up_to(data.catalog, 4, 2);
 	config.agent = true;
 	assert_int_equal(refusal(), ERR_CONFLICT);
-	assert_non_null(strstr(error.text, "a server's directory"));
+	assert_non_null(strstr(error.text, "a server's data directory"));
 	config.agent = false;
 	open_data();
 }
@@ -304,7 +304,7 @@ static void log_that_begins_too_late_is_refused(void **state)
 	close_data();
 	write_log(9, 12, 4);
 	assert_int_equal(refusal(), ERR_NOT_FOUND);
-	assert_non_null(strstr(error.text, "begins at 9"));
+	assert_non_null(strstr(error.text, "starts at 9"));
 }
 
 /* --- death within an installation ---------------------------------------------------------------------------------- */

@@ -784,7 +784,7 @@ static void damaged_frame_ends_its_connection(void **state)
 	struct buffer bytes = BUFFER_EMPTY;
 	frame_append(&bytes, FRAME_RAFT, 0, SLICE(""), SLICE("entries"));
 	bytes.data[bytes.size - 1] ^= 1;
-	assert_ends_its_connection(buffer_slice(&bytes), "its checksum is");
+	assert_ends_its_connection(buffer_slice(&bytes), "checksum mismatch");
 	buffer_finish(&bytes);
 }
 
@@ -798,7 +798,7 @@ static void malformed_message_ends_its_connection(void **state)
 	fixture_teardown(state);
 	fixture_setup(state);
 	frame_append(&bytes, FRAME_FORWARD_CANCEL, 1, SLICE("x"), SLICE(""));
-	assert_ends_its_connection(buffer_slice(&bytes), "a forward cancel frame with 1 bytes in it");
+	assert_ends_its_connection(buffer_slice(&bytes), "a forward cancel frame must be empty, but has 1 bytes");
 	buffer_finish(&bytes);
 }
 

@@ -540,7 +540,7 @@ static void spoiled_bytes_are_noticed(void **state)
 	snapshots_install(taker.snapshots, &giver.snapshot, "c");
 	wait_for(&taker.failed, 1);
 	assert_int_equal(taker.error.code, ERR_CORRUPT);
-	assert_non_null(strstr(taker.error.text, "not what was sent"));
+	assert_non_null(strstr(taker.error.text, "size or checksum mismatch"));
 	uint64_t index = 0;
 	must(&taker, catalog_meta_number(taker.catalog, "applied_index", &index));
 	assert_int_equal(index, 3);
@@ -562,9 +562,9 @@ static void copy_of_something_else_is_refused(void **state)
 	(void)state;
 	fill(&giver, 100);
 	make();
-	expect_refusal("another", "it is of cluster c");
+	expect_refusal("another", "it belongs to cluster c");
 	giver.snapshot.index++;
-	expect_refusal("c", "as of entry 100");
+	expect_refusal("c", "ends at entry 100");
 	giver.snapshot.index--;
 	giver.snapshot.term = 4;
 	expect_refusal("c", "of term 4");

@@ -45,7 +45,7 @@ static void zone_is_read_once_by_its_name(void **state)
 	assert_int_equal(zones_find(zones, SLICE("Europe/Vienna"), &zone, &error), 0);
 	assert_int_equal(zone.offset(zone.context, 1774745999), 3600);
 	assert_int_equal(zones_find(zones, SLICE("Europe/Graz"), &zone, &error), ERR_NOT_FOUND);
-	assert_non_null(strstr(error.text, "does not know the time zone Europe/Graz"));
+	assert_non_null(strstr(error.text, "has no usable time zone Europe/Graz"));
 	assert_int_equal(zones_find(zones, SLICE("../etc/passwd"), &zone, &error), ERR_NOT_FOUND);
 	assert_int_equal(zones_find(zones, SLICE("/etc/localtime"), &zone, &error), ERR_NOT_FOUND);
 	assert_int_equal(zones_find(zones, SLICE("Europe"), &zone, &error), ERR_INVALID);

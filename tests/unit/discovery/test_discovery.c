@@ -284,11 +284,11 @@ static void files_are_read_again_however_they_change(void **state)
 	look(&source);
 	assert_int_equal(mkdir(path, 0700), 0);
 	look(&source);
-	assert_problem(&source, ERR_INVALID, "is not a file");
+	assert_problem(&source, ERR_INVALID, "is not a regular file");
 	assert_int_equal(rmdir(path), 0);
 	assert_int_equal(mkfifo(path, 0600), 0);
 	look(&source); /* nobody writes to it: it must not wait */
-	assert_problem(&source, ERR_INVALID, "is not a file");
+	assert_problem(&source, ERR_INVALID, "is not a regular file");
 	assert_int_equal(unlink(path), 0);
 	assert_int_equal(source.errors, 5);
 	assert_int_equal(source.places.count, 1);
@@ -383,7 +383,7 @@ static void errors_of_the_api_are_counted_and_change_nothing(void **state)
 	take_away("status");
 	put("slices", "{\"items\":[{\"endpoints\":[");
 	look(&source);
-	assert_problem(&source, ERR_INVALID, "the answer is not JSON");
+	assert_problem(&source, ERR_INVALID, "the response is not JSON");
 	char *huge = mem_alloc((2u << 20) + 1);
 	memset(huge, ' ', 2u << 20);
 	huge[2u << 20] = '\0';
@@ -393,7 +393,7 @@ static void errors_of_the_api_are_counted_and_change_nothing(void **state)
 	assert_problem(&source, ERR_LIMIT, "larger than 1048576 bytes");
 	end_server();
 	look(&source);
-	assert_problem(&source, ERR_CLOSED, "no connection");
+	assert_problem(&source, ERR_CLOSED, "the connection was refused");
 	assert_int_equal(source.errors, 6);
 	assert_int_equal(source.looks, 7);
 	assert_int_equal(source.places.count, 1);
@@ -415,14 +415,14 @@ static void tokens_and_authorities_are_read_anew_each_time(void **state)
 	assert_int_equal(source.errors, 0);
 	put("token", "");
 	look(&source);
-	assert_problem(&source, ERR_INVALID, "token is not what it should be");
+	assert_problem(&source, ERR_INVALID, "token is empty or not a text file");
 	put("token", "two\nlines");
 	look(&source);
-	assert_problem(&source, ERR_INVALID, "no header can hold");
+	assert_problem(&source, ERR_INVALID, "invalid in an HTTP header");
 	put("token", "second");
 	put("ca.crt", "-----BEGIN CERTIFICATE-----\nnone\n-----END CERTIFICATE-----\n");
 	look(&source);
-	assert_problem(&source, ERR_INVALID, "no certificate to trust");
+	assert_problem(&source, ERR_INVALID, "no PEM CA certificate");
 	take_away("ca.crt");
 	look(&source);
 	assert_problem(&source, ERR_NOT_FOUND, "ca.crt");
@@ -443,7 +443,7 @@ static void whose_certificate_is_not_trusted_is_not_believed(void **state)
 	fake_api_destroy(fake_api_create(directory, "127.0.0.1", other));
 	assert_int_equal(rename(other, own), 0);
 	look(&source);
-	assert_problem(&source, ERR_DENIED, "its certificate is not one to trust for 127.0.0.1");
+	assert_problem(&source, ERR_DENIED, "certificate verification failed for 127.0.0.1");
 	assert_int_equal(source.places.count, 0);
 	source_finish(&source);
 }

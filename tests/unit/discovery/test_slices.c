@@ -60,7 +60,7 @@ static void a_port_that_is_asked_for_is_taken(void **state)
 	assert_int_equal(read_slices(two_slices, "4711"), 0);
 	assert_places("10.1.0.1:4711=u-1 10.1.0.3:4711 10.1.0.5:4711 [fd00::1]:4711");
 	assert_int_equal(read_slices(two_slices, "gossip"), ERR_NOT_FOUND); /* UDP */
-	assert_non_null(strstr(error.text, "no TCP port is called gossip"));
+	assert_non_null(strstr(error.text, "no TCP port named gossip"));
 }
 
 static void assert_port(const char *ports, const char *expected)

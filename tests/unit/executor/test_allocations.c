@@ -138,9 +138,9 @@ static void task_that_takes_more_than_it_may_is_ended(void **state)
 	}
 	wait_until(has_ended, 1);
 	assert_non_null(strstr(fixture.told[1].text, "too many processes: it had "));
-	assert_non_null(strstr(fixture.told[1].text, ", and may have 10"));
+	assert_non_null(strstr(fixture.told[1].text, "; the limit is 10"));
 	wait_until(has_ended, 2);
-	assert_non_null(strstr(fixture.told[2].text, "too much on the disk: its working directory had "));
+	assert_non_null(strstr(fixture.told[2].text, "disk usage too high: its working directory used "));
 	assert_int_equal(fixture.told[3].state, ALLOCATION_RUNNING);
 }
 
@@ -531,7 +531,7 @@ static void output_is_a_result_only_when_all_of_it_is_there(void **state)
 	wait_until(has_ended, 2);
 	assert_int_equal(fixture.told[2].code, 0);
 	assert_int_equal(fixture.told[2].outcome, TASK_OUTCOME_FAULT);
-	assert_string_equal(fixture.told[2].output, "100 bytes of its output could not be kept");
+	assert_string_equal(fixture.told[2].output, "100 bytes of its output could not be saved");
 	restart();
 	wait_until(has_ended, 2);
 	assert_int_equal(fixture.told[2].outcome, TASK_OUTCOME_FAULT);
@@ -541,7 +541,7 @@ static void output_is_a_result_only_when_all_of_it_is_there(void **state)
 	fixture.told[1].count = 0;
 	wait_until(has_ended, 1);
 	assert_int_equal(fixture.told[1].outcome, TASK_OUTCOME_FAULT);
-	assert_non_null(strstr(fixture.told[1].output, "there is no output in "));
+	assert_non_null(strstr(fixture.told[1].output, "cannot open the output in "));
 }
 
 static void old_ones_are_removed_when_they_take_too_much(void **state)

@@ -125,7 +125,7 @@ static void paths_out_of_the_directory_are_refused(void **state)
 		process.definition.settings.file_count = 1;
 		start(i, &process);
 		wait_for(i + 1);
-		assert_failure_with(i, "not plain and relative");
+		assert_failure_with(i, "must be a normalized relative path");
 	}
 }
 
@@ -175,8 +175,8 @@ static void stdout_that_is_not_json_fails_the_attempt(void **state)
 {
 	(void)state;
 	run_shell("echo hello", STDOUT_JSON);
-	assert_failure_with(1, "stdout is not one JSON value: ");
-	assert_failure_with(1, ". It is: hello (a plain text needs the setting stdout = text)");
+	assert_failure_with(1, "stdout is not a single JSON value: ");
+	assert_failure_with(1, ". Output: hello (for plain text, set stdout = text)");
 	assert_false(fixture.outcomes[1].final);
 }
 
@@ -184,7 +184,7 @@ static void silence_is_not_json(void **state)
 {
 	(void)state;
 	run_shell(":", STDOUT_JSON);
-	assert_failure(1, "nothing was printed on stdout, where one JSON value is due");
+	assert_failure(1, "stdout is empty; expected one JSON value");
 }
 
 static void text_loses_one_newline(void **state)
@@ -260,7 +260,7 @@ static void signal_is_named(void **state)
 {
 	(void)state;
 	run_shell("echo dying >&2; kill -KILL $$", STDOUT_JSON);
-	assert_failure(1, "ended by SIGKILL: dying");
+	assert_failure(1, "killed by SIGKILL: dying");
 }
 
 static void only_the_end_of_stderr_is_kept(void **state)

@@ -59,7 +59,7 @@ static void error_of_a_pool_child_fails_its_call(void **state)
 	assert_true(fixture.outcomes[1].final);
 	assert_failure(2, "later");
 	assert_false(fixture.outcomes[2].final);
-	assert_failure(3, "the answer has neither output nor error");
+	assert_failure(3, "the response has neither output nor error");
 }
 
 static void heartbeats_are_passed_on(void **state)
@@ -122,8 +122,8 @@ static void death_of_a_pool_child_fails_its_calls_and_another_follows(void **sta
 	start_with(3, &pool, "{\"text\":\"die\"}");
 	wait_for(3);
 	assert_value(1, "true");
-	assert_failure(2, "the pool child ended: exit code 9: out of luck");
-	assert_failure(3, "the pool child ended: exit code 9: out of luck");
+	assert_failure(2, "the pool child exited: exit code 9: out of luck");
+	assert_failure(3, "the pool child exited: exit code 9: out of luck");
 	msec before = loop_now(fixture.loop);
 	start(4, &pool);
 	wait_for(4);
@@ -141,7 +141,7 @@ static void backoff_of_a_pool_doubles(void **state)
 	for (uint32_t i = 0; i < 4; i++) {
 		start(i, &pool);
 		wait_for(i + 1);
-		assert_failure(i, "the pool child ended: exit code 1");
+		assert_failure(i, "the pool child exited: exit code 1");
 	}
 	assert_true(loop_now(fixture.loop) - before >= 700); /* 100 + 200 + 400 */
 }
@@ -188,7 +188,7 @@ static void line_that_is_no_answer_kills_that_child_only(void **state)
 		"read -r line; sleep 0.5; echo '{\"call\":2,\"output\":2}'; read -r line", NULL});
 	start(2, &other);
 	wait_for(2);
-	assert_failure_with(1, "the pool child was killed, for it printed a line that is no answer (");
+	assert_failure_with(1, "the pool child was killed because it printed a line that is not a valid response (");
 	assert_failure_with(1, "): debugging");
 	assert_value(2, "2");
 }
@@ -202,7 +202,7 @@ static void line_without_end_kills_the_child(void **state)
 	init_shell_pool(&pool, "while :; do head -c 10000 /dev/zero; done");
 	start(1, &pool);
 	wait_for(1);
-	assert_failure(1, "the pool child was killed, for it printed a line of more than 66536 bytes");
+	assert_failure(1, "the pool child was killed because it printed a line of more than 66536 bytes");
 }
 
 static void output_of_a_pool_child_past_the_limit_fails_that_call_only(void **state)
@@ -216,7 +216,7 @@ static void output_of_a_pool_child_past_the_limit_fails_that_call_only(void **st
 	start(1, &pool);
 	start(2, &pool);
 	wait_for(2);
-	assert_failure(1, "answered with more than 1000 bytes");
+	assert_failure(1, "responded with more than 1000 bytes");
 	assert_false(fixture.outcomes[2].failed);
 }
 
@@ -230,8 +230,8 @@ static void answers_nobody_waits_for_are_logged_and_dropped(void **state)
 	start(1, &pool);
 	wait_for(1);
 	assert_value(1, "1");
-	assert_string_equal(last_log, "Pool: a pool child answered call 77, which it does not have (any more); "
-	                              "this is said once");
+	assert_string_equal(last_log, "Pool: a pool child responded to unknown or finished call 77; "
+	                              "further occurrences are not logged");
 	start(2, &pool);
 	wait_for(2);
 	assert_value(2, "1");

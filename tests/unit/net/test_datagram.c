@@ -186,7 +186,7 @@ static void port_that_is_taken_is_an_error(void **state)
 	assert_true(open_socket(0, "127.0.0.1", AF_INET));
 	address_format(&addresses[0], text);
 	assert_int_equal(datagram_open(loop, text, received, NULL, &sockets[1], &error), ERR_EXISTS);
-	assert_non_null(strstr(error.text, "cannot take datagrams on 127.0.0.1:"));
+	assert_non_null(strstr(error.text, "cannot listen on 127.0.0.1:"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -298,7 +298,7 @@ static void address_that_cannot_be_is_refused_with_the_reason(void **state)
 	(void)state;
 	assert_refused("nowhere", ERR_INVALID, "address \"nowhere\" is neither HOST:PORT nor a path with a slash");
 	assert_refused(":9189", ERR_INVALID,
-	               "address \":9189\" has no host; all addresses: 0.0.0.0:PORT or [::]:PORT");
+	               "address \":9189\" has no host; for all interfaces, use 0.0.0.0:PORT or [::]:PORT");
 	assert_refused("127.0.0.1:", ERR_INVALID,
 	               "address \"127.0.0.1:\": the port must be a number from 0 to 65535");
 	assert_refused("127.0.0.1:65536", ERR_INVALID,
@@ -306,7 +306,7 @@ static void address_that_cannot_be_is_refused_with_the_reason(void **state)
 	assert_refused("127.0.0.1:-1", ERR_INVALID,
 	               "address \"127.0.0.1:-1\": the port must be a number from 0 to 65535");
 	assert_refused("::1:9189", ERR_INVALID,
-	               "address \"::1:9189\": an IPv6 address is written in brackets, [::1]:9189");
+	               "address \"::1:9189\": an IPv6 address must be in brackets, as in [::1]:9189");
 	assert_refused("[::1:9189", ERR_INVALID, "address \"[::1:9189\": expected [HOST]:PORT");
 	assert_refused("[]:9189", ERR_INVALID, "address \"[]:9189\": expected [HOST]:PORT");
 	assert_refused("/", ERR_INVALID, "address \"/\" names a directory, not a socket");
@@ -348,7 +348,7 @@ static void socket_of_a_living_listener_is_left_alone(void **state)
 	const char *path = in_directory("s");
 	char text[5000];
 	struct listener *listener = listen_on(path, 10);
-	snprintf(text, sizeof text, "cannot listen on %s: another process does", path);
+	snprintf(text, sizeof text, "cannot listen on %s: another process is already listening there", path);
 	assert_refused(path, ERR_EXISTS, text);
 	assert_int_equal(access(path, F_OK), 0);
 	run_for(1); /* takes the connection that was made to see */

@@ -220,7 +220,7 @@ static void input_that_makes_no_message_closes_the_stream(void **state)
 		stream_write(sender.stream, block, 1 << 20);
 	run();
 	assert_int_equal(end.closed_count, 1);
-	assert_non_null(strstr(end.reason, "bytes came that make no whole message (limit 18874368)"));
+	assert_non_null(strstr(end.reason, "bytes without a complete message (limit 18874368)"));
 	mem_free(block);
 	end_finish(&sender);
 	end_finish(&end);
@@ -475,7 +475,7 @@ static void peer_that_never_reads_is_closed_at_a_limit(void **state)
 	assert_int_equal(stream_queued(end.stream), 0);
 	run();
 	assert_int_equal(end.closed_count, 1);
-	assert_string_equal(end.reason, "more than 67108864 bytes wait for a peer that does not read them");
+	assert_string_equal(end.reason, "the peer is not reading: more than 67108864 bytes are queued");
 	mem_free(block);
 	close(other);
 	end_finish(&end);

@@ -531,7 +531,7 @@ static void command_ends_when_its_shim_is_killed(void **state)
 		loop_run(run.loop);
 	assert_int_equal(run.how.code, -1);
 	assert_int_equal(run.how.signal, SIGKILL);
-	assert_string_equal(run.how.text, "its shim was ended by signal 9");
+	assert_string_equal(run.how.text, "its shim was killed by signal 9");
 	wait_until_none(run.mark);
 	finish(&run);
 }

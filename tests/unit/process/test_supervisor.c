@@ -135,11 +135,11 @@ static void command_that_cannot_be_executed_is_told_why(void **state)
 	} cases[] = {
 		{"no-such-command", "could not be executed: no-such-command: No such file or directory"},
 		{"./nothing", "could not be executed: ./nothing: No such file or directory"},
-		{"./noise", "could not be executed: exec format error: ./noise is neither a program nor has a #! line"},
-		{"./script", "could not be executed: ./script: its #! line names /no/such/shell, which is not there"},
+		{"./noise", "could not be executed: exec format error: ./noise is not a binary and has no #! line"},
+		{"./script", "could not be executed: ./script: its #! line names /no/such/shell, which does not exist"},
 		{"./windows",
-		 "could not be executed: ./windows: its #! line names /bin/sh, and ends with a carriage return, as in Windows"},
-		{"plain", "could not be executed: plain: it is in the working directory, and not on the PATH: write ./plain"},
+		 "could not be executed: ./windows: its #! line names /bin/sh, followed by a carriage return (Windows line ending)"},
+		{"plain", "could not be executed: plain: it is in the working directory but not on the PATH; use ./plain"},
 		{"./plain", "could not be executed: ./plain: Permission denied: it is not marked as executable"},
 	};
 	(void)state;

@@ -536,7 +536,7 @@ static void a_segment_under_another_name_is_found(void **state)
 	struct fs *fs = log_with_a_mark(1, 10);
 	assert_int_equal(fs->operations->rename(fs, file_name(2), file_name(7)), 0);
 	assert_int_equal(open_and_read(fs), ERR_CORRUPT);
-	assert_non_null(strstr(error.text, "another name"));
+	assert_non_null(strstr(error.text, "the file was renamed"));
 	fs->operations->destroy(fs);
 }
 

@@ -430,7 +430,7 @@ static void after_a_failed_sync_the_log_refuses_everything(void **state)
 	assert_int_equal(wal_sync(wal, &error), ERR_IO);
 	assert_non_null(strstr(error.text, "cannot sync log/"));
 	assert_int_equal(wal_sync(wal, &error), ERR_IO);
-	assert_non_null(strstr(error.text, "the log has failed: cannot sync log/"));
+	assert_non_null(strstr(error.text, "the Raft log has failed: cannot sync log/"));
 	assert_int_equal(helper_append(wal, 1, 1, 1, &error), ERR_IO);
 	assert_int_equal(wal_mark_synced(wal, &error), ERR_IO);
 	assert_int_equal(wal_cut_after(wal, 1, &error), ERR_IO);

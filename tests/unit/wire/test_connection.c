@@ -151,8 +151,8 @@ static void versions_without_overlap_are_refused(void **state)
 	client_config.version_low = 2;
 	client_config.version_high = 3;
 	create();
-	assert_server_refuses(ERR_VERSION, "frame 1 at byte 0: you speak versions 2 to 3 of the protocol, this node "
-	                                   "speaks 1 to 1");
+	assert_server_refuses(ERR_VERSION, "frame 1 at byte 0: protocol version mismatch: the connecting side "
+	                                   "supports 2 to 3, this node 1 to 1");
 }
 
 static void another_cluster_is_refused(void **state)
@@ -160,7 +160,7 @@ static void another_cluster_is_refused(void **state)
 	(void)state;
 	client_config.cluster_id = "c2";
 	create();
-	assert_server_refuses(ERR_CONFLICT, "frame 1 at byte 0: you look for cluster c2, this is cluster c1");
+	assert_server_refuses(ERR_CONFLICT, "frame 1 at byte 0: the connecting side expects cluster c2, but this is cluster c1");
 }
 
 static void node_without_a_cluster_takes_any(void **state)
@@ -177,12 +177,12 @@ static void token_is_demanded_where_one_is_set(void **state)
 	server_config.token = "secret";
 	client_config.token = "secrets";
 	create();
-	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: the token is not right");
+	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: authentication failed: wrong token");
 	connection_destroy(server);
 	connection_destroy(client);
 	client_config.token = "";
 	create();
-	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: a token is asked for here");
+	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: authentication failed: a token is required");
 	connection_destroy(server);
 	connection_destroy(client);
 	client_config.token = "secret";
@@ -196,8 +196,8 @@ static void wrong_magic_is_refused(void **state)
 	buffer_clear(&to_server);
 	send_hello(0x12345678, 1, 1, "x", CLUSTERD__WIRE__ROLE__ROLE_CLIENT);
 	assert_server_refuses(ERR_INVALID,
-	                      "frame 1 at byte 0: the hello's magic is 0x12345678, not 0x64736c63: it speaks "
-	                      "another protocol");
+	                      "frame 1 at byte 0: not the clusterd protocol: the handshake magic is "
+	                      "0x12345678, not 0x64736c63");
 }
 
 static void role_that_is_not_known_is_refused(void **state)
@@ -206,13 +206,13 @@ static void role_that_is_not_known_is_refused(void **state)
 	create();
 	buffer_clear(&to_server);
 	send_hello(PROTOCOL_MAGIC, 1, 1, "x", 0);
-	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: the hello's role 0 is not known");
+	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: unknown role 0 in the handshake");
 	connection_destroy(server);
 	connection_destroy(client);
 	create();
 	buffer_clear(&to_server);
 	send_hello(PROTOCOL_MAGIC, 1, 1, "x", 1000);
-	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: the hello's role 1000 is not known");
+	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: unknown role 1000 in the handshake");
 }
 
 static void versions_in_the_wrong_order_are_refused(void **state)
@@ -221,7 +221,7 @@ static void versions_in_the_wrong_order_are_refused(void **state)
 	create();
 	buffer_clear(&to_server);
 	send_hello(PROTOCOL_MAGIC, 2, 1, "x", CLUSTERD__WIRE__ROLE__ROLE_CLIENT);
-	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: the hello's versions 2 to 1 are in the wrong order");
+	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: invalid protocol version range 2 to 1 in the handshake");
 }
 
 static void name_that_would_spoil_a_log_is_refused(void **state)
@@ -247,7 +247,7 @@ static void hello_that_is_malformed_is_refused(void **state)
 	buffer_clear(&to_server);
 	frame_append(&to_server, FRAME_HELLO, 0, SLICE("\x22\x05" "abc"), SLICE(""));
 	assert_server_refuses(ERR_INVALID,
-	                      "frame 1 at byte 0: Hello at byte 0: the field is longer than what holds it");
+	                      "frame 1 at byte 0: Hello at byte 0: the field extends past the end of its message");
 }
 
 static void large_hello_is_refused_by_its_header(void **state)
@@ -270,7 +270,7 @@ static void frame_before_the_hello_is_refused(void **state)
 	create();
 	buffer_clear(&to_server);
 	frame_append(&to_server, FRAME_REQUEST, 1, SLICE(""), SLICE(""));
-	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: a request frame came before the hello");
+	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: received a request frame before the hello");
 }
 
 static void frame_before_the_welcome_is_refused(void **state)
@@ -280,11 +280,11 @@ static void frame_before_the_welcome_is_refused(void **state)
 	frame_append(&to_client, FRAME_RESPONSE, 1, SLICE(""), SLICE(""));
 	assert_int_equal(client_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_INVALID);
-	assert_string_equal(error.text, "frame 1 at byte 0: a response frame came before the welcome");
+	assert_string_equal(error.text, "frame 1 at byte 0: received a response frame before the welcome");
 	/* The server gets hello, then goodbye. */
 	assert_int_equal(server_next(), CONNECTION_OPENED);
 	assert_int_equal(server_next(), CONNECTION_GOODBYE);
-	assert_string_equal(error.text, "frame 1 at byte 0: a response frame came before the welcome");
+	assert_string_equal(error.text, "frame 1 at byte 0: received a response frame before the welcome");
 }
 
 static void second_hello_is_refused(void **state)
@@ -380,7 +380,7 @@ static void client_names_what_a_server_may_not_send(void **state)
 	open_both();
 	frame_append(&to_client, FRAME_ASSIGNMENT, 0, SLICE(""), SLICE(""));
 	assert_int_equal(client_next(), CONNECTION_FAILED);
-	assert_non_null(strstr(error.text, ": a client gets no assignment frame"));
+	assert_non_null(strstr(error.text, ": a client may not receive a assignment frame"));
 }
 
 static void streams_are_for_requests_and_their_answers(void **state)
@@ -388,13 +388,13 @@ static void streams_are_for_requests_and_their_answers(void **state)
 	(void)state;
 	open_both();
 	frame_append(&to_server, FRAME_REQUEST, 0, SLICE(""), SLICE(""));
-	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a request frame on stream 0");
+	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: unexpected request frame on stream 0");
 	connection_destroy(server);
 	connection_destroy(client);
 	create();
 	buffer_clear(&to_server);
 	frame_append(&to_server, FRAME_HELLO, 3, SLICE(""), SLICE(""));
-	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: a hello frame on stream 3");
+	assert_server_refuses(ERR_INVALID, "frame 1 at byte 0: unexpected hello frame on stream 3");
 }
 
 static void cancel_holds_nothing(void **state)
@@ -402,7 +402,7 @@ static void cancel_holds_nothing(void **state)
 	(void)state;
 	open_both();
 	frame_append(&to_server, FRAME_CANCEL, 3, SLICE("x"), SLICE("y"));
-	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a cancel frame with 2 bytes in it");
+	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a cancel frame must be empty, but has 2 bytes");
 }
 
 /* --- frames, in pieces and damaged */
@@ -440,7 +440,7 @@ static void damaged_frame_ends_the_connection_with_its_place(void **state)
 	assert_int_equal(server_next(), CONNECTION_FRAME);
 	assert_int_equal(server_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_CORRUPT);
-	assert_memory_equal(error.text, "frame 3 at byte 70: request frame of 26 bytes: its checksum is ", 62);
+	assert_memory_equal(error.text, "frame 3 at byte 70: checksum mismatch in request frame of 26 bytes: expected ", 62);
 	assert_int_equal(client_next(), CONNECTION_GOODBYE);
 	assert_int_equal(error.code, ERR_CORRUPT);
 }
@@ -463,9 +463,9 @@ static void message_that_is_malformed_ends_the_connection_with_its_place(void **
 	frame_append(&to_server, FRAME_REQUEST, 4, SLICE("\x08\x01\x52"), SLICE(""));
 	assert_int_equal(server_next(), CONNECTION_FRAME);
 	assert_int_equal(connection_unpack(server, &frame, &arena, &to_client, &message, &error), ERR_INVALID);
-	assert_string_equal(error.text, "frame 2 at byte 45: Request at byte 2: a length that does not end");
+	assert_string_equal(error.text, "frame 2 at byte 45: Request at byte 2: unterminated length");
 	assert_int_equal(client_next(), CONNECTION_GOODBYE);
-	assert_string_equal(error.text, "frame 2 at byte 45: Request at byte 2: a length that does not end");
+	assert_string_equal(error.text, "frame 2 at byte 45: Request at byte 2: unterminated length");
 	assert_int_equal(server_next(), CONNECTION_MORE);
 	arena_finish(&arena);
 }
@@ -549,7 +549,7 @@ static void goodbye_without_a_reason_is_one_too(void **state)
 	frame_append(&to_client, FRAME_GOODBYE, 0, SLICE("\xFF"), SLICE(""));
 	assert_int_equal(client_next(), CONNECTION_GOODBYE);
 	assert_int_equal(error.code, ERR_CLOSED);
-	assert_string_equal(error.text, "the other side ends the connection and does not say why");
+	assert_string_equal(error.text, "the remote side closed the connection without a reason");
 }
 
 static void welcome_with_a_version_that_was_not_offered_is_refused(void **state)
@@ -561,7 +561,7 @@ static void welcome_with_a_version_that_was_not_offered_is_refused(void **state)
 	assert_int_equal(message_frame(&to_client, FRAME_WELCOME, 0, &welcome.base, SLICE("")), 0);
 	assert_int_equal(client_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_VERSION);
-	assert_string_equal(error.text, "frame 1 at byte 0: the node wants version 9 of the protocol, this side speaks "
+	assert_string_equal(error.text, "frame 1 at byte 0: protocol version mismatch: the node chose 9, this side supports "
 	                                "1 to 1");
 }
 
@@ -576,7 +576,7 @@ static void welcome_of_another_cluster_is_refused(void **state)
 	assert_int_equal(message_frame(&to_client, FRAME_WELCOME, 0, &welcome.base, SLICE("")), 0);
 	assert_int_equal(client_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_CONFLICT);
-	assert_string_equal(error.text, "frame 1 at byte 0: the node belongs to cluster c7, this is cluster c1");
+	assert_string_equal(error.text, "frame 1 at byte 0: the node belongs to cluster c7, but this is cluster c1");
 }
 
 int main(void)

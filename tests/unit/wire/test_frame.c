@@ -138,7 +138,7 @@ static void wrong_checksum_is_refused(void **state)
 	out.data[out.size - 1] = '?';
 	uint32_t made = (uint32_t)XXH3_64bits(out.data + 4, out.size - 4);
 	char text[200];
-	snprintf(text, sizeof text, "request frame of 35 bytes: its checksum is 12345678, its bytes make %08x",
+	snprintf(text, sizeof text, "checksum mismatch in request frame of 35 bytes: expected 12345678, computed %08x",
 	         (unsigned)made);
 	assert_int_equal(parse(), ERR_CORRUPT);
 	assert_string_equal(error.text, text);

@@ -186,7 +186,7 @@ static void other_secret_is_refused_by_who_connects(void **state)
 {
 	(void)state;
 	nodes[1].secret = other_secret;
-	assert_client_refuses(REFUSAL_PROOF, ERR_DENIED, "does not have the cluster secret of this one");
+	assert_client_refuses(REFUSAL_PROOF, ERR_DENIED, "has a different cluster secret");
 }
 
 static void secret_on_one_side_only_is_refused(void **state)
@@ -194,47 +194,47 @@ static void secret_on_one_side_only_is_refused(void **state)
 	(void)state;
 	nodes[0].secret = NULL;
 	assert_server_refuses(REFUSAL_NO_SECRET, ERR_DENIED,
-	                      "the node at h1:1 has no cluster secret, the one at h2:2 has one: give both the same");
+	                      "the node at h1:1 has no cluster secret, but the node at h2:2 has one; give both the same");
 	nodes[0].secret = secret;
 	nodes[1].secret = NULL;
-	assert_server_refuses(REFUSAL_NO_SECRET, ERR_DENIED, "the node at h1:1 has a cluster secret, the one at h2:2 has none");
+	assert_server_refuses(REFUSAL_NO_SECRET, ERR_DENIED, "the node at h1:1 has a cluster secret, but the node at h2:2 has none");
 }
 
 static void other_cluster_is_refused(void **state)
 {
 	(void)state;
 	client_config.cluster_id = "c2";
-	assert_server_refuses(REFUSAL_CLUSTER, ERR_CONFLICT, "you look for cluster c2, this is cluster c1");
+	assert_server_refuses(REFUSAL_CLUSTER, ERR_CONFLICT, "the connecting side expects cluster c2, but this is cluster c1");
 }
 
 static void other_version_is_refused(void **state)
 {
 	(void)state;
 	client_config.version_low = client_config.version_high = PROTOCOL_VERSION + 1;
-	assert_server_refuses(REFUSAL_VERSION, ERR_VERSION, "you speak versions 2 to 2 of the protocol, this node speaks 1 to 1");
+	assert_server_refuses(REFUSAL_VERSION, ERR_VERSION, "protocol version mismatch: the connecting side supports 2 to 2, this node 1 to 1");
 }
 
 static void node_that_reaches_itself_is_told_apart_from_a_copy(void **state)
 {
 	(void)state;
 	nodes[1].id = 1;
-	assert_server_refuses(REFUSAL_SAME_ID, ERR_CONFLICT, "one of the two runs on a copy of the other's data directory");
+	assert_server_refuses(REFUSAL_SAME_ID, ERR_CONFLICT, "one of them runs on a copy of the other's data directory");
 	nodes[1] = nodes[0];
-	assert_server_refuses(REFUSAL_ITSELF, ERR_CONFLICT, "node 1 has reached itself");
+	assert_server_refuses(REFUSAL_ITSELF, ERR_CONFLICT, "node 1 connected to itself");
 }
 
 static void other_node_at_the_address_is_refused(void **state)
 {
 	(void)state;
 	nodes[1].id = 3;
-	assert_client_refuses(REFUSAL_OTHER_NODE, ERR_CONFLICT, "node 2 was to be reached at h2:2, but node 3 is there");
+	assert_client_refuses(REFUSAL_OTHER_NODE, ERR_CONFLICT, "expected node 2 at h2:2, but found node 3");
 }
 
 static void door_without_peers_refuses_them(void **state)
 {
 	(void)state;
 	server_config.node = NULL;
-	assert_server_refuses(REFUSAL_ROLE, ERR_DENIED, "other nodes are not taken here");
+	assert_server_refuses(REFUSAL_ROLE, ERR_DENIED, "this address does not accept connections from other nodes");
 }
 
 static void client_shows_its_token_as_before(void **state)
@@ -501,13 +501,13 @@ static void nothing_is_taken_before_the_proof(void **state)
 	assert_int_equal(server_next(), CONNECTION_GREETED);
 	frame_append(&to_server, FRAME_RAFT, 0, SLICE(""), SLICE(""));
 	assert_int_equal(server_next(), CONNECTION_FAILED);
-	assert_non_null(strstr(error.text, "a raft frame came before the proof"));
+	assert_non_null(strstr(error.text, "received a raft frame before the proof"));
 	assert_int_equal(connection_refusal(server), REFUSAL_MALFORMED);
 	begin();
 	assert_int_equal(server_next(), CONNECTION_GREETED);
 	connection_begin(client, &to_server);
 	assert_int_equal(server_next(), CONNECTION_FAILED);
-	assert_non_null(strstr(error.text, "a hello frame came before the proof"));
+	assert_non_null(strstr(error.text, "received a hello frame before the proof"));
 }
 
 static void assert_malformed(Clusterd__Wire__Hello *hello, const char *text)
@@ -529,15 +529,15 @@ static void introduction_that_is_not_of_its_form_is_refused(void **state)
 	hello.magic = PROTOCOL_MAGIC;
 	hello.version_low = hello.version_high = PROTOCOL_VERSION;
 	hello.role = CLUSTERD__WIRE__ROLE__ROLE_PEER;
-	assert_malformed(&hello, "a peer that does not introduce itself");
+	assert_malformed(&hello, "the peer did not identify itself");
 	hello.peer = &peer;
-	assert_malformed(&hello, "a peer without id or generation");
+	assert_malformed(&hello, "the peer sent no node id or generation");
 	peer.node = 7;
-	assert_malformed(&hello, "a peer without id or generation");
+	assert_malformed(&hello, "the peer sent no node id or generation");
 	peer.generation = 1;
-	assert_malformed(&hello, "a peer with a nonce of 0 bytes, it has 32");
+	assert_malformed(&hello, "the peer sent a nonce of 0 bytes (expected 32)");
 	peer.nonce = (ProtobufCBinaryData){33, nonce};
-	assert_malformed(&hello, "a peer with a nonce of 33 bytes, it has 32");
+	assert_malformed(&hello, "the peer sent a nonce of 33 bytes (expected 32)");
 	peer.nonce.len = 32;
 	peer.address = (char *)(uintptr_t)"two\nlines:1";
 	assert_malformed(&hello, "an address with a control character");

@@ -156,26 +156,26 @@ static void message_too_large_for_a_frame_is_refused_and_nothing_appended(void *
 static void malformed_bytes_are_refused_with_their_place(void **state)
 {
 	(void)state;
-	assert_bad(HELLO, SLICE("\xFF"), ERR_INVALID, "Hello at byte 0: not a field's tag");
-	assert_bad(HELLO, SLICE("\x00"), ERR_INVALID, "Hello at byte 0: not a field's tag");
-	assert_bad(HELLO, SLICE("\x80\x00"), ERR_INVALID, "Hello at byte 0: not a field's tag");
-	assert_bad(HELLO, SLICE("\x88\x80\x80\x80\x80\x00"), ERR_INVALID, "Hello at byte 0: not a field's tag");
-	assert_bad(HELLO, SLICE("\x10\xFF"), ERR_INVALID, "Hello at byte 0: a number that does not end");
+	assert_bad(HELLO, SLICE("\xFF"), ERR_INVALID, "Hello at byte 0: invalid field tag");
+	assert_bad(HELLO, SLICE("\x00"), ERR_INVALID, "Hello at byte 0: invalid field tag");
+	assert_bad(HELLO, SLICE("\x80\x00"), ERR_INVALID, "Hello at byte 0: invalid field tag");
+	assert_bad(HELLO, SLICE("\x88\x80\x80\x80\x80\x00"), ERR_INVALID, "Hello at byte 0: invalid field tag");
+	assert_bad(HELLO, SLICE("\x10\xFF"), ERR_INVALID, "Hello at byte 0: unterminated varint");
 	assert_bad(HELLO, SLICE("\x10\x01\x18\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\x01"), ERR_INVALID,
-	           "Hello at byte 2: a number that does not end");
-	assert_bad(HELLO, SLICE("\x22\xFF"), ERR_INVALID, "Hello at byte 0: a length that does not end");
+	           "Hello at byte 2: unterminated varint");
+	assert_bad(HELLO, SLICE("\x22\xFF"), ERR_INVALID, "Hello at byte 0: unterminated length");
 	assert_bad(HELLO, SLICE("\x22\x05" "abcd"), ERR_INVALID,
-	           "Hello at byte 0: the field is longer than what holds it");
+	           "Hello at byte 0: the field extends past the end of its message");
 	assert_bad(HELLO, SLICE("\x22\xFF\xFF\xFF\xFF\x0F" "abcd"), ERR_INVALID,
-	           "Hello at byte 0: the field is longer than what holds it");
+	           "Hello at byte 0: the field extends past the end of its message");
 	assert_bad(HELLO, SLICE("\x0D\x01\x02\x03"), ERR_INVALID,
-	           "Hello at byte 0: the field is longer than what holds it");
-	assert_bad(HELLO, SLICE("\x13\x14"), ERR_INVALID, "Hello at byte 0: a field of a kind that is not used");
-	assert_bad(HELLO, SLICE("\x12\x00"), ERR_INVALID, "Hello.version_low at byte 0 is not of its type");
-	assert_bad(HELLO, SLICE("\x20\x00"), ERR_INVALID, "Hello.cluster_id at byte 0 is not of its type");
+	           "Hello at byte 0: the field extends past the end of its message");
+	assert_bad(HELLO, SLICE("\x13\x14"), ERR_INVALID, "Hello at byte 0: unsupported wire type");
+	assert_bad(HELLO, SLICE("\x12\x00"), ERR_INVALID, "Hello.version_low at byte 0 has the wrong wire type");
+	assert_bad(HELLO, SLICE("\x20\x00"), ERR_INVALID, "Hello.cluster_id at byte 0 has the wrong wire type");
 	/* Deeper: Request{query{sql}}; the place counts from the front of the whole. */
 	assert_bad(&clusterd__wire__request__descriptor, SLICE("\x08\x01\x9A\x01\x03\x0A\x02" "x"), ERR_INVALID,
-	           "Query at byte 5: the field is longer than what holds it");
+	           "Query at byte 5: the field extends past the end of its message");
 }
 
 static void every_cut_of_a_message_is_refused_or_a_message(void **state)
@@ -222,9 +222,9 @@ static void field_given_twice_is_refused(void **state)
 {
 	(void)state;
 	assert_bad(HELLO, SLICE("\x10\x01\x10\x01"), ERR_INVALID,
-	           "Hello.version_low at byte 2 is given twice, or with another that excludes it");
+	           "Hello.version_low at byte 2 is duplicated or conflicts with another field");
 	assert_bad(&clusterd__wire__request__descriptor, SLICE("\x52\x00\x5A\x00"), ERR_INVALID,
-	           "Request.close_session at byte 2 is given twice, or with another that excludes it");
+	           "Request.close_session at byte 2 is duplicated or conflicts with another field");
 }
 
 static void field_that_is_not_known_is_skipped_unless_that_is_forbidden(void **state)
@@ -235,13 +235,13 @@ static void field_that_is_not_known_is_skipped_unless_that_is_forbidden(void **s
 	assert_int_equal(unpack(HELLO), 0);
 	assert_string_equal(((const Clusterd__Wire__Hello *)message)->name, "client");
 	assert_int_equal(message_unpack_known(HELLO, buffer_slice(&bytes), &arena, &message, &error), ERR_VERSION);
-	assert_string_equal(error.text, "Hello at byte 0: field 1000 is not known to this version");
+	assert_string_equal(error.text, "Hello at byte 0: field 1000 is unknown to this version");
 	/* Within another message too. */
 	struct buffer outer = BUFFER_EMPTY;
 	append_field(&outer, 1, SLICE("\x78\x01"));
 	const ProtobufCMessageDescriptor *goodbye = &clusterd__wire__goodbye__descriptor;
 	assert_int_equal(message_unpack_known(goodbye, buffer_slice(&outer), &arena, &message, &error), ERR_VERSION);
-	assert_string_equal(error.text, "Error at byte 2: field 15 is not known to this version");
+	assert_string_equal(error.text, "Error at byte 2: field 15 is unknown to this version");
 	buffer_finish(&outer);
 }
 
@@ -273,7 +273,7 @@ static void numbers_are_counted_before_anything_is_allocated(void **state)
 	           "CloseSession: more than 10000 elements in one message");
 	assert_int_equal(arena.used, 0);
 	assert_bad(close_session, SLICE("\x0A\x02\x01\x80"), ERR_INVALID,
-	           "CloseSession.sessions at byte 0 is cut off within a number");
+	           "CloseSession.sessions at byte 0 is truncated within a number");
 }
 
 static void too_many_unknown_fields_are_refused(void **state)

@@ -83,7 +83,7 @@ static void secret_of_a_wrong_size_is_refused(void **state)
 	char *large = mem_alloc(SECRET_SIZE_MAX + 1);
 	memset(large, 'x', SECRET_SIZE_MAX + 1);
 	assert_int_equal(secret_create(SLICE("fifteen bytes.."), &secret, &error), ERR_LIMIT);
-	assert_string_equal(error.text, "a cluster secret of 15 bytes; it must have 16 to 4096");
+	assert_string_equal(error.text, "the cluster secret is 15 bytes long; it must be 16 to 4096 bytes");
 	assert_int_equal(secret_create(SLICE("  \n   \n       \n     "), &secret, &error), ERR_LIMIT);
 	assert_int_equal(secret_create((struct slice){large, SECRET_SIZE_MAX + 1}, &secret, &error), ERR_LIMIT);
 	assert_null(secret);
