@@ -380,7 +380,7 @@ static bool hold(struct snapshot_job *job)
 	if (job->code == 0 || snapshots->closing || !(lacks_room || disk_lacks_files(&job->error)))
 		return false;
 	if (job->held++ % HELD_TOLD == 0)
-		log_write(LOG_WARNING, "catalog", "this node cannot catch up yet: %s", job->error.text);
+		log_write(LOG_WARNING, "catalog", "this node cannot catch up yet, retrying: %s", job->error.text);
 	snapshots->held = job;
 	loop_timer_set(snapshots->again, loop_now(snapshots->loop) + snapshots->pause_ms);
 	return true;

@@ -358,7 +358,7 @@ static void endpoints_are_asked_for_where_there_are_no_slices(void **state)
 	assert_int_equal(source.errors, 0);
 	take_away("endpoints");
 	look(&source);
-	assert_problem(&source, ERR_NOT_FOUND, "answers 404 for endpoints: that is the fake's answer");
+	assert_problem(&source, ERR_NOT_FOUND, "returned HTTP 404 for endpoints: that is the fake's answer");
 	assert_int_equal(source.places.count, 1);
 	source_finish(&source);
 }
@@ -373,13 +373,13 @@ static void errors_of_the_api_are_counted_and_change_nothing(void **state)
 	look(&source);
 	put("status", "500");
 	look(&source);
-	assert_problem(&source, ERR_CLOSED, "answers 500 for endpointslices");
+	assert_problem(&source, ERR_CLOSED, "returned HTTP 500 for endpointslices");
 	put("status", "403");
 	look(&source);
-	assert_problem(&source, ERR_DENIED, "answers 403 for endpoints");
+	assert_problem(&source, ERR_DENIED, "returned HTTP 403 for endpoints");
 	put("status", "302");
 	look(&source);
-	assert_problem(&source, ERR_CLOSED, "answers 302");
+	assert_problem(&source, ERR_CLOSED, "returned HTTP 302");
 	take_away("status");
 	put("slices", "{\"items\":[{\"endpoints\":[");
 	look(&source);
@@ -390,7 +390,7 @@ static void errors_of_the_api_are_counted_and_change_nothing(void **state)
 	put("slices", huge);
 	mem_free(huge);
 	look(&source);
-	assert_problem(&source, ERR_LIMIT, "larger than 1048576 bytes");
+	assert_problem(&source, ERR_LIMIT, "too large (limit 1048576 bytes");
 	end_server();
 	look(&source);
 	assert_problem(&source, ERR_CLOSED, "the connection was refused");

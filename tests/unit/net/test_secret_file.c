@@ -138,7 +138,7 @@ static void what_cannot_be_made_or_trusted_is_named(void **state)
 	(void)state;
 	struct buffer text = BUFFER_EMPTY;
 	assert_int_equal(secret_file_make("/dev/null/clusterd/secret", &error), ERR_IO);
-	assert_non_null(strstr(error.text, "/dev/null/clusterd/secret cannot be made: Not a directory; name one"));
+	assert_non_null(strstr(error.text, "cannot create secret file /dev/null/clusterd/secret: Not a directory; specify"));
 	assert_int_equal(secret_file_read(path, &text, &error), ERR_IO);
 	assert_int_equal(secret_file_make(path, &error), 0);
 	assert_int_equal(chmod(path, 0644), 0);

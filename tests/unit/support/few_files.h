@@ -22,7 +22,7 @@ static void files_are_missed(enum log_level level, const char *module, const cha
 {
 	(void)level;
 	(void)module;
-	if (strstr(text, "waits") == NULL)
+	if (strstr(text, "retrying") == NULL)
 		return;
 	files_missed++;
 	setrlimit(RLIMIT_NOFILE, &files_before);

@@ -211,7 +211,8 @@ static void other_version_is_refused(void **state)
 {
 	(void)state;
 	client_config.version_low = client_config.version_high = PROTOCOL_VERSION + 1;
-	assert_server_refuses(REFUSAL_VERSION, ERR_VERSION, "protocol version mismatch: the connecting side supports 2 to 2, this node 1 to 1");
+	assert_server_refuses(REFUSAL_VERSION, ERR_VERSION,
+	                      "protocol version mismatch: the connecting side supports 2 to 2, this node 1 to 1");
 }
 
 static void node_that_reaches_itself_is_told_apart_from_a_copy(void **state)
