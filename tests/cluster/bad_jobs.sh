@@ -52,14 +52,14 @@ ok "more memory than its limit ends a task"
 job_file bomb 'job bomb { type = batch retries = 0 processes = 40
   exec = ["sh", "-c", "i=0; while [ $i -lt 1500 ]; do (setsid sleep 100005 & setsid sleep 100005) & i=$((i + 1)); done; wait"] }'
 fails_with "one that forks without end is ended" bomb "too many processes: it had "
-has "it is said how many it may have" "$(cat "$work/said")" "and may have 40"
+has "it is said how many it may have" "$(cat "$work/said")" "the limit is 40"
 until_true "none of its processes is left" none_with "10000[5]"
 job_file filler 'job filler { type = batch retries = 0 disk = "4MiB"
   exec = ["sh", "-c", "mkdir a; i=0; while [ $i -lt 100 ]; do head -c 1000000 /dev/zero >a/$i; i=$((i + 1)); done; sleep 100006"] }'
-fails_with "one that fills its disk is ended" filler "too much on the disk: its working directory had "
-has "it is said how much it may have" "$(cat "$work/said")" "and may have 4194304"
+fails_with "one that fills its disk is ended" filler "disk usage too high: its working directory used "
+has "it is said how much it may have" "$(cat "$work/said")" "the limit is 4194304"
 until_true "what it has written is gone" filler_is_gone
-has "the history says it, too" "$(of one job history "$(of one sql "SELECT max(id) FROM job WHERE name = 'filler'" -o jsonl | tr -dc 0-9)" -o jsonl)" "too much on the disk"
+has "the history says it, too" "$(of one job history "$(of one sql "SELECT max(id) FROM job WHERE name = 'filler'" -o jsonl | tr -dc 0-9)" -o jsonl)" "disk usage too high"
 job_file modest 'job modest { type = batch retries = 0 processes = 40 disk = "4MiB"
   exec = ["sh", "-c", "for i in 1 2 3 4 5 6 7 8 9 10; do sleep 0.3 & done; head -c 2000000 /dev/zero >a; wait"] }'
 of one job wait "$(run_job one modest)" || fail "one that keeps to its limits fails"

@@ -22,7 +22,7 @@ until_true "a node by itself leads" agree a
 start b --join "file:$work/nodes"
 until_true "a file that is not there is a problem that is told" has_problem b "No such file"
 same "of a node that waits" "$(status_field b state)" inactive
-has "the log tells it, too" "$(cat "$work/b.log")" "file:$work/nodes: $work/nodes: No such file or directory; what was found before stays"
+has "the log tells it, too" "$(cat "$work/b.log")" "file:$work/nodes: lookup failed: $work/nodes: No such file or directory; keeping 0 known addresses"
 printf '# nodes\n127.0.0.1:9\n' >"$work/nodes"
 until_true "the file is found when it comes" finds b '"127.0.0.1:9"'
 printf '# nodes\n%s\n' "$(address_of a)" >"$work/nodes.new"
@@ -75,10 +75,10 @@ until_true "and follows" agree a b c d
 errors=$(errors_of d)
 answer status 500
 until_true "an answer of 500 is counted" errors_above d "$errors"
-until_true "and told" has_problem d "answers 500 for endpointslices: that is the fake's answer"
+until_true "and told" has_problem d "returned HTTP 500 for endpointslices: that is the fake's answer"
 errors=$(errors_of d)
 touch "$api/silent"
-until_true "silence is counted" has_problem d "no answer within 10000 ms"
+until_true "silence is counted" has_problem d "no response within 10000 ms"
 errors_above d "$errors" || fail "silence is not counted"
 until_true "all are alive" all_see 4 alive a b c d
 until_true "and agree" agree a b c d
@@ -86,7 +86,7 @@ finds d "\"$(address_of a)\"" || fail "what was found is gone"
 rm "$api/silent" "$api/status"
 has_no_problem() { [ -z "$(problem_of "$1")" ]; }
 until_true "it answers again" has_no_problem d
-[ "$(grep -c 'what was found before stays' "$work/d.log")" -lt 5 ] || fail "the log is full of it"
+[ "$(grep -c 'lookup failed' "$work/d.log")" -lt 5 ] || fail "the log is full of it"
 
 # Another process in the same pod: the same name and address, another node.
 pod=$(address_of d)

@@ -31,5 +31,5 @@ until_true "who knows the others is told by them" grep -q blue "$work/all"
 same "the emptied node has nothing" "$(of a kv get color 2>&1 | grep -c 'no key')" 1
 until_true "it says that it is alone" eval '[[ $(status_field a problem) == *"cluster by itself"* ]]'
 wait "$one"
-has "who knows no other is told in the end" "$(cat "$work/one")" "of another cluster now"
+has "who knows no other is told in the end" "$(cat "$work/one")" "now belong to a different cluster"
 finish

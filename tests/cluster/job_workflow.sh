@@ -84,7 +84,7 @@ ends() { # WORKFLOW TEXT WHAT
 	has "$3" "$(cat "$work/said")" "$2"
 }
 ends Fails "exit code 7: what went wrong" "a call fails with the exit code and the end of stderr of its task"
-ends Mistaken "stdout is not one JSON value" "what is no JSON is said not to be"
+ends Mistaken "stdout is not a single JSON value" "what is no JSON is said not to be"
 ends TooMuch "printed more than 1 MiB" "more than may be printed is refused"
 ends Late "it did not finish within its timeout of 500 ms" "a call has its own timeout"
 same "large outputs come whole, and several at a time" \

@@ -289,7 +289,7 @@ until_true "the holder runs" test -s "$work/victim"
 kill_node
 wait "$holder"
 same "no keep-alive is answered" $? 1
-has "it says so" "$(cat "$work/said")" "no keep-alive"
+has "it says so" "$(cat "$work/said")" "could not be renewed"
 kill -0 "$(cat "$work/victim")" 2>/dev/null && fail "its command goes on"
 start_node
 

@@ -23,7 +23,7 @@ until_true "three nodes form a cluster" agree a b c
 CLUSTERD_TOKEN=$(cat "$work/a/token")
 nodes=$(address_of a),$(address_of b),$(address_of c)
 
-has "without the token one is refused" "$("$examples/workflow" "$nodes" "$here/../../examples/c/double.flow" Fourfold '{}' k 2>&1)" refuses
+has "without the token one is refused" "$("$examples/workflow" "$nodes" "$here/../../examples/c/double.flow" Fourfold '{}' k 2>&1)" "refused the connection"
 export CLUSTERD_TOKEN
 
 # A watch on a loop of its own that also puts; one who leads and one who waits; a worker.

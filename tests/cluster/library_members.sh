@@ -20,9 +20,9 @@ same "with itself a majority of its data centre" "$(picked a local_quorum)" "b "
 same "and of each" "$(picked b each_quorum)" "a c "
 same "who is alone there needs nobody" "$(picked c local_quorum)" ""
 of a member list --pick three >/dev/null 2>"$work/said" && fail "three of two were picked"
-has "there are no three others" "$(cat "$work/said")" "level three needs 3 other nodes, 2 are live"
+has "there are no three others" "$(cat "$work/said")" "level three needs 3 other nodes, but only 2 are alive"
 of a member list --pick most >/dev/null 2>"$work/said" && fail "there is no such level"
-has "a level that is none" "$(cat "$work/said")" "a level is one, two, three, quorum"
+has "a level that is none" "$(cat "$work/said")" "use one, two, three, quorum"
 
 # --- what a program is told; first by the leader, which dies
 

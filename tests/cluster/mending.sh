@@ -15,7 +15,7 @@ start_node
 
 said=$(ctl run "$work/steps.flow" 2>&1)
 same "a step that prints no JSON fails the workflow" "$?" 1
-has "what it printed is said, and what to do with a text" "$said" "It is: begun (a plain text needs the setting stdout = text)"
+has "what it printed is said, and what to do with a text" "$said" "Output: begun (for plain text, set stdout = text)"
 has "what it has written to stderr is in the node's log" "$(cat "$work/node.log")" "Last of workflow 1: looking at begun"
 
 printf '#!/bin/sh\necho "\\"$1\\""\n' >"$work/last.sh"

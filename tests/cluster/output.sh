@@ -147,5 +147,5 @@ put_away() { compgen -G "$work/?/allocations/ended/$gone" >/dev/null; } # its no
 until_true "what it has written is put away" put_away
 rm -rf "$work"/{a,b,c,w,v}/allocations/ended/*
 of a job logs "$id" 2>"$work/said" && fail "output that was removed is there"
-has "output that was removed is said to be" "$(cat "$work/said")" "not kept on"
+has "output that was removed is said to be" "$(cat "$work/said")" "no longer stored on"
 finish

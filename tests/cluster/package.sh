@@ -44,7 +44,7 @@ CLUSTERD_LISTEN=127.0.0.1:0 "$CLUSTERD" --config "$work/etc/clusterd/clusterd.co
 node=$!
 ctl status --wait >/dev/null || fail "the node does not get ready as it is installed"
 said=$(XDG_CONFIG_HOME=$work/guest "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" status 2>&1)
-has "who cannot read a file of the service is refused" "$said" "a token is asked for"
+has "who cannot read a file of the service is refused" "$said" "a token is required"
 stop_node
 script postrm remove
 [ -e "$work/etc/clusterd/secret" ] || fail "the secret goes before the configuration does"

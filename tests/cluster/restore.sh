@@ -61,7 +61,7 @@ wait $queries
 lost=$(ctl workflow start Countdown 1)
 lost_version=$(ctl kv put name second)
 refused=$("$CLUSTERCTL" snapshot restore "$backup" --data-dir "$data" 2>&1) && fail "it restores into a directory of another node"
-has "a directory that holds something" "$refused" "holds something already"
+has "a directory that holds something" "$refused" "is not empty"
 refused=$("$CLUSTERD" --data-dir "$data" --salvage "$work/busy.db" 2>&1) && fail "it salvages a node that runs"
 has "what runs is not salvaged" "$refused" "in use by process $node"
 stop_node
@@ -122,7 +122,7 @@ dd if=/dev/urandom of="$work/damaged.db" bs=4096 seek=5 count=6 conv=notrunc sta
 refuses "a damaged backup" "$work/damaged.db" "damaged.db"
 cp "$backup" "$work/newer.db"
 sqlite3 "$work/newer.db" "UPDATE meta SET value = value + 1 WHERE key = 'schema_version'"
-refuses "a backup of a later version" "$work/newer.db" "knows up to version"
+refuses "a backup of a later version" "$work/newer.db" "supports up to version"
 "$CLUSTERCTL" snapshot inspect "$work/damaged.db" >/dev/null 2>&1 && fail "a damaged backup is shown as whole"
 ok "a damaged backup is told"
 
@@ -145,7 +145,7 @@ rm -f "$old"/catalog.db*
 "$CLUSTERD" --data-dir "$old" --salvage "$work/log.db" >/dev/null || fail "nothing is salvaged from the log alone"
 same "a whole log is enough" "$("$CLUSTERCTL" snapshot inspect "$work/log.db" -o json | grep -c "$cluster")" 1
 refused=$("$CLUSTERD" --data-dir "$old" --salvage "$work/log.db" 2>&1) && fail "a file is overwritten"
-has "a file that is there" "$refused" "is there already"
+has "a file that is there" "$refused" "already exists"
 refused=$("$CLUSTERD" --data-dir "$work/nowhere" --salvage "$work/x.db" 2>&1) && fail "a directory that is none is salvaged"
-has "a directory that is none" "$refused" "not the data directory"
+has "a directory that is none" "$refused" "not a clusterd data directory"
 finish

@@ -42,7 +42,7 @@ ctl process register "$here/flows/bad.flow" >/dev/null
 id=$(ctl workflow start Slow 1)
 until_true "a call runs" sh -c "[ \"\$(sqlite3 -readonly '$data/catalog.db' \"SELECT state FROM pi_call WHERE instance = $id\")\" = running ]"
 kill -TERM "$node"
-until_true "a new call is refused" sh -c "'$CLUSTERCTL' --data-dir '$data' --timeout 1s workflow start Slow 1 2>&1 | grep -q 'shutting down\\|no node answers'"
+until_true "a new call is refused" sh -c "'$CLUSTERCTL' --data-dir '$data' --timeout 1s workflow start Slow 1 2>&1 | grep -q 'shutting down\\|cannot connect to a node'"
 wait "$node" || fail "the node did not stop as it should"
 node=
 same "what ran has returned" "$(sql "SELECT state FROM pi_call WHERE instance = $id")" "done"
@@ -51,7 +51,7 @@ same "the workflow has its result" "$(sql "SELECT state, result FROM pi_instance
 # A catalog from a newer version; a directory that is none; one that cannot be made.
 cp -a "$data" "$work/kept"
 sqlite3 "$data/catalog.db" "UPDATE meta SET value = value + 1 WHERE key = 'schema_version'"
-has "a catalog from a newer version" "$(refusal)" "knows up to version"
+has "a catalog from a newer version" "$(refusal)" "supports up to version"
 rm -rf "$data" && cp -a "$work/kept" "$data"
 
 # Damage in the middle of the log is refused, with the file and where; a torn tail is cut.
@@ -60,7 +60,7 @@ printf 'X' | dd of="$segment" bs=1 seek=300 conv=notrunc status=none
 said=$(refusal)
 has "a damaged record" "$said" "$(basename "$segment")"
 has "where it is" "$said" "offset"
-has "and what to do" "$said" "let it join with an empty one"
+has "and what to do" "$said" "rejoin with an empty one"
 rm -rf "$data" && cp -a "$work/kept" "$data"
 
 # A catalog that cannot be read any more is noticed by whoever asks for something.
@@ -153,7 +153,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	kill_node
 	start_node
 	ctl job wait "$filler" 2>"$work/said" && fail "who has filled the disk is said to be well"
-	has "who has filled the disk was ended" "$(cat "$work/said")" "too much on the disk: there was no room"
+	has "who has filled the disk was ended" "$(cat "$work/said")" "disk usage too high: the node ran out of disk space"
 	until_true "it goes on when a task was ended" runs
 
 	# Nor does one that fills it with files, however small they are; and it is that one which is ended.
@@ -175,7 +175,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	kill_node
 	start_node
 	ctl job wait "$files" 2>"$work/said" && fail "who has taken all files is said to be well"
-	has "who has taken all files was ended" "$(cat "$work/said")" "too much on the disk: there was no room"
+	has "who has taken all files was ended" "$(cat "$work/said")" "disk usage too high: the node ran out of disk space"
 	for directory in "$data"/allocations/*/work; do touch "$directory/enough"; done
 	ctl job wait "$large" >/dev/null || fail "who has taken few files was ended"
 	until_true "it goes on when it has files again" runs
@@ -185,7 +185,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	SQLITE_TMPDIR=$data start_node
 	sort="WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT hex(randomblob(500)) FROM n ORDER BY 1"
 	ctl sql "$sort" >/dev/null 2>"$work/said" && fail "what is endless was sorted"
-	has "a question that sorts too much is ended" "$(cat "$work/said")" "no room for what it sorts"
+	has "a question that sorts too much is ended" "$(cat "$work/said")" "not enough disk space for its temporary files"
 	until_true "the node goes on" runs
 	stop_node
 else

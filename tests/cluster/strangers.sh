@@ -18,10 +18,10 @@ refuses_to_start "a secret that everybody may read" "chmod o-rwx" --listen 127.0
 chmod 600 "$work/secret"
 echo short >"$work/short"
 chmod 600 "$work/short"
-refuses_to_start "a secret that is too short" "5 bytes; it must have 16" --listen 127.0.0.1:0 --secret-file "$work/short"
+refuses_to_start "a secret that is too short" "5 bytes long; it must be 16" --listen 127.0.0.1:0 --secret-file "$work/short"
 refuses_to_start "a secret that is not there" "No such file" --listen 127.0.0.1:0 --secret-file "$work/nothing"
 refuses_to_start "no secret, but all interfaces" "secret-file" --listen 0.0.0.0:0
-refuses_to_start "an address that nobody can reach" "nobody can reach that" --listen 127.0.0.1:0 --secret-file "$work/secret" \
+refuses_to_start "an address that nobody can reach" "other nodes cannot connect to that address" --listen 127.0.0.1:0 --secret-file "$work/secret" \
 	--advertise 0.0.0.0:9189
 
 start_node --secret-file "$work/secret"
@@ -35,10 +35,10 @@ if command -v openssl >/dev/null; then # others can make it, too
 	same "the token" "$(cat "$data/token")" "$(printf 'client token' | openssl dgst -sha256 -hmac "$secret" | sed 's/.*= *//')"
 fi
 message=$("$CLUSTERCTL" --address "$address" status 2>&1) && fail "no token is asked for over TCP"
-has "a client without a token" "$message" "a token is asked for here"
+has "a client without a token" "$message" "authentication failed: a token is required"
 has "is told where it is" "$message" "--token-file"
 message=$(CLUSTERD_TOKEN=wrong "$CLUSTERCTL" --address "$address" status 2>&1) && fail "a wrong token is taken"
-has "a client with a wrong token" "$message" "the token is not right"
+has "a client with a wrong token" "$message" "authentication failed: wrong token"
 CLUSTERD_TOKEN=$(cat "$data/token") "$CLUSTERCTL" --address "$address" status >/dev/null || fail "the token is not taken"
 ok "a client with the token of its environment"
 "$CLUSTERCTL" --address "$address" --token-file "$data/token" status >/dev/null || fail "the token file is not taken"
@@ -59,9 +59,9 @@ cluster=$(sql "SELECT value FROM meta WHERE key = 'cluster_id'")
 peer "a node of the cluster" "open" hello "$secret" 4711 "$cluster"
 peer "a node without a cluster yet" "open" hello "$secret"
 peer "a node without a secret" "has no cluster secret" hello ""
-peer "a node with another secret" "does not have the cluster secret" hello "this is not the secret"
-peer "a node of another cluster" "you look for cluster 0123456789abcdef" hello "$secret" 4711 0123456789abcdef0123456789abcdef
-peer "a node with the id of this one" "says to be node $id" hello "$secret" "$id" "$cluster"
+peer "a node with another secret" "has a different cluster secret" hello "this is not the secret"
+peer "a node of another cluster" "the connecting side expects cluster 0123456789abcdef" hello "$secret" 4711 0123456789abcdef0123456789abcdef
+peer "a node with the id of this one" "has the same id $id" hello "$secret" "$id" "$cluster"
 peer "garbage of a node" "frame 3 at byte" garbage "$secret"
 peer "an oversize frame of a node" "raft frame of 2139062143 bytes (limit 17825792)" oversize "$secret"
 peer "a node that asks like a client" "may not send a request frame" request "$secret"
@@ -96,9 +96,9 @@ exec {HOLD[1]}>&-
 wait "$holder" 2>/dev/null
 
 kill -0 "$node" || fail "the node has ended"
-grep -q "no connection with" "$work/node.log" || fail "nothing in the log tells of those who were refused"
-has "the log tells of them" "$(cat "$work/node.log")" "does not have the cluster secret"
-[ "$(grep -c 'no connection with' "$work/node.log")" -lt 20 ] || fail "the log is full of them"
+grep -q "connection with .* failed" "$work/node.log" || fail "nothing in the log tells of those who were refused"
+has "the log tells of them" "$(cat "$work/node.log")" "has a different cluster secret"
+[ "$(grep -c 'connection with .* failed' "$work/node.log")" -lt 20 ] || fail "the log is full of them"
 stop_node
 
 # Listening everywhere, it tells others of the interface that leads out. In a network of its own, where that is allowed.
@@ -124,17 +124,17 @@ same "modes of the user's own secret" "$(stat -c %a "$own" "$(dirname "$own")" |
 ok "the owner needs no option over TCP"
 ask_as_another() { XDG_CONFIG_HOME=$work/another "$CLUSTERCTL" --address "$address" status 2>&1; }
 message=$(ask_as_another) && fail "another user gets in over TCP"
-has "another user is refused" "$message" "a token is asked for here"
-has "is told where his secret would be" "$message" "that of $work/another/clusterd/secret"
+has "another user is refused" "$message" "authentication failed: a token is required"
+has "is told where his secret would be" "$message" "derived from $work/another/clusterd/secret"
 has "and what to do" "$message" "--token-file"
 [ ! -e "$work/another" ] || fail "a client makes a secret"
 XDG_CONFIG_HOME=$work/another "$CLUSTERD" --data-dir "$work/another-node" --listen 127.0.0.1:0 --name another --join "$address" \
 	2>"$work/another.log" &
 other=$!
 until_true "a node of another user is refused, and told which secret it has" \
-	grep -q "does not have the cluster secret.*; the secret of this node is in $work/another/clusterd/secret" "$work/another.log"
+	grep -q "has a different cluster secret.*; this node's secret is in $work/another/clusterd/secret" "$work/another.log"
 message=$(ask_as_another) && fail "another user with a secret gets in over TCP"
-has "nor does he get in with his own secret" "$message" "the token is not right"
+has "nor does he get in with his own secret" "$message" "authentication failed: wrong token"
 kill -9 "$other"
 wait "$other" 2>/dev/null
 "$CLUSTERD" --data-dir "$work/second" --listen 127.0.0.1:0 --name second --join "$address" 2>"$work/second.log" &
@@ -157,7 +157,7 @@ works_without_home() {
 XDG_CONFIG_HOME=/dev/null/config "$CLUSTERD" --data-dir "$work/homeless" --listen 127.0.0.1:0 2>"$work/homeless.log" &
 other=$!
 works_without_home
-has "the log says so" "$(cat "$work/homeless.log")" "/dev/null/config/clusterd/secret cannot be made"
+has "the log says so" "$(cat "$work/homeless.log")" "cannot create secret file /dev/null/config/clusterd/secret"
 cp "$work/homeless/token" "$work/homeless.token"
 "$CLUSTERD" --data-dir "$work/homeless" --listen 127.0.0.1:0 2>"$work/homeless.log" &
 other=$!
@@ -176,6 +176,6 @@ asked_at() { # ADDRESS
 if [ -n "$(asked_at 127.0.0.1)" ]; then
 	has "the token is shown to this machine" "$(asked_at 127.0.0.1)" '"state":"primary"'
 	has "and to no other address" "$(asked_at 10.9.8.7)" "10.9.8.7:"
-	has "where one has to be named" "$(asked_at 10.9.8.7)" "a token is asked for here"
+	has "where one has to be named" "$(asked_at 10.9.8.7)" "authentication failed: a token is required"
 fi
 finish

@@ -41,5 +41,5 @@ ctl --timeout 20s status --wait >/dev/null || fail "a node whose log nobody read
 ok "a node goes on though nobody reads its log"
 timeout 5 head -c 65536 <&3 >/dev/null
 stop_node
-has "what is missing there is counted" "$(timeout 5 head -n 1 <&3)" "missing here"
+has "what is missing there is counted" "$(timeout 5 head -n 1 <&3)" "lines because stderr was not being read"
 finish

@@ -304,8 +304,8 @@ static void white_space_around_goes_and_inside_stays(void **state)
 static void what_is_no_json_is_refused(void **state)
 {
 	(void)state;
-	refuses_as(TEXT, TYPE_OUTPUT, "\"a", ERR_INVALID, "byte 2: the string begun at byte 0 has no end");
-	refuses_as(TEXT, TYPE_OUTPUT, "", ERR_INVALID, "byte 0: a value is due, not the end of the text");
+	refuses_as(TEXT, TYPE_OUTPUT, "\"a", ERR_INVALID, "byte 2: unterminated string starting at byte 0");
+	refuses_as(TEXT, TYPE_OUTPUT, "", ERR_INVALID, "byte 0: expected a value, found the end of the text");
 }
 
 static void pairs_are_arrays_of_two(void **state)
