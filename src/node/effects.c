@@ -1,69 +1,10 @@
-#include "node/jobs/placing.h"
-#include "node/api/request.h"
-
-#include "base/memory.h"
+#include "node/apply.h"
+#include "node/api/api.h"
+#include "node/calls/calls.h"
+#include "node/jobs/jobs.h"
+#include "node/replication/replication.h"
 
 /* What follows a transaction, in the order in which the state machine wished for it (INVARIANTS, 11). */
-
-static void deliver_answer(struct node *node, const struct effect *effect)
-{
-	struct waiter waiter;
-	while (waiters_take(node->waiters, WAIT_ANSWER, effect->session, effect->sequence, &waiter))
-		respond_answer(node, &waiter, &effect->answer);
-}
-
-static struct slice optional(const struct text *text)
-{
-	return text != NULL ? text_slice(text) : SLICE("");
-}
-
-static void deliver_finished(struct node *node, const struct effect *effect)
-{
-	struct waiter waiter;
-	while (waiters_take(node->waiters, WAIT_FINISHED, effect->instance, 0, &waiter)) {
-		if (waiter.more == AWAITED_SETTLED)
-			node_settle(node);
-		if (node->failed)
-			return;
-		respond_finished(node, &waiter, effect->instance, effect->state, optional(effect->result),
-		                 optional(effect->error));
-	}
-	while (waiters_take(node->waiters, WAIT_GROWN, effect->instance, 0, &waiter))
-		respond_grown(node, &waiter, effect->instance, machine_history_seq(node->machine), true);
-}
-
-struct growth {
-	struct node *node;
-	const struct effect *effect;
-};
-
-static void tell_growth(void *context, struct waiter *waiter)
-{
-	const struct growth *growth = context;
-	if (growth->effect->seq <= waiter->more)
-		return;
-	waiter->more = growth->effect->seq;
-	respond_grown(growth->node, waiter, growth->effect->instance, growth->effect->seq, false);
-}
-
-static void deliver_growth(struct node *node, const struct effect *effect)
-{
-	struct growth growth = {node, effect};
-	if (waiters_count(node->waiters) == 0)
-		return;
-	waiters_each(node->waiters, WAIT_GROWN, effect->instance, 0, tell_growth, &growth);
-	waiters_each(node->waiters, WAIT_GROWN, 0, 0, tell_growth, &growth);
-}
-
-static void session_gone(struct node *node, uint64_t id)
-{
-	struct session_seen *seen;
-	HASH_FIND(hh, node->sessions, &id, sizeof id, seen);
-	if (seen == NULL)
-		return;
-	HASH_DELETE(hh, node->sessions, seen);
-	mem_free(seen);
-}
 
 static void carry_out(struct node *node, const struct effect *effect)
 {
@@ -77,7 +18,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 			node_calls_ready(node, effect->instance, effect->ref);
 		break;
 	case EFFECT_CALL_WITHDRAWN:
-		dispatch_withdraw(node->dispatch, effect->instance, effect->ref);
+		calls_withdraw(node, effect->instance, effect->ref);
 		break;
 	case EFFECT_CALL_CLOSED:
 		node_calls_closed(node, call);
@@ -96,16 +37,14 @@ static void carry_out(struct node *node, const struct effect *effect)
 		deliver_growth(node, effect);
 		break;
 	case EFFECT_RESULTS_APPLIED:
-		sequencer_applied(node->sequencer, effect->instance);
+		calls_results_applied(node, effect->instance);
 		break;
 	case EFFECT_SESSION_CLOSED:
 		node_settle(node); /* who is done may look into the file next */
 		session_gone(node, effect->session);
 		break;
 	case EFFECT_TIMERS_CHANGED:
-		node->timers_changed = true;
-		if (effect->instance == 0)
-			node->timers_proposed = false; /* the timers command is through */
+		calls_timers_changed(node, effect->instance == 0); /* 0: the timers command is through */
 		break;
 	case EFFECT_REGISTERED:
 		runner_definitions(node);
@@ -135,7 +74,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		placing_effect(node, effect);
 		break;
 	case EFFECT_NODE_CHANGED:
-		node->told.members_changed = true;
+		followers_members_changed(node);
 		placing_effect(node, effect);
 		break;
 	}

@@ -4,6 +4,7 @@
 #ifndef CLUSTERD_NODE_NODE_H
 #define CLUSTERD_NODE_NODE_H
 
+#include "base/arena.h"
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -15,7 +16,6 @@
 #include "store/wal.h"
 
 struct node;
-struct log_facts;
 struct timetable_zone;
 struct allocation_order;
 struct allocation_report;
@@ -58,91 +58,121 @@ static inline bool node_tag_is_member(uint64_t tag)
 }
 
 struct node_host {
-	msec (*now)(void *context);            /* monotonic */
-	msec (*wall)(void *context);           /* since 1970 */
-	long long (*now_us)(void *context);    /* monotonic, not cached: to bound a stretch of work */
-	/* Make the records durable, then node_synced. Bodies stay valid until then. One at a time. */
-	void (*append)(void *context, const struct wal_record *records, size_t count);
-	/* Entries after `last` go from the log: after an append that is under way, before all that is given later. */
-	void (*cut)(void *context, uint64_t last);
-	/* Read entries `from` … `to` (as many as are reasonable at once), then node_entries with the same tag. One at a time for each
-	 * tag. */
-	void (*read)(void *context, uint64_t tag, uint64_t from, uint64_t to);
-	void (*save_vote)(void *context, uint64_t term, uint64_t voted_for); /* then node_vote_saved */
-	void (*respond)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
-	                struct slice payload);
-	/* A frame to a connected worker. */
-	void (*send)(void *context, uint64_t connection, int frame_type, const ProtobufCMessage *message,
-	             struct slice payload);
-	void (*query)(void *context, uint64_t connection, uint32_t stream, const struct node_query *query);
-	void (*save_snapshot)(void *context, uint64_t connection, uint32_t stream);
-	/* Calls on this machine. */
-	void (*call_start)(void *context, struct call_id call, const struct definition *process, struct text *args);
-	void (*call_abandon)(void *context, struct call_id call);
+	struct {
+		msec (*now)(void *context);            /* monotonic */
+		msec (*wall)(void *context);           /* since 1970 */
+		long long (*now_us)(void *context);    /* monotonic, not cached: to bound a stretch of work */
+		/* A time zone by its name, good as long as the node; ERR_NOT_FOUND, or it cannot be read. NULL: knows UTC only. */
+		int (*zone)(void *context, struct slice name, struct timetable_zone *ret_zone, struct error *error);
+	} clock;
 
-	/* Tasks of jobs on this machine (allocations.h). What is known of each is reported, at once or later: node_task_report. */
-	void (*task_start)(void *context, const struct allocation_order *order);
-	void (*task_stop)(void *context, uint64_t allocation);
-	void (*task_taken)(void *context, uint64_t allocation); /* its end is written down: it may be forgotten */
-	/* Those of `known`, in ascending order, and no others are to be here. */
-	void (*tasks_keep_only)(void *context, const uint64_t *known, size_t count);
-	/* What was reported may be lost: all that are known are reported once more. */
-	void (*tasks_report_all)(void *context);
+	struct {
+		/* Make the records durable, then node_synced. Bodies stay valid until then. One at a time. */
+		void (*append)(void *context, const struct wal_record *records, size_t count);
+		/* Entries after `last` go from the log: after an append that is under way, before all that is given later. */
+		void (*cut)(void *context, uint64_t last);
+		/* Read entries `from` … `to` (as many as are reasonable at once), then node_entries with the same tag. One at a time
+		 * for each tag. */
+		void (*read)(void *context, uint64_t tag, uint64_t from, uint64_t to);
+		void (*save_vote)(void *context, uint64_t term, uint64_t voted_for); /* then node_vote_saved */
+	} log;
 
-	/* A request about this machine (output of tasks, …): node_respond answers it, later. NULL: no host of such requests. */
-	void (*local)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-	              struct slice payload);
-
-	/* Nobody wants the answers of this connection any more. NULL: no host of requests about this machine. */
-	void (*closed)(void *context, uint64_t connection);
-	/* Nor that to this request. NULL: it is answered nevertheless. */
-	void (*cancelled)(void *context, uint64_t connection, uint32_t stream);
+	/* Copies of the catalog, of which there is one at a time to give and one to take. */
+	struct {
+		void (*make)(void *context);    /* then node_snapshot_made; kept until release */
+		void (*release)(void *context); /* also while it is being made: it is dropped then */
+		/* Appends up to `size` bytes from `offset` on; 0 or ERR_. */
+		int (*read)(void *context, uint64_t offset, size_t size, struct buffer *out);
+		/* Writes at `offset` (0: begin anew, whatever was there), then node_chunk_written. */
+		void (*write_chunk)(void *context, const struct raft_snapshot *snapshot, uint64_t offset, struct slice bytes);
+		/* What was written is whole: the catalog becomes it, the log is emptied so that index + 1 comes next, both durable,
+		 * after an append that is under way; then catalog_accept and node_snapshot_installed, both by the host. The node
+		 * leaves the catalog alone meanwhile. */
+		void (*install)(void *context, const struct raft_snapshot *snapshot);
+		/* Take a hash of the catalog's tables as they are now, while the node goes on, then node_tables_hashed. The host may
+		 * leave it out. */
+		void (*hash_tables)(void *context, uint64_t index);
+	} snapshots;
 
 	/* Other nodes. What is sent to a member may get lost, also when its connection breaks; what arrives does so in order. */
-	/* From now on the member is reached at this HOST:PORT; "": it is gone, and so is its connection. */
-	void (*peer_address)(void *context, uint64_t member, const char *address);
-	/* The member has failed: a connection with it that seems to be there is of no use, and is to be made again. */
-	void (*peer_renew)(void *context, uint64_t member);
-	/* A frame to a member, over a connection that is made when there is none. The payload is in parts. `message` may be NULL. */
-	void (*peer_send)(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
-	                  const struct slice *payload, size_t payload_count);
-	void (*datagram_send)(void *context, const char *address, struct slice bytes);
-	/* A piece of a gossip exchange to whoever listens at the address (FRAME_EXCHANGE): its answers come as node_exchange. */
-	void (*exchange_send)(void *context, const char *address, struct slice bytes);
+	struct {
+		/* From now on the member is reached at this HOST:PORT; "": it is gone, and so is its connection. */
+		void (*address)(void *context, uint64_t member, const char *address);
+		/* The member has failed: a connection with it that seems to be there is of no use, and is to be made again. */
+		void (*renew)(void *context, uint64_t member);
+		/* A frame to a member, over a connection that is made when there is none. The payload is in parts. `message` may be
+		 * NULL. */
+		void (*send)(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
+		             const struct slice *payload, size_t payload_count);
+		void (*send_datagram)(void *context, const char *address, struct slice bytes);
+		/* A piece of a gossip exchange to whoever listens at the address (FRAME_EXCHANGE): its answers come as node_exchange. */
+		void (*send_exchange)(void *context, const char *address, struct slice bytes);
+		/* With whom there was no connection a moment ago, and why ("10.0.0.1:9189: …"); "": all is well. May be NULL. */
+		const char *(*apart)(void *context);
+		/* Another member, a server or an agent, has joined or come back, failed or left. May be NULL. */
+		void (*member)(void *context, bool server, const char *name, const char *address, const char *change);
+	} peers;
 
-	/* Copies of the catalog, of which there is one at a time to give and one to take (PROTOCOL, 13). */
-	void (*snapshot_make)(void *context);    /* then node_snapshot_made; kept until snapshot_release */
-	void (*snapshot_release)(void *context); /* also while it is being made: it is dropped then */
-	/* Appends up to `size` bytes from `offset` on; 0 or ERR_. */
-	int (*snapshot_read)(void *context, uint64_t offset, size_t size, struct buffer *out);
-	/* Writes at `offset` (0: begin anew, whatever was there), then node_chunk_written. */
-	void (*chunk_write)(void *context, const struct raft_snapshot *snapshot, uint64_t offset, struct slice bytes);
-	/* What was written is whole: the catalog becomes it, the log is emptied so that index + 1 comes next, both durable, after an
-	 * append that is under way; then catalog_accept and node_snapshot_installed, both by the host. The node leaves the catalog alone
-	 * meanwhile. */
-	void (*snapshot_install)(void *context, const struct raft_snapshot *snapshot);
-	/* Make this durable, then node_identity_saved. */
-	void (*save_identity)(void *context, const struct node_identity *identity);
+	struct {
+		void (*respond)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
+		                struct slice payload);
+		/* A frame to a connected worker. */
+		void (*send)(void *context, uint64_t connection, int frame_type, const ProtobufCMessage *message,
+		             struct slice payload);
+		void (*query)(void *context, uint64_t connection, uint32_t stream, const struct node_query *query);
+		void (*save_snapshot)(void *context, uint64_t connection, uint32_t stream);
+		/* A request about this machine (output of tasks, …): node_respond answers it, later. NULL: no host of such requests. */
+		void (*local)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+		              struct slice payload);
+		/* Nobody wants the answers of this connection any more. NULL: no host of requests about this machine. */
+		void (*closed)(void *context, uint64_t connection);
+		/* Nor that to this request. NULL: it is answered nevertheless. */
+		void (*cancelled)(void *context, uint64_t connection, uint32_t stream);
+	} clients;
 
-	/* Take a hash of the catalog's tables as they are now, while the node goes on, then node_tables_hashed. The host may
-	 * leave it out. */
-	void (*hash_tables)(void *context, uint64_t index);
+	/* Calls on this machine. */
+	struct {
+		void (*start)(void *context, struct call_id call, const struct definition *process, struct text *args);
+		void (*abandon)(void *context, struct call_id call);
+	} calls;
 
-	/* This node has left the cluster for good, as it was asked to: end the process. */
-	void (*left)(void *context);
+	/* Tasks of jobs on this machine (allocations.h). What is known of each is reported, at once or later: node_task_report. */
+	struct {
+		void (*start)(void *context, const struct allocation_order *order);
+		void (*stop)(void *context, uint64_t allocation);
+		void (*taken)(void *context, uint64_t allocation); /* its end is written down: it may be forgotten */
+		/* Those of `known`, in ascending order, and no others are to be here. */
+		void (*keep_only)(void *context, const uint64_t *known, size_t count);
+		/* What was reported may be lost: all that are known are reported once more. */
+		void (*report_all)(void *context);
+	} tasks;
 
-	/* A time zone by its name, good as long as the node; ERR_NOT_FOUND, or it cannot be read. NULL: knows UTC only. */
-	int (*zone)(void *context, struct slice name, struct timetable_zone *ret_zone, struct error *error);
-
-	/* Facts for `status` that only the host has: appends `"name":value` pairs, each after a comma. */
-	void (*status)(void *context, struct buffer *out);
-	/* With whom there was no connection a moment ago, and why ("10.0.0.1:9189: …"); "": all is well. May be NULL. */
-	const char *(*apart)(void *context);
-	/* Another member, a server or an agent, has joined or come back, failed or left. May be NULL. */
-	void (*member)(void *context, bool server, const char *name, const char *address, const char *change);
-	/* The node cannot go on: say why, end the process. */
-	void (*fail)(void *context, const struct error *error);
+	struct {
+		/* Make this durable, then node_identity_saved. */
+		void (*save_identity)(void *context, const struct node_identity *identity);
+		/* Facts for `status` that only the host has: appends `"name":value` pairs, each after a comma. */
+		void (*status)(void *context, struct buffer *out);
+		/* This node has left the cluster for good, as it was asked to: end the process. */
+		void (*left)(void *context);
+		/* The node cannot go on: say why, end the process. */
+		void (*fail)(void *context, const struct error *error);
+	} process;
 };
+
+/* What the entries of a log say that Raft must know when a node starts: terms, and changes of the configuration. Pure. */
+struct log_facts {
+	struct raft_term_run *runs;
+	size_t run_count, run_capacity;
+	struct raft_configuration *configurations;
+	size_t configuration_count, configuration_capacity;
+	struct arena arena;
+};
+
+#define LOG_FACTS_EMPTY ((struct log_facts){0})
+
+void log_facts_finish(struct log_facts *facts);
+/* The next entry, in the order of the log. ERR_ when it cannot be decoded. */
+int log_facts_add(struct log_facts *facts, const struct wal_record *record, struct error *error);
 
 struct node_config {
 	const char *name;

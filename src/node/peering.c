@@ -1,6 +1,8 @@
+#include "node/api/api.h"
+#include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
-#include "node/api/forward.h"
-#include "node/jobs/placing.h"
+#include "node/jobs/jobs.h"
+#include "node/replication/replication.h"
 
 #include "wire/frame.h"
 
@@ -34,7 +36,11 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 		return;
 	switch (frame_type) {
 	case FRAME_RAFT:
-		replica_message(node, member, (const Clusterd__Wire__RaftMessage *)message, payload);
+		/* A founder that took entries before it knows the group would never hear who began it. */
+		if (cluster_entered(node))
+			replica_message(node, member, (const Clusterd__Wire__RaftMessage *)message, payload);
+		else
+			node->counts.messages_refused++;
 		break;
 	case FRAME_FORWARD:
 	case FRAME_FORWARDED:

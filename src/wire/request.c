@@ -1,55 +1,136 @@
+/* The request table. A new type of request needs a row here and one in node/api/handlers.c. */
 #include "wire/request.h"
 
-bool request_changes_something(const Clusterd__Wire__Request *request)
+#include <assert.h>
+#include <string.h>
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+
+static bool never(const Clusterd__Wire__Request *request)
 {
-	switch (request->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_REGISTER:
-	case CLUSTERD__WIRE__REQUEST__BODY_START:
-	case CLUSTERD__WIRE__REQUEST__BODY_CANCEL:
-	case CLUSTERD__WIRE__REQUEST__BODY_RETRY:
-	case CLUSTERD__WIRE__REQUEST__BODY_SIGNAL:
-	case CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING:
-	case CLUSTERD__WIRE__REQUEST__BODY_CLOSE_SESSION:
-	case CLUSTERD__WIRE__REQUEST__BODY_PUT:
-	case CLUSTERD__WIRE__REQUEST__BODY_DELETE_KEY:
-	case CLUSTERD__WIRE__REQUEST__BODY_TRANSACT:
-	case CLUSTERD__WIRE__REQUEST__BODY_GRANT_LEASE:
-	case CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LEASE:
-	case CLUSTERD__WIRE__REQUEST__BODY_DISPATCH_JOB:
-	case CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB:
-	case CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB:
-	case CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE:
-	case CLUSTERD__WIRE__REQUEST__BODY_TASK_READY:
-	case CLUSTERD__WIRE__REQUEST__BODY_DRAIN_NODE:
-	case CLUSTERD__WIRE__REQUEST__BODY_PUBLISH:
-	case CLUSTERD__WIRE__REQUEST__BODY_UNPUBLISH:
-	case CLUSTERD__WIRE__REQUEST__BODY_SUBSCRIBE:
-	case CLUSTERD__WIRE__REQUEST__BODY_UNSUBSCRIBE:
-		return true;
-	default:
-		return false;
-	}
+	(void)request;
+	return false;
 }
 
-bool request_waits_for_something(const Clusterd__Wire__Request *request)
+static bool always(const Clusterd__Wire__Request *request)
 {
-	switch (request->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_WATCH:
-	case CLUSTERD__WIRE__REQUEST__BODY_WATCH_KEYS:
-	case CLUSTERD__WIRE__REQUEST__BODY_WATCH_TOPIC:
-	case CLUSTERD__WIRE__REQUEST__BODY_CATALOG_WATCH:
-	case CLUSTERD__WIRE__REQUEST__BODY_WAIT:
-	case CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB:
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_START:
-		return request->start->wait;
-	case CLUSTERD__WIRE__REQUEST__BODY_LOOKUP_TOPIC:
-		return request->lookup_topic->wait;
-	case CLUSTERD__WIRE__REQUEST__BODY_STATUS:
-		return request->status->seen != 0;
-	case CLUSTERD__WIRE__REQUEST__BODY_MEMBERS:
-		return request->members->seen != 0;
-	default:
-		return false;
-	}
+	(void)request;
+	return true;
+}
+
+static bool start_blocks(const Clusterd__Wire__Request *request)
+{
+	return request->start->wait;
+}
+
+static bool lookup_blocks(const Clusterd__Wire__Request *request)
+{
+	return request->lookup_topic->wait;
+}
+
+static bool status_blocks(const Clusterd__Wire__Request *request)
+{
+	return request->status->seen != 0;
+}
+
+static bool members_blocks(const Clusterd__Wire__Request *request)
+{
+	return request->members->seen != 0;
+}
+
+/* clang-format off */
+static const struct request_type types[] = {
+	/* Sessions */
+	[BODY(OPEN_SESSION)]     = {"open_session",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_READ},
+	[BODY(CLOSE_SESSION)]    = {"close_session",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_READ},
+	[BODY(KEEP_SESSION)]     = {"keep_session",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_READ},
+
+	/* Workflows */
+	[BODY(REGISTER)]         = {"register",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(START)]            = {"start",          REQUEST_WRITE,   ROUTE_LEADER,     start_blocks,   PERMISSION_WRITE},
+	[BODY(WAIT)]             = {"wait",           REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
+	[BODY(CANCEL)]           = {"cancel",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(RETRY)]            = {"retry",          REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(SIGNAL)]           = {"signal",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(WATCH)]            = {"watch",          REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
+	[BODY(INSPECT)]          = {"inspect",        REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
+
+	/* The catalog */
+	[BODY(SET_SETTING)]      = {"set_setting",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(QUERY)]            = {"query",          REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
+	[BODY(SAVE_SNAPSHOT)]    = {"save_snapshot",  REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_ADMIN},
+	[BODY(CATALOG_LIST)]     = {"catalog_list",   REQUEST_READ,    ROUTE_ANY_SERVER, never,          PERMISSION_READ},
+	[BODY(CATALOG_WATCH)]    = {"catalog_watch",  REQUEST_READ,    ROUTE_ANY_SERVER, always,         PERMISSION_READ},
+
+	/* Keys and leases */
+	[BODY(PUT)]              = {"put",            REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(GET)]              = {"get",            REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
+	[BODY(DELETE_KEY)]       = {"delete_key",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(LIST_KEYS)]        = {"list_keys",      REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
+	[BODY(WATCH_KEYS)]       = {"watch_keys",     REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
+	[BODY(TRANSACT)]         = {"transact",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(GRANT_LEASE)]      = {"grant_lease",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(KEEP_LEASE)]       = {"keep_lease",     REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(REVOKE_LEASE)]     = {"revoke_lease",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+
+	/* The cluster */
+	[BODY(STATUS)]           = {"status",         REQUEST_READ,    ROUTE_THIS_NODE,  status_blocks,  PERMISSION_READ},
+	[BODY(MEMBERS)]          = {"members",        REQUEST_READ,    ROUTE_THIS_NODE,  members_blocks, PERMISSION_READ},
+	[BODY(LEAVE)]            = {"leave",          REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
+	[BODY(REMOVE)]           = {"remove",         REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(PROMOTE)]          = {"promote",        REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(TRANSFER)]         = {"transfer",       REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(SET_ELIGIBLE)]     = {"set_eligible",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(DRAIN_NODE)]       = {"drain_node",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+
+	/* Jobs */
+	[BODY(DISPATCH_JOB)]     = {"dispatch_job",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(STOP_JOB)]         = {"stop_job",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(SCALE_JOB)]        = {"scale_job",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(AWAIT_JOB)]        = {"await_job",      REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
+	[BODY(EXPLAIN_JOB)]      = {"explain_job",    REQUEST_READ,    ROUTE_LEADER,     never,          PERMISSION_READ},
+	[BODY(TASK_READY)]       = {"task_ready",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+
+	/* Tasks and programs on one node */
+	[BODY(READ_OUTPUT)]      = {"read_output",    REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
+	[BODY(BEGIN_EXEC)]       = {"begin_exec",     REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
+	[BODY(CONTINUE_EXEC)]    = {"continue_exec",  REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
+	[BODY(UPLOAD_PROGRAM)]   = {"upload_program", REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_WRITE},
+	[BODY(KEEP_PROGRAM)]     = {"keep_program",   REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_WRITE},
+	[BODY(READ_PROGRAM)]     = {"read_program",   REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
+
+	/* Topics */
+	[BODY(PUBLISH)]          = {"publish",        REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(UNPUBLISH)]        = {"unpublish",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(SUBSCRIBE)]        = {"subscribe",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(UNSUBSCRIBE)]      = {"unsubscribe",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(LOOKUP_TOPIC)]     = {"lookup_topic",   REQUEST_READ,    ROUTE_CONSISTENT, lookup_blocks,  PERMISSION_READ},
+	[BODY(WATCH_TOPIC)]      = {"watch_topic",    REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
+};
+/* clang-format on */
+
+const struct request_type *request_type_find(uint32_t number)
+{
+	return number < sizeof types / sizeof types[0] && types[number].name != NULL ? &types[number] : NULL;
+}
+
+const struct request_type *request_type_of(const Clusterd__Wire__Request *request)
+{
+	static const struct request_type unknown = {"unknown", REQUEST_READ, ROUTE_THIS_NODE, never, PERMISSION_READ};
+	const struct request_type *type = request_type_find(request->body_case);
+	return type != NULL ? type : &unknown;
+}
+
+uint64_t request_named_node(const Clusterd__Wire__Request *request)
+{
+	const ProtobufCFieldDescriptor *body = protobuf_c_message_descriptor_get_field(
+		&clusterd__wire__request__descriptor, request->body_case);
+	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field_by_name(body->descriptor,
+	                                                                                        "node");
+	const char *message;
+	uint64_t node;
+	assert(field != NULL && field->type == PROTOBUF_C_TYPE_UINT64);
+	memcpy(&message, (const char *)request + body->offset, sizeof message);
+	memcpy(&node, message + field->offset, sizeof node);
+	return node;
 }

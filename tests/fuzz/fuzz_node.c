@@ -5,6 +5,8 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "node/node_internal.h"
+#include "node/api/internal.h"
+#include "node/calls/internal.h"
 #include "unit/support/node_fixture.h"
 #include "wire/message.h"
 
@@ -567,7 +569,7 @@ static void conclude(struct told *told)
 	expect_none(fixture, "requests_waiting");
 	expect_none(fixture, "results_waiting");
 	expect_none(fixture, "log_queue");
-	if (fixture->node->runner.workers != NULL)
+	if (fixture->node->calls->runner.workers != NULL)
 		node_fixture_fail("a worker is remembered, though all have left");
 	node_fixture_restart(fixture, true);
 	node_fixture_settle(fixture);
@@ -584,9 +586,9 @@ static void conclude(struct told *told)
 	expect_none(fixture, "calls_running");
 	run_well(told, session);
 	end_connection(told, &told->connections[0]);
-	for (int i = 0; i < 10 && fixture->node->sessions != NULL; i++)
+	for (int i = 0; i < 10 && fixture->node->api->sessions != NULL; i++)
 		node_fixture_pass(fixture, SETTLE_SESSIONS_MS);
-	if (fixture->node->sessions != NULL || fixture->node->reports != NULL)
+	if (fixture->node->api->sessions != NULL || fixture->node->calls->reports != NULL)
 		node_fixture_fail("sessions or results are remembered, though all have left");
 	if (told->compare)
 		node_fixture_compare(fixture);

@@ -4,6 +4,10 @@ add_test(NAME layers/text COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_text.sh ${CM
 add_test(NAME layers/text_bites COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_text_bites.sh)
 add_test(NAME layers/arrows COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_arrows.sh ${CMAKE_SOURCE_DIR})
 add_test(NAME layers/arrows_bite COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_arrows_bite.sh)
+add_test(NAME layers/node_order
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_node_order.sh ${CMAKE_NM} $<TARGET_OBJECTS:clusterd_node> COMMAND_EXPAND_LISTS)
+add_test(NAME layers/node_order_detects
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_node_order.sh ${CMAKE_C_COMPILER} ${CMAKE_NM})
 
 # clusterd_purity_test(NAME USED…): the library clusterd_NAME, and those that it may use; purity/NAME lists the rest.
 function(clusterd_purity_test name)

@@ -64,10 +64,19 @@ function check(file, number, directory, line,    what, own) {
 		broken(file ":" number ": \"" what "\" is to be named from src: \"directory/file.h\"")
 		return
 	}
-	own = directory == "tools" ? what !~ /[<\/]/ : index(what, directory "/") == 1
+	own = directory == "tools" ? what !~ /[<\/]/ : row_of(what) == directory
 	if (own || allows(directory, what) || allows(short_name(file), what))
 		return
 	broken(file ":" number ": " directory " may not include " (what ~ /^</ ? what : "\"" what "\""))
+}
+
+# The longest directory of a path that has a row; its first one if none has.
+function row_of(path) {
+	while (sub(/\/[^\/]*$/, "", path)) {
+		if (path in known)
+			break
+	}
+	return path
 }
 
 function short_name(file) {
@@ -90,8 +99,7 @@ BEGIN {
 {
 	file = $0
 	files++
-	split(file, parts, "/")
-	directory = parts[1] == "src" ? parts[2] : parts[1]
+	directory = row_of(short_name(file))
 	if (!(directory in known)) {
 		broken(file ": the table of arrows has no row for " directory)
 		next

@@ -60,6 +60,20 @@ is_refused tools/clusterctl/main.c '#include "node/node.h"' 'tools may not inclu
 is_fine src/wire/command.c '#include "coordinator/command.h"'
 is_fine src/node/node.c '#include "store/wal.h"'
 
+# The parts of a node: upward, private headers, and from outside.
+is_refused src/node/replication/replica.c '#include "node/cluster/cluster.h"' 'node/replication may not include "node/cluster/cluster.h"'
+is_refused src/node/cluster/roster.c '#include "node/calls/calls.h"' 'node/cluster may not include "node/calls/calls.h"'
+is_refused src/node/calls/calls.c '#include "node/jobs/jobs.h"' 'node/calls may not include "node/jobs/jobs.h"'
+is_refused src/node/jobs/plan.c '#include "node/api/api.h"' 'node/jobs may not include "node/api/api.h"'
+is_refused src/node/api/api.c '#include "node/apply.h"' 'node/api may not include "node/apply.h"'
+is_refused src/node/api/api.c '#include "node/cluster/internal.h"' 'node/api may not include "node/cluster/internal.h"'
+is_refused src/node/node.c '#include "node/api/internal.h"' 'node may not include "node/api/internal.h"'
+is_refused src/node/cluster/deep/x.c '#include "node/api/api.h"' 'node/cluster may not include "node/api/api.h"'
+is_refused src/daemon/storage/disk.c '#include "node/node_internal.h"' 'daemon may not include "node/node_internal.h"'
+is_fine src/node/api/api.c '#include "node/cluster/cluster.h"'
+is_fine src/node/cluster/roster.c '#include "node/cluster/internal.h"'
+is_fine src/daemon/storage/disk.c '#include "daemon/transport/peers.h"'
+
 # The system and libraries.
 is_refused src/base/error.c '#include <time.h>' 'base may not include <time.h>'
 is_refused src/election/raft.c '#include <sys/socket.h>' 'election may not include <sys/socket.h>'

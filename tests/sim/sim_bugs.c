@@ -3,7 +3,8 @@
 #include "sim/sim_bugs.h"
 
 #include "coordinator/state/internal.h"
-#include "node/cluster/cluster.h"
+#include "node/api/lease_clock.h"
+#include "node/cluster/internal.h"
 #include "election/raft_internal.h"
 #include "membership/clock.h"
 
@@ -135,7 +136,7 @@ void __wrap_node_propose(struct node *node, struct command *command, bool urgent
 
 void __wrap_node_propose(struct node *node, struct command *command, bool urgent)
 {
-	bool fresh = node->host->now(node->context) - node->leader_since < FRESH_MS;
+	bool fresh = node->host->clock.now(node->context) - node->cluster->autopilot.leader_since < FRESH_MS;
 	if (sim_planted == PLANT_NO_FIRST_ENTRY && command->kind == COMMAND_NOOP)
 		return;
 	/* The next leader does not know what was answered. */

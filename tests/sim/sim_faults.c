@@ -1,6 +1,7 @@
 #include "sim/sim.h"
 
 #include "node/node_internal.h"
+#include "node/replication/internal.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -78,7 +79,7 @@ void faults_before_clock(struct server *server)
 	const struct node *node = server->node;
 	if (server->wall_ahead == 0 || node == NULL || raft_quorum(node->raft) != 1)
 		return;
-	if (raft_configuration(node->raft)->count == 1 || node->clocks == NULL) {
+	if (raft_configuration(node->raft)->count == 1 || node->replica->clocks == NULL) {
 		server->wall_ahead = 0;
 		server_trace(server, "the wall clock is set right: it is the only one");
 	}

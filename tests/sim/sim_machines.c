@@ -1,6 +1,7 @@
 #include "sim/sim_jobs.h"
 
 #include "node/node_internal.h"
+#include "node/cluster/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -128,7 +129,7 @@ static bool bears_a_loss(const struct sim *sim)
 		const struct server *server = sim->servers[i];
 		if (!server_has_log(server))
 			continue;
-		if (server->node->leaving)
+		if (server->node->cluster->leave.leaving)
 			return false;
 		voters += has_vote(server, server->vote.node_id);
 	}
@@ -197,7 +198,7 @@ static void let_some_leave(struct server *server)
 		if (server_has_log(sim->servers[i]) && server_answers(sim->servers[i]) && sim->servers[i]->node->leader)
 			ask_to_leave(sim->servers[i]);
 	}
-	if (!server->node->leaving)
+	if (!server->node->cluster->leave.leaving)
 		ask_to_leave(server);
 }
 

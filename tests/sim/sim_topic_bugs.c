@@ -4,6 +4,7 @@
 #include "coordinator/state/internal.h"
 #include "node/node_internal.h"
 #include "node/api/request.h"
+#include "node/api/internal.h"
 
 /* Bugs of sessions and topics, planted like those of sim_bugs.c; and where state machines are followed. */
 
@@ -29,7 +30,7 @@ void __wrap_sessions_granted(struct node *node);
 void __wrap_sessions_granted(struct node *node)
 {
 	__real_sessions_granted(node);
-	for (struct session_seen *seen = node->sessions; seen != NULL && sim_planted == PLANT_SESSION_CUT_SHORT; seen = seen->hh.next)
+	for (struct session_seen *seen = node->api->sessions; seen != NULL && sim_planted == PLANT_SESSION_CUT_SHORT; seen = seen->hh.next)
 		seen->seen -= machine_session_ttl(node->machine, seen->session);
 }
 
@@ -76,15 +77,14 @@ void __wrap_node_request(struct node *node, uint64_t connection, uint32_t stream
 
 static bool listing;
 
-bool __real_request_catalog_read(const struct request *request);
-bool __wrap_request_catalog_read(const struct request *request);
+void __real_request_catalog_list(const struct request *request);
+void __wrap_request_catalog_list(const struct request *request);
 
-bool __wrap_request_catalog_read(const struct request *request)
+void __wrap_request_catalog_list(const struct request *request)
 {
-	listing = request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_CATALOG_LIST;
-	bool read = __real_request_catalog_read(request);
+	listing = true;
+	__real_request_catalog_list(request);
 	listing = false;
-	return read;
 }
 
 void __real_node_settle(struct node *node);

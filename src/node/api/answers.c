@@ -21,8 +21,8 @@ static void respond_to_peer(struct node *node, uint64_t member, uint32_t stream,
 		response = &refusal;
 		payload = SLICE("");
 	}
-	node->host->peer_send(node->context, member, FRAME_FORWARDED, stream, &response->base, &payload,
-	                      payload.size != 0 ? 1 : 0);
+	node->host->peers.send(node->context, member, FRAME_FORWARDED, stream, &response->base, &payload,
+	                       payload.size != 0 ? 1 : 0);
 }
 
 void node_respond(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
@@ -33,7 +33,7 @@ void node_respond(struct node *node, uint64_t connection, uint32_t stream, const
 	if ((connection & NODE_PEER_CONNECTION) != 0)
 		respond_to_peer(node, connection & ~NODE_PEER_CONNECTION, stream, response, payload);
 	else
-		node->host->respond(node->context, connection, stream, response, payload);
+		node->host->clients.respond(node->context, connection, stream, response, payload);
 }
 
 void respond_error(struct node *node, uint64_t connection, uint32_t stream, int code, struct slice text)
@@ -176,4 +176,54 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		response.started = &started;
 	}
 	node_respond(node, waiter->connection, waiter->stream, &response, SLICE(""));
+}
+
+void deliver_answer(struct node *node, const struct effect *effect)
+{
+	struct waiter waiter;
+	while (waiters_take(node->waiters, WAIT_ANSWER, effect->session, effect->sequence, &waiter))
+		respond_answer(node, &waiter, &effect->answer);
+}
+
+static struct slice optional(const struct text *text)
+{
+	return text != NULL ? text_slice(text) : SLICE("");
+}
+
+void deliver_finished(struct node *node, const struct effect *effect)
+{
+	struct waiter waiter;
+	while (waiters_take(node->waiters, WAIT_FINISHED, effect->instance, 0, &waiter)) {
+		if (waiter.more == AWAITED_SETTLED)
+			node_settle(node);
+		if (node->failed)
+			return;
+		respond_finished(node, &waiter, effect->instance, effect->state, optional(effect->result),
+		                 optional(effect->error));
+	}
+	while (waiters_take(node->waiters, WAIT_GROWN, effect->instance, 0, &waiter))
+		respond_grown(node, &waiter, effect->instance, machine_history_seq(node->machine), true);
+}
+
+struct growth {
+	struct node *node;
+	const struct effect *effect;
+};
+
+static void tell_growth(void *context, struct waiter *waiter)
+{
+	const struct growth *growth = context;
+	if (growth->effect->seq <= waiter->more)
+		return;
+	waiter->more = growth->effect->seq;
+	respond_grown(growth->node, waiter, growth->effect->instance, growth->effect->seq, false);
+}
+
+void deliver_growth(struct node *node, const struct effect *effect)
+{
+	struct growth growth = {node, effect};
+	if (waiters_count(node->waiters) == 0)
+		return;
+	waiters_each(node->waiters, WAIT_GROWN, effect->instance, 0, tell_growth, &growth);
+	waiters_each(node->waiters, WAIT_GROWN, 0, 0, tell_growth, &growth);
 }

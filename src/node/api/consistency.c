@@ -50,7 +50,7 @@ static bool lease_suffices(const Clusterd__Wire__Request *message)
 /* true: it was answered at once, with `result`. */
 static bool ask(struct node *node, uint64_t id, bool lease)
 {
-	struct consistency *consistency = node->consistency;
+	struct consistency *consistency = node->api->consistency;
 	assert(consistency->asking == 0);
 	consistency->asking = id;
 	consistency->answered = false;
@@ -62,7 +62,7 @@ static bool ask(struct node *node, uint64_t id, bool lease)
 void consistency_read(const struct request *request)
 {
 	struct node *node = request->node;
-	struct consistency *consistency = node->consistency;
+	struct consistency *consistency = node->api->consistency;
 	struct error error = {0};
 	if (request->message->consistency == CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LOCAL && !node->installing) {
 		request_read(request);
@@ -74,7 +74,7 @@ void consistency_read(const struct request *request)
 		request_read(request);
 		return;
 	}
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	struct parked *parked = parked_add(&consistency->parking, id, request->connection, request->stream,
 	                                   request->message, request->payload, now, &error);
 	if (parked == NULL) {
@@ -92,13 +92,13 @@ static struct parked *take_out(struct node *node, struct parked *parked)
 {
 	struct waiter waiter;
 	waiters_take(node->waiters, WAIT_READ, parked->id, 0, &waiter);
-	parked_take(&node->consistency->parking, parked);
+	parked_take(&node->api->consistency->parking, parked);
 	return parked;
 }
 
 static void carry_out(struct node *node, struct parked *parked)
 {
-	struct consistency *consistency = node->consistency;
+	struct consistency *consistency = node->api->consistency;
 	struct request request = {.node = node, .connection = parked->connection, .stream = parked->stream};
 	struct error error = {0};
 	take_out(node, parked);
@@ -114,12 +114,12 @@ static void answer(struct node *node, struct parked *parked, int result)
 	if (result == 0)
 		carry_out(node, parked);
 	else
-		parked_again(&node->consistency->parking, parked, node->host->now(node->context) + AGAIN_MS);
+		parked_again(&node->api->consistency->parking, parked, node->host->clock.now(node->context) + AGAIN_MS);
 }
 
-void node_read_ready(struct node *node, uint64_t id, int result)
+void consistency_read_ready(struct node *node, uint64_t id, int result)
 {
-	struct consistency *consistency = node->consistency;
+	struct consistency *consistency = node->api->consistency;
 	if (id == consistency->asking) {
 		consistency->answered = true;
 		consistency->result = result;
@@ -132,24 +132,25 @@ void node_read_ready(struct node *node, uint64_t id, int result)
 
 static void ask_again(struct node *node, struct parked *parked)
 {
+	struct api *api = node->api;
 	struct slice payload;
 	struct error error = {0};
-	const Clusterd__Wire__Request *message = parked_read(parked, &node->consistency->arena, &payload, &error);
+	const Clusterd__Wire__Request *message = parked_read(parked, &api->consistency->arena, &payload, &error);
 	assert(message != NULL);
 	bool lease = lease_suffices(message);
-	arena_reset(&node->consistency->arena);
+	arena_reset(&api->consistency->arena);
 	parked->again = MSEC_NEVER;
 	uint64_t attempt = ++parked->attempt & ((UINT64_C(1) << ATTEMPT_BITS) - 1);
 	if (ask(node, parked->id << ATTEMPT_BITS | attempt, lease))
-		answer(node, parked, node->consistency->result);
+		answer(node, parked, api->consistency->result);
 }
 
 void consistency_forget(struct node *node, uint64_t id)
 {
-	struct parked *parked = parked_find(&node->consistency->parking, id);
+	struct parked *parked = parked_find(&node->api->consistency->parking, id);
 	if (parked == NULL)
 		return;
-	parked_take(&node->consistency->parking, parked);
+	parked_take(&node->api->consistency->parking, parked);
 	parked_destroy(parked);
 }
 
@@ -181,7 +182,7 @@ static uint64_t *due(const struct parking *parking, msec now, size_t *ret_count)
 /* Who leads may say what the last one did not. */
 static void look(struct node *node, msec now)
 {
-	struct consistency *consistency = node->consistency;
+	struct consistency *consistency = node->api->consistency;
 	uint64_t leader = raft_leader(node->raft);
 	uint64_t term = raft_term(node->raft);
 	if (leader == consistency->leader && term == consistency->term)
@@ -196,8 +197,8 @@ static void look(struct node *node, msec now)
 
 void consistency_turn(struct node *node)
 {
-	struct parking *parking = &node->consistency->parking;
-	msec now = node->host->now(node->context);
+	struct parking *parking = &node->api->consistency->parking;
+	msec now = node->host->clock.now(node->context);
 	size_t count;
 	look(node, now);
 	if (parking->next > now)
@@ -216,5 +217,5 @@ void consistency_turn(struct node *node)
 
 msec consistency_deadline(const struct node *node)
 {
-	return node->consistency->parking.next;
+	return node->api->consistency->parking.next;
 }

@@ -61,7 +61,7 @@ bool forward_serves(const struct node *node)
 bool forward_reaches(const struct node *node, uint64_t member)
 {
 	struct reached *reached;
-	HASH_FIND(hh, node->forwarding->reached, &member, sizeof member, reached);
+	HASH_FIND(hh, node->api->forwarding->reached, &member, sizeof member, reached);
 	return reached != NULL;
 }
 
@@ -93,8 +93,8 @@ static bool was_given_to(const struct parked *parked, uint64_t leader)
 static void cancel_at(struct node *node, const struct parked *parked)
 {
 	if (parked->member != 0 && !parked->refused && forward_reaches(node, parked->member))
-		node->host->peer_send(node->context, parked->member, FRAME_FORWARD_CANCEL, (uint32_t)parked->id, NULL,
-		                      NULL, 0);
+		node->host->peers.send(node->context, parked->member, FRAME_FORWARD_CANCEL, (uint32_t)parked->id, NULL,
+		                       NULL, 0);
 }
 
 /* What the other one may take; 0: as long as it likes. Who watches is answered when its time is out, too, and goes on from what that says:
@@ -103,7 +103,7 @@ static uint32_t time_left(const struct node *node, const struct parked *parked)
 {
 	if (parked->deadline == MSEC_NEVER)
 		return 0;
-	msec left = parked->deadline - node->host->now(node->context);
+	msec left = parked->deadline - node->host->clock.now(node->context);
 	left -= left > 2 * ANSWER_MARGIN_MS ? ANSWER_MARGIN_MS : left / 2;
 	return left > 0 ? (uint32_t)left : 1;
 }
@@ -121,15 +121,15 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 	parked->refused = false;
 	parked_rests(parked);
 	node->counts.forwarded++;
-	node->host->peer_send(node->context, leader, FRAME_FORWARD, (uint32_t)parked->id, &head.base, &payload,
-	                      payload.size != 0 ? 1 : 0);
+	node->host->peers.send(node->context, leader, FRAME_FORWARD, (uint32_t)parked->id, &head.base, &payload,
+	                       payload.size != 0 ? 1 : 0);
 }
 
 /* The request, which can be read: this node has packed it. */
 static const Clusterd__Wire__Request *unpack(struct node *node, const struct parked *parked, struct slice *ret_payload)
 {
 	struct error error = {0};
-	const Clusterd__Wire__Request *message = parked_read(parked, &node->forwarding->arena, ret_payload, &error);
+	const Clusterd__Wire__Request *message = parked_read(parked, &node->api->forwarding->arena, ret_payload, &error);
 	assert(message != NULL);
 	/* What one leader has done another must not do once more. */
 	if (message->body_case == CLUSTERD__WIRE__REQUEST__BODY_TRANSFER && message->transfer->from == 0)
@@ -144,7 +144,7 @@ static void give_again(struct node *node, struct parked *parked)
 {
 	struct slice payload;
 	give(node, parked, unpack(node, parked, &payload), payload);
-	arena_reset(&node->forwarding->arena);
+	arena_reset(&node->api->forwarding->arena);
 }
 
 /* Out of the parking, and no more waiting; released by the caller. */
@@ -152,7 +152,7 @@ static void take_out(struct node *node, struct parked *parked)
 {
 	struct waiter waiter;
 	waiters_take(node->waiters, WAIT_FORWARDED, parked->id, 0, &waiter);
-	parked_take(&node->forwarding->parking, parked);
+	parked_take(&node->api->forwarding->parking, parked);
 }
 
 static void refuse(struct node *node, struct parked *parked, int code, const char *text)
@@ -168,21 +168,21 @@ static void carry_out(struct node *node, struct parked *parked)
 	take_out(node, parked);
 	cancel_at(node, parked);
 	request.message = unpack(node, parked, &request.payload);
-	request_lead(&request);
-	arena_reset(&node->forwarding->arena);
+	request_serve(&request);
+	arena_reset(&node->api->forwarding->arena);
 	parked_destroy(parked);
 }
 
 /* It waits until its member is reached; to send anything to it is to try. */
 static void knock(struct node *node, struct parked *parked)
 {
-	struct parking *parking = &node->forwarding->parking;
-	msec now = node->host->now(node->context);
+	struct parking *parking = &node->api->forwarding->parking;
+	msec now = node->host->clock.now(node->context);
 	if (parked->until == MSEC_NEVER) {
 		parked->until = msec_earlier(parked->deadline, now + REACH_MS);
 		parking->next = msec_earlier(parking->next, parked->until);
 	}
-	node->host->peer_send(node->context, parked->target, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
+	node->host->peers.send(node->context, parked->target, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
 	parked_again(parking, parked, now + KNOCK_MS);
 }
 
@@ -211,12 +211,12 @@ static void look_at(struct node *node, struct parked *parked)
 	else if (leader != 0 && !was_given_to(parked, leader) && forward_reaches(node, leader))
 		give_again(node, parked);
 	else
-		parked_waits(&node->forwarding->parking, parked, node->host->now(node->context));
+		parked_waits(&node->api->forwarding->parking, parked, node->host->clock.now(node->context));
 }
 
 static void look_at_all(struct node *node)
 {
-	struct forwarding *forwarding = node->forwarding;
+	struct forwarding *forwarding = node->api->forwarding;
 	struct parked *parked;
 	struct parked *next;
 	uint32_t taken = 0;
@@ -233,14 +233,14 @@ static void look_at_all(struct node *node)
 
 static bool has_changed(const struct node *node)
 {
-	const struct forwarding *forwarding = node->forwarding;
+	const struct forwarding *forwarding = node->api->forwarding;
 	return node_leader(node) != forwarding->leader || node_leader_term(node) != forwarding->term ||
 	       forward_serves(node) != forwarding->serves;
 }
 
 void forward_look(struct node *node)
 {
-	struct forwarding *forwarding = node->forwarding;
+	struct forwarding *forwarding = node->api->forwarding;
 	if (!has_changed(node))
 		return;
 	uint64_t term = node_leader_term(node);
@@ -269,7 +269,7 @@ static uint32_t new_stream(struct forwarding *forwarding)
 void forward_request(const struct request *request)
 {
 	struct node *node = request->node;
-	struct forwarding *forwarding = node->forwarding;
+	struct forwarding *forwarding = node->api->forwarding;
 	struct error error = {0};
 	uint64_t leader = other_leader(node);
 	if (is_peer(request->connection) && !node->leader) {
@@ -277,7 +277,7 @@ void forward_request(const struct request *request)
 		return;
 	}
 	uint32_t stream = new_stream(forwarding);
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	struct parked *parked = parked_add(&forwarding->parking, stream, request->connection, request->stream,
 	                                   request->message, request->payload, now, &error);
 	if (parked == NULL) {
@@ -297,11 +297,11 @@ void forward_request(const struct request *request)
 void forward_to(const struct request *request, uint64_t member)
 {
 	struct node *node = request->node;
-	struct forwarding *forwarding = node->forwarding;
+	struct forwarding *forwarding = node->api->forwarding;
 	struct error error = {0};
 	uint32_t stream = new_stream(forwarding);
 	struct parked *parked = parked_add(&forwarding->parking, stream, request->connection, request->stream,
-	                                   request->message, request->payload, node->host->now(node->context), &error);
+	                                   request->message, request->payload, node->host->clock.now(node->context), &error);
 	if (parked == NULL) {
 		node->counts.busy++;
 		request_refuse(request, error.code, "%s", error.text);
@@ -314,11 +314,11 @@ void forward_to(const struct request *request, uint64_t member)
 
 void forward_forget(struct node *node, uint64_t id)
 {
-	struct parked *parked = parked_find(&node->forwarding->parking, id);
+	struct parked *parked = parked_find(&node->api->forwarding->parking, id);
 	if (parked == NULL)
 		return;
 	cancel_at(node, parked);
-	parked_take(&node->forwarding->parking, parked);
+	parked_take(&node->api->forwarding->parking, parked);
 	parked_destroy(parked);
 }
 
@@ -326,7 +326,7 @@ void forward_forget(struct node *node, uint64_t id)
 
 static void expire(struct node *node, msec now)
 {
-	struct parking *parking = &node->forwarding->parking;
+	struct parking *parking = &node->api->forwarding->parking;
 	struct parked *parked;
 	struct parked *next;
 	HASH_ITER (hh, parking->items, parked, next) {
@@ -350,25 +350,25 @@ static void expire(struct node *node, msec now)
 
 void forward_turn(struct node *node)
 {
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	forward_look(node);
-	if (node->forwarding->again)
+	if (node->api->forwarding->again)
 		look_at_all(node);
-	if (node->forwarding->parking.next <= now)
+	if (node->api->forwarding->parking.next <= now)
 		expire(node, now);
 }
 
 msec forward_deadline(const struct node *node)
 {
-	return node->forwarding->again || has_changed(node) ? node->host->now(node->context)
-	                                                    : node->forwarding->parking.next;
+	return node->api->forwarding->again || has_changed(node) ? node->host->clock.now(node->context)
+	                                                         : node->api->forwarding->parking.next;
 }
 
 /* --- other nodes --------------------------------------------------------------------------------------------------- */
 
 void forward_peer_down(struct node *node, uint64_t member)
 {
-	struct forwarding *forwarding = node->forwarding;
+	struct forwarding *forwarding = node->api->forwarding;
 	struct reached *reached;
 	HASH_FIND(hh, forwarding->reached, &member, sizeof member, reached);
 	if (reached != NULL) {
@@ -380,9 +380,9 @@ void forward_peer_down(struct node *node, uint64_t member)
 			continue;
 		parked->member = 0; /* it or its answer may be lost */
 		if (parked->target != 0)
-			parked_again(&forwarding->parking, parked, node->host->now(node->context));
+			parked_again(&forwarding->parking, parked, node->host->clock.now(node->context));
 		else
-			parked_waits(&forwarding->parking, parked, node->host->now(node->context));
+			parked_waits(&forwarding->parking, parked, node->host->clock.now(node->context));
 	}
 	node_connection_closed(node, NODE_PEER_CONNECTION | member);
 }
@@ -390,10 +390,10 @@ void forward_peer_down(struct node *node, uint64_t member)
 /* What the member knew of this node's requests is gone. */
 static void give_all_again(struct node *node, uint64_t member)
 {
-	struct parking *parking = &node->forwarding->parking;
+	struct parking *parking = &node->api->forwarding->parking;
 	if (!forward_reaches(node, member))
 		return; /* they are given when it is reached */
-	node->host->peer_send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
+	node->host->peers.send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
 	for (struct parked *parked = parking->items; parked != NULL; parked = parked->hh.next) {
 		if (parked->member != member)
 			continue;
@@ -402,7 +402,7 @@ static void give_all_again(struct node *node, uint64_t member)
 		if (member == destination(node, parked))
 			give_again(node, parked);
 		else
-			parked_waits(parking, parked, node->host->now(node->context));
+			parked_waits(parking, parked, node->host->clock.now(node->context));
 	}
 }
 
@@ -414,16 +414,16 @@ void forward_peer_up(struct node *node, uint64_t member)
 	forward_peer_down(node, member);
 	struct reached *reached = mem_zero(sizeof *reached);
 	reached->member = member;
-	HASH_ADD(hh, node->forwarding->reached, member, sizeof reached->member, reached);
-	node->host->peer_send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
-	node->host->peer_send(node->context, member, FRAME_FORWARDED, 0, &lost.base, NULL, 0);
+	HASH_ADD(hh, node->api->forwarding->reached, member, sizeof reached->member, reached);
+	node->host->peers.send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
+	node->host->peers.send(node->context, member, FRAME_FORWARDED, 0, &lost.base, NULL, 0);
 	if (member == other_leader(node)) {
 		look_at_all(node);
 		return;
 	}
 	struct parked *next;
 	struct parked *parked;
-	HASH_ITER (hh, node->forwarding->parking.items, parked, next) {
+	HASH_ITER (hh, node->api->forwarding->parking.items, parked, next) {
 		if (parked->target == member)
 			look_at(node, parked);
 	}
@@ -440,7 +440,7 @@ static bool may_be_done(struct node *node, const struct parked *parked)
 {
 	struct slice payload;
 	bool changes = parked->doubtful && unpack(node, parked, &payload)->sequence != 0;
-	arena_reset(&node->forwarding->arena);
+	arena_reset(&node->api->forwarding->arena);
 	return changes;
 }
 
@@ -456,7 +456,7 @@ static bool is_news(struct parked *parked, const Clusterd__Wire__Grown *grown)
 static void forwarded(struct node *node, uint64_t member, uint32_t stream, const Clusterd__Wire__Response *response,
                       struct slice payload)
 {
-	struct parked *parked = parked_find(&node->forwarding->parking, stream);
+	struct parked *parked = parked_find(&node->api->forwarding->parking, stream);
 	if (parked == NULL || parked->member != member)
 		return; /* nobody waits for it any more, or another has been asked since */
 	if (is_refusal(response) && parked->target == 0) {

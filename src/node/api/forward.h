@@ -21,17 +21,10 @@ void forward_to(const struct request *request, uint64_t member);
 /* Nobody wants the answer any more. */
 void forward_forget(struct node *node, uint64_t id);
 
-/* Who leads may have changed; does what follows. Call it after whatever may change it, before entries are applied. */
-void forward_look(struct node *node);
 void forward_turn(struct node *node);
 msec forward_deadline(const struct node *node);
 
-void forward_peer_up(struct node *node, uint64_t member);
-void forward_peer_down(struct node *node, uint64_t member);
 /* Whether a connection to the member is open. */
 bool forward_reaches(const struct node *node, uint64_t member);
-/* FRAME_FORWARD, FRAME_FORWARDED, FRAME_FORWARD_CANCEL of a member. */
-void forward_message(struct node *node, uint64_t member, int frame_type, uint32_t stream,
-                     const ProtobufCMessage *message, struct slice payload);
 
 #endif

@@ -1,4 +1,4 @@
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "base/memory.h"
 
@@ -13,7 +13,7 @@ static void grant(struct node *node, uint64_t id)
 {
 	const struct lease *lease = machine_lease(node->machine, id);
 	if (lease != NULL)
-		lease_clock_grant(node->leases, id, lease->ending ? 0 : lease->ttl, node->host->now(node->context));
+		lease_clock_grant(node->api->leases, id, lease->ending ? 0 : lease->ttl, node->host->clock.now(node->context));
 }
 
 void leases_granted(struct node *node)
@@ -21,7 +21,7 @@ void leases_granted(struct node *node)
 	size_t count = machine_lease_count(node->machine);
 	uint64_t *ids = mem_array(count, sizeof *ids);
 	count = machine_leases(node->machine, ids, count);
-	lease_clock_clear(node->leases);
+	lease_clock_clear(node->api->leases);
 	for (size_t i = 0; i < count; i++)
 		grant(node, ids[i]);
 	mem_free(ids);
@@ -33,7 +33,7 @@ void leases_changed(struct node *node, const struct effect *effect)
 	if (!node->leader)
 		return;
 	if (effect->kind == EFFECT_LEASE_ENDED)
-		lease_clock_forget(node->leases, effect->lease);
+		lease_clock_forget(node->api->leases, effect->lease);
 	else
 		grant(node, effect->lease);
 }
@@ -42,10 +42,10 @@ void leases_end(struct node *node)
 {
 	uint64_t ended[LEASES_ENDED_MAX];
 	size_t count = 0;
-	msec now = node->host->now(node->context);
-	if (!node->ready || now < lease_clock_deadline(node->leases))
+	msec now = node->host->clock.now(node->context);
+	if (!node->ready || now < lease_clock_deadline(node->api->leases))
 		return;
-	while (count < LEASES_ENDED_MAX && lease_clock_expired(node->leases, now, &ended[count]))
+	while (count < LEASES_ENDED_MAX && lease_clock_expired(node->api->leases, now, &ended[count]))
 		count++;
 	if (count == 0)
 		return;
@@ -79,7 +79,7 @@ void request_grant_lease(const struct request *request)
 	}
 	command.grant_lease.ttl = (msec)body->ttl_ms;
 	command.grant_lease.owner = slice_of(body->owner);
-	request_propose(request, &command, ANSWER_LEASE);
+	request_propose(request, &command);
 }
 
 void request_revoke_lease(const struct request *request)
@@ -87,7 +87,7 @@ void request_revoke_lease(const struct request *request)
 	struct command command = {.kind = COMMAND_END_LEASES};
 	command.end_leases.leases = &request->message->revoke_lease->lease;
 	command.end_leases.count = 1;
-	request_propose(request, &command, ANSWER_WRITTEN);
+	request_propose(request, &command);
 }
 
 void request_keep_lease(const struct request *request)
@@ -101,7 +101,7 @@ void request_keep_lease(const struct request *request)
 		return;
 	}
 	const struct lease *lease = machine_lease(node->machine, id);
-	if (lease == NULL || !lease_clock_keep(node->leases, id, node->host->now(node->context))) {
+	if (lease == NULL || !lease_clock_keep(node->api->leases, id, node->host->clock.now(node->context))) {
 		request_refuse(request, ERR_NOT_FOUND, "there is no lease %" PRIu64 ": it was never granted, or has ended", id);
 		return;
 	}

@@ -9,7 +9,7 @@
 struct parked *parked_add(struct parking *parking, uint64_t id, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__Request *request, struct slice payload, msec now, struct error *error)
 {
-	size_t most = PARKED_MAX + (request_waits_for_something(request) ? 0 : PARKED_MORE);
+	size_t most = PARKED_MAX + (request_type_of(request)->blocks(request) ? 0 : PARKED_MORE);
 	if (parking->count >= most) {
 		error_set(error, ERR_BUSY, "%zu requests wait to be taken: come back later", most);
 		return NULL;

@@ -12,7 +12,7 @@
 static struct session_seen *seen_find(const struct node *node, uint64_t id)
 {
 	struct session_seen *seen;
-	HASH_FIND(hh, node->sessions, &id, sizeof id, seen);
+	HASH_FIND(hh, node->api->sessions, &id, sizeof id, seen);
 	return seen;
 }
 
@@ -26,14 +26,14 @@ static bool is_known(const struct node *node, uint64_t id)
 static struct session_seen *session_heard(struct node *node, uint64_t id)
 {
 	struct session_seen *seen = seen_find(node, id);
-	if (seen == NULL && HASH_COUNT(node->sessions) >= 2 * NODE_SESSIONS_MAX && !is_known(node, id))
+	if (seen == NULL && HASH_COUNT(node->api->sessions) >= 2 * NODE_SESSIONS_MAX && !is_known(node, id))
 		return NULL;
 	if (seen == NULL) {
 		seen = mem_zero(sizeof *seen);
 		seen->session = id;
-		HASH_ADD(hh, node->sessions, session, sizeof seen->session, seen);
+		HASH_ADD(hh, node->api->sessions, session, sizeof seen->session, seen);
 	}
-	seen->seen = node->host->now(node->context);
+	seen->seen = node->host->clock.now(node->context);
 	return seen;
 }
 
@@ -42,7 +42,7 @@ static void tell(struct node *node, uint64_t leader, uint64_t *sessions, size_t 
 	Clusterd__Wire__Presence presence = CLUSTERD__WIRE__PRESENCE__INIT;
 	presence.sessions = sessions;
 	presence.n_sessions = count;
-	node->host->peer_send(node->context, leader, FRAME_PRESENCE, 0, &presence.base, NULL, 0);
+	node->host->peers.send(node->context, leader, FRAME_PRESENCE, 0, &presence.base, NULL, 0);
 }
 
 /* Its client has come from elsewhere, perhaps from a node that is gone: much of its time may be over. */
@@ -54,7 +54,7 @@ static void tell_at_once(struct node *node, uint64_t session)
 	if (leader != 0 && forward_reaches(node, leader))
 		tell(node, leader, &session, 1);
 	else
-		node->next_presence = 0;
+		node->api->next_presence = 0;
 }
 
 void session_touch(struct node *node, uint64_t id, uint64_t connection)
@@ -71,8 +71,23 @@ void session_touch(struct node *node, uint64_t id, uint64_t connection)
 
 static void seen_drop(struct node *node, struct session_seen *seen)
 {
-	HASH_DELETE(hh, node->sessions, seen);
+	HASH_DELETE(hh, node->api->sessions, seen);
 	mem_free(seen);
+}
+
+void session_gone(struct node *node, uint64_t id)
+{
+	struct session_seen *seen = seen_find(node, id);
+	if (seen != NULL)
+		seen_drop(node, seen);
+}
+
+void sessions_destroy(struct node *node)
+{
+	struct session_seen *seen;
+	struct session_seen *next;
+	HASH_ITER (hh, node->api->sessions, seen, next)
+		seen_drop(node, seen);
 }
 
 void waiters_not_leader(struct node *node)
@@ -108,7 +123,7 @@ static void forget_unknown(struct node *node, msec now)
 	struct session_seen *seen;
 	struct session_seen *next;
 	msec ttl = machine_settings(node->machine)->session_ttl;
-	HASH_ITER (hh, node->sessions, seen, next) {
+	HASH_ITER (hh, node->api->sessions, seen, next) {
 		if (seen->seen + ttl < now && !is_known(node, seen->session))
 			seen_drop(node, seen);
 	}
@@ -168,7 +183,7 @@ static void presence_tell(struct node *node, uint64_t leader, msec now)
 	struct session_seen *seen;
 	struct session_seen *next;
 	forget_unknown(node, now);
-	HASH_ITER (hh, node->sessions, seen, next) {
+	HASH_ITER (hh, node->api->sessions, seen, next) {
 		if (seen->connection == 0) {
 			seen_drop(node, seen);
 			continue;
@@ -185,20 +200,21 @@ static void presence_tell(struct node *node, uint64_t leader, msec now)
 
 void presence_turn(struct node *node, msec now)
 {
+	struct api *api = node->api;
 	uint64_t leader = node_leader(node);
-	if (node->leader || leader == 0 || leader == node->id || now < node->next_presence || node->sessions == NULL)
+	if (node->leader || leader == 0 || leader == node->id || now < api->next_presence || api->sessions == NULL)
 		return;
 	if (!forward_reaches(node, leader))
 		return;
-	node->next_presence = now + machine_settings(node->machine)->session_ttl / 3;
+	api->next_presence = now + machine_settings(node->machine)->session_ttl / 3;
 	presence_tell(node, leader, now);
 }
 
 msec presence_deadline(const struct node *node)
 {
 	uint64_t leader = node_leader(node);
-	bool tells = !node->leader && node->sessions != NULL && leader != 0 && forward_reaches(node, leader);
-	return tells ? node->next_presence : MSEC_NEVER;
+	bool tells = !node->leader && node->api->sessions != NULL && leader != 0 && forward_reaches(node, leader);
+	return tells ? node->api->next_presence : MSEC_NEVER;
 }
 
 void presence_heard(struct node *node, const Clusterd__Wire__Presence *presence)
@@ -212,15 +228,15 @@ void presence_heard(struct node *node, const Clusterd__Wire__Presence *presence)
 void node_connection_closed(struct node *node, uint64_t connection)
 {
 	requests_dropped(node, connection);
-	if (node->host->closed != NULL)
-		node->host->closed(node->context, connection);
+	if (node->host->clients.closed != NULL)
+		node->host->clients.closed(node->context, connection);
 	worker_gone(node, connection);
-	for (struct session_seen *seen = node->sessions; seen != NULL; seen = seen->hh.next) {
+	for (struct session_seen *seen = node->api->sessions; seen != NULL; seen = seen->hh.next) {
 		if (seen->connection != connection)
 			continue;
 		seen->connection = 0;
 		if (machine_session_ttl(node->machine, seen->session) != 0)
 			continue;
-		seen->seen = node->host->now(node->context);
+		seen->seen = node->host->clock.now(node->context);
 	}
 }

@@ -1,5 +1,6 @@
 /* A request on its way through the node, for the files that answer requests:
  *   requests.c         the door
+ *   handlers.c         the handler of each type
  *   forward.c          those that another node has to take
  *   consistency.c      when a reading one may be answered
  *   requests_change.c  those that change something
@@ -18,7 +19,7 @@
 #ifndef CLUSTERD_NODE_API_REQUEST_H
 #define CLUSTERD_NODE_API_REQUEST_H
 
-#include "node/node_internal.h"
+#include "node/api/internal.h"
 
 struct request {
 	struct node *node;
@@ -32,14 +33,17 @@ struct request {
 enum answer_form { ANSWER_PLAIN, ANSWER_AWAITED /* the end of what was started */, ANSWER_WRITTEN, ANSWER_LEASE,
                    ANSWER_PUBLISHED, ANSWER_SUBSCRIBED };
 
-/* requests.c: carries out what only the leader does; this node is it. */
-void request_lead(const struct request *request);
+/* requests.c: this node is the one that the request's route leads to. */
+void request_serve(const struct request *request);
 void request_to_leader(const struct request *request); /* here, when that is this node */
-/* requests_change.c, requests_read.c: carry it out here and now. */
+/* requests_local.c: serves it here, or forwards it to the node that it names. */
+void request_to_named_node(const struct request *request);
+/* requests_change.c: admits a write (load, session, duplicate), then calls its handler. */
 void request_change(const struct request *request);
+/* requests_read.c: keeps the session of a read alive, then calls its handler. */
 void request_read(const struct request *request);
 /* Proposes the command with the request's session and sequence; its answer is the request's. */
-void request_propose(const struct request *request, struct command *command, enum answer_form form);
+void request_propose(const struct request *request, struct command *command);
 
 /* Refuses it: there is no workflow or job (`what`) with this name, or not this version of it. */
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version);
@@ -48,57 +52,26 @@ void request_unknown(const struct request *request, const char *what, struct sli
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
                   size_t word_count, struct buffer *ret_args);
 
-/* requests_jobs.c: false when the request is none of these. */
-bool request_jobs_change(const struct request *request);
-void request_await_job(const struct request *request, uint64_t id, bool running);
-
-/* plan.c: the answer to a registration that is only planned; why tasks of a job wait. On the leader. */
+/* requests_jobs.c */
+void await_job(const struct request *request, uint64_t id, bool running);
+/* The answer to a registration that is only planned. On the leader. */
 void plan_answer(const struct request *request, const struct registration *registration, struct slice warnings);
-void request_explain_job(const struct request *request);
-
-/* requests_local.c: answered by the host of the node that it names. */
-void request_local(const struct request *request);
 
 /* requests_keys.c: the key may be one; else it has been answered. */
 bool request_key_fits(const struct request *request, const char *key);
 void request_catalog_fails(const struct request *request); /* and so does the node */
-/* watches.c, leases.c */
-void request_watch_keys(const struct request *request);
-void request_grant_lease(const struct request *request);
-void request_keep_lease(const struct request *request);
-void request_revoke_lease(const struct request *request);
-
-/* requests_keys.c: false when the request is none of these. */
-bool request_keys_change(const struct request *request);
-bool request_keys_read(const struct request *request);
-/* The form of the answers of changing requests of this file; ANSWER_PLAIN: it is none. */
-enum answer_form request_keys_form(const Clusterd__Wire__Request *message);
 void respond_keys_answer(struct node *node, const struct waiter *waiter, const struct answer *answer);
 
 /* requests_sessions.c */
-void request_open_session(const struct request *request);
-void request_close_session(const struct request *request);
-void request_keep_session(const struct request *request);
 /* Whoever asks may act in the session of the request; else it was refused. Where there is no such session, nothing is said. */
 bool request_shows_secret(const struct request *request);
 void respond_opened(struct node *node, uint64_t connection, uint32_t stream, uint64_t session);
 
-/* requests_topics.c: as those of keys. */
-bool request_topics_change(const struct request *request);
-bool request_topics_read(const struct request *request);
-enum answer_form request_topics_form(const Clusterd__Wire__Request *message);
+/* requests_topics.c */
 void respond_topics_answer(struct node *node, const struct waiter *waiter, const struct answer *answer);
-/* It was about "$catalog", which is of this node, and was answered. */
-bool request_catalog_topic(const struct request *request);
-
-/* requests_catalog.c: as those of keys. */
-bool request_catalog_read(const struct request *request);
 
 /* followers.c: answered when there is something new since `seen`. */
 void request_follow(const struct request *request, bool members, uint64_t seen);
-
-/* requests_cluster.c. false: it is another request. */
-bool request_cluster(const struct request *request);
 
 /* answers.c */
 void request_refuse(const struct request *request, int code, const char *format, ...)

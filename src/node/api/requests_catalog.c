@@ -1,4 +1,4 @@
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "base/arena.h"
 #include "base/memory.h"
@@ -59,7 +59,7 @@ static bool find_table(const struct request *request, const char *name, enum cat
 	return false;
 }
 
-static void request_list(const struct request *request)
+void request_catalog_list(const struct request *request)
 {
 	const Clusterd__Wire__CatalogList *body = request->message->catalog_list;
 	struct listing listing = {.limit = body->limit != 0 && body->limit < PAGE_ROWS ? body->limit : PAGE_ROWS};
@@ -251,7 +251,7 @@ static void go_on_alone(struct node *node, struct waiter *waiter, bool late)
 	changes_finish(&changes);
 }
 
-static void request_watch(const struct request *request)
+void request_catalog_watch(const struct request *request)
 {
 	struct node *node = request->node;
 	const Clusterd__Wire__CatalogWatch *body = request->message->catalog_watch;
@@ -278,7 +278,7 @@ static void request_watch(const struct request *request)
 		.until = MSEC_NEVER,
 	};
 	if (request->message->timeout_ms != 0)
-		waiter.until = node->host->now(node->context) + request->message->timeout_ms;
+		waiter.until = node->host->clock.now(node->context) + request->message->timeout_ms;
 	go_on_alone(node, &waiter, false);
 }
 
@@ -297,9 +297,9 @@ void catalog_watches_turn(struct node *node)
 	size_t capacity = 0;
 	struct waiter waiter;
 	uint64_t end = catalog_recent_end(node->catalog);
-	if (machine_is_open(node->machine) || node->installing || end == node->catalog_told)
+	if (machine_is_open(node->machine) || node->installing || end == node->api->catalog_told)
 		return;
-	node->catalog_told = end;
+	node->api->catalog_told = end;
 	/* Those that find nothing wait again. */
 	while (waiters_take(node->waiters, WAIT_CATALOG, 0, 0, &waiter)) {
 		mem_grow(all, capacity, count + 1);
@@ -309,18 +309,4 @@ void catalog_watches_turn(struct node *node)
 		go_on(node, &all[i], false, &changes);
 	changes_finish(&changes);
 	mem_free(all);
-}
-
-bool request_catalog_read(const struct request *request)
-{
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_CATALOG_LIST:
-		request_list(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_CATALOG_WATCH:
-		request_watch(request);
-		return true;
-	default:
-		return false;
-	}
 }

@@ -1,6 +1,5 @@
-#include "node/cluster/cluster.h"
 #include "node/api/consistency.h"
-#include "node/jobs/placing.h"
+#include "node/api/handlers.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -14,12 +13,18 @@
 #define KEY_MAX 256
 #define SEQUENCE_END (UINT64_C(1) << 53) /* numbers that JSON carries exactly: answers are kept as JSON */
 
-void request_propose(const struct request *request, struct command *command, enum answer_form form)
+static enum answer_form form_of(const Clusterd__Wire__Request *message)
+{
+	bool wait = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_START && message->start->wait;
+	return wait ? ANSWER_AWAITED : request_handler_of(message)->form;
+}
+
+void request_propose(const struct request *request, struct command *command)
 {
 	command->session = request->message->session;
 	command->sequence = request->message->sequence;
 	command->answered_below = request->message->answered_below;
-	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form);
+	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form_of(request->message));
 	node_propose(request->node, command, true);
 }
 
@@ -108,7 +113,7 @@ static bool check_contents(const struct request *request)
 	return true;
 }
 
-static void request_register(const struct request *request)
+void request_register(const struct request *request)
 {
 	const Clusterd__Wire__Register *body = request->message->register_;
 	struct command_file *files = mem_array(body->n_files, sizeof *files);
@@ -131,7 +136,7 @@ static void request_register(const struct request *request)
 	command.registering.attachments = attachments;
 	command.registering.attachment_count = body->n_attachments;
 	if (check_contents(request) && check_registration(request, &command) && !body->check_only && !body->plan)
-		request_propose(request, &command, ANSWER_PLAIN);
+		request_propose(request, &command);
 	mem_free(attachments);
 	mem_free(files);
 }
@@ -223,7 +228,7 @@ bool request_args(const struct request *request, const struct definition *defini
 	return code == 0;
 }
 
-static void request_start(const struct request *request)
+void request_start(const struct request *request)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
 	struct slice name = slice_of(body->process);
@@ -241,7 +246,7 @@ static void request_start(const struct request *request)
 		command.start.version = workflow->version;
 		command.start.key = slice_of(body->key);
 		command.start.args = buffer_slice(&args);
-		request_propose(request, &command, body->wait ? ANSWER_AWAITED : ANSWER_PLAIN);
+		request_propose(request, &command);
 	}
 	buffer_finish(&args);
 }
@@ -251,7 +256,7 @@ static int need_json(const char *what, struct slice text, struct error *error)
 	return json_check(text, error) == 0 ? 0 : error_prefix(error, "%s is not JSON, where text stands in \"quotes\"", what);
 }
 
-static void request_signal(const struct request *request)
+static void propose_signal(const struct request *request)
 {
 	struct node *node = request->node;
 	const Clusterd__Wire__Signal *body = request->message->signal;
@@ -296,34 +301,41 @@ static void request_signal(const struct request *request)
 		command.signal.name = type->name;
 		command.signal.key = json_trim(key);
 		command.signal.value = buffer_slice(&value);
-		request_propose(request, &command, ANSWER_PLAIN);
+		request_propose(request, &command);
 	}
 	buffer_finish(&value);
 }
 
-static void request_small(const struct request *request)
+void request_signal(const struct request *request)
 {
-	const Clusterd__Wire__Request *message = request->message;
-	struct command command = {0};
-	switch (message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_CANCEL:
-		command.kind = COMMAND_CANCEL;
-		command.cancel.instance = message->cancel->instance;
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_RETRY:
-		node_calls_propose_assigned(request->node); /* a call's next attempt is behind all that were handed out */
-		command.kind = COMMAND_RETRY;
-		command.retry.instance = message->retry->instance;
-		command.retry.more = machine_has_more_for(request->node->machine, message->retry->instance);
-		command.retry.renew = !message->retry->same_versions && versions_current(request->node) >= MACHINE_VERSION_RENEW;
-		break;
-	default:
-		command.kind = COMMAND_SET_SETTING;
-		command.set_setting.name = slice_of(message->set_setting->name);
-		command.set_setting.value = slice_of(message->set_setting->value);
-		break;
-	}
-	request_propose(request, &command, ANSWER_PLAIN);
+	propose_signal(request);
+	machine_trim(request->node->machine); /* the instance may have been loaded for this */
+}
+
+void request_cancel(const struct request *request)
+{
+	struct command command = {.kind = COMMAND_CANCEL};
+	command.cancel.instance = request->message->cancel->instance;
+	request_propose(request, &command);
+}
+
+void request_retry(const struct request *request)
+{
+	const Clusterd__Wire__Retry *body = request->message->retry;
+	struct command command = {.kind = COMMAND_RETRY};
+	node_calls_propose_assigned(request->node); /* a call's next attempt is behind all that were handed out */
+	command.retry.instance = body->instance;
+	command.retry.more = machine_has_more_for(request->node->machine, body->instance);
+	command.retry.renew = !body->same_versions && versions_current(request->node) >= MACHINE_VERSION_RENEW;
+	request_propose(request, &command);
+}
+
+void request_set_setting(const struct request *request)
+{
+	struct command command = {.kind = COMMAND_SET_SETTING};
+	command.set_setting.name = slice_of(request->message->set_setting->name);
+	command.set_setting.value = slice_of(request->message->set_setting->value);
+	request_propose(request, &command);
 }
 
 static bool admit_session(const struct request *request)
@@ -343,25 +355,6 @@ static bool has_too_many_answers(const struct node *node, const Clusterd__Wire__
 	       machine_has_answers(node->machine, message->session, message->answered_below, NODE_ANSWERS_MAX);
 }
 
-/* Who fills the disk must be stopped, and what is on it let go, also when there is no room on any node. Each needs a session first. */
-static bool makes_room(const Clusterd__Wire__Request *message)
-{
-	switch (message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION:
-	case CLUSTERD__WIRE__REQUEST__BODY_CLOSE_SESSION:
-	case CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING:
-	case CLUSTERD__WIRE__REQUEST__BODY_CANCEL:
-	case CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB:
-	case CLUSTERD__WIRE__REQUEST__BODY_DELETE_KEY:
-	case CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LEASE:
-	case CLUSTERD__WIRE__REQUEST__BODY_UNPUBLISH:
-	case CLUSTERD__WIRE__REQUEST__BODY_UNSUBSCRIBE:
-		return true;
-	default:
-		return false;
-	}
-}
-
 /* Whether a changing request may be proposed now; else it has been answered. */
 static bool admit(const struct request *request)
 {
@@ -372,7 +365,7 @@ static bool admit(const struct request *request)
 		request_refuse(request, ERR_CLOSED, "the node is shutting down and takes no new requests");
 		return false;
 	}
-	if (node->refusal != NULL && !makes_room(message)) {
+	if (node->refusal != NULL && !request_handler_of(message)->frees_space) {
 		node->counts.busy++;
 		request_refuse(request, ERR_BUSY, "%s", node->refusal);
 		return false;
@@ -412,10 +405,7 @@ static bool admit(const struct request *request)
 		return false;
 	}
 	if (known == 1) {
-		bool wait = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_START && message->start->wait;
-		enum answer_form form = wait ? ANSWER_AWAITED : request_keys_form(message);
-		if (form == ANSWER_PLAIN)
-			form = request_topics_form(message);
+		enum answer_form form = form_of(message);
 		struct waiter waiter = {WAIT_ANSWER,         message->session, message->sequence,
 		                        request->connection, request->stream,  form, NULL, 0};
 		respond_answer(node, &waiter, answer);
@@ -426,42 +416,6 @@ static bool admit(const struct request *request)
 
 void request_change(const struct request *request)
 {
-	/* Not logged, but the leader's to answer; and only once it is sure that it has led when it was asked: another one may have
-	 * granted the lease its full time before, and ended it. */
-	if (request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_KEEP_SESSION) {
-		if (!request_shows_secret(request))
-			return;
-		/* It is heard of now, however long the answer takes. */
-		if (machine_session_proof(request->node->machine, request->message->session) != NULL)
-			session_touch(request->node, request->message->session, request->connection);
-	}
-	if (request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_KEEP_LEASE ||
-	    request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_KEEP_SESSION) {
-		consistency_read(request);
-		return;
-	}
-	if (!admit(request))
-		return;
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION:
-		request_open_session(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_CLOSE_SESSION:
-		request_close_session(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_REGISTER:
-		request_register(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_START:
-		request_start(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_SIGNAL:
-		request_signal(request);
-		machine_trim(request->node->machine); /* the instance may have been loaded for this */
-		break;
-	default:
-		if (!request_keys_change(request) && !request_topics_change(request) && !request_jobs_change(request))
-			request_small(request);
-		break;
-	}
+	if (admit(request))
+		request_handler_of(request->message)->handle(request);
 }

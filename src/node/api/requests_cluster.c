@@ -1,5 +1,5 @@
-#include "node/cluster/cluster.h"
-#include "node/api/request.h"
+#include "node/api/forward.h"
+#include "node/api/handlers.h"
 
 #include "base/json.h"
 #include "coordinator/state/jobs.h"
@@ -112,7 +112,7 @@ static void forget(const struct request *request, const char *who)
 		request_refuse(request, ERR_NOT_FOUND, "there is no member %s", who);
 }
 
-static void request_remove(const struct request *request)
+void request_remove(const struct request *request)
 {
 	const char *who = request->message->remove->member;
 	struct gossip_member member;
@@ -142,17 +142,16 @@ static void replace(const struct request *request, const struct gossip_member *m
 		request_refuse(request, ERR_CONFLICT, "%s leads: let another one lead first (clusterctl leader transfer)", other->name);
 	else if (votes && cluster_voters(node).count <= machine_settings(node->machine)->voters)
 		request_refuse(request, ERR_EXISTS, "%s has a vote already, and so has %s", member->name, other->name);
-	else if (node->displaced != 0 && node->displaced != other->id)
+	else if (roster_displaced(node) != 0 && roster_displaced(node) != other->id)
 		request_refuse(request, ERR_BUSY, "another change of the group is under way");
 	else if (votes || begin_change(request, RAFT_PROMOTE, member->id, member->name)) {
-		node->displaced = other->id;
-		roster_changed(node);
+		roster_displace(node, other->id);
 		request_wait(request, WAIT_DISPLACED, other->id, 0, 0);
 	}
 }
 
 /* One voter more than are wanted would lose its vote, or take another's, with the next change (roster.c). */
-static void request_promote(const struct request *request)
+void request_promote(const struct request *request)
 {
 	const struct node *node = request->node;
 	const Clusterd__Wire__Promote *body = request->message->promote;
@@ -171,7 +170,7 @@ static void request_promote(const struct request *request)
 		change(request, RAFT_PROMOTE, member.id, member.name);
 }
 
-static void request_transfer(const struct request *request)
+void request_transfer(const struct request *request)
 {
 	struct node *node = request->node;
 	struct gossip_member member = {.id = 0};
@@ -185,7 +184,7 @@ static void request_transfer(const struct request *request)
 		return;
 	}
 	int code = replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = member.id});
-	node->handing_over = node->handing_over || code == 0;
+	node->api->handing_over = node->api->handing_over || code == 0;
 	if (code == 0)
 		request_wait(request, WAIT_LEADER, 0, 0, 0);
 	else if (code == ERR_NOT_FOUND)
@@ -196,14 +195,14 @@ static void request_transfer(const struct request *request)
 }
 
 /* Asked of the node that is to leave, and answered when it goes. */
-static void request_leave(const struct request *request)
+void request_leave(const struct request *request)
 {
 	struct error error = {0};
 	if (!leaving_allowed(request->node, &error)) {
 		request_refuse(request, error.code, "%s", error.text);
 		return;
 	}
-	if (request->node->leave_said) {
+	if (leaving_announced(request->node)) {
 		respond_text(request, SLICE(""));
 		return;
 	}
@@ -211,25 +210,16 @@ static void request_leave(const struct request *request)
 	leaving_begin(request->node);
 }
 
-bool request_cluster(const struct request *request)
+/* An agent knows of no seats and drains. Who is there it can say also when nobody leads. */
+bool request_members_forwarded(const struct request *request)
 {
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_MEMBERS:
-		request_follow(request, true, request->message->members->seen);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_LEAVE:
-		request_leave(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_REMOVE:
-		request_remove(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_PROMOTE:
-		request_promote(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_TRANSFER:
-		request_transfer(request);
-		return true;
-	default:
+	if (!request->node->agent || request->message->members->follow || node_leader(request->node) == 0)
 		return false;
-	}
+	forward_request(request);
+	return true;
+}
+
+void request_members(const struct request *request)
+{
+	request_follow(request, true, request->message->members->seen);
 }

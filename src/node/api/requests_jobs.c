@@ -1,6 +1,4 @@
-#include "node/cluster/cluster.h"
-#include "node/jobs/placing.h"
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "coordinator/state/jobs.h"
 
@@ -8,7 +6,7 @@
 
 /* Requests of jobs; to register and run what files declare is a registration (requests_change.c). */
 
-static void request_dispatch(const struct request *request)
+void request_dispatch_job(const struct request *request)
 {
 	const Clusterd__Wire__DispatchJob *body = request->message->dispatch_job;
 	const struct definition *job = registry_find(machine_registry(request->node->machine), slice_of(body->name),
@@ -28,7 +26,7 @@ static void request_dispatch(const struct request *request)
 		command.dispatch_job.version = job->version;
 		command.dispatch_job.key = slice_of(body->key);
 		command.dispatch_job.args = buffer_slice(&args);
-		request_propose(request, &command, ANSWER_PLAIN);
+		request_propose(request, &command);
 	}
 	buffer_finish(&args);
 }
@@ -49,7 +47,7 @@ static bool may_be_name(const struct request *request, const char *name)
 	return may;
 }
 
-static void request_eligible(const struct request *request)
+void request_set_eligible(const struct request *request)
 {
 	const Clusterd__Wire__SetEligible *body = request->message->set_eligible;
 	struct command command = {.kind = COMMAND_ELIGIBLE};
@@ -58,10 +56,10 @@ static void request_eligible(const struct request *request)
 	command.eligible.node = member_named(request, body->member);
 	command.eligible.member = slice_of(command.eligible.node == 0 ? body->member : "");
 	command.eligible.eligible = body->eligible != 0;
-	request_propose(request, &command, ANSWER_PLAIN);
+	request_propose(request, &command);
 }
 
-static void request_drain(const struct request *request)
+void request_drain_node(const struct request *request)
 {
 	const Clusterd__Wire__DrainNode *body = request->message->drain_node;
 	struct command command = {.kind = COMMAND_DRAIN};
@@ -76,10 +74,10 @@ static void request_drain(const struct request *request)
 	command.drain.member = slice_of(command.drain.node == 0 ? body->member : "");
 	command.drain.state = body->cancel ? DRAIN_NONE : DRAIN_UNDER_WAY;
 	command.drain.within = (msec)body->within_ms;
-	request_propose(request, &command, ANSWER_PLAIN);
+	request_propose(request, &command);
 }
 
-static void request_scale(const struct request *request)
+void request_scale_job(const struct request *request)
 {
 	const Clusterd__Wire__ScaleJob *body = request->message->scale_job;
 	const struct job *job = machine_job(request->node->machine, body->job);
@@ -90,10 +88,10 @@ static void request_scale(const struct request *request)
 	else if (job != NULL && task_order_check(job->definition->job, body->count, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
-		request_propose(request, &command, ANSWER_PLAIN);
+		request_propose(request, &command);
 }
 
-static void request_task_ready(const struct request *request)
+void request_task_ready(const struct request *request)
 {
 	uint64_t id = request->message->task_ready->allocation;
 	const struct command_allocation change = {.id = id, .event = ALLOCATION_EVENT_REGISTERED};
@@ -104,38 +102,34 @@ static void request_task_ready(const struct request *request)
 	}
 	command.allocations.changes = &change;
 	command.allocations.count = 1;
-	request_propose(request, &command, ANSWER_PLAIN);
+	request_propose(request, &command);
 }
 
-bool request_jobs_change(const struct request *request)
+void request_stop_job(const struct request *request)
 {
-	const Clusterd__Wire__Request *message = request->message;
-	struct command command = {0};
-	switch (message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_DISPATCH_JOB:
-		request_dispatch(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE:
-		request_eligible(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_DRAIN_NODE:
-		request_drain(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_TASK_READY:
-		request_task_ready(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB:
-		command.kind = COMMAND_STOP_JOB;
-		command.stop_job.job = message->stop_job->job;
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB:
-		request_scale(request);
-		return true;
-	default:
-		return false;
-	}
-	request_propose(request, &command, ANSWER_PLAIN);
-	return true;
+	struct command command = {.kind = COMMAND_STOP_JOB};
+	command.stop_job.job = request->message->stop_job->job;
+	request_propose(request, &command);
+}
+
+void plan_answer(const struct request *request, const struct registration *registration, struct slice warnings)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct error error = {0};
+	int code = plan_print(request->node, registration, warnings, &text, &error);
+	if (code != 0)
+		request_refuse(request, code, "%s", error.text);
+	else
+		respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
+void request_explain_job(const struct request *request)
+{
+	struct buffer text = BUFFER_EMPTY;
+	plan_explain(request->node, request->message->explain_job->job, &text);
+	respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
 }
 
 /* --- waiting for one ------------------------------------------------------------------------------------------------ */
@@ -162,7 +156,7 @@ void jobs_changed(struct node *node, const struct effect *effect)
 		answer_all(node, effect, 0);
 }
 
-void request_await_job(const struct request *request, uint64_t id, bool running)
+void await_job(const struct request *request, uint64_t id, bool running)
 {
 	struct node *node = request->node;
 	const struct job *job = machine_job(node->machine, id);
@@ -187,4 +181,9 @@ void request_await_job(const struct request *request, uint64_t id, bool running)
 		request_refuse(request, found, "the catalog cannot be read: %s", catalog_error(node->catalog));
 	buffer_finish(&state);
 	buffer_finish(&error);
+}
+
+void request_await_job(const struct request *request)
+{
+	await_job(request, request->message->await_job->job, request->message->await_job->running != 0);
 }

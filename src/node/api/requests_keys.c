@@ -1,4 +1,4 @@
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "base/memory.h"
 #include "node/api/key_page.h"
@@ -30,7 +30,7 @@ static bool value_fits(const struct request *request, size_t size)
 	return false;
 }
 
-static void request_put(const struct request *request)
+void request_put(const struct request *request)
 {
 	const Clusterd__Wire__Put *body = request->message->put;
 	struct command command = {.kind = COMMAND_PUT};
@@ -40,10 +40,10 @@ static void request_put(const struct request *request)
 	command.put.value = request->payload.data != NULL ? request->payload : SLICE("");
 	command.put.lease = body->lease;
 	command.put.condition = (struct command_condition){body->conditional != 0, body->version};
-	request_propose(request, &command, ANSWER_WRITTEN);
+	request_propose(request, &command);
 }
 
-static void request_delete(const struct request *request)
+void request_delete_key(const struct request *request)
 {
 	const Clusterd__Wire__DeleteKey *body = request->message->delete_key;
 	struct command command = {.kind = COMMAND_DELETE_KEY};
@@ -51,7 +51,7 @@ static void request_delete(const struct request *request)
 		return;
 	command.delete_key.key = slice_of(body->key);
 	command.delete_key.condition = (struct command_condition){body->conditional != 0, body->version};
-	request_propose(request, &command, ANSWER_WRITTEN);
+	request_propose(request, &command);
 }
 
 /* --- transactions -------------------------------------------------------------------------------------------------- */
@@ -104,7 +104,7 @@ static bool comparisons_fit(const struct request *request)
 	return true;
 }
 
-static void request_transact(const struct request *request)
+void request_transact(const struct request *request)
 {
 	const Clusterd__Wire__Transact *body = request->message->transact;
 	struct command command = {.kind = COMMAND_TRANSACT};
@@ -123,7 +123,7 @@ static void request_transact(const struct request *request)
 	command.transact.write_count = body->n_writes;
 	command.transact.otherwise = otherwise;
 	command.transact.otherwise_count = body->n_otherwise;
-	request_propose(request, &command, ANSWER_WRITTEN);
+	request_propose(request, &command);
 	mem_free(comparisons);
 	mem_free(writes);
 	mem_free(otherwise);
@@ -157,7 +157,7 @@ static void respond_keys(const struct request *request, Clusterd__Wire__Key **ke
 	respond(request, &response, payload);
 }
 
-static void request_get(const struct request *request)
+void request_get(const struct request *request)
 {
 	char *name = request->message->get->key;
 	struct catalog_key key;
@@ -196,7 +196,7 @@ static int list_key(void *context, const struct catalog_key *key)
 	return 0;
 }
 
-static void request_list(const struct request *request)
+void request_list_keys(const struct request *request)
 {
 	const Clusterd__Wire__ListKeys *body = request->message->list_keys;
 	struct listing listing = {.limit = KEY_PAGE_COUNT, .keys_only = body->keys_only != 0};
@@ -209,66 +209,6 @@ static void request_list(const struct request *request)
 		respond_keys(request, listing.page.keys, listing.page.count, listing.truncated,
 		             buffer_slice(&listing.page.values));
 	key_page_finish(&listing.page);
-}
-
-/* --- the door ------------------------------------------------------------------------------------------------------ */
-
-enum answer_form request_keys_form(const Clusterd__Wire__Request *message)
-{
-	switch (message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_PUT:
-	case CLUSTERD__WIRE__REQUEST__BODY_DELETE_KEY:
-	case CLUSTERD__WIRE__REQUEST__BODY_TRANSACT:
-	case CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LEASE:
-		return ANSWER_WRITTEN;
-	case CLUSTERD__WIRE__REQUEST__BODY_GRANT_LEASE:
-		return ANSWER_LEASE;
-	default:
-		return ANSWER_PLAIN;
-	}
-}
-
-bool request_keys_change(const struct request *request)
-{
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_PUT:
-		request_put(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_DELETE_KEY:
-		request_delete(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_TRANSACT:
-		request_transact(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_GRANT_LEASE:
-		request_grant_lease(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LEASE:
-		request_revoke_lease(request);
-		return true;
-	default:
-		return false;
-	}
-}
-
-bool request_keys_read(const struct request *request)
-{
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_GET:
-		request_get(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_LIST_KEYS:
-		request_list(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_WATCH_KEYS:
-		request_watch_keys(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_LEASE:
-		request_keep_lease(request);
-		return true;
-	default:
-		return false;
-	}
 }
 
 void respond_keys_answer(struct node *node, const struct waiter *waiter, const struct answer *answer)

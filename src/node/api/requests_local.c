@@ -1,7 +1,8 @@
-#include "node/cluster/cluster.h"
 #include "node/api/forward.h"
+#include "node/api/handlers.h"
 
 #include "coordinator/state/jobs.h"
+#include "wire/request.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,38 +28,24 @@ static bool is_there(const struct request *request, uint64_t id)
 	return true;
 }
 
-static uint64_t node_of(const Clusterd__Wire__Request *message)
+void request_to_named_node(const struct request *request)
 {
-	switch (message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT:
-		return message->read_output->node;
-	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
-		return message->begin_exec->node;
-	case CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC:
-		return message->continue_exec->node;
-	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM:
-		return message->keep_program->node;
-	case CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM:
-		return message->read_program->node;
-	default:
-		return 0; /* the one that is asked */
-	}
+	uint64_t id = request_named_node(request->message);
+	if (id == 0 || id == request->node->id)
+		request_serve(request);
+	else if ((request->connection & NODE_PEER_CONNECTION) != 0)
+		request_refuse(request, ERR_CONFLICT, "this node is another one than the one that is meant");
+	else if (is_there(request, id))
+		forward_to(request, id);
 }
 
 void request_local(const struct request *request)
 {
-	uint64_t id = node_of(request->message);
 	struct node *node = request->node;
-	if (id != 0 && id != node->id && (request->connection & NODE_PEER_CONNECTION) != 0)
-		request_refuse(request, ERR_CONFLICT, "this node is another one than the one that is meant");
-	else if (id != 0 && id != node->id && is_there(request, id))
-		forward_to(request, id);
-	else if (id != 0 && id != node->id)
-		return;
-	else if (node->host->local == NULL)
+	if (node->host->clients.local == NULL)
 		request_refuse(request, ERR_UNSUPPORTED, "this node runs no tasks");
 	else
-		node->host->local(node->context, request->connection, request->stream, request->message, request->payload);
+		node->host->clients.local(node->context, request->connection, request->stream, request->message, request->payload);
 }
 
 /* --- what the host wants to know ----------------------------------------------------------------------------------- */

@@ -1,5 +1,4 @@
-#include "node/cluster/cluster.h"
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "base/memory.h"
 #include "wire/request.h"
@@ -8,7 +7,7 @@
 
 /* Requests that only read. */
 
-static void request_query(const struct request *request)
+void request_query(const struct request *request)
 {
 	const Clusterd__Wire__Query *body = request->message->query;
 	struct node_query query = {
@@ -20,10 +19,10 @@ static void request_query(const struct request *request)
 	};
 	node_settle(request->node);
 	if (!request->node->failed)
-		request->node->host->query(request->node->context, request->connection, request->stream, &query);
+		request->node->host->clients.query(request->node->context, request->connection, request->stream, &query);
 }
 
-static void request_save_snapshot(const struct request *request)
+void request_save_snapshot(const struct request *request)
 {
 	if ((request->connection & NODE_PEER_CONNECTION) != 0) {
 		request_refuse(request, ERR_UNSUPPORTED,
@@ -32,10 +31,17 @@ static void request_save_snapshot(const struct request *request)
 	}
 	node_settle(request->node);
 	if (!request->node->failed)
-		request->node->host->save_snapshot(request->node->context, request->connection, request->stream);
+		request->node->host->clients.save_snapshot(request->node->context, request->connection, request->stream);
 }
 
-static void request_status(const struct request *request)
+void request_wait_instance(const struct request *request)
+{
+	node_settle(request->node);
+	if (!request->node->failed)
+		request_await(request, request->message->wait->instance, AWAITED_SETTLED);
+}
+
+void request_status(const struct request *request)
 {
 	struct node *node = request->node;
 	if (request->message->status->wait_ready && (!node_ready(node) || cluster_awaits_vote(node))) {
@@ -67,7 +73,7 @@ static void watch(const struct request *request, uint64_t id, uint64_t after)
 	waiters_add(node->waiters, &waiter);
 }
 
-static void request_watch(const struct request *request)
+void request_watch(const struct request *request)
 {
 	watch(request, request->message->watch->instance, request->message->watch->after);
 }
@@ -89,14 +95,14 @@ void requests_look_again(struct node *node)
 		if (all[i].kind == WAIT_FINISHED)
 			request_await(&request, all[i].first, (enum awaited_form)all[i].more);
 		else if (all[i].kind == WAIT_JOB)
-			request_await_job(&request, all[i].first, all[i].second != 0);
+			await_job(&request, all[i].first, all[i].second != 0);
 		else
 			watch(&request, all[i].first, all[i].more);
 	}
 	mem_free(all);
 }
 
-static void request_inspect(const struct request *request)
+void request_inspect(const struct request *request)
 {
 	struct node *node = request->node;
 	const Clusterd__Wire__Inspect *body = request->message->inspect;
@@ -134,7 +140,7 @@ void request_read(const struct request *request)
 	uint64_t session = request->message->session;
 	if (request->node->failed)
 		return;
-	if (request_changes_something(request->message)) {
+	if (request_type_of(request->message)->kind == REQUEST_WRITE) {
 		request_of_unknown_session(request);
 		return;
 	}
@@ -144,36 +150,5 @@ void request_read(const struct request *request)
 			return;
 		session_touch(request->node, session, request->connection);
 	}
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB:
-		request_await_job(request, request->message->await_job->job, request->message->await_job->running != 0);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_SESSION:
-		request_keep_session(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_WAIT:
-		node_settle(request->node);
-		if (!request->node->failed)
-			request_await(request, request->message->wait->instance, AWAITED_SETTLED);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_QUERY:
-		request_query(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_STATUS:
-		request_status(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_WATCH:
-		request_watch(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_SAVE_SNAPSHOT:
-		request_save_snapshot(request);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_INSPECT:
-		request_inspect(request);
-		break;
-	default:
-		if (!request_keys_read(request) && !request_topics_read(request) && !request_catalog_read(request))
-			request_refuse(request, ERR_UNSUPPORTED, "this node does not know this request");
-		break;
-	}
+	request_handler_of(request->message)->handle(request);
 }

@@ -1,4 +1,5 @@
-#include "node/api/request.h"
+#include "node/api/consistency.h"
+#include "node/api/handlers.h"
 
 #include "wire/secret.h"
 
@@ -33,7 +34,7 @@ void request_open_session(const struct request *request)
 	struct node *node = request->node;
 	uint64_t ttl = request->message->open_session->ttl_ms;
 	struct slice secret = shown_secret(request);
-	struct command command = {.kind = COMMAND_OPEN_SESSION, .sequence = node->next_nonce};
+	struct command command = {.kind = COMMAND_OPEN_SESSION, .sequence = node->api->next_nonce};
 	char proof[SECRET_TOKEN_SIZE];
 	if (ttl != 0 && (ttl < SESSION_TTL_MIN || ttl > SESSION_TTL_MAX)) {
 		request_refuse(request, ERR_LIMIT, "a session lives for %d ms to %d ms, not %" PRIu64, SESSION_TTL_MIN,
@@ -50,7 +51,7 @@ void request_open_session(const struct request *request)
 		command.open_session.proof = (struct slice){proof, SESSION_PROOF_SIZE};
 	}
 	command.open_session.ttl = (msec)ttl;
-	node->next_nonce++;
+	node->api->next_nonce++;
 	request_wait(request, WAIT_ANSWER, 0, command.sequence, 0);
 	node_propose(node, &command, true);
 }
@@ -60,7 +61,7 @@ void request_close_session(const struct request *request)
 	struct command command = {.kind = COMMAND_CLOSE_SESSION};
 	command.close_session.sessions = &request->message->session;
 	command.close_session.count = 1;
-	request_propose(request, &command, ANSWER_PLAIN);
+	request_propose(request, &command);
 }
 
 static uint64_t time_to_live(const struct node *node, uint64_t session)
@@ -78,6 +79,16 @@ void respond_opened(struct node *node, uint64_t connection, uint32_t stream, uin
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_OPENED;
 	response.opened = &opened;
 	node_respond(node, connection, stream, &response, SLICE(""));
+}
+
+void request_keep_session_arrived(const struct request *request)
+{
+	if (!request_shows_secret(request))
+		return;
+	/* It is heard of now, however long the answer takes. */
+	if (machine_session_proof(request->node->machine, request->message->session) != NULL)
+		session_touch(request->node, request->message->session, request->connection);
+	consistency_read(request);
 }
 
 /* It was heard of when the request came; all that is left is to say so. */

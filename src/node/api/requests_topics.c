@@ -1,4 +1,4 @@
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -87,7 +87,7 @@ static bool parts_fit(const struct request *request)
 	return false;
 }
 
-static void request_publish(const struct request *request)
+void request_publish(const struct request *request)
 {
 	const Clusterd__Wire__Publish *body = request->message->publish;
 	struct command command = {.kind = COMMAND_PUBLISH};
@@ -101,12 +101,12 @@ static void request_publish(const struct request *request)
 		command.publish.part = body->part;
 		command.publish.address = slice_of(body->address);
 		command.publish.allocation = body->allocation;
-		request_propose(request, &command, ANSWER_PUBLISHED);
+		request_propose(request, &command);
 	}
 	buffer_finish(&schema);
 }
 
-static void request_subscribe(const struct request *request)
+void request_subscribe(const struct request *request)
 {
 	const Clusterd__Wire__Subscribe *body = request->message->subscribe;
 	struct command command = {.kind = COMMAND_SUBSCRIBE};
@@ -116,9 +116,23 @@ static void request_subscribe(const struct request *request)
 		topic_split(slice_of(body->topic), &command.subscribe.topic, &command.subscribe.all, &command.subscribe.part);
 		command.subscribe.kind = (enum topic_kind)body->kind;
 		command.subscribe.schema = buffer_slice(&schema);
-		request_propose(request, &command, ANSWER_SUBSCRIBED);
+		request_propose(request, &command);
 	}
 	buffer_finish(&schema);
+}
+
+void request_unpublish(const struct request *request)
+{
+	struct command command = {.kind = COMMAND_UNPUBLISH};
+	command.unpublish.publication = request->message->unpublish->publication;
+	request_propose(request, &command);
+}
+
+void request_unsubscribe(const struct request *request)
+{
+	struct command command = {.kind = COMMAND_UNSUBSCRIBE};
+	command.unsubscribe.subscription = request->message->unsubscribe->subscription;
+	request_propose(request, &command);
 }
 
 /* --- a topic as a message ------------------------------------------------------------------------------------------ */
@@ -222,6 +236,8 @@ static void catalog_message_init(struct topic_message *message, struct node *nod
 bool request_catalog_topic(const struct request *request)
 {
 	struct topic_message message;
+	if (request->node->agent)
+		return false;
 	if (request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_LOOKUP_TOPIC &&
 	    strcmp(request->message->lookup_topic->topic, CATALOG_TOPIC) == 0) {
 		catalog_message_init(&message, request->node);
@@ -318,11 +334,11 @@ static void begin(const struct request *request, enum wait_kind kind, const char
 		.until = MSEC_NEVER,
 	};
 	if (request->message->timeout_ms != 0)
-		waiter.until = node->host->now(node->context) + request->message->timeout_ms;
+		waiter.until = node->host->clock.now(node->context) + request->message->timeout_ms;
 	topics_go_on(node, &waiter, false);
 }
 
-static void request_lookup(const struct request *request)
+void request_lookup_topic(const struct request *request)
 {
 	const Clusterd__Wire__LookupTopic *body = request->message->lookup_topic;
 	struct slice name;
@@ -340,7 +356,7 @@ static void request_lookup(const struct request *request)
 		request_refuse(request, ERR_NOT_FOUND, "nobody publishes part %u of topic \"%.*s\"", part, SLICE_ARGS(name));
 }
 
-static void request_watch(const struct request *request)
+void request_watch_topic(const struct request *request)
 {
 	const Clusterd__Wire__WatchTopic *body = request->message->watch_topic;
 	if (text_fits(request, "a topic's name", body->topic, TOPIC_NAME_MAX))
@@ -349,13 +365,14 @@ static void request_watch(const struct request *request)
 
 void topics_changed(struct node *node, const struct effect *effect)
 {
+	struct api *api = node->api;
 	struct slice name = text_slice(effect->key);
 	struct waiter waiter;
 	uint64_t hash = hash_of(name);
 	while (waiters_take(node->waiters, WAIT_TOPIC, hash, name.size, &waiter) ||
 	       waiters_take(node->waiters, WAIT_LOOKUP, hash, name.size, &waiter)) {
-		mem_grow(node->woken, node->woken_capacity, node->woken_count + 1);
-		node->woken[node->woken_count++] = waiter;
+		mem_grow(api->woken, api->woken_capacity, api->woken_count + 1);
+		api->woken[api->woken_count++] = waiter;
 	}
 }
 
@@ -363,59 +380,6 @@ void topics_sweep(struct node *node)
 {
 	if (node->leader && node->ready && machine_owned_left(node->machine))
 		node_propose(node, &(struct command){.kind = COMMAND_SWEEP}, true);
-}
-
-/* --- the door ------------------------------------------------------------------------------------------------------ */
-
-enum answer_form request_topics_form(const Clusterd__Wire__Request *message)
-{
-	switch (message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_PUBLISH:
-		return ANSWER_PUBLISHED;
-	case CLUSTERD__WIRE__REQUEST__BODY_SUBSCRIBE:
-		return ANSWER_SUBSCRIBED;
-	default:
-		return ANSWER_PLAIN;
-	}
-}
-
-bool request_topics_change(const struct request *request)
-{
-	struct command command = {0};
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_PUBLISH:
-		request_publish(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_SUBSCRIBE:
-		request_subscribe(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_UNPUBLISH:
-		command.kind = COMMAND_UNPUBLISH;
-		command.unpublish.publication = request->message->unpublish->publication;
-		request_propose(request, &command, ANSWER_PLAIN);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_UNSUBSCRIBE:
-		command.kind = COMMAND_UNSUBSCRIBE;
-		command.unsubscribe.subscription = request->message->unsubscribe->subscription;
-		request_propose(request, &command, ANSWER_PLAIN);
-		return true;
-	default:
-		return false;
-	}
-}
-
-bool request_topics_read(const struct request *request)
-{
-	switch (request->message->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_LOOKUP_TOPIC:
-		request_lookup(request);
-		return true;
-	case CLUSTERD__WIRE__REQUEST__BODY_WATCH_TOPIC:
-		request_watch(request);
-		return true;
-	default:
-		return false;
-	}
 }
 
 /* The topic as it is by now: it may be gone already. */

@@ -1,4 +1,4 @@
-#include "node/api/request.h"
+#include "node/api/handlers.h"
 
 #include "base/memory.h"
 #include "node/api/key_page.h"
@@ -95,7 +95,7 @@ static void refuse_compacted(struct node *node, const struct waiter *waiter)
 
 static size_t may_look_at(const struct node *node)
 {
-	size_t before = node->changes_looked_at;
+	size_t before = node->api->changes_looked_at;
 	return before + LOOKED_AT_ANYWAY < LOOKED_AT_IN_TURN ? LOOKED_AT_IN_TURN - before : LOOKED_AT_ANYWAY;
 }
 
@@ -111,7 +111,7 @@ static void go_on(struct node *node, struct waiter *take_waiter)
 	int code = machine_changes_from(node->machine, take_waiter->more, &seq);
 	if (code == 1)
 		code = catalog_changes(node->catalog, seq, look_at, &changes);
-	node->changes_looked_at += changes.looked_at;
+	node->api->changes_looked_at += changes.looked_at;
 	uint64_t next = changes.more ? changes.version + 1 : machine_applied_index(node->machine) + 1;
 	if (code == ERR_COMPACTED) {
 		refuse_compacted(node, take_waiter);
@@ -149,7 +149,7 @@ void request_watch_keys(const struct request *request)
 		.until = MSEC_NEVER,
 	};
 	if (request->message->timeout_ms != 0)
-		waiter.until = node->host->now(node->context) + request->message->timeout_ms;
+		waiter.until = node->host->clock.now(node->context) + request->message->timeout_ms;
 	go_on(node, &waiter);
 }
 
@@ -163,12 +163,13 @@ static bool is_of_topics(const struct waiter *waiter)
 /* They have seen everything before this change, the first one of theirs. */
 static void wake(struct node *node, enum wait_kind kind, uint64_t hash, uint64_t size, uint64_t version)
 {
+	struct api *api = node->api;
 	struct waiter waiter;
 	while (waiters_take(node->waiters, kind, hash, size, &waiter)) {
 		if (waiter.more < version)
 			waiter.more = version;
-		mem_grow(node->woken, node->woken_capacity, node->woken_count + 1);
-		node->woken[node->woken_count++] = waiter;
+		mem_grow(api->woken, api->woken_capacity, api->woken_count + 1);
+		api->woken[api->woken_count++] = waiter;
 	}
 }
 
@@ -189,26 +190,28 @@ void watches_changed(struct node *node, const struct effect *effect)
 
 void watches_changed_all(struct node *node)
 {
+	struct api *api = node->api;
 	struct waiter waiter;
 	while (waiters_take_any(node->waiters, WAIT_KEY, &waiter) || waiters_take_any(node->waiters, WAIT_PREFIX, &waiter) ||
 	       waiters_take_any(node->waiters, WAIT_TOPIC, &waiter) || waiters_take_any(node->waiters, WAIT_LOOKUP, &waiter)) {
-		mem_grow(node->woken, node->woken_capacity, node->woken_count + 1);
-		node->woken[node->woken_count++] = waiter;
+		mem_grow(api->woken, api->woken_capacity, api->woken_count + 1);
+		api->woken[api->woken_count++] = waiter;
 	}
-	node->catalog_told = 0; /* who watches the catalog looks again */
+	api->catalog_told = 0; /* who watches the catalog looks again */
 	watches_answer(node);
 }
 
 void watches_answer(struct node *node)
 {
+	struct api *api = node->api;
 	/* Those that find nothing wait again, which leaves `woken` alone. */
-	for (size_t i = 0; i < node->woken_count; i++) {
-		if (is_of_topics(&node->woken[i]))
-			topics_go_on(node, &node->woken[i], false);
+	for (size_t i = 0; i < api->woken_count; i++) {
+		if (is_of_topics(&api->woken[i]))
+			topics_go_on(node, &api->woken[i], false);
 		else
-			go_on(node, &node->woken[i]);
+			go_on(node, &api->woken[i]);
 	}
-	node->woken_count = 0;
+	api->woken_count = 0;
 }
 
 /* Who waits is answered before it gives up: nothing has come up to now. So it can tell a quiet key from a node that is gone. */
@@ -216,7 +219,7 @@ void watches_turn(struct node *node, msec now)
 {
 	struct waiter late[LATE_AT_ONCE];
 	size_t count = waiters_take_late(node->waiters, now, late, LATE_AT_ONCE);
-	node->changes_looked_at = 0;
+	node->api->changes_looked_at = 0;
 	for (size_t i = 0; i < count; i++) {
 		struct changes none = {0};
 		if (late[i].kind == WAIT_CATALOG) {

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include "wire/frame.h"
 
@@ -8,7 +8,7 @@
 
 static void send(struct node *node, uint64_t member, int frame_type, const ProtobufCMessage *message, struct slice payload)
 {
-	node->host->peer_send(node->context, member, frame_type, 0, message, &payload, payload.size != 0 ? 1 : 0);
+	node->host->peers.send(node->context, member, frame_type, 0, message, &payload, payload.size != 0 ? 1 : 0);
 }
 
 /* --- of the leader -------------------------------------------------------------------------------------------------- */
@@ -216,7 +216,7 @@ static void take_result(struct node *node, uint64_t member, const Clusterd__Wire
 static void take_order(struct node *node, uint64_t member, const Clusterd__Wire__Assignment *message, struct slice payload)
 {
 	struct text *args;
-	if (member != node->runner.leader)
+	if (member != node->calls->runner.leader)
 		return;
 	args = text_create(payload);
 	runner_order(node, &(struct call_order){

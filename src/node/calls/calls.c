@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -27,7 +27,7 @@ static struct unrecorded *unrecorded_find(const struct node *node, uint64_t inst
 {
 	struct unrecorded *unrecorded;
 	uint64_t key[2] = {instance, ref};
-	HASH_FIND(hh, node->unrecorded, key, sizeof key, unrecorded);
+	HASH_FIND(hh, node->calls->unrecorded, key, sizeof key, unrecorded);
 	return unrecorded;
 }
 
@@ -38,7 +38,7 @@ static void unrecorded_add(struct node *node, struct call_id call)
 		unrecorded = mem_zero(sizeof *unrecorded);
 		unrecorded->key[0] = call.instance;
 		unrecorded->key[1] = call.ref;
-		HASH_ADD(hh, node->unrecorded, key, sizeof unrecorded->key, unrecorded);
+		HASH_ADD(hh, node->calls->unrecorded, key, sizeof unrecorded->key, unrecorded);
 	}
 	if (call.attempt > unrecorded->attempt)
 		unrecorded->attempt = call.attempt;
@@ -46,36 +46,37 @@ static void unrecorded_add(struct node *node, struct call_id call)
 
 static void unrecorded_remove(struct node *node, struct unrecorded *unrecorded)
 {
-	HASH_DELETE(hh, node->unrecorded, unrecorded);
+	HASH_DELETE(hh, node->calls->unrecorded, unrecorded);
 	mem_free(unrecorded);
 }
 
 void node_calls_finish(struct node *node)
 {
+	struct calls *calls = node->calls;
 	struct report *report;
 	struct report *next_report;
-	HASH_ITER(hh, node->reports, report, next_report) {
-		HASH_DELETE(hh, node->reports, report);
+	HASH_ITER(hh, calls->reports, report, next_report) {
+		HASH_DELETE(hh, calls->reports, report);
 		mem_free(report);
 	}
-	while (node->unrecorded != NULL)
-		unrecorded_remove(node, node->unrecorded);
-	node->assigned_count = 0;
+	while (calls->unrecorded != NULL)
+		unrecorded_remove(node, calls->unrecorded);
+	calls->assigned_count = 0;
 }
 
 void node_calls_lead(struct node *node)
 {
-	node->scanning = true;
-	node->scan_after = 0;
+	node->calls->scanning = true;
+	node->calls->scan_after = 0;
 	sites_lead(node);
 }
 
 void node_calls_unlead(struct node *node)
 {
 	sites_unlead(node);
-	sequencer_clear(node->sequencer);
+	sequencer_clear(node->calls->sequencer);
 	node_calls_finish(node);
-	node->scanning = false;
+	node->calls->scanning = false;
 }
 
 static void add_failure(struct node *node, struct call_id call, enum failure_cause cause, bool final, const char *format, ...)
@@ -121,7 +122,7 @@ void node_calls_offer(struct node *node, const struct call *call)
 	}
 	if (call->process->settings.pool_count > 0)
 		sites_need_pool(node, call->process);
-	dispatch_ready(node->dispatch, node->host->now(node->context), id, call->process, sites_before(node, call));
+	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, sites_before(node, call));
 }
 
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
@@ -133,13 +134,14 @@ void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 
 void node_calls_failing(struct node *node, uint64_t instance)
 {
+	struct calls *calls = node->calls;
 	const struct running *running = machine_find(node->machine, instance);
 	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next) {
 		const struct job *job = machine_job_of(node->machine, call);
 		struct call_id id = {instance, call->ref, 0};
-		if (call->state == CALL_RUNNING && dispatch_knows(node->dispatch, instance, call->ref, &id.attempt) &&
-		    dispatch_where(node->dispatch, id) == NULL) {
-			dispatch_withdraw(node->dispatch, instance, call->ref);
+		if (call->state == CALL_RUNNING && dispatch_knows(calls->dispatch, instance, call->ref, &id.attempt) &&
+		    dispatch_where(calls->dispatch, id) == NULL) {
+			dispatch_withdraw(calls->dispatch, instance, call->ref);
 			give_up(node, id);
 			continue;
 		}
@@ -154,20 +156,21 @@ void node_calls_failing(struct node *node, uint64_t instance)
 /* A new leader looks at all open instances, some in each turn. */
 void node_calls_scan(struct node *node)
 {
+	struct calls *calls = node->calls;
 	uint64_t ids[SCAN_AT_ONCE];
 	struct error error = {0};
-	if (!node->scanning || !node->ready)
+	if (!calls->scanning || !node->ready)
 		return;
-	int count = catalog_instances_open(node->catalog, node->scan_after, ids, SCAN_AT_ONCE);
+	int count = catalog_instances_open(node->catalog, calls->scan_after, ids, SCAN_AT_ONCE);
 	if (count < 0) {
 		error_set(&error, count, "the catalog cannot be read: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 		return;
 	}
-	long long until = node->host->now_us(node->context) + SCAN_STRETCH_US;
+	long long until = node->host->clock.now_us(node->context) + SCAN_STRETCH_US;
 	int at = 0;
 	/* Those that have run for long take long to load; meanwhile nobody would hear of this leader. */
-	for (; at < count && (at == 0 || node->host->now_us(node->context) < until); at++) {
+	for (; at < count && (at == 0 || node->host->clock.now_us(node->context) < until); at++) {
 		struct running *running;
 		if (machine_load(node->machine, ids[at], &running, &error) != 0) {
 			node_fail(node, &error);
@@ -183,25 +186,26 @@ void node_calls_scan(struct node *node)
 		}
 		if (running != NULL && running->failing)
 			node_calls_failing(node, ids[at]);
-		node->scan_after = ids[at];
+		calls->scan_after = ids[at];
 	}
-	node->scanning = count == SCAN_AT_ONCE || at < count;
+	calls->scanning = count == SCAN_AT_ONCE || at < count;
 	machine_trim(node->machine);
 }
 
 void node_calls_note(struct node *node, struct site *site, struct call_id call)
 {
+	struct calls *calls = node->calls;
 	mem_grow(site->assigned, site->assigned_capacity, site->assigned_count + 1);
-	if (node->assigned_count == 0)
-		node->assigned_since = node->host->now(node->context);
+	if (calls->assigned_count == 0)
+		calls->assigned_since = node->host->clock.now(node->context);
 	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt};
-	node->assigned_count++;
+	calls->assigned_count++;
 	unrecorded_add(node, call);
 }
 
 void node_calls_recorded(struct node *node, const struct command *command)
 {
-	for (size_t i = 0; i < command->assigned.count && node->unrecorded != NULL; i++) {
+	for (size_t i = 0; i < command->assigned.count && node->calls->unrecorded != NULL; i++) {
 		const struct command_assignment *assigned = &command->assigned.calls[i];
 		struct unrecorded *latest = unrecorded_find(node, assigned->instance, assigned->ref);
 		if (latest != NULL && latest->attempt == assigned->attempt)
@@ -235,20 +239,22 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 
 void node_calls_pump(struct node *node)
 {
+	struct calls *calls = node->calls;
 	struct assignment assignment;
-	if (!node->ready || !node->sites.settled)
+	if (!node->ready || !calls->sites.settled)
 		return;
-	while (node->assigned_count < ASSIGNED_AT_ONCE &&
-	       dispatch_next(node->dispatch, node->host->now(node->context), &assignment))
+	while (calls->assigned_count < ASSIGNED_AT_ONCE &&
+	       dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment))
 		hand_out(node, &assignment);
 }
 
 void node_calls_propose_assigned(struct node *node)
 {
+	struct calls *calls = node->calls;
 	struct site *site;
-	if (node->assigned_count == 0)
+	if (calls->assigned_count == 0)
 		return;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	TAILQ_FOREACH(site, &calls->sites.all, link) {
 		for (size_t i = 0; i < site->assigned_count; i += ASSIGNED_AT_ONCE) {
 			struct command command = {.kind = COMMAND_ASSIGNED};
 			size_t left = site->assigned_count - i;
@@ -259,7 +265,7 @@ void node_calls_propose_assigned(struct node *node)
 		}
 		site->assigned_count = 0;
 	}
-	node->assigned_count = 0;
+	calls->assigned_count = 0;
 }
 
 /* --- what comes back ----------------------------------------------------------------------------------------------- */
@@ -279,7 +285,7 @@ static void add_failure(struct node *node, struct call_id call, enum failure_cau
 		.cause = (uint8_t)cause,
 		.value = text_create(slice_of(text.text)),
 	};
-	sequencer_add(node->sequencer, call.instance, &returned);
+	sequencer_add(node->calls->sequencer, call.instance, &returned);
 }
 
 /* Why metadata cannot be taken; NULL: it can. */
@@ -332,7 +338,7 @@ static void take_output(struct node *node, const struct call *call, struct call_
 		.value = same ? text_hold(value) : text_create(buffer_slice(accepted)),
 		.metadata = text_hold(metadata),
 	};
-	sequencer_add(node->sequencer, id.instance, &returned);
+	sequencer_add(node->calls->sequencer, id.instance, &returned);
 }
 
 /* A message of a failure: plain UTF-8 of a bounded size. */
@@ -353,7 +359,7 @@ static struct report *report_find(const struct node *node, struct call_id call)
 {
 	struct report *report;
 	struct call_id key = call_key(call);
-	HASH_FIND(hh, node->reports, &key, sizeof key, report);
+	HASH_FIND(hh, node->calls->reports, &key, sizeof key, report);
 	return report;
 }
 
@@ -377,21 +383,22 @@ static bool report_add(struct node *node, uint64_t member, struct call_id call)
 	report = mem_zero(sizeof *report);
 	report->call = call_key(call);
 	report->member = member;
-	HASH_ADD(hh, node->reports, call, sizeof report->call, report);
+	HASH_ADD(hh, node->calls->reports, call, sizeof report->call, report);
 	return true;
 }
 
 /* A failure counts from where the attempt is: its worker may have taken it elsewhere. */
 static bool comes_from_elsewhere(const struct node *node, uint64_t member, struct call_id call)
 {
-	const struct place *place = dispatch_where(node->dispatch, call);
+	const struct place *place = dispatch_where(node->calls->dispatch, call);
 	return place != NULL && ((const struct spot *)dispatch_place_context(place))->site->member != member;
 }
 
 void node_calls_result(struct node *node, uint64_t member, const struct call_result *result)
 {
+	struct calls *calls = node->calls;
 	struct call_id id = result->call;
-	if (!node->sites.leading)
+	if (!calls->sites.leading)
 		return; /* it is told again to who leads */
 	sites_take_run(node, member, id);
 	if (result->refused) {
@@ -404,13 +411,13 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 	if (call == NULL || (result->failed && comes_from_elsewhere(node, member, id))) {
 		node->counts.results_ignored++;
 		if (call == NULL)
-			dispatch_close(node->dispatch, id);
+			dispatch_close(calls->dispatch, id);
 		give_back(node, member, id);
 		return;
 	}
 	if (member != node->id && !report_add(node, member, id))
 		return;
-	dispatch_reported(node->dispatch, id, result->failed);
+	dispatch_reported(calls->dispatch, id, result->failed);
 	if (!result->failed) {
 		take_output(node, call, id, result->value, result->metadata);
 		return;
@@ -423,12 +430,12 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.cause = CAUSE_ERROR,
 		.value = message_text(text_slice(result->value)),
 	};
-	sequencer_add(node->sequencer, id.instance, &returned);
+	sequencer_add(calls->sequencer, id.instance, &returned);
 }
 
 void node_calls_heartbeat(struct node *node, struct call_id call)
 {
-	dispatch_heartbeat(node->dispatch, node->host->now(node->context), call);
+	dispatch_heartbeat(node->calls->dispatch, node->host->clock.now(node->context), call);
 }
 
 static void propose_results(struct node *node, uint64_t instance, const struct returned *returned, uint32_t count)
@@ -469,7 +476,7 @@ void node_calls_propose_results(struct node *node)
 	uint64_t instance;
 	struct returned *returned;
 	uint32_t count;
-	while (sequencer_next(node->sequencer, &instance, &returned, &count)) {
+	while (sequencer_next(node->calls->sequencer, &instance, &returned, &count)) {
 		while (count > 0) {
 			uint32_t share = command_share(returned, count);
 			propose_results(node, instance, returned, share);
@@ -481,12 +488,13 @@ void node_calls_propose_results(struct node *node)
 
 void node_calls_closed(struct node *node, struct call_id call)
 {
-	struct report *report = node->reports != NULL ? report_find(node, call) : NULL;
-	dispatch_close(node->dispatch, call);
+	struct calls *calls = node->calls;
+	struct report *report = calls->reports != NULL ? report_find(node, call) : NULL;
+	dispatch_close(calls->dispatch, call);
 	sites_forget(node, call);
 	if (report != NULL) {
 		frames_send_taken(node, report->member, call);
-		HASH_DELETE(hh, node->reports, report);
+		HASH_DELETE(hh, calls->reports, report);
 		mem_free(report);
 	}
 	runner_close(node, call);
@@ -502,7 +510,7 @@ void node_calls_stop_at(struct node *node, const struct site *site, struct call_
 
 static void stop_call(struct node *node, struct call_id call)
 {
-	const struct place *place = dispatch_close(node->dispatch, call);
+	const struct place *place = dispatch_close(node->calls->dispatch, call);
 	if (place != NULL)
 		node_calls_stop_at(node, ((const struct spot *)dispatch_place_context(place))->site, call);
 }
@@ -520,12 +528,12 @@ void node_calls_expire(struct node *node)
 	struct call_id id;
 	enum expiry expiry;
 	const struct definition *process;
-	while (dispatch_expired(node->dispatch, node->host->now(node->context), &id, &expiry, &process)) {
+	while (dispatch_expired(node->calls->dispatch, node->host->clock.now(node->context), &id, &expiry, &process)) {
 		const struct call *call = machine_call(node->machine, id.instance, id.ref);
 		if (call == NULL)
 			continue;
 		if (expiry == EXPIRY_START) {
-			dispatch_close(node->dispatch, id);
+			dispatch_close(node->calls->dispatch, id);
 			if (id.attempt <= call->attempt)
 				id.attempt = attempt_after(call->attempt, raft_term(node->raft));
 			add_failure(node, id, CAUSE_TIMEOUT, false,

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include "base/memory.h"
 
@@ -57,7 +57,7 @@ void run_forget(struct runner *runner, struct run *run)
 
 void runner_init(struct node *node, uint32_t exec_slots, uint32_t pool_calls)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	TAILQ_INIT(&runner->waiting);
 	TAILQ_INIT(&runner->untold);
 	runner->exec_slots = exec_slots;
@@ -67,7 +67,7 @@ void runner_init(struct node *node, uint32_t exec_slots, uint32_t pool_calls)
 
 void runner_finish(struct node *node)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct run *run;
 	struct run *next;
 	HASH_ITER(hh, runner->runs, run, next)
@@ -81,7 +81,7 @@ void runner_finish(struct node *node)
 /* The call may be forgotten when this returns. */
 static void tell_result(struct node *node, const struct call_result *result)
 {
-	const struct runner *runner = &node->runner;
+	const struct runner *runner = &node->calls->runner;
 	if (runner->leader == node->id)
 		node_calls_result(node, node->id, result);
 	else if (runner->leader != 0)
@@ -90,7 +90,7 @@ static void tell_result(struct node *node, const struct call_result *result)
 
 static void tell_run(struct node *node, struct run *run)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	TAILQ_REMOVE(&runner->untold, run, untold_link);
 	run->told = true;
 	runner->told_bytes += kept_bytes(run);
@@ -106,7 +106,7 @@ static void tell_run(struct node *node, struct run *run)
 /* So many at once as can be on their way. */
 static void tell_results(struct node *node)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct run *run;
 	while (runner->leader != 0 && (run = TAILQ_FIRST(&runner->untold)) != NULL) {
 		bool room = runner->told_bytes == 0 || runner->told_bytes + kept_bytes(run) <= RESULTS_TOLD_MAX;
@@ -126,8 +126,8 @@ void run_done(struct node *node, struct run *run, bool failed, bool final, struc
 	run->final = final;
 	run->value = text_create(value);
 	run->metadata = metadata.size != 0 ? text_create(metadata) : NULL;
-	node->runner.kept_bytes += kept_bytes(run);
-	TAILQ_INSERT_TAIL(&node->runner.untold, run, untold_link);
+	node->calls->runner.kept_bytes += kept_bytes(run);
+	TAILQ_INSERT_TAIL(&node->calls->runner.untold, run, untold_link);
 	tell_results(node);
 }
 
@@ -138,7 +138,7 @@ static void refuse(struct node *node, struct call_id call)
 
 static void tell_report(struct node *node, struct node_report *report)
 {
-	const struct runner *runner = &node->runner;
+	const struct runner *runner = &node->calls->runner;
 	bool begins = !runner->draining && node->refusal == NULL;
 	report->term = runner->term;
 	report->survey = runner->survey;
@@ -197,7 +197,7 @@ static void part_add_run(struct report_parts *parts, struct run *run)
 
 static void part_add_worker(struct report_parts *parts, struct worker *worker)
 {
-	bool takes = worker->connection != 0 && !parts->node->runner.draining;
+	bool takes = worker->connection != 0 && !parts->node->calls->runner.draining;
 	part_add_place(parts, (struct place_report){
 		.place = worker->place,
 		.credit = takes ? worker->credit : 0,
@@ -210,7 +210,7 @@ static void part_add_worker(struct report_parts *parts, struct worker *worker)
 /* Workers before the calls that they have. */
 static void give_report(struct node *node, bool answer)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct report_parts parts = {.node = node, .report = {.answer = answer}};
 	for (size_t i = 0; i < runner->gone_count && !answer; i++)
 		part_add_place(&parts, (struct place_report){.place = runner->gone[i], .gone = true});
@@ -246,7 +246,7 @@ static void untell_results(struct runner *runner)
 
 static void tell(struct node *node)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	if (runner->leader == 0 || !(runner->answer_due || runner->changed || runner->lost))
 		return;
 	bool lost = runner->lost;
@@ -266,7 +266,7 @@ static void tell(struct node *node)
 
 void runner_survey(struct node *node, uint64_t leader, uint64_t term, uint64_t number)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	if (term < runner->term)
 		return;
 	if (number == 0) {
@@ -283,8 +283,8 @@ void runner_survey(struct node *node, uint64_t leader, uint64_t term, uint64_t n
 
 void runner_peer_up(struct node *node, uint64_t member)
 {
-	if (member == node->runner.leader)
-		node->runner.lost = true;
+	if (member == node->calls->runner.leader)
+		node->calls->runner.lost = true;
 }
 
 static const struct definition *definition_of(const struct node *node, struct slice name, uint32_t version)
@@ -299,20 +299,20 @@ static void begin_here(struct node *node, const struct call_order *order, const 
 		refuse(node, order->call);
 		return;
 	}
-	run_create(&node->runner, order->call, NULL);
-	node->host->call_start(node->context, order->call, definition, order->args);
+	run_create(&node->calls->runner, order->call, NULL);
+	node->host->calls.start(node->context, order->call, definition, order->args);
 }
 
 static void wait_for_definition(struct node *node, const struct call_order *order)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct run *run = run_create(runner, order->call, NULL);
 	run->state = RUN_WAITS;
 	run->process = mem_zero(order->process.size + 1);
 	memcpy(run->process, order->process.data, order->process.size);
 	run->version = order->version;
 	run->args = text_hold(order->args);
-	run->until = node->host->now(node->context) + (node->agent ? SUPPLY_WAIT_MS : DEFINITION_WAIT_MS);
+	run->until = node->host->clock.now(node->context) + (node->agent ? SUPPLY_WAIT_MS : DEFINITION_WAIT_MS);
 	TAILQ_INSERT_TAIL(&runner->waiting, run, link);
 	if (definition_of(node, order->process, order->version) == NULL)
 		supply_want(node);
@@ -320,7 +320,7 @@ static void wait_for_definition(struct node *node, const struct call_order *orde
 
 void runner_order(struct node *node, const struct call_order *order)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	if (order->term < runner->term || run_find(runner, order->call) != NULL)
 		return; /* of a leader that is none any more (PROTOCOL, 16), or said twice */
 	if (runner->draining || HASH_COUNT(runner->runs) >= RUNS_MAX) {
@@ -351,20 +351,20 @@ static void run_stop(struct node *node, struct run *run)
 	if (run->state != RUN_RUNS)
 		return;
 	if (run->worker == NULL)
-		node->host->call_abandon(node->context, run->call);
+		node->host->calls.abandon(node->context, run->call);
 	else
 		worker_send_abandon(node, run->worker, run->call);
 }
 
 void runner_abandon(struct node *node, struct call_id call)
 {
-	struct run *run = run_find(&node->runner, call);
+	struct run *run = run_find(&node->calls->runner, call);
 	if (run == NULL)
 		return;
 	run_stop(node, run);
 	if (run->state == RUN_DONE && run->worker != NULL)
 		worker_send_taken(node, run->worker, call);
-	run_forget(&node->runner, run);
+	run_forget(&node->calls->runner, run);
 }
 
 void runner_close(struct node *node, struct call_id call)
@@ -377,14 +377,14 @@ void runner_close(struct node *node, struct call_id call)
 void node_call_finished(struct node *node, struct call_id call, bool failed, bool final, struct slice value,
                         struct slice metadata)
 {
-	struct run *run = run_find(&node->runner, call);
+	struct run *run = run_find(&node->calls->runner, call);
 	if (run != NULL && run->worker == NULL && run->state == RUN_RUNS)
 		run_done(node, run, failed, final, value, metadata);
 }
 
 void runner_heartbeat(struct node *node, struct call_id call)
 {
-	const struct runner *runner = &node->runner;
+	const struct runner *runner = &node->calls->runner;
 	if (runner->leader == node->id)
 		node_calls_heartbeat(node, call);
 	else if (runner->leader != 0)
@@ -399,7 +399,7 @@ void node_call_heartbeat(struct node *node, struct call_id call)
 /* Begins what waited for a definition that is there now, refuses what has waited too long. */
 static void look_at_waiting(struct node *node, msec now)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct slice missing;
 	struct run *next;
 	for (struct run *run = TAILQ_FIRST(&runner->waiting); run != NULL; run = next) {
@@ -421,7 +421,7 @@ static void look_at_waiting(struct node *node, msec now)
 bool runner_misses(struct node *node, struct slice *ret_hash)
 {
 	const struct run *run;
-	TAILQ_FOREACH(run, &node->runner.waiting, link) {
+	TAILQ_FOREACH(run, &node->calls->runner.waiting, link) {
 		const struct definition *definition = definition_of(node, slice_of(run->process), run->version);
 		if (definition != NULL && !supply_is_complete(node, definition, ret_hash))
 			return true;
@@ -433,12 +433,12 @@ bool runner_misses(struct node *node, struct slice *ret_hash)
 
 void runner_definitions(struct node *node)
 {
-	node->runner.definitions = true;
+	node->calls->runner.definitions = true;
 }
 
 void runner_drain(struct node *node)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	runner->draining = runner->changed = true;
 	for (struct worker *worker = runner->workers; worker != NULL; worker = worker->hh.next)
 		worker->changed = true;
@@ -446,22 +446,22 @@ void runner_drain(struct node *node)
 
 void runner_turn(struct node *node)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	if (!TAILQ_EMPTY(&runner->waiting)) {
-		msec now = node->host->now(node->context);
+		msec now = node->host->clock.now(node->context);
 		if (runner->definitions || TAILQ_FIRST(&runner->waiting)->until <= now)
 			look_at_waiting(node, now);
 	}
 	runner->definitions = false;
 	if (runner->away_count > 0)
-		workers_expire(node, node->host->now(node->context));
+		workers_expire(node, node->host->clock.now(node->context));
 	tell(node);
 	tell_results(node);
 }
 
 msec runner_deadline(const struct node *node)
 {
-	const struct runner *runner = &node->runner;
+	const struct runner *runner = &node->calls->runner;
 	msec deadline = MSEC_NEVER;
 	if (!TAILQ_EMPTY(&runner->waiting))
 		deadline = TAILQ_FIRST(&runner->waiting)->until;
@@ -475,15 +475,35 @@ msec runner_deadline(const struct node *node)
 
 bool node_workers_wait(const struct node *node)
 {
-	return node_overloaded(node) || node->runner.kept_bytes > RESULTS_KEPT_MAX;
+	return node_overloaded(node) || node->calls->runner.kept_bytes > RESULTS_KEPT_MAX;
 }
 
 bool runner_quiet(const struct node *node)
 {
-	return node->runner.runs == NULL;
+	return node->calls->runner.runs == NULL;
 }
 
 uint32_t runner_count(const struct node *node)
 {
-	return HASH_COUNT(node->runner.runs);
+	return HASH_COUNT(node->calls->runner.runs);
+}
+
+uint64_t runner_leader(const struct node *node)
+{
+	return node->calls->runner.leader;
+}
+
+uint64_t runner_term(const struct node *node)
+{
+	return node->calls->runner.term;
+}
+
+void runner_capacity_changed(struct node *node)
+{
+	node->calls->runner.changed = true;
+}
+
+void runner_tags_changed(struct node *node)
+{
+	node->calls->runner.lost = true; /* the leader asks anew what is here, and hands out calls by what it hears */
 }

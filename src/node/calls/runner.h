@@ -105,15 +105,9 @@ void runner_order(struct node *node, const struct call_order *order);
 void runner_abandon(struct node *node, struct call_id call);
 /* The attempt is over for all: what runs of it is stopped, a result is forgotten. */
 void runner_close(struct node *node, struct call_id call);
-/* A connection to a member is new: what was sent before may be lost. */
-void runner_peer_up(struct node *node, uint64_t member);
-void runner_definitions(struct node *node);
 /* A file that a call waits for; false: none does. */
 bool runner_misses(struct node *node, struct slice *ret_hash);
-void runner_drain(struct node *node);
-void runner_turn(struct node *node);
 msec runner_deadline(const struct node *node);
-bool runner_quiet(const struct node *node);
 uint32_t runner_count(const struct node *node); /* calls */
 
 /* For workers.c. */
@@ -125,7 +119,6 @@ void run_done(struct node *node, struct run *run, bool failed, bool final, struc
 void runner_heartbeat(struct node *node, struct call_id call);
 
 /* workers.c */
-void worker_gone(struct node *node, uint64_t connection);
 void workers_release(struct runner *runner);
 /* Those that did not come back in time are gone for good. */
 void workers_expire(struct node *node, msec now);

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include "base/memory.h"
 
@@ -18,7 +18,7 @@ static char *text_of(struct slice slice)
 struct site *site_of(const struct node *node, uint64_t member)
 {
 	struct site *site;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
 		if (site->member == member)
 			return site;
 	}
@@ -30,7 +30,7 @@ static struct site *site_named(const struct node *node, struct slice name)
 {
 	struct site *site;
 	struct site *found = NULL;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
 		if ((found == NULL || found->dead) && site->name != NULL && slice_equal(slice_of(site->name), name))
 			found = site;
 	}
@@ -55,7 +55,7 @@ static struct site *site_create(struct node *node, uint64_t member, struct slice
 	site->on.last = site->own = member == node->id;
 	TAILQ_INIT(&site->orphans.head);
 	TAILQ_INIT(&site->worker_orphans.head);
-	TAILQ_INSERT_TAIL(&node->sites.all, site, link);
+	TAILQ_INSERT_TAIL(&node->calls->sites.all, site, link);
 	return site;
 }
 
@@ -83,14 +83,14 @@ static struct orphan *orphan_find(const struct node *node, uint64_t instance, ui
 		uint64_t ref;
 	} key = {instance, ref};
 	struct orphan *orphan;
-	HASH_FIND(hh, node->sites.orphans, &key, sizeof key, orphan);
+	HASH_FIND(hh, node->calls->sites.orphans, &key, sizeof key, orphan);
 	return orphan;
 }
 
 static void orphan_remove(struct node *node, struct orphan *orphan)
 {
 	TAILQ_REMOVE(&orphan->list->head, orphan, link);
-	HASH_DELETE(hh, node->sites.orphans, orphan);
+	HASH_DELETE(hh, node->calls->sites.orphans, orphan);
 	mem_free(orphan);
 }
 
@@ -108,7 +108,7 @@ static struct orphan *orphan_add(struct node *node, struct orphan_list *list, st
 	orphan->attempt = call.attempt;
 	orphan->list = list;
 	TAILQ_INSERT_TAIL(&list->head, orphan, link);
-	HASH_ADD(hh, node->sites.orphans, key, sizeof orphan->key, orphan);
+	HASH_ADD(hh, node->calls->sites.orphans, key, sizeof orphan->key, orphan);
 	return orphan;
 }
 
@@ -131,18 +131,18 @@ static void orphans_offer(struct node *node, struct orphan_list *list)
 
 void sites_forget(struct node *node, struct call_id call)
 {
-	struct orphan *orphan = node->sites.orphans != NULL ? orphan_find(node, call.instance, call.ref) : NULL;
+	struct orphan *orphan = node->calls->sites.orphans != NULL ? orphan_find(node, call.instance, call.ref) : NULL;
 	if (orphan != NULL && orphan->attempt == call.attempt)
 		orphan_remove(node, orphan);
 }
 
 void sites_refused(struct node *node, struct call_id call)
 {
-	const struct place *place = dispatch_close(node->dispatch, call);
+	const struct place *place = dispatch_close(node->calls->dispatch, call);
 	if (place == NULL)
 		return;
-	struct orphan *orphan = orphan_add(node, &node->sites.refused, call);
-	orphan->until = node->host->now(node->context) + SITE_REFUSED_MS;
+	struct orphan *orphan = orphan_add(node, &node->calls->sites.refused, call);
+	orphan->until = node->host->clock.now(node->context) + SITE_REFUSED_MS;
 }
 
 /* --- places --------------------------------------------------------------------------------------------------------- */
@@ -150,7 +150,7 @@ void sites_refused(struct node *node, struct call_id call)
 static void place_lose(struct node *node, struct place *place, struct orphan_list *list)
 {
 	struct call_id call;
-	while (dispatch_place_remove(node->dispatch, place, &call))
+	while (dispatch_place_remove(node->calls->dispatch, place, &call))
 		orphan_add(node, list, call);
 }
 
@@ -164,7 +164,7 @@ static void worker_lose(struct node *node, struct site *site, struct site_worker
 static void told_run_remove(struct node *node, struct site *site, struct told_run *run)
 {
 	HASH_DELETE(hh, site->runs, run);
-	node->sites.run_count--;
+	node->calls->sites.run_count--;
 	mem_free(run);
 }
 
@@ -187,14 +187,14 @@ static void site_lose(struct node *node, struct site *site)
 	site->reported = site->answering = site->answered = false;
 	while (site->runs != NULL)
 		told_run_remove(node, site, site->runs);
-	site->wait_until = site->worker_wait_until = node->host->now(node->context) + SITE_WAIT_MS;
+	site->wait_until = site->worker_wait_until = node->host->clock.now(node->context) + SITE_WAIT_MS;
 }
 
 static void site_ask(struct node *node, struct site *site)
 {
 	site_lose(node, site);
-	site->survey = ++node->sites.last_survey;
-	site->asked_at = node->host->now(node->context);
+	site->survey = ++node->calls->sites.last_survey;
+	site->asked_at = node->host->clock.now(node->context);
 	if (site->own)
 		runner_survey(node, node->id, raft_term(node->raft), site->survey);
 	else
@@ -219,7 +219,7 @@ static void site_add_pool(struct node *node, struct site *site, const struct def
 {
 	struct site_pool *pool = mem_zero(sizeof *pool);
 	pool->process = process;
-	pool->place = dispatch_place_add(node->dispatch, PLACE_POOL, site->reported ? site->pool_calls : 0, &site->spot,
+	pool->place = dispatch_place_add(node->calls->dispatch, PLACE_POOL, site->reported ? site->pool_calls : 0, &site->spot,
 	                                 process, &site->on);
 	pool->next = site->pools;
 	site->pools = pool;
@@ -227,15 +227,16 @@ static void site_add_pool(struct node *node, struct site *site, const struct def
 
 void sites_need_pool(struct node *node, const struct definition *process)
 {
+	struct calls *calls = node->calls;
 	struct known_pool *pool;
 	struct site *site;
-	HASH_FIND_PTR(node->sites.pools, &process, pool);
+	HASH_FIND_PTR(calls->sites.pools, &process, pool);
 	if (pool != NULL)
 		return;
 	pool = mem_zero(sizeof *pool);
 	pool->process = process;
-	HASH_ADD_PTR(node->sites.pools, process, pool);
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	HASH_ADD_PTR(calls->sites.pools, process, pool);
+	TAILQ_FOREACH(site, &calls->sites.all, link) {
 		if (site->exec != NULL)
 			site_add_pool(node, site, process);
 	}
@@ -272,7 +273,7 @@ static void site_take_name(struct node *node, struct site *site, struct slice na
 		orphan->list = &site->worker_orphans;
 		TAILQ_INSERT_TAIL(&site->worker_orphans.head, orphan, link);
 	}
-	TAILQ_REMOVE(&node->sites.all, other, link);
+	TAILQ_REMOVE(&node->calls->sites.all, other, link);
 	site_free(other);
 }
 
@@ -283,16 +284,16 @@ static void answer_begin(struct node *node, struct site *site, const struct node
 	site->dead = false;
 	site_take_name(node, site, report->name);
 	site_take_tags(site, report->tags);
-	site->exec = dispatch_place_add(node->dispatch, PLACE_EXEC, 0, &site->spot, NULL, &site->on);
-	for (pool = node->sites.pools; pool != NULL; pool = pool->hh.next)
+	site->exec = dispatch_place_add(node->calls->dispatch, PLACE_EXEC, 0, &site->spot, NULL, &site->on);
+	for (pool = node->calls->sites.pools; pool != NULL; pool = pool->hh.next)
 		site_add_pool(node, site, pool->process);
 }
 
 static void give_credit(struct node *node, struct site *site)
 {
-	dispatch_place_credit(node->dispatch, site->exec, site->exec_slots);
+	dispatch_place_credit(node->calls->dispatch, site->exec, site->exec_slots);
 	for (struct site_pool *pool = site->pools; pool != NULL; pool = pool->next)
-		dispatch_place_credit(node->dispatch, pool->place, site->pool_calls);
+		dispatch_place_credit(node->calls->dispatch, pool->place, site->pool_calls);
 }
 
 static void take_place(struct node *node, struct site *site, const struct place_report *report)
@@ -307,11 +308,11 @@ static void take_place(struct node *node, struct site *site, const struct place_
 	if (worker == NULL) {
 		worker = mem_zero(sizeof *worker);
 		worker->spot = (struct spot){site, report->place};
-		worker->place = dispatch_place_add(node->dispatch, PLACE_WORKER, 0, &worker->spot, NULL, NULL);
+		worker->place = dispatch_place_add(node->calls->dispatch, PLACE_WORKER, 0, &worker->spot, NULL, NULL);
 		HASH_ADD(hh, site->workers, spot.place, sizeof worker->spot.place, worker);
 	}
 	worker->credit = report->credit;
-	dispatch_place_offer(node->dispatch, worker->place, report->offers, report->offer_count,
+	dispatch_place_offer(node->calls->dispatch, worker->place, report->offers, report->offer_count,
 	                     site->reported ? worker->credit : 0);
 }
 
@@ -338,8 +339,8 @@ static bool attempt_is_wanted(const struct node *node, const struct call *call, 
 	const struct orphan *orphan = orphan_find(node, id.instance, id.ref);
 	if (orphan != NULL && id.attempt < orphan->attempt)
 		return false;
-	if (dispatch_knows(node->dispatch, id.instance, id.ref, &known) && known != id.attempt &&
-	    dispatch_where(node->dispatch, (struct call_id){id.instance, id.ref, known}) != NULL)
+	if (dispatch_knows(node->calls->dispatch, id.instance, id.ref, &known) && known != id.attempt &&
+	    dispatch_where(node->calls->dispatch, (struct call_id){id.instance, id.ref, known}) != NULL)
 		return false;
 	return (call->state == CALL_RUNNING && id.attempt >= call->attempt) ||
 	       (call->state == CALL_READY && id.attempt > call->attempt);
@@ -365,7 +366,7 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 		node_calls_stop_at(node, site, run->call);
 		return;
 	}
-	const struct place *before = dispatch_where(node->dispatch, run->call);
+	const struct place *before = dispatch_where(node->calls->dispatch, run->call);
 	if (before == place)
 		return;
 	if (before != NULL) { /* it came with its worker */
@@ -376,7 +377,7 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 	struct orphan *orphan = orphan_find(node, run->call.instance, run->call.ref);
 	if (orphan != NULL)
 		orphan_remove(node, orphan);
-	dispatch_adopt(node->dispatch, node->host->now(node->context), run->call, call->process, place,
+	dispatch_adopt(node->calls->dispatch, node->host->clock.now(node->context), run->call, call->process, place,
 	               elapsed_of(node, call));
 	bool recorded = call->state == CALL_RUNNING && call->attempt == run->call.attempt && call->node != NULL &&
 	                slice_equal(text_slice(call->node), slice_of(site->name));
@@ -387,12 +388,12 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 /* All is told: what was looked for there and is not, nobody runs. */
 static void answer_end(struct node *node, struct site *site)
 {
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	site->answering = site->answered = false;
 	site->reported = true;
 	give_credit(node, site);
 	for (struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next)
-		dispatch_place_credit(node->dispatch, worker->place, worker->credit);
+		dispatch_place_credit(node->calls->dispatch, worker->place, worker->credit);
 	orphans_offer(node, &site->orphans);
 	site->worker_wait_until = now + WORKER_BACK_MS;
 }
@@ -406,7 +407,7 @@ static void tell_run(struct node *node, struct site *site, const struct run_repo
 		run = mem_zero(sizeof *run);
 		run->call = key;
 		HASH_ADD(hh, site->runs, call, sizeof run->call, run);
-		node->sites.run_count++;
+		node->calls->sites.run_count++;
 	}
 	run->place = report->place;
 }
@@ -420,7 +421,7 @@ static void take_told_run(struct node *node, struct site *site, struct told_run 
 
 void sites_take_run(struct node *node, uint64_t member, struct call_id call)
 {
-	struct site *site = node->sites.run_count > 0 ? site_of(node, member) : NULL;
+	struct site *site = node->calls->sites.run_count > 0 ? site_of(node, member) : NULL;
 	struct call_id key = call_key(call);
 	struct told_run *run = NULL;
 	if (site != NULL)
@@ -432,13 +433,13 @@ void sites_take_run(struct node *node, uint64_t member, struct call_id call)
 /* Workflows that have run for long take long to load; meanwhile nobody would hear of this leader. */
 static void take_runs(struct node *node)
 {
-	long long until = node->host->now_us(node->context) + RUNS_STRETCH_US;
+	long long until = node->host->clock.now_us(node->context) + RUNS_STRETCH_US;
 	bool late = false;
 	struct site *site;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
 		while (site->runs != NULL && !late) {
 			take_told_run(node, site, site->runs);
-			late = node->failed || node->host->now_us(node->context) >= until;
+			late = node->failed || node->host->clock.now_us(node->context) >= until;
 		}
 		if (site->answered && site->runs == NULL && !node->failed)
 			answer_end(node, site);
@@ -448,7 +449,7 @@ static void take_runs(struct node *node)
 void sites_report(struct node *node, uint64_t member, const struct node_report *report)
 {
 	struct site *site = site_of(node, member);
-	if (!node->sites.leading || site == NULL || report->term != raft_term(node->raft) ||
+	if (!node->calls->sites.leading || site == NULL || report->term != raft_term(node->raft) ||
 	    report->survey != site->survey)
 		return;
 	if (report->lost || (report->answer && (site->reported || site->answered))) {
@@ -477,7 +478,7 @@ void sites_peer_up(struct node *node, uint64_t member)
 	struct site *site = need_site(node, member);
 	site->up = true;
 	site->dead = false;
-	if (node->sites.leading)
+	if (node->calls->sites.leading)
 		site_ask(node, site);
 }
 
@@ -487,14 +488,14 @@ void sites_peer_down(struct node *node, uint64_t member)
 	if (site == NULL)
 		return;
 	site->up = false;
-	if (node->sites.leading && (site->reported || site->answering))
+	if (node->calls->sites.leading && (site->reported || site->answering))
 		site_lose(node, site);
 }
 
 void node_member_dead(struct node *node, uint64_t member, const char *name)
 {
 	struct site *site = site_of(node, member);
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	if (site == NULL)
 		site = site_named(node, slice_of(name));
 	if (site == NULL)
@@ -503,7 +504,7 @@ void node_member_dead(struct node *node, uint64_t member, const char *name)
 		return;
 	site->up = false;
 	site->dead = true;
-	if (!node->sites.leading)
+	if (!node->calls->sites.leading)
 		return;
 	site_lose(node, site);
 	orphans_offer(node, &site->orphans);
@@ -516,7 +517,7 @@ void node_member_alive(struct node *node, uint64_t member, const char *name)
 	bool fresh = site->dead || site->survey == 0;
 	site->dead = false;
 	site_take_name(node, site, slice_of(name));
-	if (node->sites.leading && !site->own && !site->reported && fresh)
+	if (node->calls->sites.leading && !site->own && !site->reported && fresh)
 		site_ask(node, site);
 }
 
@@ -526,12 +527,12 @@ void sites_recorded(struct node *node, const struct call *call)
 	struct slice name = call->node != NULL ? text_slice(call->node) : SLICE("");
 	bool worker_has_it = call->process->settings.exec_count == 0 && call->process->settings.pool_count == 0;
 	uint64_t known;
-	if (dispatch_knows(node->dispatch, id.instance, id.ref, &known) || orphan_find(node, id.instance, id.ref) != NULL)
+	if (dispatch_knows(node->calls->dispatch, id.instance, id.ref, &known) || orphan_find(node, id.instance, id.ref) != NULL)
 		return;
 	struct site *site = site_named(node, name);
 	if (site == NULL) {
 		site = site_create(node, 0, name);
-		site->wait_until = site->worker_wait_until = node->host->now(node->context) + SITE_WAIT_MS;
+		site->wait_until = site->worker_wait_until = node->host->clock.now(node->context) + SITE_WAIT_MS;
 	}
 	if (worker_has_it)
 		orphan_add(node, &site->worker_orphans, id);
@@ -547,24 +548,25 @@ static void forget_orphans(struct node *node)
 {
 	struct orphan *orphan;
 	struct orphan *next;
-	HASH_ITER(hh, node->sites.orphans, orphan, next)
+	HASH_ITER(hh, node->calls->sites.orphans, orphan, next)
 		orphan_remove(node, orphan);
 }
 
 void sites_unlead(struct node *node)
 {
+	struct calls *calls = node->calls;
 	struct site *site;
 	struct known_pool *pool;
 	struct known_pool *next_pool;
-	node->sites.leading = false;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	calls->sites.leading = false;
+	TAILQ_FOREACH(site, &calls->sites.all, link) {
 		site_lose(node, site);
 		site->assigned_count = 0;
 	}
-	dispatch_clear(node->dispatch);
+	dispatch_clear(calls->dispatch);
 	forget_orphans(node);
-	HASH_ITER(hh, node->sites.pools, pool, next_pool) {
-		HASH_DELETE(hh, node->sites.pools, pool);
+	HASH_ITER(hh, calls->sites.pools, pool, next_pool) {
+		HASH_DELETE(hh, calls->sites.pools, pool);
 		mem_free(pool);
 	}
 }
@@ -572,7 +574,7 @@ void sites_unlead(struct node *node)
 void sites_stepped_down(struct node *node)
 {
 	const struct site *site;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
 		if (!site->own && !site->dead && site->member != 0)
 			frames_send_survey(node, site->member, raft_term(node->raft), 0);
 	}
@@ -580,13 +582,14 @@ void sites_stepped_down(struct node *node)
 
 void sites_lead(struct node *node)
 {
+	struct calls *calls = node->calls;
 	struct site *site;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	sites_unlead(node);
-	node->sites.leading = true;
-	node->sites.settled = false;
-	node->sites.settle_until = now + SITE_SETTLE_MS;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	calls->sites.leading = true;
+	calls->sites.settled = false;
+	calls->sites.settle_until = now + SITE_SETTLE_MS;
+	TAILQ_FOREACH(site, &calls->sites.all, link) {
 		if (node->failed)
 			return; /* the catalog could not be read for what this node itself has told */
 		if (site->member != 0 && !site->dead)
@@ -600,7 +603,7 @@ void sites_lead(struct node *node)
 static bool all_have_answered(const struct node *node)
 {
 	const struct site *site;
-	TAILQ_FOREACH(site, &node->sites.all, link) {
+	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
 		if ((site->up || site->own) && !site->reported)
 			return false;
 	}
@@ -614,10 +617,10 @@ static bool site_is_to_answer(const struct site *site)
 
 void sites_turn(struct node *node)
 {
-	struct sites *sites = &node->sites;
+	struct sites *sites = &node->calls->sites;
 	struct orphan *orphan;
 	struct site *site;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	if (!sites->leading)
 		return;
 	take_runs(node);
@@ -641,13 +644,13 @@ void sites_turn(struct node *node)
 
 msec sites_deadline(const struct node *node)
 {
-	const struct sites *sites = &node->sites;
+	const struct sites *sites = &node->calls->sites;
 	const struct site *site;
 	msec deadline = MSEC_NEVER;
 	if (!sites->leading)
 		return deadline;
 	if (sites->run_count > 0)
-		return node->host->now(node->context);
+		return node->host->clock.now(node->context);
 	if (!sites->settled)
 		deadline = sites->settle_until;
 	if (!TAILQ_EMPTY(&sites->refused.head))
@@ -665,14 +668,15 @@ msec sites_deadline(const struct node *node)
 
 void sites_init(struct node *node)
 {
-	TAILQ_INIT(&node->sites.all);
-	TAILQ_INIT(&node->sites.refused.head);
-	node->sites.own = site_create(node, node->id, slice_of(node->name));
+	struct calls *calls = node->calls;
+	TAILQ_INIT(&calls->sites.all);
+	TAILQ_INIT(&calls->sites.refused.head);
+	calls->sites.own = site_create(node, node->id, slice_of(node->name));
 }
 
 void sites_finish(struct node *node)
 {
-	struct sites *sites = &node->sites;
+	struct sites *sites = &node->calls->sites;
 	struct site *site;
 	sites_unlead(node);
 	while ((site = TAILQ_FIRST(&sites->all)) != NULL) {

@@ -120,18 +120,10 @@ void sites_finish(struct node *node);
 /* This node leads: all are asked. It does not any more: all that is known of calls is forgotten. */
 void sites_lead(struct node *node);
 void sites_unlead(struct node *node);
-void sites_stepped_down(struct node *node); /* all nodes hear that this one leads no more */
-void sites_peer_up(struct node *node, uint64_t member);
-void sites_peer_down(struct node *node, uint64_t member);
 void sites_report(struct node *node, uint64_t member, const struct node_report *report);
 /* The node is about to say what became of the call: that it has it, which it said before, is taken first. */
 void sites_take_run(struct node *node, uint64_t member, struct call_id call);
 struct site *site_of(const struct node *node, uint64_t member); /* NULL: not known */
-/* "gpu" and "gpu=a100" for each member of the object, and how many they are; both are to be freed. */
-size_t tags_of(struct slice object, char **ret_words, struct slice **ret_tags);
-/* What nodes have said to run is looked up, some of it in each turn; orphans whose time has come are offered; nodes that do not answer
- * are asked again. */
-void sites_turn(struct node *node);
 msec sites_deadline(const struct node *node);
 /* Pools of the process are there from now on. */
 void sites_need_pool(struct node *node, const struct definition *process);

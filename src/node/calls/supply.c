@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -54,7 +54,7 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 			piece = (struct slice){content.data + fetch->offset, rest < PIECE_SIZE ? rest : PIECE_SIZE};
 		}
 	}
-	node->host->peer_send(node->context, member, FRAME_FETCHED, 0, &message.base, &piece, piece.size != 0 ? 1 : 0);
+	node->host->peers.send(node->context, member, FRAME_FETCHED, 0, &message.base, &piece, piece.size != 0 ? 1 : 0);
 	buffer_finish(&content);
 }
 
@@ -62,7 +62,7 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 
 static void ask(struct node *node, msec now)
 {
-	struct supply *supply = &node->supply;
+	struct supply *supply = &node->calls->supply;
 	Clusterd__Wire__Fetch message = CLUSTERD__WIRE__FETCH__INIT;
 	message.unit = supply->unit;
 	message.hash = supply->hash;
@@ -70,12 +70,12 @@ static void ask(struct node *node, msec now)
 	supply->asking = true;
 	supply->lost = false;
 	supply->asked_at = now;
-	node->host->peer_send(node->context, node->runner.leader, FRAME_FETCH, 0, &message.base, NULL, 0);
+	node->host->peers.send(node->context, node->calls->runner.leader, FRAME_FETCH, 0, &message.base, NULL, 0);
 }
 
 static void begin(struct node *node, uint64_t unit, struct slice hash, msec now)
 {
-	struct supply *supply = &node->supply;
+	struct supply *supply = &node->calls->supply;
 	supply->unit = unit;
 	snprintf(supply->hash, sizeof supply->hash, "%.*s", SLICE_ARGS(hash));
 	buffer_clear(&supply->got);
@@ -94,7 +94,7 @@ bool supply_is_complete(struct node *node, const struct definition *process, str
 	struct supplied *supplied;
 	if (!node->agent || process->settings.file_count == 0)
 		return true;
-	HASH_FIND_PTR(node->supply.supplied, &process, supplied);
+	HASH_FIND_PTR(node->calls->supply.supplied, &process, supplied);
 	if (supplied != NULL)
 		return true;
 	for (uint32_t i = 0; i < process->settings.file_count; i++) {
@@ -105,26 +105,31 @@ bool supply_is_complete(struct node *node, const struct definition *process, str
 	}
 	supplied = mem_zero(sizeof *supplied);
 	supplied->process = process;
-	HASH_ADD_PTR(node->supply.supplied, process, supplied);
+	HASH_ADD_PTR(node->calls->supply.supplied, process, supplied);
 	return true;
 }
 
 void supply_want(struct node *node)
 {
-	node->supply.wants_units = node->agent;
+	node->calls->supply.wants_units = node->agent;
+}
+
+bool supply_wanted(const struct node *node)
+{
+	return node->calls->supply.wants_units;
 }
 
 void supply_lost(struct node *node)
 {
-	node->supply.lost = true;
+	node->calls->supply.lost = true;
 }
 
 /* What is needed next: definitions first, then files of calls that wait. */
 void supply_turn(struct node *node, msec now)
 {
-	struct supply *supply = &node->supply;
+	struct supply *supply = &node->calls->supply;
 	struct slice missing;
-	if (!node->agent || node->runner.leader == 0 || (supply->asking && !supply->lost && now < supply->asked_at + SILENCE_MS))
+	if (!node->agent || node->calls->runner.leader == 0 || (supply->asking && !supply->lost && now < supply->asked_at + SILENCE_MS))
 		return;
 	if (supply->asking)
 		ask(node, now);
@@ -136,16 +141,17 @@ void supply_turn(struct node *node, msec now)
 
 msec supply_deadline(const struct node *node)
 {
-	const struct supply *supply = &node->supply;
-	bool waits = supply->asking || (supply->failed && !TAILQ_EMPTY(&node->runner.waiting));
-	if (!node->agent || node->runner.leader == 0 || !waits)
+	const struct calls *calls = node->calls;
+	const struct supply *supply = &calls->supply;
+	bool waits = supply->asking || (supply->failed && !TAILQ_EMPTY(&calls->runner.waiting));
+	if (!node->agent || calls->runner.leader == 0 || !waits)
 		return MSEC_NEVER;
 	return supply->asked_at + (supply->asking ? SILENCE_MS : FAILED_MS);
 }
 
 static void take_unit(struct node *node)
 {
-	struct slice text = buffer_slice(&node->supply.got);
+	struct slice text = buffer_slice(&node->calls->supply.got);
 	struct json_iterator rows;
 	struct slice key;
 	struct slice files;
@@ -158,7 +164,7 @@ static void take_unit(struct node *node)
 			code = machine_supply_unit(node->machine, files, attachments, &error);
 	}
 	if (code == ERR_INVALID)
-		node->supply.wants_units = false; /* of no use here; nothing after it can be had */
+		node->calls->supply.wants_units = false; /* of no use here; nothing after it can be had */
 	else if (code != 0)
 		node_fail(node, &error);
 	else
@@ -167,7 +173,7 @@ static void take_unit(struct node *node)
 
 static void take_file(struct node *node, bool executable)
 {
-	struct supply *supply = &node->supply;
+	struct supply *supply = &node->calls->supply;
 	char hash[CONTENT_HASH_SIZE];
 	struct error error = {0};
 	content_hash(buffer_slice(&supply->got), hash);
@@ -182,7 +188,7 @@ static void take_file(struct node *node, bool executable)
 
 void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struct slice piece)
 {
-	struct supply *supply = &node->supply;
+	struct supply *supply = &node->calls->supply;
 	if (!node->agent || !supply->asking || fetched->unit != supply->unit || strcmp(fetched->hash, supply->hash) != 0 ||
 	    fetched->offset != supply->got.size)
 		return;
@@ -197,7 +203,7 @@ void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struc
 	}
 	buffer_append_slice(&supply->got, piece);
 	if (supply->got.size < fetched->size)
-		ask(node, node->host->now(node->context));
+		ask(node, node->host->clock.now(node->context));
 	else if (supply->hash[0] == '\0')
 		take_unit(node);
 	else
@@ -206,11 +212,12 @@ void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struc
 
 void supply_finish(struct node *node)
 {
+	struct calls *calls = node->calls;
 	struct supplied *supplied;
 	struct supplied *next;
-	HASH_ITER(hh, node->supply.supplied, supplied, next) {
-		HASH_DELETE(hh, node->supply.supplied, supplied);
+	HASH_ITER(hh, calls->supply.supplied, supplied, next) {
+		HASH_DELETE(hh, calls->supply.supplied, supplied);
 		mem_free(supplied);
 	}
-	buffer_finish(&node->supply.got);
+	buffer_finish(&calls->supply.got);
 }

@@ -30,10 +30,7 @@ void supply_want(struct node *node);
 void supply_lost(struct node *node);
 /* Whether the files of the process are here; if not, one that is missing. On a node with a log they always are. */
 bool supply_is_complete(struct node *node, const struct definition *process, struct slice *ret_missing);
-void supply_turn(struct node *node, msec now);
 msec supply_deadline(const struct node *node);
 void supply_finish(struct node *node);
-void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetch *fetch);
-void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struct slice piece);
 
 #endif

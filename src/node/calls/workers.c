@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include "base/memory.h"
 #include "wire/content.h"
@@ -107,7 +107,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	buffer_clear(&node->scratch);
 	buffer_append_slice(&node->scratch, order->process);
 	message.process = (char *)(uintptr_t)buffer_string(&node->scratch);
-	node->host->send(node->context, worker->connection, FRAME_ASSIGNMENT, &message.base, text_slice(order->args));
+	node->host->clients.send(node->context, worker->connection, FRAME_ASSIGNMENT, &message.base, text_slice(order->args));
 }
 
 void worker_send_abandon(struct node *node, const struct worker *worker, struct call_id call)
@@ -118,7 +118,7 @@ void worker_send_abandon(struct node *node, const struct worker *worker, struct 
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
-	node->host->send(node->context, worker->connection, FRAME_ABANDON, &message.base, SLICE(""));
+	node->host->clients.send(node->context, worker->connection, FRAME_ABANDON, &message.base, SLICE(""));
 }
 
 static void send_taken(struct node *node, uint64_t connection, struct call_id call)
@@ -127,7 +127,7 @@ static void send_taken(struct node *node, uint64_t connection, struct call_id ca
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
-	node->host->send(node->context, connection, FRAME_RESULT_TAKEN, &message.base, SLICE(""));
+	node->host->clients.send(node->context, connection, FRAME_RESULT_TAKEN, &message.base, SLICE(""));
 }
 
 void worker_send_taken(struct node *node, const struct worker *worker, struct call_id call)
@@ -175,7 +175,7 @@ static struct worker *worker_create(struct runner *runner, uint64_t id)
 /* What it has of former connections goes on; what it should have and does not was lost on the way. */
 static void take_held(struct node *node, struct worker *worker, const Clusterd__Wire__Offer *offer)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct run *next;
 	for (size_t i = 0; i < offer->n_held; i++) {
 		const Clusterd__Wire__Held *held = offer->held[i];
@@ -199,7 +199,7 @@ static void take_held(struct node *node, struct worker *worker, const Clusterd__
 
 static struct worker *worker_arrives(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct worker *worker = known_worker(runner, offer->worker);
 	if (worker == NULL)
 		worker = worker_create(runner, offer->worker);
@@ -214,7 +214,7 @@ static struct worker *worker_arrives(struct node *node, uint64_t connection, con
 
 int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct worker *worker = worker_of(runner, connection);
 	int code = check_offer(node, offer, error);
 	if (code != 0)
@@ -242,7 +242,7 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 {
 	struct call_id call = {result->instance, result->ref, result->attempt};
 	struct slice metadata = {(const char *)result->metadata.data, result->metadata.len};
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct worker *worker = worker_of(runner, connection);
 	struct run *run = run_find(runner, call);
 	if (worker == NULL)
@@ -266,8 +266,8 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat)
 {
 	struct call_id call = {heartbeat->instance, heartbeat->ref, heartbeat->attempt};
-	const struct worker *worker = worker_of(&node->runner, connection);
-	const struct run *run = run_find(&node->runner, call);
+	const struct worker *worker = worker_of(&node->calls->runner, connection);
+	const struct run *run = run_find(&node->calls->runner, call);
 	if (worker != NULL && run != NULL && run->worker == worker && run->state == RUN_RUNS)
 		runner_heartbeat(node, call);
 }
@@ -277,7 +277,7 @@ void node_worker_heartbeat(struct node *node, uint64_t connection, const Cluster
 /* What it had has failed: it does not come back. Results that it told stay. */
 static void worker_end(struct node *node, struct worker *worker)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct run *run;
 	while ((run = TAILQ_FIRST(&worker->runs)) != NULL) {
 		TAILQ_REMOVE(&worker->runs, run, link);
@@ -295,7 +295,7 @@ static void worker_end(struct node *node, struct worker *worker)
 
 void worker_gone(struct node *node, uint64_t connection)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct worker *worker = worker_of(runner, connection);
 	if (worker == NULL)
 		return;
@@ -304,14 +304,14 @@ void worker_gone(struct node *node, uint64_t connection)
 		worker_end(node, worker);
 		return;
 	}
-	worker->away_until = node->host->now(node->context) + WORKER_BACK_MS;
+	worker->away_until = node->host->clock.now(node->context) + WORKER_BACK_MS;
 	runner->away_count++;
 	worker_changed(runner, worker);
 }
 
 void workers_expire(struct node *node, msec now)
 {
-	struct runner *runner = &node->runner;
+	struct runner *runner = &node->calls->runner;
 	struct worker *worker;
 	struct worker *next;
 	HASH_ITER(hh, runner->workers, worker, next) {

@@ -1,10 +1,7 @@
-#include "node/cluster/cluster.h"
-
-#include "coordinator/state/jobs.h"
+#include "node/cluster/internal.h"
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "node/jobs/placing.h"
 #include "wire/gossip.h"
 
 #include <assert.h>
@@ -13,7 +10,7 @@
 
 static struct gossip_event event_of(const struct node *node, enum gossip_event_kind kind)
 {
-	return (struct gossip_event){.kind = kind, .wall = node->host->wall(node->context)};
+	return (struct gossip_event){.kind = kind, .wall = node->host->clock.wall(node->context)};
 }
 
 /* --- what gossip wishes -------------------------------------------------------------------------------------------- */
@@ -25,7 +22,7 @@ static void send_datagrams(struct node *node, const struct gossip_effects *effec
 		buffer_clear(&bytes);
 		gossip_encode(effects->datagrams[i].message, &node->encoding, &bytes);
 		arena_reset(&node->encoding);
-		node->host->datagram_send(node->context, effects->datagrams[i].address, buffer_slice(&bytes));
+		node->host->peers.send_datagram(node->context, effects->datagrams[i].address, buffer_slice(&bytes));
 	}
 	buffer_finish(&bytes);
 }
@@ -38,7 +35,7 @@ static void send_exchanges(struct node *node, const struct gossip_effects *effec
 		gossip_encode(exchange->message, &node->encoding, &bytes);
 		arena_reset(&node->encoding);
 		if (!exchange->reply)
-			node->host->exchange_send(node->context, exchange->address, buffer_slice(&bytes));
+			node->host->peers.send_exchange(node->context, exchange->address, buffer_slice(&bytes));
 		else if (reply != NULL)
 			buffer_append_slice(reply, buffer_slice(&bytes));
 		buffer_finish(&bytes);
@@ -48,15 +45,16 @@ static void send_exchanges(struct node *node, const struct gossip_effects *effec
 /* Where a member was heard, the newest last. False: that is known. */
 static bool remember(struct node *node, const char *address)
 {
-	for (size_t i = 0; i < node->known_count; i++) {
-		if (strcmp(node->known[i], address) == 0)
+	struct cluster *cluster = node->cluster;
+	for (size_t i = 0; i < cluster->known_count; i++) {
+		if (strcmp(cluster->known[i], address) == 0)
 			return false;
 	}
-	if (node->known_count == KNOWN_ADDRESSES_MAX) {
-		mem_free(node->known[0]);
-		memmove(node->known, node->known + 1, --node->known_count * sizeof *node->known);
+	if (cluster->known_count == KNOWN_ADDRESSES_MAX) {
+		mem_free(cluster->known[0]);
+		memmove(cluster->known, cluster->known + 1, --cluster->known_count * sizeof *cluster->known);
 	}
-	node->known[node->known_count++] = mem_string(address);
+	cluster->known[cluster->known_count++] = mem_string(address);
 	return true;
 }
 
@@ -82,34 +80,34 @@ static void take_change(struct node *node, const struct gossip_change *change)
 {
 	const struct gossip_member *member = &change->member;
 	if (change->kind == GOSSIP_JOINED || change->kind == GOSSIP_UPDATED)
-		placing_member_changed(node, member->id);
+		node_on_member_updated(node, member->id);
 	if (member->self)
 		return;
-	if (node->host->member != NULL && change->kind != GOSSIP_UPDATED && change->kind != GOSSIP_SUSPECTED)
-		node->host->member(node->context, cluster_is_server(member), member->name, member->address,
-		                   gossip_change_name(change->kind));
+	if (node->host->peers.member != NULL && change->kind != GOSSIP_UPDATED && change->kind != GOSSIP_SUSPECTED)
+		node->host->peers.member(node->context, cluster_is_server(member), member->name, member->address,
+		                         gossip_change_name(change->kind));
 	switch (change->kind) {
 	case GOSSIP_JOINED:
 	case GOSSIP_UPDATED:
-		node->host->peer_address(node->context, member->id, member->address);
-		node_member_alive(node, member->id, member->name);
+		node->host->peers.address(node->context, member->id, member->address);
+		node_on_member_alive(node, member->id, member->name);
 		if (node->agent && cluster_is_server(member))
 			note_server(node, member);
 		break;
 	case GOSSIP_FORGOTTEN:
-		node->host->peer_address(node->context, member->id, "");
+		node->host->peers.address(node->context, member->id, "");
 		/* It may have been cut off, and has forgotten this one as well: somebody has to go on asking. */
 		if (member->state == GOSSIP_FAILED) {
 			remember(node, member->address);
-			node->seeds_due = true;
+			node->cluster->seeds_due = true;
 		}
 		break;
 	case GOSSIP_HAS_FAILED:
-		node_member_dead(node, member->id, member->name);
-		node->host->peer_renew(node->context, member->id);
+		node_on_member_dead(node, member->id, member->name);
+		node->host->peers.renew(node->context, member->id);
 		break;
 	case GOSSIP_HAS_LEFT:
-		node_member_dead(node, member->id, member->name);
+		node_on_member_dead(node, member->id, member->name);
 		break;
 	case GOSSIP_SUSPECTED:
 		break;
@@ -119,15 +117,16 @@ static void take_change(struct node *node, const struct gossip_change *change)
 /* A cluster was heard of. Who is of none joins, unless it has promised to begin another one. */
 static void take_sighting(struct node *node, const struct gossip_sighting *sighting)
 {
+	struct cluster *cluster = node->cluster;
 	struct node_identity *identity = &node->identity;
 	if (identity->cluster_id[0] != '\0' && strcmp(identity->cluster_id, sighting->cluster_id) != 0)
-		node->others_heard = node->host->now(node->context);
-	if (identity->cluster_id[0] != '\0' || node->saving_identity)
+		cluster->others_heard = node->host->clock.now(node->context);
+	if (identity->cluster_id[0] != '\0' || cluster->saving_identity)
 		return;
 	if (strcmp(identity->pledged_id, sighting->cluster_id) == 0) {
 		forming_formed(node);
 	} else if (identity->pledged_id[0] != '\0') {
-		error_set(&node->problem, ERR_CONFLICT,
+		error_set(&cluster->problem, ERR_CONFLICT,
 		          "it has pledged itself to begin cluster %s, but hears of cluster %s at %s: remove its data directory, "
 		          "and start it again to join",
 		          identity->pledged_id, sighting->cluster_id, sighting->address);
@@ -159,7 +158,7 @@ static void take_conflict(struct node *node, const struct gossip_conflict *confl
 		break;
 	}
 	if (conflict->reason == GOSSIP_REFUSED_PROTOCOL)
-		node->problem = error;
+		node->cluster->problem = error;
 	else
 		node_fail(node, &error);
 }
@@ -167,13 +166,13 @@ static void take_conflict(struct node *node, const struct gossip_conflict *confl
 static int gossip(struct node *node, struct gossip_event *event, struct buffer *reply)
 {
 	struct gossip_effects effects;
-	gossip_step(node->gossip, node->host->now(node->context), event, &effects);
+	gossip_step(node->gossip, node->host->clock.now(node->context), event, &effects);
 	send_datagrams(node, &effects);
 	send_exchanges(node, &effects, reply);
 	for (size_t i = 0; i < effects.change_count && !node->failed; i++)
 		take_change(node, &effects.changes[i]);
 	if (effects.change_count > 0) {
-		node->told.members_changed = true;
+		node_on_members_changed(node);
 		roster_changed(node);
 		comparing_look(node);
 	}
@@ -182,7 +181,7 @@ static int gossip(struct node *node, struct gossip_event *event, struct buffer *
 	if (effects.conflict != NULL)
 		take_conflict(node, effects.conflict);
 	if (effects.left)
-		node->host->left(node->context);
+		node->host->process.left(node->context);
 	struct gossip_sighting sighting;
 	bool sighted = effects.sighting != NULL;
 	if (sighted)
@@ -240,26 +239,28 @@ void node_exchange_failed(struct node *node, const char *address)
 
 static void keep_seeds(struct node *node, const char *const *seeds, size_t count)
 {
-	for (size_t i = 0; i < node->seed_count; i++)
-		mem_free(node->seeds[i]);
-	mem_free(node->seeds);
-	node->seed_count = count < GOSSIP_SEEDS_MAX ? count : GOSSIP_SEEDS_MAX;
-	node->seeds = mem_array(node->seed_count, sizeof *node->seeds);
-	for (size_t i = 0; i < node->seed_count; i++)
-		node->seeds[i] = mem_string(seeds[i]);
+	struct cluster *cluster = node->cluster;
+	for (size_t i = 0; i < cluster->seed_count; i++)
+		mem_free(cluster->seeds[i]);
+	mem_free(cluster->seeds);
+	cluster->seed_count = count < GOSSIP_SEEDS_MAX ? count : GOSSIP_SEEDS_MAX;
+	cluster->seeds = mem_array(cluster->seed_count, sizeof *cluster->seeds);
+	for (size_t i = 0; i < cluster->seed_count; i++)
+		cluster->seeds[i] = mem_string(seeds[i]);
 }
 
 /* What was found, and members as they were when this node went down. */
 static void tell_seeds(struct node *node)
 {
+	struct cluster *cluster = node->cluster;
 	const char *seeds[GOSSIP_SEEDS_MAX];
 	struct gossip_event event = event_of(node, GOSSIP_JOIN);
-	node->seeds_due = false;
+	cluster->seeds_due = false;
 	event.seeds = seeds;
-	for (size_t i = 0; i < node->seed_count; i++)
-		seeds[event.seed_count++] = node->seeds[i];
-	for (size_t i = 0; i < node->known_count && event.seed_count < GOSSIP_SEEDS_MAX; i++)
-		seeds[event.seed_count++] = node->known[i];
+	for (size_t i = 0; i < cluster->seed_count; i++)
+		seeds[event.seed_count++] = cluster->seeds[i];
+	for (size_t i = 0; i < cluster->known_count && event.seed_count < GOSSIP_SEEDS_MAX; i++)
+		seeds[event.seed_count++] = cluster->known[i];
 	if (!node->failed)
 		gossip(node, &event, NULL);
 }
@@ -330,7 +331,7 @@ bool cluster_spares_one(const struct node *node)
 
 bool cluster_awaits_vote(const struct node *node)
 {
-	if (node->agent || node->leaving || !cluster_is_learner(node, node->id))
+	if (node->agent || node->cluster->leave.leaving || !cluster_is_learner(node, node->id))
 		return false;
 	struct cluster_voters voters = cluster_voters(node);
 	return voters.count < machine_settings(node->machine)->voters || voters.live < voters.count;
@@ -342,13 +343,18 @@ void cluster_say_left(struct node *node)
 	gossip(node, &event, NULL);
 }
 
+void cluster_clock_turn(struct node *node)
+{
+	node->cluster->gossip_clock.drift_ms = machine_settings(node->machine)->drift;
+}
+
 void cluster_turn(struct node *node, msec now)
 {
 	if (gossip_deadline(node->gossip) <= now) {
 		struct gossip_event event = event_of(node, GOSSIP_TICK);
 		gossip(node, &event, NULL);
 	}
-	if (node->seeds_due)
+	if (node->cluster->seeds_due)
 		tell_seeds(node);
 	if (!node->failed)
 		forming_turn(node, now);
@@ -369,15 +375,15 @@ msec cluster_deadline(const struct node *node)
 
 void cluster_save_identity(struct node *node)
 {
-	assert(!node->saving_identity);
-	node->saving_identity = true;
-	node->host->save_identity(node->context, &node->identity);
+	assert(!node->cluster->saving_identity);
+	node->cluster->saving_identity = true;
+	node->host->process.save_identity(node->context, &node->identity);
 }
 
 void node_identity_saved(struct node *node)
 {
 	const struct node_identity *identity = &node->identity;
-	node->saving_identity = false;
+	node->cluster->saving_identity = false;
 	if (identity->cluster_id[0] == '\0')
 		cluster_set(node, KEY_PLEDGE, identity->pledged_id);
 	else
@@ -386,14 +392,15 @@ void node_identity_saved(struct node *node)
 
 void cluster_enter(struct node *node)
 {
+	struct cluster *cluster = node->cluster;
 	struct error error = {0};
 	const struct node_identity *identity = &node->identity;
 	/* Raft begins anew with the founders: what the disk is asked to do for the one that waits must be over. */
-	node->entering = node->saving_vote;
-	if (node->entering)
+	cluster->entering = replica_saving_vote(node);
+	if (cluster->entering)
 		return;
 	int code = identity->founder_count > 0
-	                   ? replica_found(node, &error)
+	                   ? replica_found(node, cluster->bootstrap.forming_seed, &error)
 	                   : machine_join(node->machine, slice_of(identity->cluster_id), &error);
 	if (code != 0) {
 		node_fail(node, &error);
@@ -402,29 +409,22 @@ void cluster_enter(struct node *node)
 	struct gossip_event event = event_of(node, GOSSIP_CLUSTER);
 	event.cluster_id = identity->cluster_id;
 	gossip(node, &event, NULL);
-	node->entered = true;
-	node->problem = (struct error){0};
+	cluster->entered = true;
+	cluster->problem = (struct error){0};
+}
+
+void cluster_vote_saved(struct node *node)
+{
+	if (node->cluster->entering)
+		cluster_enter(node);
+}
+
+bool cluster_entered(const struct node *node)
+{
+	return node->cluster->entered;
 }
 
 /* --- looking at it ------------------------------------------------------------------------------------------------- */
-
-bool cluster_is_server(const struct gossip_member *member)
-{
-	struct slice role;
-	return gossip_value(member, GOSSIP_KEY_ROLE, &role) && slice_is(role, "server");
-}
-
-bool cluster_has_room(const struct gossip_member *member)
-{
-	struct slice full;
-	return !gossip_value(member, KEY_FULL, &full) || !slice_is(full, "1");
-}
-
-bool cluster_is_leaving(const struct gossip_member *member)
-{
-	struct slice leaving;
-	return gossip_value(member, KEY_LEAVING, &leaving) && slice_is(leaving, "1");
-}
 
 uint64_t cluster_number(const struct gossip_member *member, const char *key, uint64_t most)
 {
@@ -433,149 +433,6 @@ uint64_t cluster_number(const struct gossip_member *member, const char *key, uin
 	if (!gossip_value(member, key, &text) || json_integer(text, 0, (long long)most, &number) != 0)
 		return 0;
 	return (uint64_t)number;
-}
-
-bool cluster_find(const struct node *node, const char *name_or_id, struct gossip_member *ret_member)
-{
-	long long id;
-	if (gossip_find_name(node->gossip, name_or_id, ret_member))
-		return true;
-	return json_integer(slice_of(name_or_id), 1, GOSSIP_ID_MAX, &id) == 0 &&
-	       gossip_find(node->gossip, (uint64_t)id, ret_member);
-}
-
-const char *cluster_leader_name(const struct node *node)
-{
-	struct gossip_member member;
-	uint64_t leader = node_leader(node);
-	if (leader == node->id)
-		return node->name;
-	if (leader == 0)
-		return "";
-	if (gossip_find(node->gossip, leader, &member))
-		return member.name;
-	const struct node_use *use = machine_node(node->machine, leader); /* Raft is heard before gossip after a restart */
-	return use != NULL ? use->name : "";
-}
-
-static const char *seat(const struct node *node, uint64_t id)
-{
-	const struct raft_configuration *configuration = raft_configuration(node->raft);
-	for (uint32_t i = 0; i < configuration->count; i++) {
-		if (configuration->members[i].id == id)
-			return configuration->members[i].voter ? "voter" : "learner";
-	}
-	return "";
-}
-
-bool cluster_is_seated(const struct node *node, uint64_t id)
-{
-	return seat(node, id)[0] != '\0';
-}
-
-bool cluster_has_vote(const struct node *node, uint64_t id)
-{
-	return strcmp(seat(node, id), "voter") == 0;
-}
-
-bool cluster_is_learner(const struct node *node, uint64_t id)
-{
-	return strcmp(seat(node, id), "learner") == 0;
-}
-
-static void print_value(struct buffer *out, const struct gossip_member *member, const char *key)
-{
-	struct slice value = SLICE("");
-	gossip_value(member, key, &value);
-	json_quote(out, value);
-}
-
-void cluster_print_tags(struct buffer *out, const struct gossip_member *member)
-{
-	size_t prefix = strlen(GOSSIP_KEY_TAG);
-	const char *comma = "";
-	buffer_append_char(out, '{');
-	for (size_t i = 0; i < member->pair_count; i++) {
-		struct slice key = member->pairs[i].key;
-		if (key.size <= prefix || memcmp(key.data, GOSSIP_KEY_TAG, prefix) != 0)
-			continue;
-		buffer_append_string(out, comma);
-		json_quote(out, (struct slice){key.data + prefix, key.size - prefix});
-		buffer_append_char(out, ':');
-		json_quote(out, member->pairs[i].value);
-		comma = ",";
-	}
-	buffer_append_char(out, '}');
-}
-
-struct address_search {
-	uint64_t id;
-	struct buffer found;
-};
-
-static void look_at_row(void *context, const struct catalog_node *row)
-{
-	struct address_search *search = context;
-	if (row->id == search->id)
-		buffer_append_slice(&search->found, row->address);
-}
-
-static void print_written_address(const struct node *node, uint64_t id, struct buffer *out)
-{
-	struct address_search search = {.id = id};
-	catalog_nodes(node->catalog, look_at_row, &search); /* or none is found */
-	json_quote(out, buffer_slice(&search.found));
-	buffer_finish(&search.found);
-}
-
-/* Who has a seat and was forgotten, or not heard of so far: as it is written down. */
-static void print_unknown(const struct node *node, const char *comma, struct buffer *out)
-{
-	const struct raft_configuration *configuration = raft_configuration(node->raft);
-	struct gossip_member member;
-	for (uint32_t i = 0; i < configuration->count; i++) {
-		uint64_t id = configuration->members[i].id;
-		const struct node_use *use = machine_node(node->machine, id);
-		if (gossip_find(node->gossip, id, &member))
-			continue;
-		buffer_format(out, "%s{\"id\":%" PRIu64 ",\"name\":", comma, id);
-		json_quote(out, slice_of(use != NULL ? use->name : ""));
-		buffer_append_string(out, ",\"role\":\"server\",\"address\":");
-		print_written_address(node, id, out);
-		buffer_append_string(out, ",\"datacenter\":");
-		json_quote(out, slice_of(use != NULL ? use->datacenter : ""));
-		buffer_format(out, ",\"state\":\"unknown\",\"seat\":\"%s\",\"leader\":%s,\"generation\":0,\"tags\":{},", seat(node, id),
-		              id == node_leader(node) ? "true" : "false");
-		buffer_format(out, "\"drain\":\"%s\"}", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
-		comma = ",";
-	}
-}
-
-void cluster_print_members(struct node *node, struct buffer *out)
-{
-	struct gossip_member member;
-	uint64_t leader = node_leader(node);
-	const char *comma = "";
-	buffer_append_char(out, '[');
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		buffer_format(out, "%s{\"id\":%" PRIu64 ",\"name\":", comma, member.id);
-		json_quote(out, slice_of(member.name));
-		buffer_append_string(out, ",\"role\":");
-		print_value(out, &member, GOSSIP_KEY_ROLE);
-		buffer_append_string(out, ",\"address\":");
-		json_quote(out, slice_of(member.address));
-		buffer_append_string(out, ",\"datacenter\":");
-		print_value(out, &member, GOSSIP_KEY_DATACENTER);
-		buffer_format(out, ",\"state\":\"%s\",\"seat\":\"%s\",\"leader\":%s,\"generation\":%" PRIu64 ",\"tags\":",
-		              gossip_state_name(member.state), seat(node, member.id), member.id == leader ? "true" : "false",
-		              member.generation);
-		cluster_print_tags(out, &member);
-		const struct node_use *use = machine_node(node->machine, member.id);
-		buffer_format(out, ",\"drain\":\"%s\"}", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
-		comma = ",";
-	}
-	print_unknown(node, comma, out);
-	buffer_append_char(out, ']');
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
@@ -587,7 +444,7 @@ static void note_known(void *context, const struct catalog_node *row)
 		return;
 	char *address = mem_format("%.*s", SLICE_ARGS(row->address));
 	remember(node, address);
-	node->host->peer_address(node->context, row->id, address);
+	node->host->peers.address(node->context, row->id, address);
 	mem_free(address);
 }
 
@@ -595,7 +452,7 @@ void cluster_start(struct node *node)
 {
 	struct error error = {0};
 	int code = catalog_nodes(node->catalog, note_known, node);
-	if (code == 0 && node->seed_count + node->known_count > 0)
+	if (code == 0 && node->cluster->seed_count + node->cluster->known_count > 0)
 		tell_seeds(node);
 	if (code == 0)
 		return;
@@ -635,6 +492,8 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	char expect[12];
 	char machine[12];
 	size_t count = 0;
+	node->cluster = mem_zero(sizeof *node->cluster);
+	clock_init(&node->cluster->gossip_clock, 0, 0);
 	snprintf(expect, sizeof expect, "%u", config->expect);
 	pairs[count++] = (struct gossip_pair){.key = SLICE(GOSSIP_KEY_ROLE),
 	                                      .value = config->agent ? SLICE("agent") : SLICE("server")};
@@ -643,8 +502,8 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	if (config->identity.pledged_id[0] != '\0')
 		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_PLEDGE), .value = slice_of(config->identity.pledged_id)};
 	if (!config->agent) {
-		node->machine_known = config->machine_version != 0 ? config->machine_version : MACHINE_VERSION;
-		snprintf(machine, sizeof machine, "%u", node->machine_known);
+		node->cluster->machine_known = config->machine_version != 0 ? config->machine_version : MACHINE_VERSION;
+		snprintf(machine, sizeof machine, "%u", node->cluster->machine_known);
 		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
 	}
 	count += capacity_pairs(config, pairs + count, &arena);
@@ -660,7 +519,7 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		.pairs = pairs,
 		.pair_count = count,
 		.seed = config->seed,
-		.clock = &node->gossip_clock,
+		.clock = &node->cluster->gossip_clock,
 	};
 	int code = gossip_create(&settings, &node->gossip);
 	arena_finish(&arena);
@@ -668,20 +527,22 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		return error_set(error, code, "a member has a name of at most %d bytes, an address IP:PORT, and at most %zu tags, of %d "
 		                 "bytes together; these cannot be of one: name %s, address %s, tags %s",
 		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address, config->tags);
-	node->expect = config->expect;
-	node->entered = config->identity.cluster_id[0] != '\0';
-	node->forming_seed = config->seed ^ config->id;
+	node->cluster->bootstrap.expect = config->expect;
+	node->cluster->entered = config->identity.cluster_id[0] != '\0';
+	node->cluster->bootstrap.forming_seed = config->seed ^ config->id;
 	keep_seeds(node, config->seeds, config->seed_count);
 	return 0;
 }
 
 void cluster_destroy(struct node *node)
 {
+	struct cluster *cluster = node->cluster;
 	roster_destroy(node);
 	gossip_destroy(node->gossip);
-	for (size_t i = 0; i < node->known_count; i++)
-		mem_free(node->known[i]);
-	for (size_t i = 0; i < node->seed_count; i++)
-		mem_free(node->seeds[i]);
-	mem_free(node->seeds);
+	for (size_t i = 0; i < cluster->known_count; i++)
+		mem_free(cluster->known[i]);
+	for (size_t i = 0; i < cluster->seed_count; i++)
+		mem_free(cluster->seeds[i]);
+	mem_free(cluster->seeds);
+	mem_free(node->cluster);
 }

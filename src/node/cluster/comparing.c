@@ -1,4 +1,4 @@
-#include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,23 +18,22 @@ void comparing_ask(struct node *node)
 }
 
 /* Who began the cluster is not in its log: who came later has it in the tables since the first change of the group. */
-void comparing_begin(struct node *node)
+void comparing_begin(struct node *node, uint64_t index)
 {
-	uint64_t index = node->compared.due;
-	node->compared.due = 0;
 	if (machine_configuration(node->machine)->count > 0)
-		node->host->hash_tables(node->context, index);
+		node->host->snapshots.hash_tables(node->context, index);
 }
 
 void node_tables_hashed(struct node *node, uint64_t index, uint64_t hash)
 {
-	char *text = node->compared.text;
-	size_t size = sizeof node->compared.text;
+	struct cluster *cluster = node->cluster;
+	char *text = cluster->compared.text;
+	size_t size = sizeof cluster->compared.text;
 	if (node->failed)
 		return;
-	node->compared.index = index;
-	node->compared.place = (size_t)snprintf(text, size, "%" PRIu64 " %d ", index, CATALOG_SCHEMA_VERSION);
-	snprintf(text + node->compared.place, size - node->compared.place, "%016" PRIx64, hash);
+	cluster->compared.index = index;
+	cluster->compared.place = (size_t)snprintf(text, size, "%" PRIu64 " %d ", index, CATALOG_SCHEMA_VERSION);
+	snprintf(text + cluster->compared.place, size - cluster->compared.place, "%016" PRIx64, hash);
 	cluster_set(node, KEY_TABLES, text);
 	comparing_look(node);
 }
@@ -42,16 +41,17 @@ void node_tables_hashed(struct node *node, uint64_t index, uint64_t hash)
 /* What voters say of the same entry, this one's first if it has a vote. */
 static size_t gather(const struct node *node, struct slice *said)
 {
+	const struct cluster *cluster = node->cluster;
 	const struct raft_configuration *configuration = raft_configuration(node->raft);
 	size_t count = 0;
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		uint64_t id = configuration->members[i].id;
 		struct gossip_member member;
-		struct slice text = slice_of(node->compared.text);
+		struct slice text = slice_of(cluster->compared.text);
 		if (!configuration->members[i].voter ||
 		    (id != node->id && (!gossip_find(node->gossip, id, &member) || !gossip_value(&member, KEY_TABLES, &text))))
 			continue;
-		if (text.size > node->compared.place && memcmp(text.data, node->compared.text, node->compared.place) == 0)
+		if (text.size > cluster->compared.place && memcmp(text.data, cluster->compared.text, cluster->compared.place) == 0)
 			said[count++] = text;
 	}
 	return count;
@@ -87,11 +87,12 @@ static void stop(struct node *node, uint64_t index)
 
 void comparing_look(struct node *node)
 {
+	struct cluster *cluster = node->cluster;
 	struct slice said;
-	if (node->compared.place == 0 || node->failed || node->installing || !find_majority(node, &said))
+	if (cluster->compared.place == 0 || node->failed || node->installing || !find_majority(node, &said))
 		return;
-	if (slice_is(said, node->compared.text))
-		node->compared.agreed = node->compared.index;
+	if (slice_is(said, cluster->compared.text))
+		cluster->compared.agreed = cluster->compared.index;
 	else
-		stop(node, node->compared.index);
+		stop(node, cluster->compared.index);
 }

@@ -1,4 +1,4 @@
-#include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
 
 #include "base/random.h"
 #include "wire/frame.h"
@@ -18,7 +18,7 @@
 
 static bool waits(const struct node *node)
 {
-	return node->expect > 0 && node->identity.cluster_id[0] == '\0' && !node->failed;
+	return node->cluster->bootstrap.expect > 0 && node->identity.cluster_id[0] == '\0' && !node->failed;
 }
 
 static bool is_founder(const struct node_identity *identity, uint64_t id)
@@ -37,7 +37,7 @@ static void send(struct node *node, uint64_t member, Clusterd__Wire__Form__Step 
 	message.cluster_id = (char *)(uintptr_t)cluster_id;
 	message.n_founders = node->identity.founder_count;
 	message.founders = node->identity.founders;
-	node->host->peer_send(node->context, member, FRAME_FORM, 0, &message.base, NULL, 0);
+	node->host->peers.send(node->context, member, FRAME_FORM, 0, &message.base, NULL, 0);
 }
 
 /* --- proposing ----------------------------------------------------------------------------------------------------- */
@@ -54,12 +54,12 @@ static struct present look(const struct node *node)
 	struct gossip_member member;
 	struct slice value;
 	char expected[12];
-	snprintf(expected, sizeof expected, "%u", node->expect);
+	snprintf(expected, sizeof expected, "%u", node->cluster->bootstrap.expect);
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
 		if (!gossip_is_live(&member) || !cluster_is_server(&member) || !gossip_value(&member, KEY_EXPECT, &value) ||
 		    !slice_is(value, expected))
 			continue;
-		if (present.count < node->expect && present.count < RAFT_VOTERS_MAX)
+		if (present.count < node->cluster->bootstrap.expect && present.count < RAFT_VOTERS_MAX)
 			present.lowest[present.count] = member.id;
 		present.count++;
 		present.pledged = present.pledged || (gossip_value(&member, KEY_PLEDGE, &value) && value.size != 0);
@@ -69,12 +69,13 @@ static struct present look(const struct node *node)
 
 static void propose(struct node *node, const struct present *present)
 {
+	struct bootstrap *bootstrap = &node->cluster->bootstrap;
 	struct node_identity *identity = &node->identity;
-	struct random random = {node->forming_seed};
+	struct random random = {bootstrap->forming_seed};
 	snprintf(identity->pledged_id, sizeof identity->pledged_id, "%016llx%016llx",
 	         (unsigned long long)random_next(&random), (unsigned long long)random_next(&random));
-	identity->founder_count = node->expect;
-	for (uint32_t i = 0; i < node->expect; i++)
+	identity->founder_count = bootstrap->expect;
+	for (uint32_t i = 0; i < bootstrap->expect; i++)
 		identity->founders[i] = present->lowest[i];
 	cluster_save_identity(node);
 }
@@ -82,16 +83,18 @@ static void propose(struct node *node, const struct present *present)
 /* Of those that are to begin a cluster with this one, which is the first of them. */
 static bool all_are_willing(struct node *node, const struct present *present, msec now)
 {
+	struct bootstrap *bootstrap = &node->cluster->bootstrap;
 	bool all = true;
-	if (memcmp(node->asked, present->lowest, node->expect * sizeof node->asked[0]) != 0 || now - node->asked_at >= WILLING_MS) {
-		memcpy(node->asked, present->lowest, sizeof node->asked);
-		node->asked_at = now;
-		node->willing = 0;
+	if (memcmp(bootstrap->asked, present->lowest, bootstrap->expect * sizeof bootstrap->asked[0]) != 0 ||
+	    now - bootstrap->asked_at >= WILLING_MS) {
+		memcpy(bootstrap->asked, present->lowest, sizeof bootstrap->asked);
+		bootstrap->asked_at = now;
+		bootstrap->willing = 0;
 	}
-	for (uint32_t i = 1; i < node->expect; i++) {
-		bool willing = (node->willing & UINT32_C(1) << i) != 0;
+	for (uint32_t i = 1; i < bootstrap->expect; i++) {
+		bool willing = (bootstrap->willing & UINT32_C(1) << i) != 0;
 		if (!willing)
-			send(node, node->asked[i], CLUSTERD__WIRE__FORM__STEP__STEP_ASK, "");
+			send(node, bootstrap->asked[i], CLUSTERD__WIRE__FORM__STEP__STEP_ASK, "");
 		all = all && willing;
 	}
 	return all;
@@ -116,7 +119,7 @@ static void collect(struct node *node)
 	bool all = true;
 	for (uint32_t i = 0; i < identity->founder_count; i++) {
 		bool own = identity->founders[i] == node->id;
-		bool given = own || (node->pledges & UINT32_C(1) << i) != 0;
+		bool given = own || (node->cluster->bootstrap.pledges & UINT32_C(1) << i) != 0;
 		if (!given)
 			send(node, identity->founders[i], CLUSTERD__WIRE__FORM__STEP__STEP_PROPOSE, identity->pledged_id);
 		all = all && given;
@@ -133,7 +136,7 @@ static void collect(struct node *node)
 void forming_formed(struct node *node)
 {
 	struct node_identity *identity = &node->identity;
-	if (identity->cluster_id[0] != '\0' || node->saving_identity)
+	if (identity->cluster_id[0] != '\0' || node->cluster->saving_identity)
 		return;
 	memcpy(identity->cluster_id, identity->pledged_id, sizeof identity->cluster_id);
 	cluster_save_identity(node);
@@ -141,34 +144,35 @@ void forming_formed(struct node *node)
 
 void forming_turn(struct node *node, msec now)
 {
-	if (!waits(node) || now < node->forming_at || node->saving_identity)
+	struct bootstrap *bootstrap = &node->cluster->bootstrap;
+	if (!waits(node) || now < bootstrap->forming_at || node->cluster->saving_identity)
 		return;
-	node->forming_at = now + TURN_MS;
+	bootstrap->forming_at = now + TURN_MS;
 	if (node->identity.pledged_id[0] != '\0') {
 		if (collects(node))
 			collect(node);
 		return;
 	}
 	struct present present = look(node);
-	if (present.count != node->forming_seen) {
-		node->forming_seen = present.count;
-		node->forming_since = now;
+	if (present.count != bootstrap->forming_seen) {
+		bootstrap->forming_seen = present.count;
+		bootstrap->forming_since = now;
 	}
-	if (present.count >= 2 * node->expect) {
-		error_set(&node->problem, ERR_CONFLICT,
+	if (present.count >= 2 * bootstrap->expect) {
+		error_set(&node->cluster->problem, ERR_CONFLICT,
 		          "%u servers that expect %u are there, and no cluster: they could begin two. Start all but %u of them with "
 		          "--join instead of --expect",
-		          present.count, node->expect, node->expect);
+		          present.count, bootstrap->expect, bootstrap->expect);
 		return;
 	}
-	if (present.count >= node->expect && !present.pledged && present.lowest[0] == node->id &&
-	    now - node->forming_since >= SETTLED_MS && all_are_willing(node, &present, now))
+	if (present.count >= bootstrap->expect && !present.pledged && present.lowest[0] == node->id &&
+	    now - bootstrap->forming_since >= SETTLED_MS && all_are_willing(node, &present, now))
 		propose(node, &present);
 }
 
 msec forming_deadline(const struct node *node)
 {
-	return waits(node) && !node->saving_identity ? node->forming_at : MSEC_NEVER;
+	return waits(node) && !node->cluster->saving_identity ? node->cluster->bootstrap.forming_at : MSEC_NEVER;
 }
 
 /* --- answering ----------------------------------------------------------------------------------------------------- */
@@ -177,7 +181,7 @@ static bool proposal_can_be(const struct node *node, uint64_t member, const Clus
 {
 	bool has_self = false;
 	bool has_sender = false;
-	if (message->n_founders != node->expect || strlen(message->cluster_id) + 1 != NODE_CLUSTER_ID_SIZE)
+	if (message->n_founders != node->cluster->bootstrap.expect || strlen(message->cluster_id) + 1 != NODE_CLUSTER_ID_SIZE)
 		return false;
 	for (size_t i = 0; i < message->n_founders; i++) {
 		if (i > 0 && message->founders[i] <= message->founders[i - 1])
@@ -191,7 +195,7 @@ static bool proposal_can_be(const struct node *node, uint64_t member, const Clus
 static void take_proposal(struct node *node, uint64_t member, const Clusterd__Wire__Form *message)
 {
 	struct node_identity *identity = &node->identity;
-	if (node->saving_identity)
+	if (node->cluster->saving_identity)
 		return; /* it is asked again */
 	const char *bound = identity->cluster_id[0] != '\0' ? identity->cluster_id : identity->pledged_id;
 	if (bound[0] != '\0') {
@@ -214,27 +218,28 @@ static void take_proposal(struct node *node, uint64_t member, const Clusterd__Wi
 
 static void take_willing(struct node *node, uint64_t member)
 {
-	for (uint32_t i = 0; i < node->expect && i < RAFT_VOTERS_MAX; i++) {
-		if (node->asked[i] == member)
-			node->willing |= UINT32_C(1) << i;
+	struct bootstrap *bootstrap = &node->cluster->bootstrap;
+	for (uint32_t i = 0; i < bootstrap->expect && i < RAFT_VOTERS_MAX; i++) {
+		if (bootstrap->asked[i] == member)
+			bootstrap->willing |= UINT32_C(1) << i;
 	}
-	node->forming_at = 0;
+	bootstrap->forming_at = 0;
 }
 
 static void take_pledge(struct node *node, uint64_t member, const Clusterd__Wire__Form *message)
 {
 	for (uint32_t i = 0; i < node->identity.founder_count; i++) {
 		if (node->identity.founders[i] == member && strcmp(node->identity.pledged_id, message->cluster_id) == 0)
-			node->pledges |= UINT32_C(1) << i;
+			node->cluster->bootstrap.pledges |= UINT32_C(1) << i;
 	}
-	node->forming_at = 0;
+	node->cluster->bootstrap.forming_at = 0;
 }
 
 static void take_refusal(struct node *node, uint64_t member, const Clusterd__Wire__Form *message)
 {
 	if (message->cluster_id[0] == '\0')
 		return;
-	error_set(&node->problem, ERR_CONFLICT,
+	error_set(&node->cluster->problem, ERR_CONFLICT,
 	          "node %llu has pledged itself to begin cluster %s, this one cluster %s: remove the data directory of the one that is to "
 	          "give in, and start it again",
 	          (unsigned long long)member, message->cluster_id, node->identity.pledged_id);

@@ -1,4 +1,4 @@
-#include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
 
 /* A node that is about to go, for good or to be started again, hands over first what it leads.
  *
@@ -18,7 +18,7 @@ static bool can_hand_over(const struct node *node)
 static void hand_over(struct node *node)
 {
 	uint64_t successor = roster_successor(node, false);
-	if (raft_transferee(node->raft) == 0 && (successor != 0 || !node->leaving))
+	if (raft_transferee(node->raft) == 0 && (successor != 0 || !node->cluster->leave.leaving))
 		replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = successor});
 }
 
@@ -43,46 +43,51 @@ bool leaving_allowed(const struct node *node, struct error *error)
 
 void leaving_begin(struct node *node)
 {
-	node->leaving = true;
-	node->leave_at = node->host->now(node->context) + (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
+	node->cluster->leave.leaving = true;
+	node->cluster->leave.leave_at = node->host->clock.now(node->context) + (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
 	cluster_set(node, KEY_LEAVING, "1");
 }
 
 /* Another has died or left meanwhile, and this one is needed. */
 static void stay(struct node *node, const struct error *error)
 {
-	struct waiter waiter;
-	node->leaving = false;
+	node->cluster->leave.leaving = false;
 	cluster_set(node, KEY_LEAVING, "0");
-	while (waiters_take(node->waiters, WAIT_LEFT, 0, 0, &waiter))
-		respond_error(node, waiter.connection, waiter.stream, error->code, slice_of(error->text));
+	node_on_leave_refused(node, error);
 }
 
-static void leave(struct node *node)
+static void finish(struct node *node)
 {
 	if (cluster_voters(node).self || raft_configuration(node->raft)->index > raft_commit_index(node->raft))
 		return;
-	node->leave_said = true;
-	node_tell(node, WAIT_LEFT, 0);
+	node->cluster->leave.leave_said = true;
+	node_on_left(node);
 	cluster_say_left(node);
 }
 
 void leaving_turn(struct node *node, msec now)
 {
+	struct leave *leave = &node->cluster->leave;
 	struct error error = {0};
-	if ((!node->leaving && !node->draining) || node->leave_said || now < node->leave_at)
+	if ((!leave->leaving && !node->draining) || leave->leave_said || now < leave->leave_at)
 		return;
-	node->leave_at = now + LEAVE_AGAIN_MS;
-	if (node->leaving && !leaving_allowed(node, &error))
+	leave->leave_at = now + LEAVE_AGAIN_MS;
+	if (leave->leaving && !leaving_allowed(node, &error))
 		stay(node, &error);
 	else if (can_hand_over(node))
 		hand_over(node);
-	else if (node->leaving)
-		leave(node);
+	else if (leave->leaving)
+		finish(node);
 }
 
 msec leaving_deadline(const struct node *node)
 {
-	bool goes = (node->leaving && !node->leave_said) || (node->draining && can_hand_over(node));
-	return goes ? node->leave_at : MSEC_NEVER;
+	const struct leave *leave = &node->cluster->leave;
+	bool goes = (leave->leaving && !leave->leave_said) || (node->draining && can_hand_over(node));
+	return goes ? leave->leave_at : MSEC_NEVER;
+}
+
+bool leaving_announced(const struct node *node)
+{
+	return node->cluster->leave.leave_said;
 }

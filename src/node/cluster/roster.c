@@ -1,4 +1,4 @@
-#include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
 
 #include "base/memory.h"
 #include "coordinator/state/jobs.h"
@@ -40,7 +40,7 @@ static const char *row_state(const struct gossip_member *member)
 static struct noted *noted_find(const struct node *node, uint64_t id)
 {
 	struct noted *noted;
-	HASH_FIND(hh, node->noted, &id, sizeof id, noted);
+	HASH_FIND(hh, node->cluster->autopilot.noted, &id, sizeof id, noted);
 	return noted;
 }
 
@@ -86,7 +86,7 @@ static bool note(struct node *node, const struct gossip_member *member)
 	if (noted == NULL) {
 		noted = mem_zero(sizeof *noted);
 		noted->id = member->id;
-		HASH_ADD(hh, node->noted, id, sizeof noted->id, noted);
+		HASH_ADD(hh, node->cluster->autopilot.noted, id, sizeof noted->id, noted);
 	}
 	noted->generation = member->generation;
 	noted->version = member->version;
@@ -175,7 +175,7 @@ struct standings {
 /* After a restart of all nodes the others are not known yet: nobody loses a seat before there was time to hear of them. */
 static bool may_judge(const struct node *node, msec now)
 {
-	return now - node->leader_since >= AWAY_MS;
+	return now - node->cluster->autopilot.leader_since >= AWAY_MS;
 }
 
 /* Gossip may take seconds to learn that somebody is back whose vote the leader counts on already. */
@@ -317,8 +317,8 @@ static bool next_vote(const struct node *node, const struct standings *standings
 static bool next_change(const struct node *node, msec now, struct raft_change *ret_change)
 {
 	struct standings standings;
-	if (cluster_has_vote(node, node->displaced)) {
-		*ret_change = (struct raft_change){RAFT_DEMOTE, node->displaced};
+	if (cluster_has_vote(node, node->cluster->autopilot.displaced)) {
+		*ret_change = (struct raft_change){RAFT_DEMOTE, node->cluster->autopilot.displaced};
 		return true;
 	}
 	look_at_all(node, now, &standings);
@@ -355,13 +355,25 @@ static bool unsettled(const struct node *node, msec now)
 	return full || (learner != NULL && wants) || (absent && voters % 2 == 0);
 }
 
+uint64_t roster_displaced(const struct node *node)
+{
+	return node->cluster->autopilot.displaced;
+}
+
+void roster_displace(struct node *node, uint64_t voter)
+{
+	node->cluster->autopilot.displaced = voter;
+	roster_changed(node);
+}
+
 /* Who has asked for it is answered when it is committed. */
 static void tell_displaced(struct node *node)
 {
-	if (cluster_has_vote(node, node->displaced) || raft_configuration(node->raft)->index > machine_applied_index(node->machine))
+	struct autopilot *autopilot = &node->cluster->autopilot;
+	if (cluster_has_vote(node, autopilot->displaced) || raft_configuration(node->raft)->index > machine_applied_index(node->machine))
 		return;
-	node_tell(node, WAIT_DISPLACED, node->displaced);
-	node->displaced = 0;
+	node_on_voter_replaced(node, autopilot->displaced);
+	autopilot->displaced = 0;
 }
 
 /* --- who leads ----------------------------------------------------------------------------------------------------- */
@@ -390,14 +402,14 @@ uint64_t roster_successor(const struct node *node, bool with_room)
 static bool holds_up_all(const struct node *node)
 {
 	bool stands = standstill_time(node) > 0 && raft_commit_index(node->raft) > machine_applied_index(node->machine);
-	return (node->refusal != NULL || stands) && !node->leaving && !node->draining;
+	return (node->refusal != NULL || stands) && !node->cluster->leave.leaving && !node->draining;
 }
 
 static void look_for_better(struct node *node, msec now)
 {
-	if (now < node->better_at)
+	if (now < node->cluster->autopilot.better_at)
 		return;
-	node->better_at = now + BETTER_MS;
+	node->cluster->autopilot.better_at = now + BETTER_MS;
 	uint64_t other = raft_transferee(node->raft) == 0 ? roster_successor(node, true) : 0;
 	if (other != 0)
 		replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = other});
@@ -407,43 +419,45 @@ static void look_for_better(struct node *node, msec now)
 
 void roster_turn(struct node *node, msec now)
 {
+	struct autopilot *autopilot = &node->cluster->autopilot;
 	struct raft_change wish;
 	if (holds_up_all(node))
 		look_for_better(node, now);
-	if (!node->roster_changed && now < node->roster_at)
+	if (!autopilot->roster_changed && now < autopilot->roster_at)
 		return;
-	node->roster_changed = false;
-	if (now >= node->judge_at)
-		node->judge_at = now + (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
-	node->roster_at = node->judge_at;
-	if (node->displaced != 0)
+	autopilot->roster_changed = false;
+	if (now >= autopilot->judge_at)
+		autopilot->judge_at = now + (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
+	autopilot->roster_at = autopilot->judge_at;
+	if (autopilot->displaced != 0)
 		tell_displaced(node);
-	if (!note_members(node) || unsettled(node, now) || node->displaced != 0)
-		node->roster_at = now + RETRY_MS;
+	if (!note_members(node) || unsettled(node, now) || autopilot->displaced != 0)
+		autopilot->roster_at = now + RETRY_MS;
 	versions_raise(node);
 	if (raft_transferee(node->raft) != 0 || !next_change(node, now, &wish))
 		return;
 	change(node, wish.kind, wish.member); /* what cannot be now is tried again */
-	node->roster_at = now + RETRY_MS;
+	autopilot->roster_at = now + RETRY_MS;
 }
 
 msec roster_deadline(const struct node *node)
 {
-	msec at = holds_up_all(node) ? msec_earlier(node->roster_at, node->better_at) : node->roster_at;
-	return node->roster_changed ? 0 : at;
+	const struct autopilot *autopilot = &node->cluster->autopilot;
+	msec at = holds_up_all(node) ? msec_earlier(autopilot->roster_at, autopilot->better_at) : autopilot->roster_at;
+	return autopilot->roster_changed ? 0 : at;
 }
 
 void roster_changed(struct node *node)
 {
-	node->roster_changed = true;
+	node->cluster->autopilot.roster_changed = true;
 }
 
 static void forget(struct node *node)
 {
 	struct noted *noted;
 	struct noted *next;
-	HASH_ITER(hh, node->noted, noted, next) {
-		HASH_DELETE(hh, node->noted, noted);
+	HASH_ITER(hh, node->cluster->autopilot.noted, noted, next) {
+		HASH_DELETE(hh, node->cluster->autopilot.noted, noted);
 		mem_free(noted);
 	}
 }
@@ -451,11 +465,12 @@ static void forget(struct node *node)
 /* What earlier leaders have written down is not known here: all is said once more. */
 void roster_begin_term(struct node *node)
 {
+	struct autopilot *autopilot = &node->cluster->autopilot;
 	forget(node);
-	node->leader_since = node->host->now(node->context);
-	node->roster_changed = true;
-	node->displaced = 0;
-	node->judge_at = node->leader_since + AWAY_MS;
+	autopilot->leader_since = node->host->clock.now(node->context);
+	autopilot->roster_changed = true;
+	autopilot->displaced = 0;
+	autopilot->judge_at = autopilot->leader_since + AWAY_MS;
 }
 
 void roster_destroy(struct node *node)

@@ -1,4 +1,4 @@
-#include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -99,6 +99,6 @@ int node_tag(struct node *node, const char *tags, struct error *error)
 	}
 	mem_free(node->tags);
 	node->tags = mem_string(tags);
-	node->runner.lost = true; /* the leader asks anew what is here, and hands out calls by what it hears */
+	node_on_tags_changed(node);
 	return 0;
 }

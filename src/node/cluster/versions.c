@@ -1,15 +1,9 @@
-#include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
 
 /* Which version of the state machine a cluster uses (INVARIANTS, 4a): the highest one that all its servers know. So they can be replaced by
  * newer ones one at a time: until the last one is, all go on as the old ones do. Each says by gossip what it knows. Once all of the group
  * know a higher one, the leader's entries carry it, and the first of them raises it (machine_version). From then on nobody gets into the
  * group who does not know it. */
-
-uint32_t versions_current(const struct node *node)
-{
-	uint32_t applied = (uint32_t)machine_version(node->machine);
-	return node->machine_raised > applied ? node->machine_raised : applied;
-}
 
 static uint32_t version_of(const struct gossip_member *member)
 {
@@ -20,7 +14,7 @@ static uint32_t version_of(const struct gossip_member *member)
 static uint32_t known_by_all(const struct node *node)
 {
 	const struct raft_configuration *configuration = raft_configuration(node->raft);
-	uint32_t version = node->machine_known;
+	uint32_t version = node->cluster->machine_known;
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		struct gossip_member member;
 		if (configuration->members[i].id == node->id)
@@ -36,7 +30,7 @@ void versions_raise(struct node *node)
 	uint32_t version = known_by_all(node);
 	if (version <= versions_current(node))
 		return;
-	node->machine_raised = version;
+	replica_raise_version(node, version);
 	node_propose(node, &(struct command){.kind = COMMAND_NOOP}, true);
 }
 
@@ -54,7 +48,7 @@ bool versions_left_behind(const struct node *node)
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
 		if (member.self || !gossip_is_live(&member) || !cluster_is_server(&member))
 			continue;
-		if (version_of(&member) <= node->machine_known)
+		if (version_of(&member) <= node->cluster->machine_known)
 			return false;
 		others++;
 	}

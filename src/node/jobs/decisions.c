@@ -48,7 +48,7 @@ void decisions_turn(struct node *node)
 	struct scheduler_placement found;
 	struct command command = {.kind = COMMAND_PLACE};
 	size_t count = 0, passed = 0;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	while (count < PLACEMENTS_MAX && passed < PASSED_AT_ONCE && placing->placed < PLACED_AT_ONCE &&
 	       scheduler_next(placing->scheduler, now, &found)) {
 		const struct job *job = machine_job(node->machine, found.job);

@@ -100,7 +100,7 @@ static void propose_drained(struct node *node, const struct node_use *use)
 void drains_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	if (now < placing->drains_at)
 		return;
 	placing->drains_at = MSEC_NEVER;

@@ -49,7 +49,7 @@ static void fail(struct node *node, const struct job *job, uint32_t registered)
 void groups_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	msec time = node_time(node);
 	size_t kept = 0;
 	if (now < placing->groups_at)

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/jobs/placing_internal.h"
 
 #include "workflow/job.h"
 
@@ -11,9 +11,9 @@ int node_zone(const struct node *node, struct slice name, struct timetable_zone 
 		*ret_zone = timetable_utc;
 		return 0;
 	}
-	if (node->host->zone == NULL)
+	if (node->host->clock.zone == NULL)
 		return error_set(error, ERR_NOT_FOUND, "there is no time zone but UTC here");
-	return node->host->zone(node->context, name, ret_zone, error);
+	return node->host->clock.zone(node->context, name, ret_zone, error);
 }
 
 int node_check_zones(const struct node *node, const struct registration *registration, struct error *error)

@@ -92,7 +92,7 @@ void periodic_effect(struct node *node, const struct effect *effect)
 void periodic_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	msec wall = node_wall(node);
 	if (now < placing->periodic_at)
 		return;

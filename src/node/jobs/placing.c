@@ -3,7 +3,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/assignment.h"
-#include "node/cluster/cluster.h"
 
 #include <assert.h>
 
@@ -100,7 +99,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 static msec monotonic(const struct node *node, msec time)
 {
 	msec wait = time - node_time(node);
-	return time == 0 || wait <= 0 ? 0 : node->host->now(node->context) + wait;
+	return time == 0 || wait <= 0 ? 0 : node->host->clock.now(node->context) + wait;
 }
 
 /* A group is placed as a whole, or not at all: what there is of a part of one is ended, so that all of it waits. */
@@ -665,7 +664,7 @@ msec placing_deadline(const struct node *node)
 	if (!placing->leading || !node->ready)
 		return MSEC_NEVER;
 	if (placing->lost_due)
-		return node->host->now(node->context) + LOOK_AGAIN_MS;
+		return node->host->clock.now(node->context) + LOOK_AGAIN_MS;
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
 	known = msec_earlier(known, placing->updates_at);
 	return msec_earlier(known, decisions_deadline(placing));

@@ -1,4 +1,14 @@
-/* What the files of the leader's side of tasks share:
+/* Tasks of jobs, as the leader sees to them: what the scheduler decides is proposed, what is placed is ordered from its node, what nodes
+ * report is proposed, and what is not wanted any more is stopped. Soft state of one term; a new leader makes it anew from the catalog.
+ * And the node's own part (tasks.c): orders to the host, reports to the leader.
+ *
+ *   a connection to a node is new   → all that is written down for it is ordered once more (whole); what it has beside that, it ends
+ *   an order                        → the node begins it, or tells what has become of it
+ *   it has begun, says the catalog, → it is lost: the node cannot have forgotten it, but its directory is another
+ *   and the node does not know it
+ *   an end is applied               → its node may forget it
+ *
+ * What the files of this part share:
  *   placing.c   what the scheduler knows, what nodes report
  *   decisions.c what the scheduler decides
  *   tenants.c   what each node is told
@@ -10,8 +20,13 @@
 #define CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
 
 #include "coordinator/scheduler/scheduler.h"
-#include "node/node_internal.h"
-#include "node/jobs/placing.h"
+#include "node/calls/calls.h"
+#include "node/cluster/cluster.h"
+#include "node/jobs/jobs.h"
+#include "node/replication/replication.h"
+
+/* In TaskReport. */
+enum task_state { TASK_STARTING, TASK_RUNNING, TASK_STOPPING, TASK_ENDED, TASK_LOST };
 
 struct ids {
 	uint64_t *list;
@@ -112,5 +127,19 @@ void groups_turn(struct node *node);
 /* A group is begun when all of it is placed: each is told where the others are. */
 bool group_is_placed(const struct job *job);
 void stop_if_unwanted(struct placing *placing, const struct allocation *allocation);
+
+/* job_zones.c */
+/* What the host knows of a zone; good as long as the node. "UTC" is always known. ERR_NOT_FOUND: it is not. */
+int node_zone(const struct node *node, struct slice name, struct timetable_zone *ret_zone, struct error *error);
+
+/* task_order.c */
+/* What a node is told to run; in the arena. */
+Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, const struct machine *machine,
+                                           struct arena *arena);
+/* How many parts of it a receiver counts (MESSAGE_ELEMENTS_MAX). At most TASK_ORDER_ELEMENTS_MAX can be sent, behind some others. */
+#define TASK_ORDER_ELEMENTS_MAX 9000u
+size_t task_order_elements(const Clusterd__Wire__TaskOrder *order);
+/* ERR_INVALID: it cannot be one. */
+int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *ret_order);
 
 #endif

@@ -1,5 +1,4 @@
 #include "node/jobs/placing_internal.h"
-#include "node/api/request.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -139,48 +138,39 @@ static void print_job(const struct node *node, const struct definition *definiti
 	buffer_append_char(out, '}');
 }
 
-void plan_answer(const struct request *request, const struct registration *registration, struct slice warnings)
+int plan_print(const struct node *node, const struct registration *registration, struct slice warnings, struct buffer *out,
+               struct error *error)
 {
-	struct buffer text = BUFFER_EMPTY;
-	struct error error = {0};
 	uint32_t count = 0;
 	int code = 0;
-	buffer_append_string(&text, "{\"jobs\":[");
+	buffer_append_string(out, "{\"jobs\":[");
 	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
 		const struct definition *definition = registration->entries[i].definition;
 		if (definition->kind != DEFINITION_JOB)
 			continue;
-		buffer_append_string(&text, count++ > 0 ? "," : "");
-		print_job(request->node, definition, &text);
-		code = job_check_run(request->node->machine, definition, &error);
+		buffer_append_string(out, count++ > 0 ? "," : "");
+		print_job(node, definition, out);
+		code = job_check_run(node->machine, definition, error);
 	}
-	buffer_append_string(&text, "],\"diagnostics\":");
-	json_quote(&text, warnings);
-	buffer_append_char(&text, '}');
-	if (code != 0)
-		request_refuse(request, code, "%s", error.text);
-	else if (count == 0)
-		request_refuse(request, ERR_NOT_FOUND, "there is no job in what was given");
-	else
-		respond_text(request, buffer_slice(&text));
-	buffer_finish(&text);
+	buffer_append_string(out, "],\"diagnostics\":");
+	json_quote(out, warnings);
+	buffer_append_char(out, '}');
+	if (code == 0 && count == 0)
+		return error_set(error, ERR_NOT_FOUND, "there is no job in what was given");
+	return code;
 }
 
-void request_explain_job(const struct request *request)
+void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 {
-	struct buffer text = BUFFER_EMPTY;
 	struct buffer why = BUFFER_EMPTY;
-	const struct scheduler *scheduler = request->node->placing->scheduler;
-	uint64_t id = request->message->explain_job->job;
+	const struct scheduler *scheduler = node->placing->scheduler;
 	uint32_t waiting = 0;
-	if (scheduler != NULL && machine_job(request->node->machine, id) != NULL) {
+	if (scheduler != NULL && machine_job(node->machine, id) != NULL) {
 		waiting = scheduler_waiting(scheduler, id);
 		scheduler_explain(scheduler, id, &why);
 	}
-	buffer_format(&text, "{\"waiting\":%u,\"why\":", waiting);
-	json_quote(&text, buffer_slice(&why));
-	buffer_append_char(&text, '}');
-	respond_text(request, buffer_slice(&text));
+	buffer_format(out, "{\"waiting\":%u,\"why\":", waiting);
+	json_quote(out, buffer_slice(&why));
+	buffer_append_char(out, '}');
 	buffer_finish(&why);
-	buffer_finish(&text);
 }

@@ -1,4 +1,4 @@
-#include "node/jobs/placing.h"
+#include "node/jobs/placing_internal.h"
 
 #include "coordinator/state/jobs.h"
 #include "coordinator/assignment.h"

@@ -1,8 +1,7 @@
-#include "node/jobs/placing.h"
+#include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
 #include "coordinator/assignment.h"
-#include "node/node_internal.h"
 #include "wire/frame.h"
 
 /* Tasks of jobs on this node: what the leader wants goes to the host, what the host reports goes to the leader. The host keeps them, and
@@ -23,10 +22,28 @@ struct task_report {
 	struct text *output; /* NULL: none */
 };
 
+/* The leader that receives this node's reports, and the reports that wait to be sent. */
+struct tasks {
+	uint64_t leader; /* 0: none so far */
+	uint64_t term;
+	struct task_report *reports;
+	size_t count;
+	size_t capacity;
+	uint64_t list;   /* the last complete list of assignments received in this term; 0: none */
+	uint64_t *known; /* the list that is being received in parts */
+	size_t known_count;
+	size_t known_capacity;
+};
+
+struct tasks *tasks_create(void)
+{
+	return mem_zero(sizeof(struct tasks));
+}
+
 static void report_add(struct node *node, const struct task_report *report)
 {
-	mem_grow(node->tasks.reports, node->tasks.capacity, node->tasks.count + 1);
-	node->tasks.reports[node->tasks.count++] = *report;
+	mem_grow(node->tasks->reports, node->tasks->capacity, node->tasks->count + 1);
+	node->tasks->reports[node->tasks->count++] = *report;
 }
 
 static void report_finish(struct task_report *report)
@@ -37,16 +54,17 @@ static void report_finish(struct task_report *report)
 
 static void reports_clear(struct node *node)
 {
-	for (size_t i = 0; i < node->tasks.count; i++)
-		report_finish(&node->tasks.reports[i]);
-	node->tasks.count = 0;
+	for (size_t i = 0; i < node->tasks->count; i++)
+		report_finish(&node->tasks->reports[i]);
+	node->tasks->count = 0;
 }
 
-void tasks_finish(struct node *node)
+void tasks_destroy(struct node *node)
 {
 	reports_clear(node);
-	mem_free(node->tasks.reports);
-	mem_free(node->tasks.known);
+	mem_free(node->tasks->reports);
+	mem_free(node->tasks->known);
+	mem_free(node->tasks);
 }
 
 static enum task_state state_of(const struct allocation_report *report)
@@ -65,7 +83,7 @@ static enum task_state state_of(const struct allocation_report *report)
 
 void node_task_report(struct node *node, const struct allocation_report *report)
 {
-	if (node->failed || node->tasks.leader == 0)
+	if (node->failed || node->tasks->leader == 0)
 		return; /* it is asked for when there is a leader */
 	report_add(node, &(struct task_report){
 				 .id = report->id,
@@ -86,58 +104,58 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 /* A part that does not go on where the one before it ended is of no use: all of it comes again. */
 static void take_part(struct node *node, const Clusterd__Wire__Tasks *message)
 {
-	size_t count = message->known_after != 0 ? node->tasks.known_count : 0;
-	if (message->known_after != (count > 0 ? node->tasks.known[count - 1] : 0) || count > JOB_COUNT_MAX) {
+	size_t count = message->known_after != 0 ? node->tasks->known_count : 0;
+	if (message->known_after != (count > 0 ? node->tasks->known[count - 1] : 0) || count > JOB_COUNT_MAX) {
 		node->counts.messages_refused++;
 		return;
 	}
-	mem_grow(node->tasks.known, node->tasks.known_capacity, count + message->n_known);
-	memcpy(node->tasks.known + count, message->known, message->n_known * sizeof *message->known);
-	node->tasks.known_count = count + message->n_known;
+	mem_grow(node->tasks->known, node->tasks->known_capacity, count + message->n_known);
+	memcpy(node->tasks->known + count, message->known, message->n_known * sizeof *message->known);
+	node->tasks->known_count = count + message->n_known;
 	if (!message->known_end)
 		return;
-	node->host->tasks_keep_only(node->context, node->tasks.known, node->tasks.known_count);
-	node->tasks.known_count = 0;
-	node->tasks.list = message->list;
+	node->host->tasks.keep_only(node->context, node->tasks->known, node->tasks->known_count);
+	node->tasks->known_count = 0;
+	node->tasks->list = message->list;
 }
 
 void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks *message)
 {
 	struct arena arena = {0};
-	if (message->term < node->tasks.term)
+	if (message->term < node->tasks->term)
 		return; /* of a leader that was */
-	if (message->term > node->tasks.term)
-		node->tasks.list = 0;
-	node->tasks.term = message->term;
-	node->tasks.leader = member;
+	if (message->term > node->tasks->term)
+		node->tasks->list = 0;
+	node->tasks->term = message->term;
+	node->tasks->leader = member;
 	if (message->whole) {
-		node->host->tasks_keep_only(node->context, message->known, message->n_known);
-		node->tasks.list = message->list;
+		node->host->tasks.keep_only(node->context, message->known, message->n_known);
+		node->tasks->list = message->list;
 	} else if (message->n_known > 0) {
 		take_part(node, message);
 	}
 	/* Said before this node was started again, or the list was lost with a connection: what is to end may have the ports. */
-	bool follows = message->list == 0 || message->list == node->tasks.list;
+	bool follows = message->list == 0 || message->list == node->tasks->list;
 	for (size_t i = 0; i < message->n_orders && follows; i++) {
 		struct allocation_order order;
 		if (task_order_unpack(message->orders[i], &arena, &order) == 0)
-			node->host->task_start(node->context, &order);
+			node->host->tasks.start(node->context, &order);
 		else
 			node->counts.messages_refused++;
 		arena_reset(&arena);
 	}
 	for (size_t i = 0; i < message->n_stop; i++)
-		node->host->task_stop(node->context, message->stop[i]);
+		node->host->tasks.stop(node->context, message->stop[i]);
 	for (size_t i = 0; i < message->n_taken; i++)
-		node->host->task_taken(node->context, message->taken[i]);
+		node->host->tasks.taken(node->context, message->taken[i]);
 	arena_finish(&arena);
 }
 
 /* The leader's own connection to this node may have lasted: then it does not ask. */
 void tasks_peer_up(struct node *node, uint64_t member)
 {
-	if (member == node->tasks.leader)
-		node->host->tasks_report_all(node->context);
+	if (member == node->tasks->leader)
+		node->host->tasks.report_all(node->context);
 }
 
 /* --- to the leader -------------------------------------------------------------------------------------------------- */
@@ -166,23 +184,23 @@ void tasks_turn(struct node *node)
 {
 	struct arena arena = {0};
 	struct buffer outputs = BUFFER_EMPTY;
-	for (size_t i = 0; i < node->tasks.count;) {
+	for (size_t i = 0; i < node->tasks->count;) {
 		Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
-		message.term = node->tasks.term;
+		message.term = node->tasks->term;
 		message.reports = arena_alloc(&arena, REPORTS_AT_ONCE * sizeof *message.reports);
 		buffer_clear(&outputs);
-		for (; i < node->tasks.count && message.n_reports < REPORTS_AT_ONCE && outputs.size < OUTPUTS_AT_ONCE; i++) {
-			const struct task_report *report = &node->tasks.reports[i];
+		for (; i < node->tasks->count && message.n_reports < REPORTS_AT_ONCE && outputs.size < OUTPUTS_AT_ONCE; i++) {
+			const struct task_report *report = &node->tasks->reports[i];
 			message.reports[message.n_reports++] = pack(report, &arena);
 			if (report->output != NULL)
 				buffer_append_slice(&outputs, text_slice(report->output));
 		}
 		const struct slice payload = buffer_slice(&outputs);
-		if (node->tasks.leader == node->id)
+		if (node->tasks->leader == node->id)
 			placing_reports(node, node->id, &message, payload);
 		else
-			node->host->peer_send(node->context, node->tasks.leader, FRAME_TASK_REPORTS, 0, &message.base,
-			                      &payload, 1);
+			node->host->peers.send(node->context, node->tasks->leader, FRAME_TASK_REPORTS, 0, &message.base,
+			                       &payload, 1);
 		arena_reset(&arena);
 	}
 	reports_clear(node);

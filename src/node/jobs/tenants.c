@@ -60,7 +60,7 @@ static void send(struct node *node, const struct tenant *tenant, Clusterd__Wire_
 	if (tenant->member == node->id)
 		tasks_take(node, tenant->member, message);
 	else
-		node->host->peer_send(node->context, tenant->member, FRAME_TASKS, 0, &message->base, NULL, 0);
+		node->host->peers.send(node->context, tenant->member, FRAME_TASKS, 0, &message->base, NULL, 0);
 }
 
 /* As many as go into one frame, from *at on. */

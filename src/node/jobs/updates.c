@@ -72,7 +72,7 @@ static void update_job(struct placing *placing, struct known_job *known, const s
 void updates_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
-	msec now = node->host->now(node->context);
+	msec now = node->host->clock.now(node->context);
 	placing->updates_at = MSEC_NEVER;
 	if (!placing->updating)
 		return;

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/replication/internal.h"
 
 #include "base/memory.h"
 
@@ -19,13 +19,13 @@ void clocks_heard(struct node *node, uint64_t member, msec wall)
 	struct other_clock *clock;
 	if (wall <= 0 || wall >= WALL_MAX)
 		return;
-	HASH_FIND(hh, node->clocks, &member, sizeof member, clock);
+	HASH_FIND(hh, node->replica->clocks, &member, sizeof member, clock);
 	if (clock == NULL) {
 		clock = mem_zero(sizeof *clock);
 		clock->member = member;
-		HASH_ADD(hh, node->clocks, member, sizeof clock->member, clock);
+		HASH_ADD(hh, node->replica->clocks, member, sizeof clock->member, clock);
 	}
-	clock->ahead = wall - node->host->now(node->context);
+	clock->ahead = wall - node->host->clock.now(node->context);
 }
 
 /* How far ahead of the monotonic clock those of others are who have a vote, or who have none: the furthest first. */
@@ -37,7 +37,7 @@ static uint32_t gather(const struct node *node, bool voters, msec *ahead)
 		const struct raft_member *seat = &configuration->members[i];
 		struct other_clock *clock = NULL;
 		if (seat->voter == voters && seat->id != node->id)
-			HASH_FIND(hh, node->clocks, &seat->id, sizeof seat->id, clock);
+			HASH_FIND(hh, node->replica->clocks, &seat->id, sizeof seat->id, clock);
 		if (clock == NULL)
 			continue;
 		uint32_t at = heard++;
@@ -51,8 +51,8 @@ static uint32_t gather(const struct node *node, bool voters, msec *ahead)
 /* Of all that were heard, those too that have left since. MSEC_NEVER: nobody was. */
 static msec furthest_ahead(const struct node *node)
 {
-	const struct other_clock *furthest = node->clocks;
-	for (const struct other_clock *clock = node->clocks; clock != NULL; clock = clock->hh.next) {
+	const struct other_clock *furthest = node->replica->clocks;
+	for (const struct other_clock *clock = node->replica->clocks; clock != NULL; clock = clock->hh.next) {
 		if (clock->ahead > furthest->ahead)
 			furthest = clock;
 	}
@@ -77,18 +77,18 @@ static msec most_ahead(const struct node *node)
 
 msec node_wall(const struct node *node)
 {
-	msec wall = node->host->wall(node->context);
+	msec wall = node->host->clock.wall(node->context);
 	msec ahead = most_ahead(node);
 	msec drift = machine_settings(node->machine)->drift;
-	return ahead == MSEC_NEVER ? wall : msec_earlier(wall, node->host->now(node->context) + ahead + drift);
+	return ahead == MSEC_NEVER ? wall : msec_earlier(wall, node->host->clock.now(node->context) + ahead + drift);
 }
 
 void clocks_destroy(struct node *node)
 {
 	struct other_clock *clock;
 	struct other_clock *next;
-	HASH_ITER(hh, node->clocks, clock, next) {
-		HASH_DELETE(hh, node->clocks, clock);
+	HASH_ITER(hh, node->replica->clocks, clock, next) {
+		HASH_DELETE(hh, node->replica->clocks, clock);
 		mem_free(clock);
 	}
 }

@@ -1,4 +1,4 @@
-#include "node/replication/log_facts.h"
+#include "node/node.h"
 
 #include "base/memory.h"
 #include "wire/command.h"

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/replication/internal.h"
 
 #include "base/memory.h"
 
@@ -9,15 +9,15 @@
 static void finish(struct node *node, struct pending_read *read, int result)
 {
 	uint64_t id = read->id;
-	HASH_DELETE(hh, node->reads, read);
+	HASH_DELETE(hh, node->replica->reads, read);
 	mem_free(read);
-	node_read_ready(node, id, result);
+	node_on_read_ready(node, id, result);
 }
 
 static struct pending_read *find(const struct node *node, uint64_t id)
 {
 	struct pending_read *read;
-	HASH_FIND(hh, node->reads, &id, sizeof id, read);
+	HASH_FIND(hh, node->replica->reads, &id, sizeof id, read);
 	return read;
 }
 
@@ -25,8 +25,8 @@ void node_read(struct node *node, uint64_t id, bool lease)
 {
 	struct pending_read *read = mem_zero(sizeof *read);
 	read->id = id;
-	read->asked_at = node->host->now(node->context);
-	HASH_ADD(hh, node->reads, id, sizeof read->id, read);
+	read->asked_at = node->host->clock.now(node->context);
+	HASH_ADD(hh, node->replica->reads, id, sizeof read->id, read);
 	int result = replica_step(node, &(struct raft_event){.kind = RAFT_READ, .id = id, .lease = lease});
 	if (result != 0 && (read = find(node, id)) != NULL)
 		finish(node, read, result);
@@ -47,7 +47,7 @@ void reads_applied(struct node *node)
 	struct pending_read *read;
 	struct pending_read *next;
 	uint64_t applied = machine_applied_index(node->machine);
-	HASH_ITER(hh, node->reads, read, next) {
+	HASH_ITER(hh, node->replica->reads, read, next) {
 		if (read->index != 0 && read->index <= applied)
 			finish(node, read, 0);
 	}
@@ -57,7 +57,7 @@ void reads_expire(struct node *node, msec now)
 {
 	struct pending_read *read;
 	struct pending_read *next;
-	HASH_ITER(hh, node->reads, read, next) {
+	HASH_ITER(hh, node->replica->reads, read, next) {
 		if (read->asked_at + ANSWER_MS > now)
 			return;
 		if (read->index == 0)
@@ -70,15 +70,15 @@ void reads_expire(struct node *node, msec now)
 /* The oldest stands first; one that only waits to be applied may stand before it, and costs a turn now and then. */
 msec reads_deadline(const struct node *node)
 {
-	return node->reads != NULL ? node->reads->asked_at + ANSWER_MS : MSEC_NEVER;
+	return node->replica->reads != NULL ? node->replica->reads->asked_at + ANSWER_MS : MSEC_NEVER;
 }
 
 void reads_destroy(struct node *node)
 {
 	struct pending_read *read;
 	struct pending_read *next;
-	HASH_ITER(hh, node->reads, read, next) {
-		HASH_DELETE(hh, node->reads, read);
+	HASH_ITER(hh, node->replica->reads, read, next) {
+		HASH_DELETE(hh, node->replica->reads, read);
 		mem_free(read);
 	}
 }

@@ -1,7 +1,6 @@
-#include "node/cluster/cluster.h"
+#include "node/replication/internal.h"
 
 #include "base/memory.h"
-#include "node/replication/log_facts.h"
 #include "wire/command.h"
 #include "wire/raft.h"
 
@@ -31,7 +30,7 @@ static uint64_t unapplied(const struct node *node)
 
 bool node_overloaded(const struct node *node)
 {
-	return unapplied(node) > NODE_BACKLOG_ENTRIES || node->unapplied_bytes > NODE_BACKLOG_BYTES;
+	return unapplied(node) > NODE_BACKLOG_ENTRIES || node->replica->unapplied_bytes > NODE_BACKLOG_BYTES;
 }
 
 bool node_behind(const struct node *node)
@@ -39,20 +38,20 @@ bool node_behind(const struct node *node)
 	uint64_t applied = machine_applied_index(node->machine);
 	uint64_t commit = raft_commit_index(node->raft);
 	uint64_t due = commit > applied ? commit - applied : 0;
-	return due > NODE_BACKLOG_ENTRIES || (due > 0 && node->unapplied_bytes > NODE_BACKLOG_BYTES);
+	return due > NODE_BACKLOG_ENTRIES || (due > 0 && node->replica->unapplied_bytes > NODE_BACKLOG_BYTES);
 }
 
 static void keep_entry(struct node *node, uint64_t term, struct buffer take_body, bool configuration)
 {
-	node->unapplied_bytes += take_body.size;
-	tail_append(&node->tail, term, take_body, configuration);
+	node->replica->unapplied_bytes += take_body.size;
+	tail_append(&node->replica->tail, term, take_body, configuration);
 	node->counts.entries++;
 }
 
 static struct buffer encode(struct node *node, struct command *command)
 {
 	struct buffer body = BUFFER_EMPTY;
-	command->stamp = clock_next(&node->clock, node_time(node));
+	command->stamp = clock_next(&node->replica->clock, node_time(node));
 	command->machine_version = versions_current(node);
 	command_encode(command, &node->encoding, &body);
 	arena_reset(&node->encoding);
@@ -65,7 +64,7 @@ void node_propose(struct node *node, struct command *command, bool urgent)
 	struct buffer body = encode(node, command);
 	/* The entry before the event: what follows from it may already want to send it. */
 	keep_entry(node, raft_term(node->raft), body, false);
-	node->urgent = node->urgent || urgent;
+	node->replica->urgent = node->replica->urgent || urgent;
 	replica_step(node, &(struct raft_event){.kind = RAFT_APPENDED, .count = 1});
 }
 
@@ -79,19 +78,20 @@ static void append_configuration(struct node *node, const struct raft_configurat
 	command.configuration.count = configuration->count;
 	struct buffer body = encode(node, &command);
 	keep_entry(node, raft_term(node->raft), body, true);
-	node->urgent = true;
+	node->replica->urgent = true;
 }
 
 void replica_flush(struct node *node)
 {
+	struct replica *replica = node->replica;
 	struct wal_record records[1024];
 	size_t count = 0;
 	size_t bytes = 0;
-	uint64_t index = node->given + 1;
-	if (node->disk_busy || node->installing)
+	uint64_t index = replica->given + 1;
+	if (replica->disk_busy || node->installing)
 		return;
 	for (; count < sizeof records / sizeof records[0] && bytes < BATCH_BYTES; index++) {
-		const struct tail_entry *entry = tail_at(&node->tail, index);
+		const struct tail_entry *entry = tail_at(&replica->tail, index);
 		if (entry == NULL)
 			break;
 		bytes += entry->body.size;
@@ -99,13 +99,13 @@ void replica_flush(struct node *node)
 	}
 	if (count == 0)
 		return;
-	node->given = node->batch_last = index - 1;
-	node->batch_cuts = node->cuts;
-	node->urgent = node->given < raft_last_index(node->raft) && node->urgent;
-	node->disk_busy = true;
+	replica->given = replica->batch_last = index - 1;
+	replica->batch_cuts = replica->cuts;
+	replica->urgent = replica->given < raft_last_index(node->raft) && replica->urgent;
+	replica->disk_busy = true;
 	node->counts.batches++;
-	tail_lend(&node->tail, records[0].index, node->batch_last);
-	node->host->append(node->context, records, count);
+	tail_lend(&replica->tail, records[0].index, replica->batch_last);
+	node->host->log.append(node->context, records, count);
 }
 
 uint64_t replica_applicable(const struct node *node)
@@ -117,41 +117,39 @@ uint64_t replica_applicable(const struct node *node)
 
 void replica_applied(struct node *node)
 {
-	struct tail *tail = &node->tail;
+	struct tail *tail = &node->replica->tail;
 	uint64_t applied = machine_applied_index(node->machine);
 	uint64_t keep = raft_configuration(node->raft)->count > 1 ? KEPT_ENTRIES : 0;
 	uint64_t before = applied + 1 > keep ? applied + 1 - keep : 0;
 	tail_drop_before(tail, before);
-	while (tail->bytes > node->unapplied_bytes + KEPT_BYTES && tail->first <= applied)
+	while (tail->bytes > node->replica->unapplied_bytes + KEPT_BYTES && tail->first <= applied)
 		tail_drop_before(tail, tail->first + 1);
-}
-
-/* The group was to change, and what is known of that is gone. */
-static void tell_unchanged(struct node *node, const struct waiter *waiter)
-{
-	respond_error(node, waiter->connection, waiter->stream, ERR_NOT_LEADER,
-	              SLICE("another node leads, and may know nothing of this change: ask again"));
 }
 
 static void cut(struct node *node, uint64_t last)
 {
-	struct waiter waiter;
+	struct replica *replica = node->replica;
 	assert(last >= machine_applied_index(node->machine));
 	/* Of those from before the start only the disk knows. */
-	for (uint64_t index = last + 1; index < tail_next(&node->tail); index++) {
-		const struct tail_entry *entry = tail_at(&node->tail, index);
-		node->unapplied_bytes -= entry != NULL ? entry->body.size : 0;
-		while (waiters_take(node->waiters, WAIT_CONFIGURATION, index, 0, &waiter))
-			tell_unchanged(node, &waiter);
+	for (uint64_t index = last + 1; index < tail_next(&replica->tail); index++) {
+		const struct tail_entry *entry = tail_at(&replica->tail, index);
+		replica->unapplied_bytes -= entry != NULL ? entry->body.size : 0;
+		node_on_entry_truncated(node, index);
 	}
-	tail_cut_after(&node->tail, last);
-	if (node->given > last)
-		node->given = last;
-	node->cuts++;
-	node->host->cut(node->context, last);
+	tail_cut_after(&replica->tail, last);
+	if (replica->given > last)
+		replica->given = last;
+	replica->cuts++;
+	node->host->log.cut(node->context, last);
 }
 
 /* --- effects ------------------------------------------------------------------------------------------------------- */
+
+static void begin_term(struct node *node)
+{
+	node->replica->machine_raised = 0;
+	node_on_term_started(node);
+}
 
 /* Stamps grow over the whole log (INVARIANTS, 5), also when the clock was set back: what was stamped last must be known
  * before the first entry of the term is. */
@@ -160,19 +158,19 @@ static void become_leader(struct node *node)
 	uint64_t last = raft_last_index(node->raft);
 	node->leader = true;
 	node->counts.elections++;
-	if (last == machine_applied_index(node->machine) || tail_at(&node->tail, last) != NULL) {
-		node_begin_term(node); /* stamps of entries in memory have been seen as they came */
+	if (last == machine_applied_index(node->machine) || tail_at(&node->replica->tail, last) != NULL) {
+		begin_term(node); /* stamps of entries in memory have been seen as they came */
 		return;
 	}
-	node->reading_last = true;
-	node->host->read(node->context, NODE_READ_LAST, last, last);
+	node->replica->reading_last = true;
+	node->host->log.read(node->context, NODE_READ_LAST, last, last);
 }
 
 static void take_last_entry(struct node *node, const struct wal_record *records, size_t count)
 {
 	struct command_head head;
 	struct error error = {0};
-	node->reading_last = false;
+	node->replica->reading_last = false;
 	if (!node->leader)
 		return;
 	if (count == 0 || command_peek(records[0].body, &head) != 0) {
@@ -181,15 +179,15 @@ static void take_last_entry(struct node *node, const struct wal_record *records,
 		node_fail(node, &error);
 		return;
 	}
-	clock_raise(&node->clock, head.stamp);
-	node_begin_term(node);
+	clock_raise(&node->replica->clock, head.stamp);
+	begin_term(node);
 }
 
 static void step_down(struct node *node)
 {
 	sending_stop(node);
 	node->leader = false;
-	node_stepped_down(node);
+	node_on_stepped_down(node);
 }
 
 /* What came with the message that was stepped. */
@@ -201,51 +199,52 @@ struct incoming {
 
 static void take_entries(struct node *node, const struct raft_effects *effects, const struct incoming *incoming)
 {
+	struct replica *replica = node->replica;
 	uint64_t skipped = effects->accept_first - incoming->message->append_request.prev_index - 1;
 	for (uint64_t i = 0; i < effects->accept_count; i++) {
 		const struct raft_entry *entry = &incoming->message->append_request.entries[skipped + i];
 		struct slice from = incoming->bodies[skipped + i];
 		struct buffer body = BUFFER_EMPTY;
 		struct command_head head;
-		assert(effects->accept_first + i == tail_next(&node->tail));
+		assert(effects->accept_first + i == tail_next(&replica->tail));
 		buffer_append_slice(&body, from);
 		if (command_peek(from, &head) == 0)
-			clock_raise(&node->clock, head.stamp);
+			clock_raise(&replica->clock, head.stamp);
 		keep_entry(node, entry->term, body, entry->configuration != NULL);
 	}
-	node->urgent = true;
+	replica->urgent = true;
 }
 
 static void take_snapshot_effects(struct node *node, const struct raft_effects *effects, const struct incoming *incoming)
 {
 	if (effects->release_snapshot)
-		node->host->snapshot_release(node->context);
+		node->host->snapshots.release(node->context);
 	if (effects->make_snapshot)
-		node->host->snapshot_make(node->context);
+		node->host->snapshots.make(node->context);
 	if (effects->write_chunk)
-		node->host->chunk_write(node->context, incoming->message->chunk.snapshot, incoming->message->chunk.offset,
-		                        incoming->payload);
+		node->host->snapshots.write_chunk(node->context, incoming->message->chunk.snapshot, incoming->message->chunk.offset,
+		                                  incoming->payload);
 	if (effects->install_snapshot != NULL) {
 		node->installing = true;
-		node->cuts++;
-		node->host->snapshot_install(node->context, effects->install_snapshot);
+		node->replica->cuts++;
+		node->host->snapshots.install(node->context, effects->install_snapshot);
 	}
 }
 
 static int step(struct node *node, const struct raft_event *event, const struct incoming *incoming)
 {
 	struct raft_effects effects;
-	raft_step(node->raft, node->host->now(node->context), event, &effects);
+	raft_step(node->raft, node->host->clock.now(node->context), event, &effects);
 	if (effects.install_snapshot != NULL)
 		node_settle(node); /* another one is to write to the catalog */
 	if (node->failed)
 		return effects.result;
 	if (effects.save_vote) {
-		node->saving_vote = true;
-		node->host->save_vote(node->context, raft_term(node->raft), raft_voted_for(node->raft));
+		node->replica->saving_vote = true;
+		node->host->log.save_vote(node->context, raft_term(node->raft), raft_voted_for(node->raft));
 	}
 	if (effects.leader_changed)
-		node->caught_up_at = UINT64_MAX;
+		node->replica->caught_up_at = UINT64_MAX;
 	if (effects.stepped_down)
 		step_down(node);
 	if (effects.cut)
@@ -265,7 +264,7 @@ static int step(struct node *node, const struct raft_event *event, const struct 
 	mem_free(reads);
 	if (effects.became_leader)
 		become_leader(node);
-	node->again = node->again || replica_applicable(node) > node->committed_seen;
+	node_on_applicable(node, replica_applicable(node));
 	return effects.result;
 }
 
@@ -284,30 +283,27 @@ void replica_turn(struct node *node, msec now)
 
 /* --- what comes ---------------------------------------------------------------------------------------------------- */
 
-void node_vote_saved(struct node *node)
+void replica_vote_saved(struct node *node)
 {
-	node->saving_vote = false;
+	node->replica->saving_vote = false;
 	replica_step(node, &(struct raft_event){.kind = RAFT_VOTE_SAVED});
-	if (node->entering)
-		cluster_enter(node);
 }
 
 void node_synced(struct node *node, uint64_t index)
 {
+	struct replica *replica = node->replica;
 	(void)index; /* batches are synced whole */
-	node->disk_busy = false;
-	tail_return(&node->tail);
-	replica_step(node, &(struct raft_event){.kind = RAFT_SYNCED, .index = node->batch_last, .cuts = node->batch_cuts});
+	replica->disk_busy = false;
+	tail_return(&replica->tail);
+	replica_step(node, &(struct raft_event){.kind = RAFT_SYNCED, .index = replica->batch_last, .cuts = replica->batch_cuts});
 }
 
-void node_entries(struct node *node, uint64_t tag, const struct wal_record *records, size_t count)
+void replica_entries(struct node *node, uint64_t tag, const struct wal_record *records, size_t count)
 {
 	if (tag == NODE_READ_LAST)
 		take_last_entry(node, records, count);
-	else if (tag != NODE_READ_APPLY)
-		sending_read(node, tag, records, count);
 	else
-		node_apply_read(node, records, count);
+		sending_read(node, tag, records, count);
 }
 
 void node_compacted(struct node *node, uint64_t index)
@@ -331,12 +327,13 @@ uint64_t node_given_size(const struct node *node)
 /* Who follows is always a little behind while there is work: what counts is what it lacked when it began to, or a copy that it gets. */
 static void hear_how_far(struct node *node, const struct raft_message *message)
 {
+	struct replica *replica = node->replica;
 	if (message->from != raft_leader(node->raft))
 		return;
-	if (message->kind == RAFT_APPEND_REQUEST && node->caught_up_at == UINT64_MAX)
-		node->caught_up_at = message->append_request.commit;
+	if (message->kind == RAFT_APPEND_REQUEST && replica->caught_up_at == UINT64_MAX)
+		replica->caught_up_at = message->append_request.commit;
 	else if (message->kind == RAFT_SNAPSHOT_CHUNK)
-		node->caught_up_at = message->chunk.snapshot->index;
+		replica->caught_up_at = message->chunk.snapshot->index;
 }
 
 void replica_message(struct node *node, uint64_t member, const Clusterd__Wire__RaftMessage *packed, struct slice payload)
@@ -344,8 +341,7 @@ void replica_message(struct node *node, uint64_t member, const Clusterd__Wire__R
 	struct raft_message message;
 	struct error error = {0};
 	struct incoming incoming = {.message = &message, .payload = payload};
-	/* A founder that took entries before it knows the group would never hear who began it. */
-	if (!node->entered || !standing_allows(node, member, packed)) {
+	if (!standing_allows(node, member, packed)) {
 		node->counts.messages_refused++;
 		return;
 	}
@@ -370,25 +366,15 @@ void node_chunk_written(struct node *node)
 	replica_step(node, &(struct raft_event){.kind = RAFT_CHUNK_SAVED});
 }
 
-void node_snapshot_installed(struct node *node)
+void replica_snapshot_installed(struct node *node)
 {
-	struct error error = {0};
-	struct waiter waiter;
-	assert(node->installing);
-	if (node_load_machine(node, &error) != 0) {
-		node_fail(node, &error);
-		return;
-	}
+	struct replica *replica = node->replica;
 	node->installing = false;
-	tail_reset(&node->tail, machine_applied_index(node->machine) + 1);
-	node->given = machine_applied_index(node->machine);
-	node->unapplied_bytes = 0;
+	tail_reset(&replica->tail, machine_applied_index(node->machine) + 1);
+	replica->given = machine_applied_index(node->machine);
+	replica->unapplied_bytes = 0;
 	replica_step(node, &(struct raft_event){.kind = RAFT_SNAPSHOT_INSTALLED});
 	reads_applied(node);
-	while (waiters_take_any(node->waiters, WAIT_CONFIGURATION, &waiter))
-		tell_unchanged(node, &waiter);
-	requests_look_again(node);
-	watches_changed_all(node);
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
@@ -444,7 +430,7 @@ static size_t known_runs(const struct node *node, const struct node_config *conf
 	return count;
 }
 
-int replica_create(struct node *node, const struct node_config *config, struct error *error)
+static int open_raft(struct node *node, const struct node_config *config, struct error *error)
 {
 	size_t fact_runs = config->facts != NULL ? config->facts->run_count : 0;
 	size_t fact_configurations = config->facts != NULL ? config->facts->configuration_count : 0;
@@ -478,31 +464,64 @@ int replica_create(struct node *node, const struct node_config *config, struct e
 		                 "log (up to entry %" PRIu64 ") and catalog (up to %" PRIu64 ") contradict each other: remove the "
 		                 "data directory, and join the cluster anew",
 		                 config->last_index, applied);
-	tail_init(&node->tail, raft.last_index + 1);
-	node->given = raft.last_index;
-	node->committed_seen = applied;
+	tail_init(&node->replica->tail, raft.last_index + 1);
+	node->replica->given = raft.last_index;
+	return 0;
+}
+
+/* A founder begins with the group that was agreed on, before there is an entry. */
+static int found_group(struct node *node, struct error *error)
+{
+	const struct node_identity *identity = &node->identity;
+	struct command_member members[RAFT_VOTERS_MAX];
+	if (identity->cluster_id[0] == '\0' || identity->founder_count == 0 || machine_applied_index(node->machine) > 0 ||
+	    machine_configuration(node->machine)->count > 0)
+		return 0;
+	for (uint32_t i = 0; i < identity->founder_count; i++)
+		members[i] = (struct command_member){identity->founders[i], true};
+	return machine_found(node->machine, slice_of(identity->cluster_id), members, identity->founder_count, error);
+}
+
+int replica_create(struct node *node, const struct node_config *config, struct error *error)
+{
+	struct replica *replica = mem_zero(sizeof *replica);
+	node->replica = replica;
+	clock_init(&replica->clock, 0, 0);
+	clock_raise(&replica->clock, machine_last_stamp(node->machine));
+	int code = found_group(node, error);
+	if (code == 0)
+		code = open_raft(node, config, error);
+	if (code != 0) {
+		mem_free(replica);
+		node->replica = NULL;
+		return code;
+	}
+	replica->born_term = config->term;
+	replica->born_index = raft_last_index(node->raft);
+	replica->caught_up_at = UINT64_MAX;
+	replica->standstill.since = MSEC_NEVER;
 	return 0;
 }
 
 /* There is no entry yet, and was no message: the group takes the place of the one that was not known. */
-int replica_found(struct node *node, struct error *error)
+int replica_found(struct node *node, uint64_t seed, struct error *error)
 {
 	struct node_config config = {
 		.id = node->id,
 		.term = raft_term(node->raft),
 		.voted_for = raft_voted_for(node->raft),
 		.identity = node->identity,
-		.seed = node->forming_seed,
+		.seed = seed,
 	};
 	if (machine_applied_index(node->machine) > 0 || raft_last_index(node->raft) > 0)
 		return 0;
-	int code = node_found_group(node, error);
+	int code = found_group(node, error);
 	if (code != 0)
 		return code;
 	raft_destroy(node->raft);
 	node->raft = NULL;
-	tail_finish(&node->tail);
-	code = replica_create(node, &config, error);
+	tail_finish(&node->replica->tail);
+	code = open_raft(node, &config, error);
 	if (code == 0)
 		replica_step(node, &(struct raft_event){.kind = RAFT_START});
 	return code;
@@ -512,6 +531,9 @@ void replica_destroy(struct node *node)
 {
 	sending_destroy(node);
 	reads_destroy(node);
-	tail_finish(&node->tail);
+	tail_finish(&node->replica->tail);
 	raft_destroy(node->raft);
+	standings_destroy(node);
+	clocks_destroy(node);
+	mem_free(node->replica);
 }

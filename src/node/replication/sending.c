@@ -1,4 +1,4 @@
-#include "node/cluster/cluster.h"
+#include "node/replication/internal.h"
 
 #include "base/memory.h"
 #include "wire/frame.h"
@@ -16,9 +16,9 @@ static void send_packed(struct node *node, const struct raft_message *message, c
                         const struct slice *payload, size_t payload_count)
 {
 	Clusterd__Wire__RaftMessage *packed = raft_pack(message, entries, &node->encoding);
-	packed->wall = node->host->wall(node->context);
+	packed->wall = node->host->clock.wall(node->context);
 	standing_sign(node, packed);
-	node->host->peer_send(node->context, message->to, FRAME_RAFT, 0, &packed->base, payload, payload_count);
+	node->host->peers.send(node->context, message->to, FRAME_RAFT, 0, &packed->base, payload, payload_count);
 	arena_reset(&node->encoding);
 }
 
@@ -38,7 +38,7 @@ static uint32_t collect(const struct node *node, const struct raft_message *mess
 	uint32_t count = 0;
 	size_t bytes = 0;
 	for (; count < message->append_request.count && count < RAFT_MESSAGE_ENTRIES_MAX; count++) {
-		const struct tail_entry *entry = tail_at(&node->tail, message->append_request.prev_index + 1 + count);
+		const struct tail_entry *entry = tail_at(&node->replica->tail, message->append_request.prev_index + 1 + count);
 		if (entry == NULL || (count > 0 && bytes + entry->body.size > MESSAGE_BYTES))
 			break;
 		bytes += entry->body.size;
@@ -50,13 +50,13 @@ static uint32_t collect(const struct node *node, const struct raft_message *mess
 static struct backlog *backlog_of(struct node *node, uint64_t member)
 {
 	struct backlog *backlog;
-	HASH_FIND(hh, node->backlogs, &member, sizeof member, backlog);
+	HASH_FIND(hh, node->replica->backlogs, &member, sizeof member, backlog);
 	if (backlog != NULL)
 		return backlog;
 	backlog = mem_zero(sizeof *backlog);
 	backlog->member = member;
 	STAILQ_INIT(&backlog->sends);
-	HASH_ADD(hh, node->backlogs, member, sizeof backlog->member, backlog);
+	HASH_ADD(hh, node->replica->backlogs, member, sizeof backlog->member, backlog);
 	return backlog;
 }
 
@@ -97,8 +97,8 @@ static void backlog_serve(struct node *node, struct backlog *backlog)
 			backlog_clear(backlog);
 		} else if (count == 0) {
 			backlog->reading = true;
-			node->host->read(node->context, backlog->member, request->prev_index + 1,
-			                 request->prev_index + request->count);
+			node->host->log.read(node->context, backlog->member, request->prev_index + 1,
+			                     request->prev_index + request->count);
 		} else {
 			send_entries(node, &message, entries, count);
 			backlog_advance(backlog, entries, count);
@@ -159,7 +159,7 @@ static void send_chunk(struct node *node, struct raft_message *message)
 	struct buffer bytes = BUFFER_EMPTY;
 	uint64_t left = message->chunk.snapshot->size - message->chunk.offset;
 	size_t size = left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES;
-	if (node->host->snapshot_read(node->context, message->chunk.offset, size, &bytes) == 0 && bytes.size > 0) {
+	if (node->host->snapshots.read(node->context, message->chunk.offset, size, &bytes) == 0 && bytes.size > 0) {
 		struct slice part = buffer_slice(&bytes);
 		message->chunk.length = (uint32_t)bytes.size;
 		send_packed(node, message, NULL, &part, 1);
@@ -220,16 +220,16 @@ void sending_messages(struct node *node, const struct raft_effects *effects)
 void sending_stop(struct node *node)
 {
 	struct backlog *backlog, *next;
-	HASH_ITER(hh, node->backlogs, backlog, next)
+	HASH_ITER(hh, node->replica->backlogs, backlog, next)
 		backlog_clear(backlog);
 }
 
 void sending_destroy(struct node *node)
 {
 	struct backlog *backlog, *next;
-	HASH_ITER(hh, node->backlogs, backlog, next) {
+	HASH_ITER(hh, node->replica->backlogs, backlog, next) {
 		backlog_clear(backlog);
-		HASH_DELETE(hh, node->backlogs, backlog);
+		HASH_DELETE(hh, node->replica->backlogs, backlog);
 		mem_free(backlog);
 	}
 }

@@ -1,4 +1,4 @@
-#include "node/node_internal.h"
+#include "node/replication/internal.h"
 
 #include "base/memory.h"
 #include "wire/frame.h"
@@ -23,20 +23,20 @@ struct standing {
 static struct standing *standing_of(struct node *node, uint64_t member)
 {
 	struct standing *standing;
-	HASH_FIND(hh, node->standings, &member, sizeof member, standing);
+	HASH_FIND(hh, node->replica->standings, &member, sizeof member, standing);
 	if (standing != NULL)
 		return standing;
 	standing = mem_zero(sizeof *standing);
 	standing->member = member;
-	HASH_ADD(hh, node->standings, member, sizeof standing->member, standing);
+	HASH_ADD(hh, node->replica->standings, member, sizeof standing->member, standing);
 	return standing;
 }
 
 void standing_sign(const struct node *node, Clusterd__Wire__RaftMessage *packed)
 {
 	packed->generation = node->generation;
-	packed->born_term = node->born_term;
-	packed->born_index = node->born_index;
+	packed->born_term = node->replica->born_term;
+	packed->born_index = node->replica->born_index;
 }
 
 /* In a term an entry that is durable and the leader's is never cut, and what cuts it later has a higher term, durable before. */
@@ -60,7 +60,7 @@ bool standing_allows(struct node *node, uint64_t member, const Clusterd__Wire__R
 		node->counts.set_back += standing->set_back;
 	}
 	if (standing->set_back && packed->generation == standing->generation)
-		node->host->peer_send(node->context, member, FRAME_SET_BACK, 0, NULL, NULL, 0);
+		node->host->peers.send(node->context, member, FRAME_SET_BACK, 0, NULL, NULL, 0);
 	return packed->generation == standing->generation && !standing->set_back;
 }
 
@@ -96,8 +96,8 @@ void standings_destroy(struct node *node)
 {
 	struct standing *standing;
 	struct standing *next;
-	HASH_ITER (hh, node->standings, standing, next) {
-		HASH_DELETE(hh, node->standings, standing);
+	HASH_ITER (hh, node->replica->standings, standing, next) {
+		HASH_DELETE(hh, node->replica->standings, standing);
 		mem_free(standing);
 	}
 }

@@ -6,6 +6,7 @@
 
 #include "call_messages.h"
 #include "node/node_internal.h"
+#include "node/calls/internal.h"
 
 #include <sqlite3.h>
 
@@ -593,7 +594,7 @@ static void run_many(struct world *world, struct call_id *ret_calls)
 static void what_runs_elsewhere_is_looked_up_some_at_a_time(void **state)
 {
 	struct world *world = *state;
-	const struct dispatch *dispatch = world->fixture.node->dispatch;
+	const struct dispatch *dispatch = world->fixture.node->calls->dispatch;
 	struct call_id calls[MANY];
 	run_many(world, calls);
 	world->fixture.microseconds_step = 2000; /* for each, of the 5 ms that there are */
@@ -671,9 +672,9 @@ static void any_number_of_calls_can_be_found_elsewhere_at_once(void **state)
 {
 	struct world *world = *state;
 	for (uint32_t ref = 0; ref < 10001; ref++)
-		node_calls_note(world->fixture.node, world->fixture.node->sites.own, (struct call_id){1000000, ref, 1});
+		node_calls_note(world->fixture.node, world->fixture.node->calls->sites.own, (struct call_id){1000000, ref, 1});
 	node_fixture_pass(&world->fixture, 1000);
-	assert_int_equal(world->fixture.node->assigned_count, 0);
+	assert_int_equal(world->fixture.node->calls->assigned_count, 0);
 	node_fixture_compare(&world->fixture);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "node/node_internal.h"
+#include "node/replication/replication.h"
 #include "node_fixture.h"
 
 #include <string.h>

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "node/node_internal.h"
+#include "node/replication/replication.h"
 #include "node_fixture.h"
 
 /* A node of a group of three, or one by itself, whose machine's clock is wrong. */

@@ -1,5 +1,8 @@
 #include "forward_world.h"
 
+#include "node/apply.h"
+#include "node/api/internal.h"
+
 /* What must have been applied before a node answers. */
 
 static void read_waits_until_somebody_leads_unless_this_node_alone_is_asked(void **state)
@@ -146,7 +149,7 @@ static void take_copy(struct world *world)
 	assert_int_equal(catalog_begin(fixture->catalog), 0);
 	assert_int_equal(catalog_jobs_open(fixture->catalog, put_state, world), 0);
 	assert_int_equal(catalog_commit(fixture->catalog), 0);
-	assert_int_equal(node_load_machine(fixture->node, &error), 0);
+	assert_int_equal(apply_reload_machine(fixture->node, &error), 0);
 	requests_look_again(fixture->node);
 }
 

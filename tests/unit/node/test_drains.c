@@ -5,6 +5,8 @@
 #include <cmocka.h>
 
 #include "placing_world.h"
+#include "node/jobs/placing_internal.h"
+#include "node/replication/replication.h"
 
 /* Services on a node that is drained: they go where there is room for them, and stay until the deadline where there is none. */
 

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/buffer.h"
-#include "node/replication/log_facts.h"
+#include "node/node.h"
 #include "wire/command.h"
 
 #include <string.h>

@@ -6,6 +6,8 @@
 
 #include "base/memory.h"
 #include "node/node_internal.h"
+#include "node/api/internal.h"
+#include "node/replication/replication.h"
 #include "node_fixture.h"
 #include "node_fixture_host.h"
 #include "wire/frame.h"
@@ -163,10 +165,10 @@ static int setup(void **state)
 	struct world *world = mem_zero(sizeof *world);
 	node_fixture_init_group(&world->fixture);
 	world->host = node_fixture_host;
-	world->host.peer_send = host_peer_send;
-	world->host.snapshot_make = host_snapshot_make;
-	world->host.snapshot_release = host_snapshot_release;
-	world->host.snapshot_read = host_snapshot_read;
+	world->host.peers.send = host_peer_send;
+	world->host.snapshots.make = host_snapshot_make;
+	world->host.snapshots.release = host_snapshot_release;
+	world->host.snapshots.read = host_snapshot_read;
 	world->fixture.node->host = &world->host;
 	world->alice.last = world->bob.last = last_index(world);
 	*state = world;

@@ -7,6 +7,8 @@
 #include "placing_world.h"
 
 #include "node/cluster/cluster.h"
+#include "node/cluster/internal.h"
+#include "node/replication/internal.h"
 #include "wire/command.h"
 #include "membership/gossip.h"
 #include "wire/raft.h"
@@ -330,7 +332,7 @@ static void who_has_a_vote_waits_until_it_is_taken(void **state)
 	ask_to_leave(world);
 	node_fixture_pass(&world->fixture, 400);
 	assert_int_equal(world->fixture.answered.count, before);
-	assert_false(world->fixture.node->leave_said);
+	assert_false(world->fixture.node->cluster->leave.leave_said);
 }
 
 /* ALICE and BOB are not heard of any more. */
@@ -345,7 +347,7 @@ static void who_leaves_stays_when_it_is_needed_after_all(void **state)
 	node_fixture_pass(&world->fixture, 10000);
 	assert_int_equal(world->fixture.answered.count, before + 1);
 	assert_int_equal(world->fixture.answered.code, ERR_CONFLICT);
-	assert_false(world->fixture.node->leaving);
+	assert_false(world->fixture.node->cluster->leave.leaving);
 }
 
 /* --- rows of those that are gone ------------------------------------------------------------------------------------- */
@@ -369,7 +371,7 @@ static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 {
 	struct placing_world *world = *state;
 	enum { AGENT = 10, DRAINED, LEFT };
-	world->fixture.node->machine_raised = MACHINE_VERSION_GONE;
+	world->fixture.node->replica->machine_raised = MACHINE_VERSION_GONE;
 	note_node(world, ALICE, "alice", "{}");
 	note_node(world, AGENT, "agent", "{}");
 	note_node(world, DRAINED, "drained", "{}");
@@ -398,7 +400,7 @@ static void dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it(void 
 	note_node(world, 11, "agent", "{}");
 	assert_int_equal(remove_member(world, "agent"), 0);
 	assert_true(is_written_down(world, 10)); /* not all servers know how */
-	world->fixture.node->machine_raised = MACHINE_VERSION_GONE;
+	world->fixture.node->replica->machine_raised = MACHINE_VERSION_GONE;
 	body.from = node_applied_index(world->fixture.node) + 1;
 	body.tables = tables;
 	body.n_tables = 2;

@@ -7,7 +7,8 @@
 #include "base/memory.h"
 #include "executor/tasks/allocations.h"
 #include "node/node_internal.h"
-#include "node/jobs/placing.h"
+#include "node/jobs/jobs.h"
+#include "node/jobs/placing_internal.h"
 #include "node_fixture.h"
 #include "wire/frame.h"
 

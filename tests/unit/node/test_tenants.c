@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "placing_world.h"
+#include "node/jobs/placing_internal.h"
 
 /* What a leader tells nodes that run tasks; the fixture sees that whatever is sent can be read. */
 

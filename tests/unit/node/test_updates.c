@@ -5,6 +5,8 @@
 #include <cmocka.h>
 
 #include "placing_world.h"
+#include "node/jobs/placing_internal.h"
+#include "node/replication/replication.h"
 
 /* A new version of a job takes the place of the old one, task by task, whatever else nodes go through. */
 

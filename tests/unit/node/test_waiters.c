@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "node/waiters.h"
+#include "node/api/waiters.h"
 
 static int setup(void **state)
 {

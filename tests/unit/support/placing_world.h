@@ -4,7 +4,8 @@
 
 #include "call_messages.h"
 #include "node/node_internal.h"
-#include "node/jobs/placing.h"
+#include "node/jobs/placing_internal.h"
+#include "node/replication/replication.h"
 
 enum { PLACING_CLIENT = 1, ALICE = 8, BOB = 9 };
 

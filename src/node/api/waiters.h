@@ -1,6 +1,6 @@
 /* Who waits for what: requests whose answer comes later, found by what they wait for and by their connection. */
-#ifndef CLUSTERD_NODE_WAITERS_H
-#define CLUSTERD_NODE_WAITERS_H
+#ifndef CLUSTERD_NODE_API_WAITERS_H
+#define CLUSTERD_NODE_API_WAITERS_H
 
 #include "base/text.h"
 #include "base/time.h"

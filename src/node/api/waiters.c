@@ -1,4 +1,4 @@
-#include "node/waiters.h"
+#include "node/api/waiters.h"
 
 #include "base/memory.h"
 #include "base/heap.h"

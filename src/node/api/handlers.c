@@ -1,0 +1,97 @@
+/* The handler table. A new type of request needs a row here and one in wire/request.c. */
+#include "node/api/handlers.h"
+
+#include "node/api/consistency.h"
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+
+static const struct request_handler handlers[] = {
+	/* Sessions */
+	[BODY(OPEN_SESSION)] = {.handle = request_open_session, .via = request_change, .frees_space = true},
+	[BODY(CLOSE_SESSION)] = {.handle = request_close_session, .frees_space = true},
+	/* A keep-alive is not logged. The leader answers it only after confirming that it still led when the request
+	 * arrived: another leader may have ended the session, or the lease (KEEP_LEASE). */
+	[BODY(KEEP_SESSION)] = {.handle = request_keep_session, .via = request_keep_session_arrived},
+
+	/* Workflows */
+	[BODY(REGISTER)] = {.handle = request_register},
+	[BODY(START)] = {.handle = request_start},
+	[BODY(WAIT)] = {.handle = request_wait_instance},
+	[BODY(CANCEL)] = {.handle = request_cancel, .frees_space = true},
+	[BODY(RETRY)] = {.handle = request_retry},
+	[BODY(SIGNAL)] = {.handle = request_signal},
+	[BODY(WATCH)] = {.handle = request_watch},
+	[BODY(INSPECT)] = {.handle = request_inspect},
+
+	/* The catalog */
+	[BODY(SET_SETTING)] = {.handle = request_set_setting, .frees_space = true},
+	[BODY(QUERY)] = {.handle = request_query},
+	[BODY(SAVE_SNAPSHOT)] = {.handle = request_save_snapshot},
+	[BODY(CATALOG_LIST)] = {.handle = request_catalog_list},
+	[BODY(CATALOG_WATCH)] = {.handle = request_catalog_watch},
+
+	/* Keys and leases */
+	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN},
+	[BODY(GET)] = {.handle = request_get},
+	[BODY(DELETE_KEY)] = {.handle = request_delete_key, .form = ANSWER_WRITTEN, .frees_space = true},
+	[BODY(LIST_KEYS)] = {.handle = request_list_keys},
+	[BODY(WATCH_KEYS)] = {.handle = request_watch_keys},
+	[BODY(TRANSACT)] = {.handle = request_transact, .form = ANSWER_WRITTEN},
+	[BODY(GRANT_LEASE)] = {.handle = request_grant_lease, .form = ANSWER_LEASE},
+	[BODY(KEEP_LEASE)] = {.handle = request_keep_lease, .via = consistency_read},
+	[BODY(REVOKE_LEASE)] = {.handle = request_revoke_lease, .form = ANSWER_WRITTEN, .frees_space = true},
+
+	/* The cluster */
+	[BODY(STATUS)] = {.handle = request_status, .via = request_read},
+	[BODY(MEMBERS)] = {.handle = request_members, .intercept = request_members_forwarded},
+	[BODY(LEAVE)] = {.handle = request_leave},
+	[BODY(REMOVE)] = {.handle = request_remove},
+	[BODY(PROMOTE)] = {.handle = request_promote},
+	[BODY(TRANSFER)] = {.handle = request_transfer},
+	[BODY(SET_ELIGIBLE)] = {.handle = request_set_eligible},
+	[BODY(DRAIN_NODE)] = {.handle = request_drain_node},
+
+	/* Jobs */
+	[BODY(DISPATCH_JOB)] = {.handle = request_dispatch_job},
+	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true},
+	[BODY(SCALE_JOB)] = {.handle = request_scale_job},
+	[BODY(AWAIT_JOB)] = {.handle = request_await_job},
+	[BODY(EXPLAIN_JOB)] = {.handle = request_explain_job},
+	[BODY(TASK_READY)] = {.handle = request_task_ready},
+
+	/* Tasks and programs on one node */
+	[BODY(READ_OUTPUT)] = {.handle = request_local},
+	[BODY(BEGIN_EXEC)] = {.handle = request_local},
+	[BODY(CONTINUE_EXEC)] = {.handle = request_local},
+	[BODY(UPLOAD_PROGRAM)] = {.handle = request_local},
+	[BODY(KEEP_PROGRAM)] = {.handle = request_local},
+	[BODY(READ_PROGRAM)] = {.handle = request_local},
+
+	/* Topics */
+	[BODY(PUBLISH)] = {.handle = request_publish, .form = ANSWER_PUBLISHED},
+	[BODY(UNPUBLISH)] = {.handle = request_unpublish, .frees_space = true},
+	[BODY(SUBSCRIBE)] = {.handle = request_subscribe,
+                             .form = ANSWER_SUBSCRIBED,
+                             .intercept = request_catalog_topic},
+	[BODY(UNSUBSCRIBE)] = {.handle = request_unsubscribe, .frees_space = true},
+	[BODY(LOOKUP_TOPIC)] = {.handle = request_lookup_topic, .intercept = request_catalog_topic},
+	[BODY(WATCH_TOPIC)] = {.handle = request_watch_topic},
+};
+
+static void refuse_unknown(const struct request *request)
+{
+	request_refuse(request, ERR_UNSUPPORTED, "this node does not know this request");
+}
+
+const struct request_handler *request_handler_find(uint32_t number)
+{
+	return number < sizeof handlers / sizeof handlers[0] && handlers[number].handle != NULL ? &handlers[number]
+	                                                                                        : NULL;
+}
+
+const struct request_handler *request_handler_of(const Clusterd__Wire__Request *message)
+{
+	static const struct request_handler unknown = {.handle = refuse_unknown, .via = request_read};
+	const struct request_handler *handler = request_handler_find(message->body_case);
+	return handler != NULL ? handler : &unknown;
+}

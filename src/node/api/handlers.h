@@ -1,0 +1,97 @@
+/* The handlers of requests. wire/request.h says where a request is served; its handler says what is done there. */
+#ifndef CLUSTERD_NODE_API_HANDLERS_H
+#define CLUSTERD_NODE_API_HANDLERS_H
+
+#include "node/api/request.h"
+
+struct request_handler {
+	/* Serves the request: it responds, refuses, proposes a command or waits. The other members are optional. */
+	void (*handle)(const struct request *request);
+	/* Runs on the node that receives the request, before routing. True: it has dealt with the request. */
+	bool (*intercept)(const struct request *request);
+	/* Replaces the step between routing and `handle`, which by default admits a write and does nothing for other
+	 * kinds. Not for ROUTE_CONSISTENT and ROUTE_ANY_SERVER, which always go through request_read. */
+	void (*via)(const struct request *request);
+	/* The response that the result of a write is turned into. */
+	enum answer_form form;
+	/* It is admitted even when the disk is full, because it frees space or is needed by a request that does. */
+	bool frees_space;
+};
+
+/* By the number of the type's field in Request.body; NULL: there is no such type. */
+const struct request_handler *request_handler_find(uint32_t number);
+/* Never NULL: the handler of an unknown type refuses the request. */
+const struct request_handler *request_handler_of(const Clusterd__Wire__Request *message);
+
+/* leases.c */
+void request_grant_lease(const struct request *request);
+void request_revoke_lease(const struct request *request);
+void request_keep_lease(const struct request *request);
+
+/* requests_catalog.c */
+void request_catalog_list(const struct request *request);
+void request_catalog_watch(const struct request *request);
+
+/* requests_change.c */
+void request_register(const struct request *request);
+void request_start(const struct request *request);
+void request_signal(const struct request *request);
+void request_cancel(const struct request *request);
+void request_retry(const struct request *request);
+void request_set_setting(const struct request *request);
+
+/* requests_cluster.c */
+void request_remove(const struct request *request);
+void request_promote(const struct request *request);
+void request_transfer(const struct request *request);
+void request_leave(const struct request *request);
+bool request_members_forwarded(const struct request *request);
+void request_members(const struct request *request);
+
+/* requests_jobs.c */
+void request_dispatch_job(const struct request *request);
+void request_set_eligible(const struct request *request);
+void request_drain_node(const struct request *request);
+void request_scale_job(const struct request *request);
+void request_task_ready(const struct request *request);
+void request_stop_job(const struct request *request);
+void request_explain_job(const struct request *request);
+void request_await_job(const struct request *request);
+
+/* requests_keys.c */
+void request_put(const struct request *request);
+void request_delete_key(const struct request *request);
+void request_transact(const struct request *request);
+void request_get(const struct request *request);
+void request_list_keys(const struct request *request);
+
+/* requests_local.c */
+void request_local(const struct request *request);
+
+/* requests_read.c */
+void request_query(const struct request *request);
+void request_save_snapshot(const struct request *request);
+void request_wait_instance(const struct request *request);
+void request_status(const struct request *request);
+void request_watch(const struct request *request);
+void request_inspect(const struct request *request);
+
+/* requests_sessions.c */
+void request_open_session(const struct request *request);
+void request_close_session(const struct request *request);
+void request_keep_session_arrived(const struct request *request);
+void request_keep_session(const struct request *request);
+
+/* requests_topics.c */
+void request_publish(const struct request *request);
+void request_subscribe(const struct request *request);
+void request_unpublish(const struct request *request);
+void request_unsubscribe(const struct request *request);
+bool request_catalog_topic(const struct request *request);
+void request_lookup_topic(const struct request *request);
+void request_watch_topic(const struct request *request);
+
+/* watches.c */
+void request_watch_keys(const struct request *request);
+
+#endif

@@ -1,0 +1,92 @@
+/* The state of the api part, and the functions that its files share. request.h has those that work on one request. */
+#ifndef CLUSTERD_NODE_API_INTERNAL_H
+#define CLUSTERD_NODE_API_INTERNAL_H
+
+#include "node/api/api.h"
+#include "node/jobs/jobs.h"
+#include "node/calls/calls.h"
+#include "node/cluster/cluster.h"
+#include "node/replication/replication.h"
+#include "node/api/lease_clock.h"
+
+#define STATUS_INACTIVE "inactive"
+
+/* When a session was last heard of; leader's soft state. */
+struct session_seen {
+	uint64_t session;
+	uint64_t connection; /* keeps it alive while it is open; 0: none */
+	msec seen;
+	uint64_t ending; /* the term in which this leader has proposed its end; 0: none */
+	UT_hash_handle hh;
+};
+
+struct api {
+	struct forwarding *forwarding;
+	struct consistency *consistency;
+	struct session_seen *sessions;
+	msec next_presence;
+	struct lease_clock *leases;
+	uint64_t next_nonce;
+	bool handing_over;    /* as a request asked: it is answered when another leads, or when that came to nothing */
+	struct waiter *woken; /* watchers of keys or topics that changed in this transaction */
+	size_t woken_count;
+	size_t woken_capacity;
+	size_t changes_looked_at; /* in this turn, for all who watch keys */
+	uint64_t catalog_told;    /* what has changed of the catalog up to this number, who watches it has seen */
+	struct {                  /* followers.c: of what was told last */
+		const char *state;
+		uint64_t leader, term;
+		uint64_t configuration;
+		bool members_changed; /* since */
+		uint64_t seen;        /* its number: another one with each change */
+	} told;
+};
+
+/* answers.c */
+void respond_error(struct node *node, uint64_t connection, uint32_t stream, int code, struct slice text);
+void respond_answer(struct node *node, const struct waiter *waiter, const struct answer *answer);
+void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
+                      struct slice result, struct slice error);
+void respond_grown(struct node *node, const struct waiter *waiter, uint64_t instance, uint64_t seq, bool finished);
+
+/* followers.c */
+void followers_turn(struct node *node);
+/* What there is to say now of the members, or of this node. */
+void followers_answer(struct node *node, uint64_t connection, uint32_t stream, bool members);
+
+/* presence.c */
+void session_touch(struct node *node, uint64_t id, uint64_t connection); /* it was heard of */
+bool session_is_ending(const struct node *node, uint64_t id);            /* its end is proposed, in this term */
+void waiters_not_leader(struct node *node); /* what was proposed may come to nothing: whoever waits is to ask again */
+void presence_turn(struct node *node, msec now); /* a node that does not lead tells the leader who is there */
+msec presence_deadline(const struct node *node);
+void sessions_destroy(struct node *node);
+
+/* requests.c */
+void requests_dropped(struct node *node, uint64_t connection); /* its requests are not to be answered any more */
+
+/* requests_catalog.c */
+void catalog_watches_late(struct node *node, struct waiter *waiter); /* it is to be answered */
+void catalog_watches_turn(struct node *node);                        /* those for whom rows may have changed */
+
+/* requests_read.c */
+void requests_look_again(
+	struct node *node); /* the catalog has become another: who waits for an instance or a job may have missed it */
+
+/* requests_topics.c */
+/* Answers it, or it waits again; `late`: it is to be answered. */
+void topics_go_on(struct node *node, struct waiter *take_waiter, bool late);
+
+/* status.c */
+const char *status_state(const struct node *node); /* inactive, primary or secondary; who is ready is not inactive */
+void status_print(struct node *node, struct buffer *out);
+int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *what, struct buffer *out,
+                    struct error *error);
+int inspect_instance(struct node *node, const Clusterd__Wire__InspectInstance *what, struct buffer *out,
+                     struct error *error);
+
+/* watches.c */
+void watches_changed_all(struct node *node);    /* the catalog has become another */
+void watches_turn(struct node *node, msec now); /* those who have waited for long */
+
+#endif

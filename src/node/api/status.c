@@ -1,0 +1,109 @@
+#include "node/api/forward.h"
+
+#include "base/json.h"
+
+#include <inttypes.h>
+
+uint64_t node_leader(const struct node *node)
+{
+	if (!node->agent)
+		return raft_leader(node->raft);
+	return forward_reaches(node, runner_leader(node)) ? runner_leader(node) : 0;
+}
+
+const char *node_leader_name(const struct node *node)
+{
+	return cluster_member_name(node, node_leader(node));
+}
+
+uint64_t node_leader_term(const struct node *node)
+{
+	return node->agent ? runner_term(node) : raft_term(node->raft);
+}
+
+/* A leader when it has applied an entry of its term; who follows when it has what was committed as it began to. Neither when it applies
+ * nothing any more. */
+bool node_ready(const struct node *node)
+{
+	if (node->agent)
+		return node_leader(node) != 0 && !supply_wanted(node);
+	if (standstill_time(node) > 0)
+		return false;
+	if (node->leader)
+		return node_leads(node);
+	return !node->installing && node_leader_name(node)[0] != '\0' && replica_caught_up(node);
+}
+
+const char *status_state(const struct node *node)
+{
+	if (node->leader)
+		return node_leads(node) ? "primary" : STATUS_INACTIVE;
+	bool led = node->agent ? node_leader(node) != 0 : node_leader_name(node)[0] != '\0';
+	return led ? "secondary" : STATUS_INACTIVE;
+}
+
+static void status_requests(const struct node *node, struct buffer *out)
+{
+	status_number(out, "requests", node->counts.requests);
+	status_number(out, "requests_waiting", waiters_count(node->waiters));
+	status_number(out, "watches", waiters_count_watches(node->waiters));
+	status_number(out, "leases", machine_lease_count(node->machine));
+	status_number(out, "requests_refused", node->counts.refused);
+	status_number(out, "requests_busy", node->counts.busy);
+	status_number(out, "requests_forwarded", node->counts.forwarded);
+}
+
+void status_print(struct node *node, struct buffer *out)
+{
+	const char *leader = node_leader_name(node);
+	const char *state = status_state(node);
+	struct error problem;
+	buffer_append_string(out, "{\"node\":");
+	json_quote(out, slice_of(node->name));
+	status_text(out, "state", state);
+	buffer_format(out, ",\"ready\":%s", node_ready(node) ? "true" : "false");
+	status_text(out, "role", node->agent ? "agent" : "server");
+	status_text(out, "leader", node_leads(node) || !node->leader ? leader : "");
+	status_text(out, "cluster", node->identity.cluster_id);
+	status_text(out, "problem", node_problem(node, &problem));
+	status_text(out, "address", node->address);
+	status_number(out, "term", node_leader_term(node));
+	replica_status_indexes(node, out);
+	cluster_status_comparison(node, out);
+	replica_status_backlog(node, out);
+	calls_status_queues(node, out);
+	status_requests(node, out);
+	calls_status_results(node, out);
+	replica_status_raft(node, out);
+	cluster_status_members(node, out);
+	replica_status_writes(node, out);
+	calls_status_unserved(node, out);
+	node->host->process.status(node->context, out);
+	buffer_append_char(out, '}');
+}
+
+int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *what, struct buffer *out,
+                    struct error *error)
+{
+	const struct definition *definition =
+		registry_find(machine_registry(node->machine), slice_of(what->name), what->version);
+	if (definition == NULL && what->version != 0 && registry_find(machine_registry(node->machine), slice_of(what->name), 0) != NULL)
+		return error_set(error, ERR_NOT_FOUND, "%s has no version %u", what->name, what->version);
+	if (definition == NULL)
+		return error_set(error, ERR_NOT_FOUND, "there is no process, workflow or job %s", what->name);
+	if (!what->term) {
+		buffer_append_slice(out, definition->source);
+		return 0;
+	}
+	if (definition->kind != DEFINITION_WORKFLOW)
+		return error_set(error, ERR_INVALID, "%s is a %s: only a workflow is a term", what->name,
+		                 definition_kind_name(definition->kind));
+	program_print(definition->program, out);
+	return 0;
+}
+
+int inspect_instance(struct node *node, const Clusterd__Wire__InspectInstance *what, struct buffer *out,
+                     struct error *error)
+{
+	return machine_print_instance(node->machine, what->instance, what->step, out, error);
+}

@@ -1,0 +1,82 @@
+/* The part of the node that runs the steps of workflows. The leader dispatches calls and collects their results
+ * (calls.c, sites.c); every node runs the calls that it is given (runner.c, workers.c, supply.c). It uses cluster and
+ * replication. */
+#ifndef CLUSTERD_NODE_CALLS_CALLS_H
+#define CLUSTERD_NODE_CALLS_CALLS_H
+
+#include "node/node_internal.h"
+
+/* call_frames.c */
+/* A frame of another node that is about calls. */
+void frames_take(struct node *node, uint64_t member, int frame_type, const ProtobufCMessage *message,
+                 struct slice payload);
+
+/* calls.c */
+/* This node leads, and has applied all that was committed before; it does not lead any more. */
+void node_calls_lead(struct node *node);
+void node_calls_unlead(struct node *node);
+void node_calls_scan(struct node *node);
+void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref);
+/* A call of it has failed for good: its others that still wait for a place are given up, and their jobs stopped that have not begun. */
+void node_calls_failing(struct node *node, uint64_t instance);
+void node_calls_closed(struct node *node, struct call_id call);
+void node_calls_abandoned(struct node *node, struct call_id call);
+void node_calls_pump(struct node *node);
+void node_calls_expire(struct node *node);
+void node_calls_propose_assigned(struct node *node);
+/* An open call of an atomic process, loaded when it is not in memory; NULL: it is over, or the node has failed. */
+const struct call *node_calls_look(struct node *node, uint64_t instance, uint32_t ref);
+/* Whether what a call has given is of its type, and not too large: then it is in `scratch`, as it is carried. ERR_LIMIT, ERR_TYPE. */
+int node_calls_accept(struct node *node, const struct call *call, struct slice value, struct error *error);
+/* This COMMAND_ASSIGNED was applied. */
+void node_calls_recorded(struct node *node, const struct command *command);
+
+/* calls_status.c */
+void calls_status_queues(const struct node *node, struct buffer *out);
+void calls_status_results(const struct node *node, struct buffer *out);
+void calls_status_unserved(const struct node *node, struct buffer *out);
+
+/* calls_turn.c */
+void calls_create(struct node *node, const struct node_config *config);
+void calls_destroy(struct node *node);
+void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref);
+void calls_results_applied(struct node *node, uint64_t instance);
+/* The next timer must be looked up again. `may_propose`: no COMMAND_TIMERS is pending any more. */
+void calls_timers_changed(struct node *node, bool may_propose);
+void calls_timers_turn(struct node *node);
+/* Proposes waiting assignments and results, and writes the batch if it is due. */
+void calls_propose(struct node *node);
+bool calls_all_proposed(const struct node *node);
+bool calls_scanning(const struct node *node); /* a new leader is still loading the open instances */
+msec calls_deadline(const struct node *node, msec now);
+
+/* runner.c */
+/* A connection to a member is new: what was sent before may be lost. */
+void runner_peer_up(struct node *node, uint64_t member);
+void runner_definitions(struct node *node);
+void runner_drain(struct node *node);
+void runner_turn(struct node *node);
+bool runner_quiet(const struct node *node);
+uint64_t runner_leader(const struct node *node); /* the leader that this node reports to; 0: none */
+uint64_t runner_term(const struct node *node);
+void runner_capacity_changed(struct node *node);
+void runner_tags_changed(struct node *node);
+
+/* sites.c */
+void sites_stepped_down(struct node *node); /* all nodes hear that this one leads no more */
+void sites_peer_up(struct node *node, uint64_t member);
+void sites_peer_down(struct node *node, uint64_t member);
+/* What nodes have said to run is looked up, some of it in each turn; orphans whose time has come are offered; nodes that do not answer
+ * are asked again. */
+void sites_turn(struct node *node);
+
+/* supply.c */
+void supply_turn(struct node *node, msec now);
+void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetch *fetch);
+void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struct slice piece);
+bool supply_wanted(const struct node *node); /* this agent may still lack definitions */
+
+/* workers.c */
+void worker_gone(struct node *node, uint64_t connection);
+
+#endif

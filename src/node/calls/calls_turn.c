@@ -1,0 +1,117 @@
+/* The life cycle of the calls part, and the work that it does by itself in a loop iteration: firing workflow timers,
+ * and proposing assignments and results. */
+#include "node/calls/internal.h"
+
+#include "base/memory.h"
+
+/* Entries that tell where calls run wait this long for others to share their sync with: nobody waits for them, and after a
+ * crash before it the calls are simply handed out again. */
+#define ASSIGNED_DELAY_MS 5
+
+void calls_create(struct node *node, const struct node_config *config)
+{
+	struct calls *calls = mem_zero(sizeof *calls);
+	node->calls = calls;
+	calls->sequencer = sequencer_create();
+	calls->dispatch = dispatch_create();
+	calls->next_timer = MSEC_NEVER;
+	runner_init(node, config->exec_slots, config->pool_calls);
+	runner_definitions(node);
+	sites_init(node);
+}
+
+void calls_destroy(struct node *node)
+{
+	struct calls *calls = node->calls;
+	node_calls_finish(node);
+	runner_finish(node);
+	supply_finish(node);
+	sites_finish(node);
+	dispatch_destroy(calls->dispatch);
+	sequencer_destroy(calls->sequencer);
+	mem_free(calls);
+}
+
+void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref)
+{
+	dispatch_withdraw(node->calls->dispatch, instance, ref);
+}
+
+void calls_results_applied(struct node *node, uint64_t instance)
+{
+	sequencer_applied(node->calls->sequencer, instance);
+}
+
+void calls_timers_changed(struct node *node, bool may_propose)
+{
+	node->calls->timers_changed = true;
+	if (may_propose)
+		node->calls->timers_proposed = false;
+}
+
+static void update_timers(struct node *node)
+{
+	struct calls *calls = node->calls;
+	if (!calls->timers_changed)
+		return;
+	calls->timers_changed = false;
+	if (catalog_timer_next(node->catalog, &calls->next_timer) != 0) {
+		struct error error;
+		error_set(&error, ERR_IO, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		node_fail(node, &error);
+	}
+}
+
+static void fire_timers(struct node *node)
+{
+	struct calls *calls = node->calls;
+	if (calls->timers_proposed || !node->ready || calls->next_timer > node_time(node))
+		return;
+	calls->timers_proposed = true;
+	node_propose(node, &(struct command){.kind = COMMAND_TIMERS}, true);
+}
+
+void calls_timers_turn(struct node *node)
+{
+	update_timers(node);
+	fire_timers(node);
+}
+
+void calls_propose(struct node *node)
+{
+	struct calls *calls = node->calls;
+	if (replica_disk_busy(node))
+		return;
+	/* Assignments before results: what has returned must have been assigned before, in the log's order too. */
+	bool overdue = calls->assigned_count > 0 &&
+	               node->host->clock.now(node->context) >= calls->assigned_since + ASSIGNED_DELAY_MS;
+	if (replica_urgent(node) || overdue || sequencer_waiting(calls->sequencer) > 0)
+		node_calls_propose_assigned(node);
+	node_calls_propose_results(node);
+	if (replica_urgent(node) || overdue)
+		replica_flush(node);
+}
+
+bool calls_all_proposed(const struct node *node)
+{
+	return node->calls->assigned_count == 0 && sequencer_waiting(node->calls->sequencer) == 0;
+}
+
+bool calls_scanning(const struct node *node)
+{
+	return node->calls->scanning;
+}
+
+msec calls_deadline(const struct node *node, msec now)
+{
+	const struct calls *calls = node->calls;
+	msec deadline = msec_earlier(dispatch_deadline(calls->dispatch), runner_deadline(node));
+	deadline = msec_earlier(deadline, msec_earlier(sites_deadline(node), supply_deadline(node)));
+	if (calls->assigned_count > 0 && !replica_disk_busy(node))
+		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
+	if (node->ready && calls->next_timer != MSEC_NEVER && !calls->timers_proposed) {
+		msec wait = calls->next_timer - node_time(node);
+		deadline = msec_earlier(deadline, now + (wait > 0 ? wait : 0));
+	}
+	return deadline;
+}

@@ -1,0 +1,60 @@
+/* The state of the calls part, and the functions that its files share. */
+#ifndef CLUSTERD_NODE_CALLS_INTERNAL_H
+#define CLUSTERD_NODE_CALLS_INTERNAL_H
+
+#include "node/calls/calls.h"
+#include "node/cluster/cluster.h"
+#include "node/replication/replication.h"
+#include "node/calls/runner.h"
+#include "node/calls/sites.h"
+#include "node/calls/supply.h"
+#include "workflow/sequencer.h"
+
+/* A result that another node has sent and that is not yet committed: who is to be told. */
+struct report {
+	struct call_id call;
+	uint64_t member;
+	UT_hash_handle hh;
+};
+
+struct calls {
+	struct sequencer *sequencer;
+	struct dispatch *dispatch;
+	struct sites sites;
+	struct report *reports;
+	struct unrecorded *unrecorded;
+	size_t assigned_count; /* assignments not yet proposed; each site has its own list */
+	msec assigned_since;
+	uint64_t scan_after; /* open instances up to this id have been looked at */
+	bool scanning;
+	msec next_timer; /* node_time */
+	bool timers_changed;
+	bool timers_proposed;
+	struct runner runner;
+	struct supply supply;
+};
+
+/* call_frames.c */
+void frames_send_survey(struct node *node, uint64_t member, uint64_t term, uint64_t number);
+void frames_send_order(struct node *node, uint64_t member, const struct call_order *order);
+void frames_send_abandon(struct node *node, uint64_t member, struct call_id call);
+void frames_send_taken(struct node *node, uint64_t member, struct call_id call);
+void frames_send_report(struct node *node, uint64_t member, const struct node_report *report);
+void frames_send_result(struct node *node, uint64_t member, const struct call_result *result);
+void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id call);
+
+/* calls.c */
+void node_calls_finish(struct node *node);
+void node_calls_propose_results(struct node *node);
+/* From the runner of a member. */
+void node_calls_result(struct node *node, uint64_t member, const struct call_result *result);
+void node_calls_heartbeat(struct node *node, struct call_id call);
+/* As node_calls_look; NULL also when a job runs it. */
+const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_t ref);
+/* The call waits to be handed out, with an attempt above all that it has had. */
+void node_calls_offer(struct node *node, const struct call *call);
+/* It is to be written down that it runs there. */
+void node_calls_note(struct node *node, struct site *site, struct call_id call);
+void node_calls_stop_at(struct node *node, const struct site *site, struct call_id call);
+
+#endif

@@ -1,0 +1,197 @@
+/* The fields of `status` that describe membership, and the diagnosis of why this node is not ready (node_problem).
+ * api/status.c decides the order of the fields. */
+#include "node/cluster/internal.h"
+
+#include <inttypes.h>
+
+#define WRONG_CLOCK_MS 10000  /* a clock that is further ahead of others is set wrong */
+#define DEAF_PROBES 20        /* that no datagram has answered: it is no accident */
+#define OTHERS_HEARD_MS 60000 /* members that have failed are tried again more often than that */
+
+static void gossip_print(const struct node *node, struct buffer *out)
+{
+	const struct gossip_counts *counts = gossip_counts(node->gossip);
+	status_number(out, "gossip_probes", counts->probes);
+	status_number(out, "gossip_probes_failed", counts->probes_failed);
+	status_number(out, "gossip_probes_streamed", counts->streamed);
+	status_number(out, "gossip_suspicions", counts->suspicions);
+	status_number(out, "gossip_refuted", counts->refuted);
+	status_number(out, "gossip_exchanges", counts->exchanges);
+	status_number(out, "gossip_refused_cluster", counts->refused_cluster);
+	status_number(out, "gossip_refused_other",
+	              counts->refused_protocol + counts->refused_malformed + counts->refused_stale +
+	                      counts->refused_conflict + counts->refused_forgotten + counts->refused_full);
+	status_number(out, "stamps_refused", node->cluster->gossip_clock.refused);
+}
+
+void cluster_status_comparison(const struct node *node, struct buffer *out)
+{
+	status_number(out, "compared_index", node->cluster->compared.agreed);
+}
+
+void cluster_status_members(const struct node *node, struct buffer *out)
+{
+	struct gossip_statistics members;
+	gossip_statistics(node->gossip, &members);
+	status_number(out, "members_live", members.live);
+	status_number(out, "members_dead", members.dead);
+	status_number(out, "datacenters", members.datacenters);
+	status_number(out, "gossip_health", members.health);
+	gossip_print(node, out);
+}
+
+/* A server that has no seat, because others have them all. */
+static bool is_left_out(const struct node *node)
+{
+	struct gossip_member member;
+	uint32_t others = 0;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id)
+		others += !member.self && member.state != GOSSIP_LEFT && cluster_is_server(&member);
+	return !node->agent && raft_configuration(node->raft)->count == 0 && others >= RAFT_MEMBERS_MAX;
+}
+
+/* It has begun a cluster by itself, and was told of others since, or heard them, who are not of it. */
+static bool is_apart(const struct node *node)
+{
+	const struct cluster *cluster = node->cluster;
+	bool heard = cluster->others_heard != 0 &&
+	             node->host->clock.now(node->context) < cluster->others_heard + OTHERS_HEARD_MS;
+	bool told = heard || cluster->bootstrap.expect > 1;
+	for (size_t i = 0; i < cluster->seed_count; i++)
+		told = told || strcmp(cluster->seeds[i], node->address) != 0;
+	return told && node->identity.founder_count == 1 && raft_configuration(node->raft)->count == 1;
+}
+
+static bool hears_nobody(const struct node *node)
+{
+	struct gossip_statistics members;
+	gossip_statistics(node->gossip, &members);
+	return members.live <= 1 && node->cluster->seed_count + node->cluster->known_count > 0;
+}
+
+/* Who has pledged itself to begin a cluster, and is not there; 0: all are. */
+static uint64_t missing_founder(const struct node *node)
+{
+	const struct node_identity *identity = &node->identity;
+	struct gossip_member member;
+	for (uint32_t i = 0; identity->pledged_id[0] != '\0' && i < identity->founder_count; i++) {
+		uint64_t id = identity->founders[i];
+		if (id != node->id && (!gossip_find(node->gossip, id, &member) || !gossip_is_live(&member)))
+			return id;
+	}
+	return 0;
+}
+
+/* What may have to do with it: another secret, a port that is closed, a wrong address. */
+static void tell_connection(const struct node *node, struct error *problem)
+{
+	const struct error before = *problem;
+	const char *apart = node->host->peers.apart != NULL ? node->host->peers.apart(node->context) : "";
+	if (problem->code != 0 && apart[0] != '\0')
+		error_set(problem, before.code, "%s. No connection with %s", before.text, apart);
+}
+
+/* Why it is of no cluster. */
+static void tell_outside(const struct node *node, struct error *problem)
+{
+	const struct bootstrap *bootstrap = &node->cluster->bootstrap;
+	struct gossip_statistics members;
+	uint64_t missing = missing_founder(node);
+	gossip_statistics(node->gossip, &members);
+	if (missing != 0)
+		error_set(problem, ERR_BUSY,
+		          "it has pledged itself to begin a cluster with node %" PRIu64
+		          ", which is not there: start that one. If its data "
+		          "directory is lost, remove those of all that wait, which hold nothing yet, and start them "
+		          "again",
+		          missing);
+	else if (bootstrap->expect > 0)
+		error_set(problem, ERR_BUSY,
+		          "a cluster begins when %u servers that expect %u have found one another; %u have%s",
+		          bootstrap->expect, bootstrap->expect, bootstrap->forming_seen,
+		          members.live > bootstrap->forming_seen && bootstrap->forming_seen > 0
+		                  ? ", and others that do not expect as many"
+		                  : "");
+	else if (members.live > 1)
+		error_set(problem, ERR_BUSY,
+		          "%zu nodes have found one another, and none is of a cluster: start the servers that are to "
+		          "begin one with "
+		          "--expect and their number",
+		          members.live);
+	else
+		error_set(problem, ERR_BUSY, "no node of a cluster has been found yet");
+	tell_connection(node, problem);
+}
+
+/* Why nothing is agreed on, as far as this one can see. */
+static void tell_apart(const struct node *node, struct error *problem)
+{
+	const struct cluster *cluster = node->cluster;
+	struct cluster_voters voters = cluster_voters(node);
+	uint32_t quorum = voters.count / 2 + 1;
+	bool led = cluster_member_name(node, raft_leader(node->raft))[0] != '\0';
+	if (node->agent && hears_nobody(node))
+		error_set(problem, ERR_BUSY, "no node of its cluster answers: %zu addresses are tried, such as %s",
+		          cluster->seed_count + cluster->known_count,
+		          cluster->seed_count > 0 ? cluster->seeds[0] : cluster->known[0]);
+	else if (!node->agent && voters.count > 0 && voters.live < quorum)
+		error_set(problem, ERR_BUSY, "no quorum: %u of %u voters are alive, and %u are needed", voters.live,
+		          voters.count, quorum);
+	else if (!node->agent && voters.count == 0 && !led)
+		error_set(problem, ERR_BUSY, "it has found its cluster, but no leader of it that could take it in");
+	else if (!node->agent && !led)
+		error_set(problem, ERR_BUSY, "%u of %u voters are alive, but no leader is heard", voters.live,
+		          voters.count);
+	tell_connection(node, problem);
+}
+
+/* What a person has to set right. */
+static void tell_mistake(const struct node *node, struct error *problem)
+{
+	msec ahead = node->host->clock.wall(node->context) - node_wall(node);
+	if (is_left_out(node))
+		error_set(problem, ERR_BUSY,
+		          "the group has %d servers, and takes no more: start this one with --role agent",
+		          RAFT_MEMBERS_MAX);
+	else if (versions_left_behind(node))
+		error_set(problem, ERR_VERSION,
+		          "the servers of the cluster run a newer clusterd, whose state machine this one does not "
+		          "know: install it here");
+	else if (is_apart(node))
+		error_set(problem, ERR_CONFLICT,
+		          "it is a cluster by itself, which others may join; it joins no other one itself, unless its "
+		          "data directory, "
+		          "with all that it has, is removed first");
+	else if (node->leader && ahead > WRONG_CLOCK_MS)
+		error_set(problem, ERR_CONFLICT,
+		          "the clock of this machine is %lld s ahead of those of most servers, by which the cluster "
+		          "goes: set it right",
+		          (long long)ahead / 1000);
+}
+
+static void tell_held_up(const struct node *node, struct error *problem)
+{
+	struct gossip_statistics members;
+	gossip_statistics(node->gossip, &members);
+	if (node->refusal != NULL)
+		error_set(problem, ERR_BUSY, "%s", node->refusal);
+	else if (standstill_time(node) > 0)
+		error_set(problem, ERR_BUSY,
+		          "nothing has been applied for %lld s, though there is something: does a disk hang?",
+		          (long long)standstill_time(node) / 1000);
+	else if (members.deaf >= DEAF_PROBES)
+		error_set(problem, ERR_BUSY,
+		          "other members answer over TCP only: UDP has to reach the port of %s as well", node->address);
+}
+
+const char *node_problem(const struct node *node, struct error *ret_problem)
+{
+	static void (*const tell[])(const struct node *node, struct error *problem) = {tell_mistake, tell_apart,
+	                                                                               tell_held_up};
+	*ret_problem = node->cluster->problem;
+	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
+		tell_outside(node, ret_problem);
+	for (size_t i = 0; i < sizeof tell / sizeof tell[0] && ret_problem->code == 0; i++)
+		tell[i](node, ret_problem);
+	return ret_problem->code != 0 ? ret_problem->text : "";
+}

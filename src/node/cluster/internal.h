@@ -1,0 +1,120 @@
+/* The state of the cluster part, and the functions that its files share. */
+#ifndef CLUSTERD_NODE_CLUSTER_INTERNAL_H
+#define CLUSTERD_NODE_CLUSTER_INTERNAL_H
+
+#include "node/cluster/cluster.h"
+#include "node/replication/replication.h"
+
+#define KNOWN_ADDRESSES_MAX 32 /* of members, from the catalog, to begin with after a restart */
+
+/* forming.c */
+struct bootstrap {
+	uint32_t expect;       /* servers that begin a cluster together; 0: it does not wait for any */
+	uint32_t forming_seen; /* servers that wait for one another, when looked last … */
+	msec forming_since;    /* … and since when it has been so many */
+	msec forming_at;
+	uint64_t asked[RAFT_VOTERS_MAX]; /* whether they would begin a cluster with this node, since … */
+	msec asked_at;
+	uint32_t willing; /* … bits: which of them have said so */
+	uint32_t pledges; /* bits: of which founders this node has the pledge */
+	uint64_t forming_seed;
+};
+
+/* roster.c */
+struct autopilot {
+	struct noted *noted; /* what the leader has written down of members */
+	bool roster_changed;
+	msec judge_at; /* when to look next at those that are written down and nobody hears of */
+	msec roster_at;
+	uint64_t displaced; /* another has been given its vote, as an operator asked; 0: nobody's */
+	msec leader_since;
+	msec better_at; /* when a leader that holds up all looks next for one that does not */
+};
+
+/* leaving.c */
+struct leave {
+	bool leaving; /* for good */
+	bool leave_said;
+	msec leave_at;
+};
+
+struct cluster {
+	struct clock
+		gossip_clock; /* of what is said and heard: nobody has borne it out, so the log's does not follow it */
+	struct error problem; /* why this node is of no cluster, for a person; code 0: none */
+	char **seeds;         /* addresses to join by, as they were found last */
+	size_t seed_count;
+	char *known
+		[KNOWN_ADDRESSES_MAX]; /* of members, when this node went down, and of those that have failed since */
+	size_t known_count;
+	bool seeds_due;    /* gossip is to be told of them */
+	msec others_heard; /* when a node of another cluster was, last; 0: never */
+	bool saving_identity;
+	bool entering;           /* the cluster, once the vote is saved */
+	bool entered;            /* it takes part in the cluster; before, it does not listen to its leader */
+	uint32_t machine_known;  /* the highest version of the state machine that this node says it knows */
+	struct {                 /* comparing.c */
+		uint64_t index;  /* after this one they were compared last */
+		uint64_t agreed; /* they were what most servers had, after this one */
+		char text[64];   /* what this node has said last; "": nothing */
+		size_t place;    /* bytes of it that say of which entry */
+	} compared;
+	struct bootstrap bootstrap;
+	struct autopilot autopilot;
+	struct leave leave;
+};
+
+/* cluster.c */
+void cluster_say_left(struct node *node); /* for good: it stops when enough others have heard it */
+int cluster_change(struct node *node, enum gossip_event_kind kind, struct slice key,
+                   struct slice value); /* GOSSIP_SET, GOSSIP_DELETE */
+/* Makes the identity durable; cluster_identified follows when it is. */
+void cluster_save_identity(struct node *node);
+/* The identity says of which cluster this node is: from now on it takes part. */
+void cluster_enter(struct node *node);
+/* What it says of itself, if that is a number up to `most`; else 0. */
+uint64_t cluster_number(const struct gossip_member *member, const char *key, uint64_t most);
+/* Another server has its name or its address now: it was begun anew with an empty directory, and does not come back. */
+bool cluster_is_replaced(const struct node *node, const struct gossip_member *voter);
+/* Whether one that lives can lose its vote, and enough of the others live to go on. */
+bool cluster_spares_one(const struct node *node);
+
+/* comparing.c */
+void comparing_look(struct node *node); /* others may have said something new */
+
+/* forming.c */
+void forming_turn(struct node *node, msec now);
+msec forming_deadline(const struct node *node);
+/* The cluster was heard of that this node has pledged itself to: it was begun, with it. */
+void forming_formed(struct node *node);
+
+/* leaving.c */
+void leaving_turn(struct node *node, msec now);
+msec leaving_deadline(const struct node *node);
+
+/* members.c */
+bool cluster_is_server(const struct gossip_member *member);
+bool cluster_is_leaving(const struct gossip_member *member);
+void cluster_print_tags(struct buffer *out, const struct gossip_member *member); /* a JSON object */
+
+/* roster.c */
+void roster_changed(struct node *node);
+void roster_turn(struct node *node, msec now);
+/* The voter that could lead best from now on, and is to stay; 0: there is none. */
+uint64_t roster_successor(const struct node *node, bool with_room);
+msec roster_deadline(const struct node *node);
+void roster_destroy(struct node *node);
+
+/* tags.c */
+/* Of a JSON object, up to `room`, as gossip has them; in the arena. */
+size_t tags_as_pairs(struct slice tags, struct gossip_pair *pairs, size_t room, struct arena *arena);
+
+/* versions.c */
+/* The leader's: from now on the highest one that all servers of the group know. */
+void versions_raise(struct node *node);
+/* Whether the server can be of the group. */
+bool versions_suffice(const struct node *node, const struct gossip_member *member);
+/* Others have gone on without this node, which has no seat and gets none. */
+bool versions_left_behind(const struct node *node);
+
+#endif

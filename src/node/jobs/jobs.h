@@ -1,0 +1,50 @@
+/* The part of the node that runs jobs: the job controller on the leader (placing.c), and the tasks of this node
+ * (tasks.c). It uses calls, cluster and replication. */
+#ifndef CLUSTERD_NODE_JOBS_JOBS_H
+#define CLUSTERD_NODE_JOBS_JOBS_H
+
+#include "coordinator/state/jobs.h"
+#include "node/node_internal.h"
+
+/* job_zones.c */
+/* ERR_INVALID: the host does not know the zone of one of the jobs. */
+int node_check_zones(const struct node *node, const struct registration *registration, struct error *error);
+
+/* placing.c */
+struct placing *placing_create(uint64_t seed);
+void placing_destroy(struct placing *placing);
+void placing_lead(struct node *node);
+void placing_unlead(struct node *node);
+void placing_peer_up(struct node *node, uint64_t member);
+void placing_peer_down(struct node *node, uint64_t member);
+/* What is written down of it, or what it says of itself. */
+void placing_member_changed(struct node *node, uint64_t member);
+void placing_effect(struct node *node, const struct effect *effect);
+void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports,
+                     struct slice payload);
+/* Whether a job like this could be placed at all, as far as the leader knows its nodes: 0; ERR_CONFLICT, ERR_NOT_FOUND. */
+int placing_check(const struct node *node, const struct job_settings *settings, struct error *error);
+void placing_turn(struct node *node);
+msec placing_deadline(const struct node *node);
+
+/* plan.c */
+/* Prints, as JSON, what running the jobs of a registration would change. */
+int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,
+               struct buffer *out, struct error *error);
+/* Prints, as JSON, why tasks of a job are waiting. */
+void plan_explain(const struct node *node, uint64_t id, struct buffer *out);
+
+/* task_order.c */
+/* Whether a node can be told to run one of so many tasks, as far as the settings say: 0; ERR_LIMIT. */
+int task_order_check(const struct job_settings *settings, uint32_t tasks, struct error *error);
+
+/* tasks.c */
+void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks *message);
+/* A connection to a member is new: what was reported to it before may be lost. */
+void tasks_peer_up(struct node *node, uint64_t member);
+/* What the host has reported in this turn goes to the leader. */
+void tasks_turn(struct node *node);
+struct tasks *tasks_create(void);
+void tasks_destroy(struct node *node);
+
+#endif

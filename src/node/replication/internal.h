@@ -1,0 +1,77 @@
+/* The state of the replication part, and the functions that its files share. */
+#ifndef CLUSTERD_NODE_REPLICATION_INTERNAL_H
+#define CLUSTERD_NODE_REPLICATION_INTERNAL_H
+
+#include "node/replication/replication.h"
+
+/* A batch for a member, whose entries are being read from the disk. */
+struct pending_send {
+	struct raft_message message;
+	STAILQ_ENTRY(pending_send) link;
+};
+
+/* What waits to be sent to a member until its entries have been read. */
+struct backlog {
+	uint64_t member;
+	STAILQ_HEAD(, pending_send) sends; /* each follows the one before: no more than Raft has under way */
+	uint64_t last;                     /* entry of them */
+	bool reading;
+	UT_hash_handle hh;
+};
+
+/* A read that waits for the leader's word, then for the entry that it named. */
+struct pending_read {
+	uint64_t id;
+	uint64_t index; /* 0: not known yet */
+	msec asked_at;
+	UT_hash_handle hh;
+};
+
+struct replica {
+	struct clock clock;  /* stamps what is proposed: above all stamps in the log, as far as they are known */
+	struct tail tail;    /* entries in memory: unapplied ones, and some for followers that lag */
+	uint64_t given;      /* to the disk: up to this index */
+	uint64_t batch_last; /* of the batch that is at the disk */
+	uint64_t batch_cuts; /* how often the log had been cut when it was given */
+	uint64_t cuts;
+	size_t unapplied_bytes; /* of entries in memory */
+	bool disk_busy;
+	bool urgent;       /* something in the batch waits for its sync */
+	bool reading_last; /* the stamp of the log's last entry, before the first one of the term is made */
+	bool saving_vote;
+	struct backlog *backlogs;       /* of members */
+	struct standing *standings;     /* likewise */
+	struct other_clock *clocks;     /* likewise */
+	uint64_t born_term, born_index; /* of vote and log when this life began */
+	struct pending_read *reads;     /* in the order in which they were asked */
+	uint64_t
+		caught_up_at; /* who follows has caught up once this is applied; UINT64_MAX: it has not heard how far the leader is */
+	uint32_t machine_raised; /* of this leader: to which version; 0: it has not */
+	struct {                 /* standstill.c */
+		uint64_t at;     /* the applied index … */
+		msec since;      /* … has been that, though something waits; MSEC_NEVER: nothing does */
+	} standstill;
+};
+
+/* clocks.c */
+void clocks_heard(struct node *node, uint64_t member, msec wall);
+void clocks_destroy(struct node *node);
+
+/* reads.c */
+void reads_take(struct node *node, const struct raft_read *read);
+void reads_destroy(struct node *node);
+
+/* sending.c */
+void sending_messages(struct node *node, const struct raft_effects *effects);
+/* Entries that it wanted to send to the member; none: they are gone from the log. */
+void sending_read(struct node *node, uint64_t member, const struct wal_record *records, size_t count);
+void sending_stop(struct node *node); /* no longer leader: nothing waits any more */
+void sending_destroy(struct node *node);
+
+/* standing.c: members that come back with less than they had said to be durable */
+void standing_sign(const struct node *node, Clusterd__Wire__RaftMessage *packed);
+bool standing_allows(struct node *node, uint64_t member, const Clusterd__Wire__RaftMessage *packed);
+void standing_heard(struct node *node, const struct raft_message *message);
+void standings_destroy(struct node *node);
+
+#endif

@@ -1,0 +1,87 @@
+/* The replica's state as the parts above it see it: leadership, time, the end of the log, and the catalog's open
+ * transaction. Nothing here steps Raft. */
+#include "node/replication/internal.h"
+
+bool node_leads(const struct node *node)
+{
+	return node->leader && node->ready && node->host->clock.now(node->context) < raft_heard_until(node->raft);
+}
+
+bool node_only_server(const struct node *node)
+{
+	return node->leader && raft_configuration(node->raft)->count == 1;
+}
+
+uint64_t node_applied_index(const struct node *node)
+{
+	return machine_applied_index(node->machine);
+}
+
+msec node_time(const struct node *node)
+{
+	return clock_time(&node->replica->clock, node_wall(node), node->host->clock.now(node->context));
+}
+
+void replica_clock_turn(struct node *node, msec now)
+{
+	clock_turn(&node->replica->clock, node_wall(node), now);
+}
+
+void replica_raise_clock(struct node *node, uint64_t stamp)
+{
+	clock_raise(&node->replica->clock, stamp);
+}
+
+uint32_t versions_current(const struct node *node)
+{
+	uint32_t applied = (uint32_t)machine_version(node->machine);
+	return node->replica->machine_raised > applied ? node->replica->machine_raised : applied;
+}
+
+void replica_raise_version(struct node *node, uint32_t version)
+{
+	node->replica->machine_raised = version;
+}
+
+const struct tail *replica_tail(const struct node *node)
+{
+	return &node->replica->tail;
+}
+
+void replica_entry_applied(struct node *node, size_t size)
+{
+	node->replica->unapplied_bytes -= size;
+}
+
+bool replica_disk_busy(const struct node *node)
+{
+	return node->replica->disk_busy;
+}
+
+bool replica_urgent(const struct node *node)
+{
+	return node->replica->urgent;
+}
+
+bool replica_saving_vote(const struct node *node)
+{
+	return node->replica->saving_vote;
+}
+
+bool replica_caught_up(const struct node *node)
+{
+	return machine_applied_index(node->machine) > 0 &&
+	       machine_applied_index(node->machine) >= node->replica->caught_up_at;
+}
+
+void node_settle(struct node *node)
+{
+	struct error error = {0};
+	if (node->failed || !machine_is_open(node->machine))
+		return;
+	if (machine_commit(node->machine, &error) != 0) {
+		node_fail(node, &error);
+		return;
+	}
+	machine_trim(node->machine);
+}
