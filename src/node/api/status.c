@@ -85,9 +85,10 @@ void status_print(struct node *node, struct buffer *out)
 int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *what, struct buffer *out,
                     struct error *error)
 {
-	const struct definition *definition =
-		registry_find(machine_registry(node->machine), slice_of(what->name), what->version);
-	if (definition == NULL && what->version != 0 && registry_find(machine_registry(node->machine), slice_of(what->name), 0) != NULL)
+	const struct definition *definition = registry_find(machine_registry(node->machine), slice_of(what->name),
+	                                                    what->version);
+	if (definition == NULL && what->version != 0 &&
+	    registry_find(machine_registry(node->machine), slice_of(what->name), 0) != NULL)
 		return error_set(error, ERR_NOT_FOUND, "%s has no version %u", what->name, what->version);
 	if (definition == NULL)
 		return error_set(error, ERR_NOT_FOUND, "there is no process, workflow or job %s", what->name);
