@@ -479,7 +479,7 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 	request->in = session;
 	request->answer = answer_call;
 	request->context = context;
-	request->changes = request_changes_something(message);
+	request->changes = request_type_of(message)->kind == REQUEST_WRITE;
 	request->once = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_LEAVE;
 	request->deadline = client_deadline(client, timeout_ms);
 	request->timer = (struct timer){.call = time_is_out, .context = request};

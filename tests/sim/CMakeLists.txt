@@ -60,7 +60,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits
     apply_job_due apply_allocations machine_apply sessions_granted request_shows_secret owned_sweep node_request catalog_recent_find
-    machine_topic_turn request_catalog_read node_settle leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
+    machine_topic_turn request_catalog_list node_settle leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
   target_link_options(clusterd-sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 

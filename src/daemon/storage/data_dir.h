@@ -4,7 +4,6 @@
 
 #include "daemon/config.h"
 #include "daemon/storage/disk.h"
-#include "node/replication/log_facts.h"
 #include "node/node.h"
 
 struct data_dir {
