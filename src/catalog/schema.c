@@ -294,6 +294,20 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* Nodes as those who run tasks. */
 	"CREATE VIEW executor AS"
 	" SELECT id, name, address, datacenter, state, eligible, cpu, memory, port_low, port_high FROM node WHERE cpu IS NOT NULL;",
+
+	/* 4. Servers migrate at different log positions, so a new column keeps its default, and a new table stays empty,
+	 * until the cluster uses state machine version 3. */
+	/* Jobs. */
+	""
+
+	/* Workflow instances. */
+	""
+
+	/* Calls and files. */
+	""
+
+	/* Checkpoints of instances. */
+	"",
 };
 
 const char *schema_migration(int version)
