@@ -4,13 +4,13 @@
 
 #include "base/slice.h"
 #include "base/time.h"
+#include "workflow/version.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The highest version of the state machine that this program knows; it knows all below it, too. A cluster uses the highest one that all its
- * servers know (machine_version). 2: COMMAND_COMPARE, NODE_GONE, the setting retention_count, `renew` of COMMAND_RETRY. */
-#define MACHINE_VERSION 2
+/* The versions of the state machine that introduced a feature. A cluster uses the highest version that all its servers support
+ * (machine_version). 2: COMMAND_COMPARE, NODE_GONE, the setting retention_count, `renew` of COMMAND_RETRY. */
 #define MACHINE_VERSION_COMPARE 2
 #define MACHINE_VERSION_GONE 2
 #define MACHINE_VERSION_RETENTION_COUNT 2

@@ -119,7 +119,7 @@ static bool skip_garbage(struct lexer *lexer)
 	}
 	if (!is_refused_control(character))
 		return false;
-	report(lexer, begin, size, NULL, "the control character U+%04X cannot stand in a source", (unsigned)character);
+	report(lexer, begin, size, NULL, "the control character U+%04X is not allowed in a source file", (unsigned)character);
 	while (size != 0 && is_refused_control(character)) {
 		lexer->at += (uint32_t)size;
 		size = utf8_decode(rest(lexer), &character);
@@ -149,7 +149,7 @@ static bool skip_odd_space(struct lexer *lexer)
 	size_t size = utf8_decode(rest(lexer), &character);
 	if (size == 0 || !is_odd_space(character))
 		return false;
-	report(lexer, lexer->at, size, "replace it by a plain space", "U+%04X looks like a space, but is none",
+	report(lexer, lexer->at, size, "replace it by a plain space", "U+%04X looks like a space, but is not one",
 	       (unsigned)character);
 	lexer->at += (uint32_t)size;
 	return true;
@@ -188,7 +188,7 @@ static void skip_space(struct lexer *lexer)
 		} else if (byte == '#') {
 			skip_comment(lexer);
 		} else if (byte == ';') {
-			report(lexer, lexer->at, 1, "leave it out", "nothing is ended or separated by \";\"");
+			report(lexer, lexer->at, 1, "leave it out", "the language does not use \";\"");
 			lexer->at++;
 		} else if (is_plain(byte)) {
 			return;
@@ -210,7 +210,7 @@ static struct token read_string(struct lexer *lexer)
 			end = text.size;
 		if (text.data[end - 1] == '\r')
 			end--;
-		report(lexer, lexer->at, end, "a string ends in its line with \"; a line break in it is written \\n",
+		report(lexer, lexer->at, end, "close the string with \" on the same line; write a line break as \\n",
 		       "this string is not closed");
 		return token_make(lexer, TOKEN_STRING, (uint32_t)end);
 	}
@@ -228,7 +228,7 @@ static struct token read_foreign_string(struct lexer *lexer)
 	while (end < text.size && text.data[end] != text.data[0] && text.data[end] != '\n')
 		end++;
 	bool closed = end < text.size && text.data[end] == text.data[0];
-	report(lexer, lexer->at, closed ? end + 1 : 1, "write \"…\"", "strings stand in double quotes");
+	report(lexer, lexer->at, closed ? end + 1 : 1, "write \"…\"", "strings are written in double quotes");
 	return token_make(lexer, closed ? TOKEN_STRING : TOKEN_BAD, closed ? (uint32_t)end + 1 : 1);
 }
 
@@ -273,7 +273,7 @@ static struct token read_name(struct lexer *lexer)
 		size += foreign == 0 ? 1 : foreign;
 	}
 	if (!plain && text.data[0] == '_')
-		report(lexer, lexer->at, size, NULL, "a name begins with a letter; _ stands alone");
+		report(lexer, lexer->at, size, NULL, "a name must begin with a letter; _ is only valid by itself");
 	else if (!plain)
 		report(lexer, lexer->at, size, NULL, "names are made of A-Z, a-z, 0-9 and _");
 	bool upper = text.data[0] >= 'A' && text.data[0] <= 'Z';
@@ -343,9 +343,9 @@ static const struct slip {
 	{"/", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
 	{"%", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
 	{"^", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
-	{"\xE2\x80\x9C", TOKEN_BAD, "strings stand in plain double quotes", "write \" instead of \xE2\x80\x9C"},
-	{"\xE2\x80\x9D", TOKEN_BAD, "strings stand in plain double quotes", "write \" instead of \xE2\x80\x9D"},
-	{"?", TOKEN_BAD, "there are no optional values", "give a default with =, or say so with a type: A + ()"},
+	{"\xE2\x80\x9C", TOKEN_BAD, "strings are written in plain double quotes", "write \" instead of \xE2\x80\x9C"},
+	{"\xE2\x80\x9D", TOKEN_BAD, "strings are written in plain double quotes", "write \" instead of \xE2\x80\x9D"},
+	{"?", TOKEN_BAD, "there are no optional values", "give a default with =, or use the type A + ()"},
 };
 
 static enum token_kind mark_kind(char mark)

@@ -65,7 +65,7 @@ static size_t read_escape(struct slice string, size_t at, uint32_t *ret_characte
 	                         ? hex_at(string, at + 8)
 	                         : -1;
 	if (first > 0xDBFF || second < 0xDC00 || second > 0xDFFF) {
-		fault->message = "half of a surrogate pair stands alone";
+		fault->message = "unpaired surrogate in a string";
 		fault->hint = "write the character itself, or both halves: \\ud83d\\ude00";
 		return 0;
 	}
@@ -231,11 +231,11 @@ void literal_number_fault(struct slice text, struct literal_fault *ret_fault)
 	} else if (digits > 1 && text.data[sign] == '0') {
 		ret_fault->message = "a number has no leading zero";
 	} else if (after < text.size && text.data[after] == '.' && count_digits(text, after + 1) == 0) {
-		ret_fault->message = "digits are missing behind the decimal point";
+		ret_fault->message = "digits are missing after the decimal point";
 	} else if (memchr(text.data, '_', text.size) != NULL) {
 		ret_fault->message = "a number is written without _";
 	} else {
 		ret_fault->message = "this is not a number";
-		ret_fault->hint = "a name does not begin with a digit, and nothing may touch a number from behind";
+		ret_fault->hint = "a name cannot begin with a digit; put a space after the number";
 	}
 }

@@ -94,7 +94,7 @@ static const char *hint_for(const struct parser *p)
 	case TOKEN_ELSE:
 		return "else belongs to a try: try … else failure -> …";
 	case TOKEN_UNDO:
-		return "undo stands behind a binding: room = Book(o) undo Cancel(room)";
+		return "undo must follow a binding: room = Book(o) undo Cancel(room)";
 	default:
 		return NULL;
 	}
@@ -107,7 +107,7 @@ struct diagnostic *parse_unexpected(struct parser *p, const char *expected)
 	if (p->at < p->end || p->end == p->count)
 		description = token_describe(p->source, p->tokens[p->at], found);
 	if (p->at < p->end && bracket_closes(p->tokens[p->at].kind) && p->tokens[p->at].match == BRACKET_NONE)
-		return parse_error(p, p->at, "%s closes nothing", description);
+		return parse_error(p, p->at, "unmatched %s", description);
 
 	struct diagnostic *diagnostic = parse_error(p, p->at, "expected %s, found %s", expected, description);
 	const char *hint = hint_for(p);
@@ -162,8 +162,8 @@ void parse_refuse_twice(struct parser *p, const void *first, uint32_t count, siz
 		if (!slice_equal(names[i - 1]->text, names[i]->text))
 			continue;
 		struct diagnostic *diagnostic =
-			diagnostics_error(p->diagnostics, names[i]->span, "%s stands here twice", what);
-		diagnostics_note(p->diagnostics, diagnostic, names[i - 1]->span, "it is here already");
+			diagnostics_error(p->diagnostics, names[i]->span, "%s appears twice", what);
+		diagnostics_note(p->diagnostics, diagnostic, names[i - 1]->span, "it first appears here");
 		p->failed = true;
 	}
 	mem_free(names);
@@ -212,7 +212,7 @@ bool parse_key(struct parser *p, const char *what, struct syntax_name *ret_key)
 	struct slice text = parse_token_text(p, p->at);
 	if (kind == TOKEN_UPPER) {
 		struct diagnostic *diagnostic =
-			parse_error(p, p->at, "%s begins with a small letter, or stands in quotes", what);
+			parse_error(p, p->at, "%s must begin with a lowercase letter or be quoted", what);
 		diagnostics_hint(p->diagnostics, diagnostic, "write \"%.*s\" with the quotes", NAME_ARGS(text));
 	}
 	if (kind == TOKEN_STRING)

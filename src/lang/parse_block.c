@@ -125,12 +125,12 @@ static const struct habit {
 	const char *hint;
 	bool skip; /* what follows makes sense without the word */
 } habits[] = {
-	{"let", "a binding needs no word before it", "write name = …", true},
-	{"var", "a binding needs no word before it", "write name = …", true},
-	{"val", "a binding needs no word before it", "write name = …", true},
-	{"const", "a binding needs no word before it", "write name = …", true},
-	{"return", "nothing is returned: the last expression of a block is its value", "leave \"return\" out", true},
-	{"await", "nothing is awaited: a step starts as soon as what it needs is there", "leave \"await\" out", true},
+	{"let", "a binding needs no keyword", "write name = …", true},
+	{"var", "a binding needs no keyword", "write name = …", true},
+	{"val", "a binding needs no keyword", "write name = …", true},
+	{"const", "a binding needs no keyword", "write name = …", true},
+	{"return", "there is no \"return\": the last expression of a block is its value", "leave \"return\" out", true},
+	{"await", "there is no \"await\": a step starts as soon as its inputs are available", "leave \"await\" out", true},
 	{"if", "there is no \"if\"",
 	 "let a process decide, and take its answer apart: case Check(x) { true -> …  false -> … }", false},
 	{"switch", "there is no \"switch\"", "write case x { label -> … }", false},
@@ -180,7 +180,7 @@ static bool report_trailing(struct parser *p, uint32_t first, const struct synta
 		diagnostics_hint(p->diagnostics, diagnostic, "a record is written {a: a, b: b}, a pair (a, b)");
 	else if (diagnostic->hint == NULL && !operator)
 		diagnostics_hint(p->diagnostics, diagnostic,
-		                 "a block ends with its value; give a name to what comes before: a = …");
+		                 "a block ends with its value; bind earlier expressions to names: a = …");
 	return !operator;
 }
 
@@ -189,7 +189,7 @@ static void report_no_value(struct parser *p, uint32_t open, const struct syntax
 	struct diagnostic *diagnostic = parse_error(p, p->at, "the block has no value");
 	diagnostics_note(p->diagnostics, diagnostic, parse_token_span(p, open), "the block begins here");
 	if (last == NULL)
-		diagnostics_hint(p->diagnostics, diagnostic, "the value of nothing is ()");
+		diagnostics_hint(p->diagnostics, diagnostic, "write () for an empty value");
 	else if (last->pattern->kind == SYNTAX_PATTERN_NAME)
 		diagnostics_hint(p->diagnostics, diagnostic, "end it with an expression, \"%.*s\" for instance",
 		                 NAME_ARGS(last->pattern->name));
@@ -281,7 +281,7 @@ static bool parse_arm(struct parser *p, struct syntax_arm *ret_arm)
 	if (parse_kind(p, 0) != TOKEN_ARROW) {
 		uint32_t next = behind_pattern(p, p->at);
 		if (ret_arm->any || next == p->end || p->tokens[next].kind != TOKEN_ARROW) {
-			parse_unexpected(p, ret_arm->any ? "\"->\"" : "a name for what the label carries, or \"->\"");
+			parse_unexpected(p, ret_arm->any ? "\"->\"" : "a name for the label's value, or \"->\"");
 			return false;
 		}
 		ret_arm->pattern = parse_pattern(p);
@@ -305,7 +305,7 @@ static bool parse_race_arm(struct parser *p, struct syntax_race_arm *ret_arm)
 	}
 	ret_arm->contender = parse_expr(p);
 	if (ret_arm->contender == NULL ||
-	    !parse_expect(p, TOKEN_ARROW, "\"->\" and what follows when this comes first"))
+	    !parse_expect(p, TOKEN_ARROW, "\"->\" and the result if this arm wins"))
 		return false;
 	ret_arm->body = parse_expr(p);
 	ret_arm->span = parse_span(p, first);

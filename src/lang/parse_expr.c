@@ -78,7 +78,7 @@ static struct syntax_expr *parse_call(struct parser *p, uint32_t first, struct s
 		return NULL;
 	}
 	if (!parse_touches(p, p->at)) {
-		struct diagnostic *diagnostic = parse_error(p, p->at, "the \"(\" of a call touches the name before it");
+		struct diagnostic *diagnostic = parse_error(p, p->at, "no space is allowed before the \"(\" of a call");
 		diagnostics_hint(p->diagnostics, diagnostic, "write %.*s(…)", NAME_ARGS(ref.name));
 	}
 	if (!parse_args(p, &args, &arg_count))
@@ -101,7 +101,7 @@ static struct syntax_expr *parse_label(struct parser *p, uint32_t first, struct 
 	bool paren = parse_kind(p, 0) == TOKEN_PAREN_OPEN;
 	if (paren && !parse_touches(p, p->at) && parse_same_line(p, p->at)) {
 		struct diagnostic *diagnostic =
-			parse_error(p, p->at, "the \"(\" of a label touches the name before it");
+			parse_error(p, p->at, "no space is allowed before the \"(\" of a label");
 		diagnostics_hint(p->diagnostics, diagnostic, "write %.*s.%.*s(…)", NAME_ARGS(type.text),
 		                 NAME_ARGS(label.text));
 	} else if (paren && !parse_touches(p, p->at)) {
@@ -191,7 +191,7 @@ static struct syntax_expr *parse_signal(struct parser *p)
 	bool good = parse_kind(p, 0) == TOKEN_STRING && parse_key(p, "the signal's name", &name);
 	if (!good) {
 		struct diagnostic *diagnostic = parse_unexpected(p, "the signal's name");
-		diagnostics_hint(p->diagnostics, diagnostic, "it is a string, written out: signal(\"paid\")");
+		diagnostics_hint(p->diagnostics, diagnostic, "it must be a string literal: signal(\"paid\")");
 	} else if (parse_accept(p, TOKEN_COMMA) && p->at < scope.close) {
 		good = parse_enter(p);
 		if (good) {
@@ -322,7 +322,7 @@ static struct syntax_expr *parse_primary(struct parser *p)
 	case TOKEN_SIGNAL:
 		return parse_signal(p);
 	case TOKEN_ANY:
-		parse_error(p, first, "\"_\" is no value: it only says that one is not wanted");
+		parse_error(p, first, "\"_\" is not a value: it only discards one in a pattern");
 		return NULL;
 	default:
 		break;
@@ -476,10 +476,10 @@ static struct syntax_expr *parse_each(struct parser *p)
 	if (parse_is_word(p, 0, "limit")) {
 		p->at++;
 		limit_span = parse_token_span(p, p->at);
-		if (!parse_count(p, "how many run at once", &limit))
+		if (!parse_count(p, "the concurrency limit", &limit))
 			return NULL;
 	}
-	struct syntax_block *body = parse_block(p, "\"{\" and what is done with each");
+	struct syntax_block *body = parse_block(p, "\"{\" and the body of the loop");
 	if (body == NULL)
 		return NULL;
 	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_EACH, first);

@@ -34,7 +34,7 @@ static struct syntax_type *parse_record(struct parser *p)
 	size_t mark = p->scratch.size;
 	if (p->at == scope.close) {
 		struct diagnostic *diagnostic = parse_unexpected(p, "a member of the record");
-		diagnostics_hint(p->diagnostics, diagnostic, "the type of nothing is ()");
+		diagnostics_hint(p->diagnostics, diagnostic, "write () for the empty type");
 	}
 	if (!parse_enter(p))
 		return NULL;

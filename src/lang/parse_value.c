@@ -121,7 +121,7 @@ static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 	}
 	struct diagnostic *diagnostic = parse_unexpected(p, flavour == FLAVOUR_CONST ? "a constant" : "a value");
 	if (flavour == FLAVOUR_CONST && kind == TOKEN_LOWER)
-		diagnostics_hint(p->diagnostics, diagnostic, "a default is written out; text stands in double quotes");
+		diagnostics_hint(p->diagnostics, diagnostic, "a default must be a constant; write text in double quotes");
 	return NULL;
 }
 

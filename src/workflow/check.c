@@ -15,6 +15,16 @@ void check_refuse(struct checker *checker, struct span span, const char *what)
 	diagnostics_error(checker->diagnostics, span, "%s is not supported by this version of clusterd", what);
 }
 
+void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what)
+{
+	if (checker->version >= version)
+		return;
+	struct diagnostic *diagnostic = diagnostics_error(
+		checker->diagnostics, span, "%s needs state machine version %u, but the cluster runs version %u", what,
+		(unsigned)version, (unsigned)checker->version);
+	diagnostics_hint(checker->diagnostics, diagnostic, "upgrade clusterd on every server, then try again");
+}
+
 struct span check_head(struct span span, uint32_t size)
 {
 	if (span.size > size)
@@ -41,7 +51,7 @@ static void declare(struct checker *checker, const struct syntax_declaration *sy
 	if (there != NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(checker->diagnostics, syntax->name.span,
 		                                                  "`%.*s` is declared twice", SLICE_ARGS(name));
-		diagnostics_note(checker->diagnostics, diagnostic, there->syntax->name.span, "%s, here first",
+		diagnostics_note(checker->diagnostics, diagnostic, there->syntax->name.span, "first declared here, as a %s",
 		                 definition_kind_name(kind_of(there->syntax)));
 		return;
 	}
@@ -157,7 +167,7 @@ static bool check_param(struct checker *checker, const struct syntax_param *from
 	for (uint32_t i = 0; i < index; i++) {
 		if (!slice_equal(definition->params[i].name, param->name))
 			continue;
-		diagnostics_error(checker->diagnostics, from->name.span, "parameter `%.*s` is there twice",
+		diagnostics_error(checker->diagnostics, from->name.span, "parameter `%.*s` appears twice",
 		                  SLICE_ARGS(param->name));
 		return false;
 	}
@@ -329,7 +339,7 @@ static void check_body(struct checker *checker, struct declared *declared)
 void checker_init(struct checker *checker, struct unit *unit, const struct registry *registry,
                   struct diagnostics *diagnostics)
 {
-	*checker = (struct checker){.unit = unit, .registry = registry, .diagnostics = diagnostics};
+	*checker = (struct checker){.unit = unit, .registry = registry, .version = MACHINE_VERSION, .diagnostics = diagnostics};
 }
 
 void checker_run(struct checker *checker, const struct syntax *syntax)

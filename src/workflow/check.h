@@ -71,6 +71,7 @@ struct type_class;
 struct checker {
 	struct unit *unit;
 	const struct registry *registry;
+	uint64_t version; /* of the state machine that the cluster runs */
 	const struct attachment *attachments;
 	size_t attachment_count;
 	struct diagnostics *diagnostics;
@@ -115,6 +116,8 @@ void check_signature(struct checker *checker, struct declared *declared);
 bool check_may_suggest(struct checker *checker);
 /* The error for what the language has and this program does not. */
 void check_refuse(struct checker *checker, struct span span, const char *what);
+/* Reports an error if the cluster runs a state machine older than `version`, which introduced `what`. */
+void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what);
 /* The first `size` bytes of a span. */
 struct span check_head(struct span span, uint32_t size);
 

@@ -137,7 +137,7 @@ static bool check_own_settings(const struct setting_context *context, const stru
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics, own->key.span,
 		                                                  "a process that a job runs has no `%s`", names[i]);
 		diagnostics_note(context->checker->diagnostics, diagnostic, setting->key.span,
-		                 "the job's settings count");
+		                 "the job's own settings apply");
 		fine = false;
 	}
 	return fine;

@@ -64,7 +64,7 @@ static uint32_t find_param(struct checker *checker, struct call_args *args, cons
 		struct slice name = callee->params[param].name;
 		struct diagnostic *diagnostic = diagnostics_error(checker->diagnostics, arg->span,
 		                                                  "`%.*s` is given twice", SLICE_ARGS(name));
-		diagnostics_note(checker->diagnostics, diagnostic, args->given[param]->span, "here first");
+		diagnostics_note(checker->diagnostics, diagnostic, args->given[param]->span, "it first appears here");
 		param = callee->param_count;
 	}
 	return param;
@@ -118,7 +118,7 @@ struct core *check_call(struct checker *checker, const struct syntax_expr *expr,
 		struct diagnostic *diagnostic =
 			diagnostics_error(checker->diagnostics, expr->call.ref.span, "`%.*s` is a job, and workflows call processes",
 		                          SLICE_ARGS(target.definition->name));
-		diagnostics_hint(checker->diagnostics, diagnostic, "a process with `job = %.*s` is run by it",
+		diagnostics_hint(checker->diagnostics, diagnostic, "declare a process with `job = %.*s` and call that",
 		                 SLICE_ARGS(target.definition->name));
 		args.callee = NULL;
 	}

@@ -67,7 +67,7 @@ static bool take_label(struct checker *checker, struct case_check *check, const 
 	if (check->taken[index] != NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(
 			checker->diagnostics, arm->label.span, "`%.*s` is covered twice", SLICE_ARGS(arm->label.text));
-		diagnostics_note(checker->diagnostics, diagnostic, check->taken[index]->label.span, "here first");
+		diagnostics_note(checker->diagnostics, diagnostic, check->taken[index]->label.span, "it first appears here");
 		return false;
 	}
 	check->taken[index] = arm;
@@ -85,7 +85,7 @@ static void check_arm(struct checker *checker, struct case_check *check, uint32_
 	check->any = check->any || from->any;
 	arm->label = from->label.text;
 	if (from->any && index + 1 < check->expr->choice.arm_count) {
-		diagnostics_error(checker->diagnostics, from->label.span, "`_` covers all; nothing can come after it");
+		diagnostics_error(checker->diagnostics, from->label.span, "`_` matches everything, so it must be the last arm");
 		check->fine = false;
 	}
 	if (!from->any && check->type != NULL) {

@@ -39,7 +39,7 @@ static bool take_word(const struct setting_context *context, const struct syntax
 	}
 	const char *due = params ? "strings, numbers and names of parameters"
 	                  : slice_is(key->text, "pool")
-	                          ? "strings and numbers: its children read their inputs from stdin"
+	                          ? "strings and numbers: pool processes read their inputs from stdin"
 	                          : "strings and numbers";
 	return setting_text(context, key, value, due, &word->literal);
 }
@@ -64,7 +64,7 @@ bool setting_command(const struct setting_context *context, const struct syntax_
 	if (!fine)
 		return false;
 	if (words[0].param < 0 && words[0].literal.size == 0) {
-		setting_refuse(context, key, value->items[0], "a program as its first word, and this one is empty");
+		setting_refuse(context, key, value->items[0], "a program as its first word, not an empty string");
 		return false;
 	}
 	*ret_words = words;
@@ -113,7 +113,7 @@ static bool take_file(const struct setting_context *context, const struct syntax
 			return true;
 		}
 	}
-	diagnostics_error(checker->diagnostics, value->span, "the file `%.*s` was not sent along",
+	diagnostics_error(checker->diagnostics, value->span, "the file `%.*s` was not included in the request",
 	                  SLICE_ARGS(file->path));
 	return false;
 }
@@ -136,7 +136,7 @@ void setting_files(const struct setting_context *context, const struct syntax_se
 		while (!slice_equal(files[same].path, files[count].path))
 			same++;
 		if (same < count)
-			diagnostics_error(context->checker->diagnostics, value->items[i]->span, "`%.*s` is there twice",
+			diagnostics_error(context->checker->diagnostics, value->items[i]->span, "`%.*s` appears twice",
 			                  SLICE_ARGS(files[count].path));
 		else
 			count++;
@@ -165,7 +165,7 @@ void setting_env(const struct setting_context *context, const struct syntax_sett
 		if (name.size == 0 || memchr(name.data, '=', name.size) != NULL ||
 		    memchr(name.data, '\0', name.size) != NULL) {
 			diagnostics_error(context->checker->diagnostics, entry->key.span,
-			                  "a variable's name is not empty and has no `=` in it");
+			                  "the name of a variable cannot be empty or contain `=`");
 			fine = false;
 		}
 		fine = setting_text(context, &setting->key, entry->value, "strings as values", &env[i].value) && fine;

@@ -71,7 +71,7 @@ bool check_default(struct checker *checker, const struct syntax_value *value, co
 	if (written.size <= CHECK_DEFAULT_SIZE_MAX &&
 	    type_accept(type, buffer_slice(&written), TYPE_ARGUMENT, &accepted, &error) < 0) {
 		struct diagnostic *diagnostic =
-			diagnostics_error(checker->diagnostics, value->span, "this is no default for `%.*s`: %s",
+			diagnostics_error(checker->diagnostics, value->span, "invalid default for `%.*s`: %s",
 		                          SLICE_ARGS(name), error.text);
 		diagnostics_hint(checker->diagnostics, diagnostic, "`%.*s` is %s", SLICE_ARGS(name),
 		                 check_show(checker, type));

@@ -73,7 +73,7 @@ struct core *check_needs_type(struct checker *checker, const struct syntax_expr 
 	struct diagnostic *diagnostic =
 		diagnostics_error(checker->diagnostics, expr->span,
 	                          "%s takes the type that is expected of it, and none is expected here", what);
-	diagnostics_hint(checker->diagnostics, diagnostic, "say which: … as TYPE");
+	diagnostics_hint(checker->diagnostics, diagnostic, "specify the type: … as TYPE");
 	return NULL;
 }
 
@@ -246,8 +246,8 @@ static bool check_binding(struct checker *checker, const struct syntax_binding *
 	if (delays_nothing(from)) {
 		struct diagnostic *diagnostic =
 			diagnostics_error(checker->diagnostics, from->span,
-		                          "this delays nothing: what else is here does not wait for it");
-		diagnostics_hint(checker->diagnostics, diagnostic, "write `… after %.*s` behind what shall wait",
+		                          "this has no effect: the other steps do not wait for it");
+		diagnostics_hint(checker->diagnostics, diagnostic, "append `after %.*s` to the step that should wait",
 		                 SLICE_ARGS(span_text(from->value->span)));
 		fine = false;
 	}

@@ -95,7 +95,7 @@ static void take_kind(const struct setting_context *context, const struct syntax
 		if (first != NULL) {
 			struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics,
 			                                                  found[i]->key.span,
-			                                                  "`health` is one of exec, tcp and http");
+			                                                  "`health` takes only one of exec, tcp and http");
 			diagnostics_note(context->checker->diagnostics, diagnostic, first->key.span, "the other one");
 		}
 		first = found[i];
@@ -108,7 +108,7 @@ static void take_kind(const struct setting_context *context, const struct syntax
 	}
 	if (first == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics, setting->value->span,
-		                                                  "this does not say how health is checked");
+		                                                  "`health` needs one of exec, tcp and http");
 		diagnostics_hint(context->checker->diagnostics, diagnostic,
 		                 "{tcp: \"http\"}, {http: \"http\", path: \"/up\"} or {exec: [\"./check\"]}");
 	}

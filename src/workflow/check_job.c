@@ -79,7 +79,7 @@ static bool as_type(struct setting_context *context, const struct syntax_value *
 	case SYNTAX_VALUE_LOWER:
 	case SYNTAX_VALUE_NULL: {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics, value->span,
-		                                                  "this is no type");
+		                                                  "this is not a type");
 		diagnostics_hint(
 			context->checker->diagnostics, diagnostic,
 			"parameters = {input: Text, n: 3}: types begin with a capital letter, a literal is a default");
@@ -104,7 +104,7 @@ static bool take_param(struct setting_context *context, const struct syntax_entr
 	if (parser_is_name(entry->key.text))
 		return fine;
 	diagnostics_error(context->checker->diagnostics, entry->key.span,
-	                  "the name of a parameter begins with a small letter, and is no word of the language");
+	                  "a parameter name must begin with a lowercase letter and cannot be a reserved word");
 	return false;
 }
 
@@ -148,13 +148,13 @@ static void apply_env(struct setting_context *context, const struct syntax_setti
 /* Applied in this order. */
 const struct setting_rule job_rules[] = {
 	{.name = "type", .apply = apply_type},
-	{"parameters", apply_parameters, false, BATCH, "arguments are given to batch jobs as they are dispatched"},
+	{"parameters", apply_parameters, false, BATCH, "only dispatched batch jobs take arguments"},
 	{.name = "exec", .apply = apply_exec},
 	{.name = "files", .apply = apply_files},
 	{.name = "program", .apply = job_program},
 	{.name = "env", .apply = apply_env},
-	{"count", job_count, false, COUNTED, "one of it runs on every node that fits"},
-	{"placement", job_placement, false, COUNTED, "one of it runs on every node that fits"},
+	{"count", job_count, false, COUNTED, "it runs one task on every matching node"},
+	{"placement", job_placement, false, COUNTED, "it runs one task on every matching node"},
 	{.name = "nodes", .apply = job_nodes},
 	{.name = "on", .apply = job_on},
 	{.name = "datacenter", .apply = job_datacenter},
@@ -168,16 +168,16 @@ const struct setting_rule job_rules[] = {
 	{"retries_within", job_retries_within, false, SERVICE, "all attempts of a task count"},
 	{.name = "backoff", .apply = job_backoff},
 	{.name = "backoff_max", .apply = job_backoff_max},
-	{"timeout", job_timeout, false, BATCH, "it runs until it is stopped; `health` finds one that hangs"},
+	{"timeout", job_timeout, false, BATCH, "it runs until it is stopped; use `health` to detect a hung task"},
 	{.name = "stop_signal", .apply = job_stop_signal},
 	{.name = "stop_grace", .apply = job_stop_grace},
-	{"health", job_health, false, SERVICE, "it ends by itself; `timeout` ends an attempt that hangs"},
-	{"group", job_group, false, COUNTED, "the nodes that it runs on come and go, and a group begins together"},
+	{"health", job_health, false, SERVICE, "it runs to completion; use `timeout` to stop a hung attempt"},
+	{"group", job_group, false, COUNTED, "its nodes change over time, but the tasks of a group start together"},
 	{"register_timeout", job_register_timeout, false, COUNTED, "only a `group` registers"},
 	{.name = "workers", .apply = job_workers},
-	{"schedule", job_schedule, false, PERIODIC, "only a periodic job is begun by a schedule"},
-	{"timezone", job_timezone, false, PERIODIC, "only a periodic job is begun by a schedule"},
-	{"overlap", job_overlap, false, PERIODIC, "only a periodic job is begun by a schedule"},
+	{"schedule", job_schedule, false, PERIODIC, "only a periodic job runs on a schedule"},
+	{"timezone", job_timezone, false, PERIODIC, "only a periodic job runs on a schedule"},
+	{"overlap", job_overlap, false, PERIODIC, "only a periodic job runs on a schedule"},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 
@@ -221,7 +221,7 @@ static void need_setting(const struct setting_context *context, const char *name
 {
 	const struct syntax_setting *setting = settings_get(context, name);
 	if (setting != NULL && settings_get(context, other) == NULL)
-		diagnostics_error(context->checker->diagnostics, setting->key.span, "`%s` says nothing without `%s`",
+		diagnostics_error(context->checker->diagnostics, setting->key.span, "`%s` has no effect without `%s`",
 		                  name, other);
 }
 
@@ -236,17 +236,17 @@ static void check_placement(const struct setting_context *context)
 	if (job->placement == JOB_PINNED && job->node_count == 0) {
 		struct diagnostic *diagnostic = diagnostics_error(
 			diagnostics, placement->value->span,
-			"`pinned` puts each task on the one of `nodes` that is its own");
+			"`pinned` needs `nodes`, with one node for each task");
 		diagnostics_hint(diagnostics, diagnostic, "nodes = [\"node1\", \"node2\"]");
 	} else if (job->placement == JOB_PINNED && count == NULL) {
 		job->count = job->node_count;
 	} else if (job->placement == JOB_PINNED && job->count != job->node_count) {
 		diagnostics_error(diagnostics, count->value->span,
-		                  "`pinned` puts each task on a node of its own: here are %u tasks, and %u nodes",
+		                  "`pinned` needs one node for each task, but there are %u tasks and %u nodes",
 		                  job->count, job->node_count);
 	} else if (job->placement == JOB_RANDOM && job->node_count != 0 && job->count > job->node_count) {
 		diagnostics_error(diagnostics, count->value->span,
-		                  "`random` puts each task on another node: here are %u tasks, and %u nodes",
+		                  "`random` needs a different node for each task, but there are %u tasks and %u nodes",
 		                  job->count, job->node_count);
 	}
 }
@@ -259,7 +259,7 @@ static void check_periodic(const struct setting_context *context)
 		return;
 	if (settings_get(context, "schedule") == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(
-			diagnostics, settings_get(context, "type")->value->span, "a periodic job has a `schedule`");
+			diagnostics, settings_get(context, "type")->value->span, "a periodic job needs a `schedule`");
 		diagnostics_hint(diagnostics, diagnostic, "schedule = \"30 3 * * *\": every day at half past three");
 	}
 	const struct syntax_setting *parameters = settings_get(context, "parameters");
@@ -278,7 +278,7 @@ static void check_together(const struct setting_context *context)
 	if (settings_get(context, "exec") == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics,
 		                                                  context->declared->syntax->name.span,
-		                                                  "a job has `exec`: what is run");
+		                                                  "a job needs `exec`, the command to run");
 		diagnostics_hint(context->checker->diagnostics, diagnostic, "exec = [\"./run.sh\"]");
 	}
 	need_setting(context, "retries_within", "retries");
@@ -287,7 +287,7 @@ static void check_together(const struct setting_context *context)
 	need_setting(context, "overlap", "schedule");
 	if (within != NULL && settings_get(context, "retries") != NULL && job->retries == JOB_UNLIMITED)
 		diagnostics_error(context->checker->diagnostics, within->key.span,
-		                  "`retries_within` says nothing where `retries` are unlimited");
+		                  "`retries_within` has no effect when `retries` is unlimited");
 	settings_order_backoff(context, job->backoff, &job->backoff_max);
 	check_placement(context);
 	check_periodic(context);

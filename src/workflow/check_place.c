@@ -53,7 +53,7 @@ void job_nodes(struct setting_context *context, const struct syntax_setting *set
 		while (!slice_equal(nodes[same], nodes[i]))
 			same++;
 		if (same < i)
-			diagnostics_error(context->checker->diagnostics, item->span, "`%.*s` is there twice",
+			diagnostics_error(context->checker->diagnostics, item->span, "`%.*s` appears twice",
 			                  SLICE_ARGS(nodes[i]));
 		is_name(context, item, nodes[i]);
 	}
@@ -75,11 +75,11 @@ static bool take_tag(const struct setting_context *context, const struct syntax_
 		if (!slice_equal(before[i].text, tag->text))
 			continue;
 		if (before[i].without == tag->without)
-			diagnostics_error(context->checker->diagnostics, value->span, "`%.*s` is there twice",
+			diagnostics_error(context->checker->diagnostics, value->span, "`%.*s` appears twice",
 			                  SLICE_ARGS(text));
 		else
 			diagnostics_error(context->checker->diagnostics, value->span,
-			                  "no node both has `%.*s` and does not", SLICE_ARGS(tag->text));
+			                  "the tag `%.*s` is both required and excluded", SLICE_ARGS(tag->text));
 		return false;
 	}
 	return is_name(context, value, tag->text);
@@ -130,8 +130,8 @@ void job_cpu(struct setting_context *context, const struct syntax_setting *setti
 	}
 	struct diagnostic *diagnostic = setting_refuse(
 		context, &setting->key, value,
-		check_format(context->checker, "processors, from 0 to %u, to a thousandth of one", JOB_CPU_MAX / 1000));
-	diagnostics_hint(context->checker->diagnostics, diagnostic, "half of one: cpu = 0.5");
+		check_format(context->checker, "a number of CPUs from 0 to %u, with at most three decimals", JOB_CPU_MAX / 1000));
+	diagnostics_hint(context->checker->diagnostics, diagnostic, "for half a CPU: cpu = 0.5");
 }
 
 static void take_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
@@ -154,7 +154,7 @@ static void take_bytes(struct setting_context *context, const struct syntax_sett
 		diagnostic = setting_refuse(context, &setting->key, value,
 		                            check_format(context->checker, "at least a MiB, or 0 for %s", nothing));
 		if (value->kind == SYNTAX_VALUE_NUMBER)
-			diagnostics_hint(diagnostics, diagnostic, "a number is one of bytes; \"%.*sMiB\"?",
+			diagnostics_hint(diagnostics, diagnostic, "a plain number means bytes; did you mean \"%.*sMiB\"?",
 			                 SLICE_ARGS(text));
 	} else {
 		*ret_bytes = bytes;
@@ -168,7 +168,7 @@ void job_memory(struct setting_context *context, const struct syntax_setting *se
 
 void job_disk(struct setting_context *context, const struct syntax_setting *setting)
 {
-	take_bytes(context, setting, "what the node says", &context->definition->job->disk);
+	take_bytes(context, setting, "the node's default", &context->definition->job->disk);
 }
 
 void job_processes(struct setting_context *context, const struct syntax_setting *setting)
@@ -196,18 +196,18 @@ static void add_port(const struct setting_context *context, struct span span, st
 	struct diagnostics *diagnostics = context->checker->diagnostics;
 	if (!is_port_name(name)) {
 		struct diagnostic *diagnostic = diagnostics_error(
-			diagnostics, span, "the name of a port is of small letters, digits and _, up to %u",
+			diagnostics, span, "a port name consists of lowercase letters, digits and _, at most %u",
 			JOB_NAME_SIZE_MAX);
 		diagnostics_hint(diagnostics, diagnostic, "\"http\" is in the environment as CLUSTERD_PORT_HTTP");
 		return;
 	}
 	for (uint32_t i = 0; i < job->port_count; i++) {
 		if (slice_equal(job->ports[i].name, name)) {
-			diagnostics_error(diagnostics, span, "port `%.*s` is there twice", SLICE_ARGS(name));
+			diagnostics_error(diagnostics, span, "port `%.*s` appears twice", SLICE_ARGS(name));
 			return;
 		}
 		if (number != 0 && job->ports[i].number == number) {
-			diagnostics_error(diagnostics, span, "port %u is `%.*s` already", number,
+			diagnostics_error(diagnostics, span, "port %u is already used by `%.*s`", number,
 			                  SLICE_ARGS(job->ports[i].name));
 			return;
 		}

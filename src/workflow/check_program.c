@@ -29,7 +29,7 @@ static void take_path(const struct setting_context *context, const struct syntax
 		return;
 	const char *fault = check_path_fault(text);
 	if (fault == NULL && memchr(text.data, '/', text.size) != NULL)
-		fault = "is more than the name of a file";
+		fault = "must be a file name without a directory";
 	if (fault == NULL)
 		*ret_path = text;
 	else

@@ -13,10 +13,10 @@ struct variable *check_bind(struct checker *checker, struct slice name, struct s
 	struct variable *there = check_variable(checker, name);
 	if (there != NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(checker->diagnostics, span,
-		                                                  "`%.*s` is bound already", SLICE_ARGS(name));
+		                                                  "`%.*s` is already bound", SLICE_ARGS(name));
 		diagnostics_note(checker->diagnostics, diagnostic, there->span, "here");
 		diagnostics_hint(checker->diagnostics, diagnostic,
-		                 "a visible name is not bound again; take another one");
+		                 "names cannot be shadowed; choose another name");
 		return NULL;
 	}
 	struct variable *variable = arena_alloc(&checker->arena, sizeof *variable);
@@ -51,9 +51,11 @@ void check_unused(struct checker *checker, bool give)
 	for (size_t i = 0; give && i < checker->unused_count; i++) {
 		const struct variable *variable = checker->unused[i];
 		struct diagnostic *diagnostic = diagnostics_warning(
-			checker->diagnostics, variable->span, "`%.*s` is used nowhere", SLICE_ARGS(variable->name));
+			checker->diagnostics, variable->span, WORDING(checker->version, "`%.*s` is used nowhere",
+			        "`%.*s` is never used"), SLICE_ARGS(variable->name));
 		if (!variable->param)
-			diagnostics_hint(checker->diagnostics, diagnostic, "`_` in its place says that this is meant");
+			diagnostics_hint(checker->diagnostics, diagnostic, WORDING(checker->version, "`_` in its place says that this is meant",
+			        "write `_` instead if this is intended"));
 	}
 	checker->unused_count = 0;
 }

@@ -27,9 +27,9 @@ static void report_unknown(struct setting_context *context, const struct syntax_
 	struct diagnostic *diagnostic = diagnostics_error(diagnostics, setting->key.span, "there is no setting `%.*s`",
 	                                                  SLICE_ARGS(name));
 	if (job && has_rule(process_rules, process_rule_count, name))
-		diagnostics_hint(diagnostics, diagnostic, "processes have it, jobs do not");
+		diagnostics_hint(diagnostics, diagnostic, "this setting applies to processes, not to jobs");
 	else if (!job && has_rule(job_rules, job_rule_count, name))
-		diagnostics_hint(diagnostics, diagnostic, "jobs have it, processes do not");
+		diagnostics_hint(diagnostics, diagnostic, "this setting applies to jobs, not to processes");
 	else if (suggestion.nearest.size != 0)
 		diagnostics_hint(diagnostics, diagnostic, "did you mean `%.*s`?", SLICE_ARGS(suggestion.nearest));
 }
@@ -46,7 +46,7 @@ static void find(struct setting_context *context, const struct syntax_setting *s
 		}
 		struct diagnostic *diagnostic = diagnostics_error(diagnostics, setting->key.span, "`%s` is set twice",
 		                                                  context->rules[i].name);
-		diagnostics_note(diagnostics, diagnostic, context->found[i]->key.span, "here first");
+		diagnostics_note(diagnostics, diagnostic, context->found[i]->key.span, "first set here");
 		return;
 	}
 	report_unknown(context, setting);
@@ -71,6 +71,8 @@ void settings_apply(struct setting_context *context, size_t rule)
 	const struct syntax_setting *setting = context->found[rule];
 	if (context->rules[rule].apply != NULL)
 		context->rules[rule].apply(context, setting);
+	check_needs_version(context->checker, context->rules[rule].since, setting->key.span,
+	                    check_format(context->checker, "`%s`", context->rules[rule].name));
 	if (context->rules[rule].later)
 		check_refuse(context->checker, setting->key.span,
 		             check_format(context->checker, "`%.*s`", SLICE_ARGS(setting->key.text)));
@@ -121,7 +123,7 @@ bool setting_fits(const struct setting_context *context, const struct syntax_nam
 {
 	if (count <= limit)
 		return true;
-	diagnostics_error(context->checker->diagnostics, value->span, "`%.*s` has %u of them; the limit is %u",
+	diagnostics_error(context->checker->diagnostics, value->span, "`%.*s` has %u entries; the limit is %u",
 	                  SLICE_ARGS(key->text), count, limit);
 	return false;
 }

@@ -35,6 +35,7 @@ struct setting_rule {
 	const char *name;
 	void (*apply)(struct setting_context *context, const struct syntax_setting *setting);
 	bool later;      /* checked, and refused all the same: this version cannot do it yet */
+	unsigned since;  /* the state machine version that introduced it; 0: the first */
 	unsigned types;  /* of jobs that it fits: 1 << JOB_…; 0: all */
 	const char *why; /* it fits no others */
 };

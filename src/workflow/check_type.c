@@ -260,7 +260,7 @@ void check_declare_alias(struct checker *checker, const struct syntax_declaratio
 		struct diagnostic *diagnostic =
 			diagnostics_error(checker->diagnostics, declaration->name.span,
 		                          "type `%.*s` is declared twice", SLICE_ARGS(name));
-		diagnostics_note(checker->diagnostics, diagnostic, first->declaration->name.span, "here first");
+		diagnostics_note(checker->diagnostics, diagnostic, first->declaration->name.span, "it first appears here");
 		return;
 	}
 	struct alias *alias = arena_alloc(&checker->arena, sizeof *alias);
@@ -282,7 +282,7 @@ static void report_cycle(struct checker *checker, struct alias *alias)
 		chain = longer;
 	}
 	struct diagnostic *diagnostic = diagnostics_error(
-		checker->diagnostics, alias->declaration->name.span, "type `%.*s` is made of itself: %.*s → %.*s",
+		checker->diagnostics, alias->declaration->name.span, "type `%.*s` is recursive: %.*s → %.*s",
 		SLICE_ARGS(alias->name), SLICE_ARGS(alias->name), SLICE_ARGS(buffer_slice(&chain)));
 	diagnostics_hint(checker->diagnostics, diagnostic, "types are not recursive; Json holds values of any depth");
 	buffer_finish(&chain);
@@ -377,7 +377,7 @@ static const struct type *resolve(struct checker *checker, const struct syntax_t
 {
 	const struct type *type = NULL;
 	if (checker->type_depth >= RESOLVING_DEPTH_MAX) {
-		diagnostics_error(checker->diagnostics, syntax->span, "type names lie more than %u deep in one another",
+		diagnostics_error(checker->diagnostics, syntax->span, "type aliases are nested more than %u deep",
 		                  RESOLVING_DEPTH_MAX);
 		return NULL;
 	}

@@ -72,7 +72,7 @@ int definition_accept_args(const struct definition *definition, struct slice jso
 		return result;
 	json = json_trim(json);
 	if (json_kind(json) != JSON_OBJECT)
-		return error_set(error, ERR_TYPE, "arguments are one JSON object keyed by parameter");
+		return error_set(error, ERR_TYPE, "the arguments must be one JSON object keyed by parameter name");
 	struct slice *values = mem_array((size_t)definition->param_count + 1, sizeof *values);
 	result = take_values(definition, json, values, error);
 	buffer_append_char(out, '{');

@@ -311,7 +311,7 @@ static void print_tasks(struct printer *printer, const struct instance *instance
 			buffer_format(printer->out, "%" PRIu32 " ", task->ref);
 		print_term(printer, task->frame, task->term);
 		if (section == SECTION_EACH)
-			buffer_format(printer->out, ", %" PRIu32 " of %" PRIu32 " begun, %" PRIu32 " at work",
+			buffer_format(printer->out, ", %" PRIu32 " of %" PRIu32 " started, %" PRIu32 " running",
 			              task->each->next, task->each->count, task->each->running);
 		buffer_append_char(printer->out, '\n');
 	}

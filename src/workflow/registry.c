@@ -231,7 +231,7 @@ static void keep_unit(struct registry *registry, struct unit *take_unit, bool dr
 			add_definition(registry, registration->entries[i].definition);
 }
 
-static int check_unit(struct registry *registry, struct unit *unit, const struct attachment *attachments,
+static int check_unit(struct registry *registry, uint64_t version, struct unit *unit, const struct attachment *attachments,
                       size_t attachment_count, struct registration *registration, struct buffer *diagnostics,
                       struct error *error)
 {
@@ -244,6 +244,7 @@ static int check_unit(struct registry *registry, struct unit *unit, const struct
 		return result;
 	}
 	checker_init(&checker, unit, registry, &found);
+	checker.version = version;
 	checker.attachments = attachments;
 	checker.attachment_count = attachment_count;
 	checker_run(&checker, &syntax);
@@ -265,12 +266,20 @@ int registry_register(struct registry *registry, const struct source_file *files
                       const struct attachment *attachments, size_t attachment_count, bool dry_run,
                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
 {
+	return registry_register_at(registry, MACHINE_VERSION, files, file_count, attachments, attachment_count, dry_run,
+	                            ret_registration, diagnostics, error);
+}
+
+int registry_register_at(struct registry *registry, uint64_t version, const struct source_file *files, size_t file_count,
+                         const struct attachment *attachments, size_t attachment_count, bool dry_run,
+                         struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
+{
 	struct registration registration = {.count = 0};
 	int result = check_size(files, file_count, error);
 	if (result < 0)
 		return result;
 	struct unit *unit = unit_create(files, file_count);
-	result = check_unit(registry, unit, attachments, attachment_count, &registration, diagnostics, error);
+	result = check_unit(registry, version, unit, attachments, attachment_count, &registration, diagnostics, error);
 	if (result < 0) {
 		unit_destroy(unit);
 		return result;

@@ -4,6 +4,7 @@
 #define CLUSTERD_WORKFLOW_REGISTRY_H
 
 #include "workflow/definition.h"
+#include "workflow/version.h"
 
 struct registry;
 
@@ -46,6 +47,10 @@ void registry_destroy(struct registry *registry); /* and all definitions */
 int registry_register(struct registry *registry, const struct source_file *files, size_t file_count,
                       const struct attachment *attachments, size_t attachment_count, bool dry_run,
                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
+/* The same for a cluster that runs `version` of the state machine: what a later version introduced is an error. */
+int registry_register_at(struct registry *registry, uint64_t version, const struct source_file *files, size_t file_count,
+                         const struct attachment *attachments, size_t attachment_count, bool dry_run,
+                         struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
 void registration_finish(struct registration *registration);
 
 /* version 0: the newest. NULL: none. Definitions live as long as the registry. */

@@ -61,7 +61,7 @@ enum type_strictness {
  * gone, defaults filled in, unknown members dropped (TYPE_OUTPUT), leaves byte for byte as they were. When nothing is
  * to be changed inside the text is appended as it is. 0; ERR_INVALID (not JSON), ERR_LIMIT (depth, TYPE_FILL_SIZE),
  * ERR_TYPE: the text then says which JSON pointer (nothing for the value itself) holds what instead of which type:
- * "at /lines/3: a string where Number is due". On failure `out` is as before. Accepting again what was accepted
+ * "at /lines/3: found a string, expected Number". On failure `out` is as before. Accepting again what was accepted
  * gives it unchanged. */
 int type_accept(const struct type *type, struct slice json, enum type_strictness strictness, struct buffer *out,
                 struct error *error);

@@ -119,7 +119,7 @@ static struct slice value_here(const struct acceptance *acceptance)
 	return (struct slice){acceptance->at, (size_t)(end - acceptance->at)};
 }
 
-/* "a string where Number is due", `hint` behind it. */
+/* "found a string, expected Number", followed by `hint`. */
 static int fail_kind(const struct acceptance *acceptance, const struct type *type, const struct place *place,
                      const char *hint)
 {
@@ -129,10 +129,8 @@ static int fail_kind(const struct acceptance *acceptance, const struct type *typ
 	};
 	struct buffer words = BUFFER_EMPTY;
 	append_place(&words, place);
-	buffer_append_string(&words, kinds[kind_here(acceptance)]);
-	buffer_append_string(&words, " where ");
+	buffer_format(&words, "found %s, expected ", kinds[kind_here(acceptance)]);
 	type_print_cut(type, 120, &words);
-	buffer_append_string(&words, " is due");
 	buffer_append_string(&words, hint);
 	return fail(acceptance, &words);
 }
@@ -292,8 +290,9 @@ static int accept_duration(struct acceptance *acceptance, const struct type *typ
 	if (json_integer(value, 0, DURATION_MAX, &number) < 0) {
 		struct buffer words = BUFFER_EMPTY;
 		append_place(&words, place);
+		buffer_append_string(&words, "found ");
 		append_shortened(&words, value, 30, 10);
-		buffer_format(&words, " where Duration is due (whole milliseconds, 0 to %lld)", DURATION_MAX);
+		buffer_format(&words, ", expected Duration (whole milliseconds, 0 to %lld)", DURATION_MAX);
 		return fail(acceptance, &words);
 	}
 	acceptance->at += value.size;
@@ -317,9 +316,9 @@ static int accept_pair(struct acceptance *acceptance, const struct type *type, c
 	acceptance->at = start;
 	struct buffer words = BUFFER_EMPTY;
 	append_place(&words, place);
-	buffer_format(&words, "an array of %zu where ", json_count(value_here(acceptance)));
+	buffer_format(&words, "found an array of %zu, expected ", json_count(value_here(acceptance)));
 	type_print_cut(type, 120, &words);
-	buffer_append_string(&words, " is due (an array of two)");
+	buffer_append_string(&words, " (an array of two)");
 	return fail(acceptance, &words);
 }
 
@@ -400,9 +399,9 @@ static int accept_choice(struct acceptance *acceptance, const struct type *type,
 		return fail_label(acceptance, type, place, raw);
 	const struct type *payload = type->members[index].type;
 	if (kind == JSON_STRING)
-		return payload == NULL ? 0 : fail_name(acceptance, type, place, "label", raw, " lacks its payload");
+		return payload == NULL ? 0 : fail_name(acceptance, type, place, "label", raw, " needs a value");
 	if (payload == NULL)
-		return fail_name(acceptance, type, place, "label", raw, " has no payload: the label alone is due");
+		return fail_name(acceptance, type, place, "label", raw, " takes no value: write the label alone");
 	return accept_payload(acceptance, type, payload, place, raw, start);
 }
 

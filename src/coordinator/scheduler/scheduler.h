@@ -107,7 +107,7 @@ uint32_t scheduler_without_room(const struct scheduler *scheduler, uint64_t job)
 bool scheduler_system_is_missed(const struct scheduler *scheduler, uint64_t job);
 
 /* Why nothing of the job is placed, for a person: how many nodes are left out by what, one line for each reason, the most frequent
- * first ("3 of 5 nodes: memory: 512 MiB asked, at most 200 MiB free"); what would help. Appended as plain text; empty when nothing of
+ * first ("3 of 5 nodes: memory: 512 MiB requested, at most 200 MiB free"); what would help. Appended as plain text; empty when nothing of
  * it waits. */
 void scheduler_explain(const struct scheduler *scheduler, uint64_t job, struct buffer *out);
 

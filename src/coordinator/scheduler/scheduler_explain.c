@@ -151,14 +151,14 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 	case REASON_CPU:
 		buffer_append_string(out, "cpu: ");
 		write_cpu(out, request->cpu);
-		buffer_append_string(out, " asked, at most ");
+		buffer_append_string(out, " requested, at most ");
 		write_cpu(out, group->most);
 		buffer_append_string(out, " free");
 		break;
 	case REASON_MEMORY:
 		buffer_append_string(out, "memory: ");
 		write_memory(out, request->memory);
-		buffer_append_string(out, " asked, at most ");
+		buffer_append_string(out, " requested, at most ");
 		write_memory(out, group->most);
 		buffer_append_string(out, " free");
 		break;
@@ -166,7 +166,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_format(out, "tags: without \"%.*s\"", SLICE_ARGS(group->tag));
 		break;
 	case REASON_HAS_TAG:
-		buffer_format(out, "tags: has \"%.*s\", which the job does not want", SLICE_ARGS(group->tag));
+		buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(group->tag));
 		break;
 	case REASON_DATACENTER:
 		buffer_format(out, "data centre: not in \"%.*s\"", SLICE_ARGS(job->settings->datacenter));
@@ -175,7 +175,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_format(out, "ports: %u is taken", group->port);
 		break;
 	case REASON_FREE_PORTS:
-		buffer_format(out, "ports: %u free asked, at most %lld free", request->free_ports,
+		buffer_format(out, "ports: %u free requested, at most %lld free", request->free_ports,
 		              (long long)group->most);
 		break;
 	case REASON_DOWN:
@@ -188,7 +188,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_append_string(out, "not among the nodes that the job names");
 		break;
 	case REASON_HAS_ONE:
-		buffer_append_string(out, "has one of the job already");
+		buffer_append_string(out, "already runs a task of this job");
 		break;
 	case REASON_ROOM:
 	case REASON_COUNT:
@@ -202,7 +202,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 static void write_help(struct buffer *out, const struct group *group)
 {
 	static const char *const help[REASON_COUNT] = {
-		[REASON_DOWN] = "nodes that come up again",
+		[REASON_DOWN] = "restarting the nodes that are down",
 		[REASON_INELIGIBLE] = "making a node eligible again",
 		[REASON_DATACENTER] = "a node in that data centre, or a job that may run in another",
 		[REASON_NOT_LISTED] = "more names in the job's nodes",
@@ -228,12 +228,12 @@ static bool write_whole(struct buffer *out, const struct job *job, uint32_t room
 {
 	const struct job_settings *settings = job->settings;
 	if (settings->group && !job_wants(job)) {
-		buffer_format(out, "The group is begun when all of its %u tasks wait; %u do.\n", job->whole,
+		buffer_format(out, "The group starts when all of its %u tasks are ready; %u are.\n", job->whole,
 		              job->ready);
 		return false;
 	}
 	if (settings->placement == JOB_RANDOM && room > 0)
-		buffer_format(out, "%u %s go to as many different nodes; %u could take one.\n", job->ready,
+		buffer_format(out, "%u %s need a different node each; %u nodes have capacity.\n", job->ready,
 		              tasks(job->ready), room);
 	else if (settings->group && room > 0)
 		buffer_format(out, "All %u tasks of the group have to fit at once; only some of them do.\n",
@@ -251,7 +251,7 @@ static void write_pins(struct buffer *out, const struct scheduler *scheduler, co
 		        !node_is_named(scheduler->nodes[slot], name)))
 			slot++;
 		if (slot == scheduler->slot_count && task_is_ready(job, i))
-			buffer_format(out, "Task %u is to run on \"%.*s\", which is not a node of this cluster.\n", i,
+			buffer_format(out, "Task %u is pinned to \"%.*s\", which is not a node of this cluster.\n", i,
 			              SLICE_ARGS(name));
 	}
 }
@@ -296,7 +296,7 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 			first = &groups.items[i];
 	}
 	if (room > 0 && groups.count > 0 && job->settings->placement != JOB_RANDOM && !job->settings->group)
-		buffer_format(out, "%u of %u nodes: room for it; its turn comes next\n", room, groups.nodes);
+		buffer_format(out, "%u of %u nodes: enough capacity; it will be placed next\n", room, groups.nodes);
 	else if (first != NULL)
 		write_help(out, first);
 	mem_free(groups.items);

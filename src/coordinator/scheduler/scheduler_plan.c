@@ -180,7 +180,7 @@ int scheduler_check(struct scheduler *scheduler, const struct job_settings *sett
 	for (uint32_t i = 0; settings->placement == JOB_PINNED && i < settings->node_count; i++) {
 		if (!is_known(scheduler, settings->nodes[i]))
 			return error_set(error, ERR_NOT_FOUND,
-			                 "task %u is to run on \"%.*s\", which is not a node of this cluster", i,
+			                 "task %u is pinned to \"%.*s\", which is not a node of this cluster", i,
 			                 SLICE_ARGS(settings->nodes[i]));
 	}
 	if (settings->placement != JOB_RANDOM)
@@ -191,8 +191,6 @@ int scheduler_check(struct scheduler *scheduler, const struct job_settings *sett
 	if (tasks <= suit)
 		return 0;
 	return error_set(error, ERR_CONFLICT,
-	                 "%u tasks are to run on as many different nodes, but only %u of the %u nodes of this cluster "
-	                 "suit them: ask "
-	                 "for fewer tasks, or add nodes",
+	                 "%u tasks need a different node each, but only %u of the %u nodes of this cluster match; reduce the count or add nodes",
 	                 tasks, suit, scheduler->known_nodes);
 }

@@ -200,10 +200,11 @@ static int task_again(struct machine *machine, struct job *job, const struct all
 	return wait_write(machine, job, waiting);
 }
 
-static struct text *failure_text(const struct allocation *ended, const char *node)
+static struct text *failure_text(uint64_t version, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, "task %u has failed %u time%s, at last on %s: ", ended->task, ended->failures,
+	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
+	        "task %u has failed %u time%s, most recently on %s: "), ended->task, ended->failures,
 	              ended->failures == 1 ? "" : "s", node);
 	if (ended->exit.error != NULL)
 		buffer_append_slice(&text, text_slice(ended->exit.error));
@@ -261,7 +262,7 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	const struct job_settings *newest = job->definition->job;
 	bool again = count_failure(machine, ended);
 	if (!again || (newest->group && newest->group_policy == JOB_GROUP_STOP))
-		return job_stop(machine, job, failure_text(ended, node));
+		return job_stop(machine, job, failure_text(machine->version, ended, node));
 	int code = newest->group ? group_ends(machine, job, ended->task) : 0;
 	return code == 0 ? task_again(machine, job, ended, backoff(settings, ended->failures)) : code;
 }

@@ -103,8 +103,8 @@ int register_files(struct machine *machine, const struct command *command, struc
 	for (size_t i = 0; i < attachment_count; i++)
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
 		                                     command->registering.attachments[i].hash};
-	int code = registry_register(machine->registry, files, file_count, attachments, attachment_count, false,
-	                             ret_registration, ret_diagnostics, &refused);
+	int code = registry_register_at(machine->registry, machine->version, files, file_count, attachments, attachment_count,
+	                                false, ret_registration, ret_diagnostics, &refused);
 	if (code != 0) {
 		*ret_answer = answer_error(refused.code, "%s", refused.text);
 		code = 0;
@@ -240,7 +240,7 @@ int machine_supply_unit(struct machine *machine, struct slice files, struct slic
 {
 	struct loading loading = {machine, error};
 	if (!is_list(files) || !is_list(attachments))
-		return error_set(error, ERR_INVALID, "what was to be registered is not as a catalog has it");
+		return error_set(error, ERR_INVALID, "malformed definition received from the leader");
 	int code = machine_begin(machine, error);
 	if (code != 0)
 		return code;

@@ -307,8 +307,9 @@ static int read_retried(struct machine *machine, const struct command *command, 
 		return 0;
 	}
 	if (row.step == 0) {
-		*ret_answer = answer_error(ERR_CONFLICT, "workflow %" PRIu64
-		                           " went beyond its limits in its first step, and would again: start it anew", id);
+		*ret_answer = answer_error(ERR_CONFLICT, WORDING(machine->version, "workflow %" PRIu64
+		                           " went beyond its limits in its first step, and would again: start it anew",
+		        "workflow %" PRIu64 " exceeded its limits in its first step and cannot be retried; start a new one"), id);
 		return 0;
 	}
 	ret->workflow = registry_find(machine->registry, row.process, row.version);

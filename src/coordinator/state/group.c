@@ -194,7 +194,7 @@ int group_load(struct machine *machine, struct error *error)
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be read: %s", catalog_error(machine->catalog));
 	if (!good)
-		return error_set(error, ERR_CORRUPT, "the catalog's meta rows %s and %s cannot be: restore a snapshot",
+		return error_set(error, ERR_CORRUPT, "corrupt Raft metadata in the catalog (meta keys %s, %s); restore from a snapshot",
 		                 CONFIGURATION_KEY, TERMS_KEY);
 	return 0;
 }

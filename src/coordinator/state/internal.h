@@ -135,7 +135,8 @@ void session_answer(struct machine *machine, struct session *session, const stru
 struct answer answer_error(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* What a key that was looked up with `code` (catalog_instance_by_key, catalog_job_by_key) is answered: with its `id`, or that it `did`
  * something else than `name`. False: it is new, or the catalog has failed. */
-bool answer_known(int code, struct slice key, uint64_t id, const char *did, struct slice name, struct answer *ret_answer);
+bool answer_known(const struct machine *machine, int code, struct slice key, uint64_t id, const char *did, struct slice name,
+                  struct answer *ret_answer);
 
 /* loading.c */
 struct running *running_create(struct machine *machine, uint64_t id, const struct definition *workflow,

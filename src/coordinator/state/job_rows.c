@@ -349,7 +349,7 @@ int jobs_load(struct machine *machine, struct error *error)
 		code = catalog_tasks(machine->catalog, task_loaded, machine);
 	if (code == ERR_CORRUPT)
 		return error_set(error, code,
-		                 "the catalog's jobs and allocations do not belong together: restore a snapshot");
+		                 "the jobs and allocations in the catalog are inconsistent; restore from a snapshot");
 	if (code != 0)
 		return error_set(error, code, "the jobs cannot be read from the catalog: %s",
 		                 catalog_error(machine->catalog));

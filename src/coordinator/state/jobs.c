@@ -233,7 +233,8 @@ static bool can_run(const struct machine *machine, const struct registration *re
 			*ret_answer = answer_error(error.code, "%s", error.text);
 	}
 	if (good && jobs == 0) {
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no job in what was given");
+		*ret_answer = answer_error(ERR_NOT_FOUND, WORDING(machine->version, "there is no job in what was given",
+		        "the given files declare no job"));
 		good = false;
 	}
 	return good;
@@ -262,7 +263,7 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 	struct job *job;
 	uint64_t id = 0;
 	int code = key.size != 0 ? catalog_job_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
-	if (answer_known(code, key, id, "dispatched another job", name, ret_answer))
+	if (answer_known(machine, code, key, id, "dispatched another job", name, ret_answer))
 		return 0;
 	if (code != ERR_NOT_FOUND)
 		return code;
@@ -277,7 +278,8 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 		                           "job %.*s is of type %s: only a batch or periodic job can be dispatched",
 		                           SLICE_ARGS(name), job_type_name(definition->job->type));
 	else if (is_periodic && (periodic == NULL || job_kind(periodic) != JOB_PERIODIC))
-		*ret_answer = answer_error(ERR_CONFLICT, "the periodic job %.*s has not been begun: `clusterctl job run` does",
+		*ret_answer = answer_error(ERR_CONFLICT, WORDING(machine->version, "the periodic job %.*s has not been begun: `clusterctl job run` does",
+		        "the periodic job %.*s is not active; start it with `clusterctl job run`"),
 		                           SLICE_ARGS(name));
 	else if (definition_accept_args(definition, command->dispatch_job.args, &args, &refused) != 0)
 		*ret_answer = answer_error(ERR_TYPE, "job %.*s: %s", SLICE_ARGS(name), refused.text);

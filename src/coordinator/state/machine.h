@@ -174,8 +174,8 @@ msec machine_compared(const struct machine *machine); /* the stamp's time of the
 int machine_has_expired(struct machine *machine, msec now);
 /* The tables are not what the others have: machine_create refuses them from now on, with ERR_CORRUPT and this text. */
 #define MACHINE_DIFFERS \
-	"the tables of this server, as they were after entry %" PRIu64 ", differ from those that most servers have: its disk or memory" \
-	" has changed them, or a mistake in this program. Remove its data directory, and let it join with an empty one"
+	"the tables of this server, as they were after entry %" PRIu64 ", differ from those of the majority, because of a disk or memory" \
+	" fault or a bug. Remove its data directory, and let it join with an empty one"
 int machine_note_difference(struct machine *machine, uint64_t index, struct error *error);
 const struct machine_settings *machine_settings(const struct machine *machine);
 struct registry *machine_registry(struct machine *machine);

@@ -240,7 +240,7 @@ int apply_start(struct machine *machine, const struct command *command, struct a
 	uint64_t id = 0;
 	struct slice key = command->start.key;
 	int code = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
-	if (answer_known(code, key, id, "started another workflow", name, ret_answer))
+	if (answer_known(machine, code, key, id, "started another workflow", name, ret_answer))
 		return 0;
 	if (code != ERR_NOT_FOUND)
 		return catalog_failed(machine, code, error);

@@ -120,8 +120,9 @@ bool session_admit(struct machine *machine, const struct command *command, struc
 	if (command->sequence < session->answered_below) {
 		session_answer(machine, NULL, command,
 		               answer_error(ERR_EXPIRED,
-		                            "request %" PRIu64 " of session %" PRIu64
+		                            WORDING(machine->version, "request %" PRIu64 " of session %" PRIu64
 		                            " is below those the client said it has the answers of (%" PRIu64 ")",
+		                                    "request %" PRIu64 " of session %" PRIu64 " was already acknowledged (answered_below is %" PRIu64 ")"),
 		                            command->sequence, session->id, session->answered_below));
 		return false;
 	}
@@ -140,12 +141,14 @@ struct answer answer_error(int code, const char *format, ...)
 	return (struct answer){.code = code, .text = text_create(slice_of(error.text))};
 }
 
-bool answer_known(int code, struct slice key, uint64_t id, const char *did, struct slice name, struct answer *ret_answer)
+bool answer_known(const struct machine *machine, int code, struct slice key, uint64_t id, const char *did, struct slice name,
+                  struct answer *ret_answer)
 {
 	if (code == 0)
 		*ret_answer = (struct answer){.number = id, .existed = true};
 	else if (code == ERR_CONFLICT)
-		*ret_answer = answer_error(code, "the key \"%.*s\" has %s than %.*s: %" PRIu64, SLICE_ARGS(key), did, SLICE_ARGS(name), id);
+		*ret_answer = answer_error(code, WORDING(machine->version, "the key \"%.*s\" has %s than %.*s: %" PRIu64,
+		        "the key \"%.*s\" has already %s, not %.*s (id %" PRIu64 ")"), SLICE_ARGS(key), did, SLICE_ARGS(name), id);
 	return code == 0 || code == ERR_CONFLICT;
 }
 

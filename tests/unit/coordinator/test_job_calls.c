@@ -81,8 +81,8 @@ static void output_that_is_no_value_fails_the_attempt(void **state)
 	                                              .event = ALLOCATION_EVENT_ENDED,
 	                                              .output = OUTPUT_FAULT,
 	                                              .cause = CAUSE_TYPE,
-	                                              .value = SLICE("a string where Number is due")});
-	assert_tells(fixture, "SELECT state, error, due_ms > 0 FROM pi_call", "backoff|a string where Number is due|1");
+	                                              .value = SLICE("found a string, expected Number")});
+	assert_tells(fixture, "SELECT state, error, due_ms > 0 FROM pi_call", "backoff|found a string, expected Number|1");
 	passes(fixture, 1000);
 	assert_tells(fixture, "SELECT id, state FROM job", "1|completed,2|pending");
 	places(fixture, 2, 0, NODE_A);
@@ -97,7 +97,7 @@ static void attempt_has_one_job_and_fails_with_it(void **state)
 	places(fixture, 1, 0, NODE_A);
 	exits(fixture, 1, 7);
 	assert_tells(fixture, "SELECT state, attempts, error FROM pi_call",
-	             "backoff|1|task 0 has failed 1 time, at last on a: exit code 7");
+	             "backoff|1|task 0 has failed 1 time, most recently on a: exit code 7");
 	assert_tells(fixture, "SELECT state FROM job", "failed");
 	passes(fixture, 1000);
 	assert_tells(fixture, "SELECT count(*), count(DISTINCT attempt) FROM job", "2|2");

@@ -115,7 +115,7 @@ static void it_is_run_now_when_somebody_asks(void **state)
 	has_nodes(fixture);
 	registers(fixture, BACKUP("skip"));
 	assert_int_equal(dispatches(fixture, "backup", "{}", ""), 0);
-	assert_non_null(strstr(buffer_string(&fixture->text), "has not been begun"));
+	assert_non_null(strstr(buffer_string(&fixture->text), "is not active"));
 	runs(fixture, BACKUP("skip"));
 	assert_int_equal(dispatches(fixture, "backup", "{\"to\":\"tape\"}", "k"), 2);
 	assert_int_equal(dispatches(fixture, "backup", "{}", "k"), 2);

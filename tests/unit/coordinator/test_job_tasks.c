@@ -84,7 +84,7 @@ static void task_that_fails_too_often_fails_the_job(void **state)
 	places(fixture, job, 0, NODE_B);
 	exits(fixture, 2, 8);
 	assert_tells(fixture, "SELECT state, error FROM job",
-	             "failed|task 0 has failed 2 times, at last on b: exit code 8");
+	             "failed|task 0 has failed 2 times, most recently on b: exit code 8");
 	assert_tells(fixture, "SELECT count(*) FROM job_task", "0");
 }
 
@@ -421,7 +421,7 @@ static void group_ends_with_one_of_it(void **state)
 	assert_tells(fixture, "SELECT state FROM job", "stopping");
 	exits(fixture, 2, -1);
 	assert_tells(fixture, "SELECT state, error FROM job",
-	             "failed|task 0 has failed 1 time, at last on a: exit code 3");
+	             "failed|task 0 has failed 1 time, most recently on a: exit code 3");
 }
 
 static void registers_itself(struct machine_fixture *fixture, uint64_t allocation)

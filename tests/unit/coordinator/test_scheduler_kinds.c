@@ -342,7 +342,7 @@ static void it_is_told_why_nothing_fits(void **state)
 	assert_true(nothing_next(fixture));
 	buffer_clear(&out);
 	scheduler_explain(fixture->scheduler, 1, &out);
-	assert_string_equal(buffer_string(&out), "3 of 5 nodes: memory: 512 MiB asked, at most 200 MiB free\n"
+	assert_string_equal(buffer_string(&out), "3 of 5 nodes: memory: 512 MiB requested, at most 200 MiB free\n"
 	                                         "1 of 5 nodes: down\n"
 	                                         "1 of 5 nodes: tags: without \"gpu\"\n"
 	                                         "What would help: more nodes, or asking for less memory.\n");
@@ -375,13 +375,13 @@ static void it_is_told_what_whole_jobs_wait_for(void **state)
 	buffer_clear(&out);
 	scheduler_explain(fixture->scheduler, 2, &out);
 	assert_ptr_equal(
-		strstr(buffer_string(&out), "Task 1 is to run on \"n9\", which is not a node of this cluster.\n"),
+		strstr(buffer_string(&out), "Task 1 is pinned to \"n9\", which is not a node of this cluster.\n"),
 		out.data);
 	group->group = true;
 	scheduler_job_add(fixture->scheduler, 3, group, 1, 3);
 	buffer_clear(&out);
 	scheduler_explain(fixture->scheduler, 3, &out);
-	assert_string_equal(buffer_string(&out), "The group is begun when all of its 3 tasks wait; 2 do.\n");
+	assert_string_equal(buffer_string(&out), "The group starts when all of its 3 tasks are ready; 2 are.\n");
 	buffer_clear(&out);
 	scheduler_task_waits(fixture->scheduler, 2, 0, 99999);
 	scheduler_job_remove(fixture->scheduler, 2);
@@ -409,7 +409,7 @@ static void what_could_never_be_placed_is_told_at_once(void **state)
 	pinned->nodes = nodes;
 	pinned->node_count = 2;
 	assert_int_equal(scheduler_check(fixture->scheduler, pinned, 2, &error), ERR_NOT_FOUND);
-	assert_string_equal(error.text, "task 1 is to run on \"n9\", which is not a node of this cluster");
+	assert_string_equal(error.text, "task 1 is pinned to \"n9\", which is not a node of this cluster");
 	nodes[1] = SLICE("n3");
 	assert_int_equal(scheduler_check(fixture->scheduler, pinned, 2, &error), 0);
 }

@@ -103,9 +103,9 @@ static void numbers_are_those_of_json(void **state)
 	expect_errors(SLICE("1_000"), "NUMBER:1_000!", "0+5 a number is written without _\n");
 	expect_errors(SLICE("007"), "NUMBER:007!", "0+3 a number has no leading zero\n");
 	expect_errors(SLICE("-01"), "NUMBER:-01!", "0+3 a number has no leading zero\n");
-	expect_errors(SLICE("1. x"), "NUMBER:1.! LOWER:x", "0+2 digits are missing behind the decimal point\n");
+	expect_errors(SLICE("1. x"), "NUMBER:1.! LOWER:x", "0+2 digits are missing after the decimal point\n");
 	expect_errors(SLICE("1.2.3"), "NUMBER:1.2.3!", "0+5 this is not a number\n");
-	expect_errors(SLICE("1.x"), "NUMBER:1.x!", "0+3 digits are missing behind the decimal point\n");
+	expect_errors(SLICE("1.x"), "NUMBER:1.x!", "0+3 digits are missing after the decimal point\n");
 	expect_errors(SLICE("1e"), "NUMBER:1e!", "0+2 this is not a number\n");
 	expect_errors(SLICE("1e+"), "NUMBER:1e+!", "0+3 this is not a number\n");
 	expect_errors(SLICE("0x10"), "NUMBER:0x10!", "0+4 this is not a number\n");
@@ -170,9 +170,9 @@ static void strings_are_those_of_json(void **state)
 	              "1+2 no such escape in a string\n3+2 no such escape in a string\n");
 	expect_errors(SLICE("\"\\u12g4\""), "STRING:\"\\u12g4\"!", "1+2 four hexadecimal digits must follow \\u\n");
 	expect_errors(SLICE("\"\\u0000\""), "STRING:\"\\u0000\"!", "1+6 a string cannot hold the character \\u0000\n");
-	expect_errors(SLICE("\"\\ud800\""), "STRING:\"\\ud800\"!", "1+6 half of a surrogate pair stands alone\n");
+	expect_errors(SLICE("\"\\ud800\""), "STRING:\"\\ud800\"!", "1+6 unpaired surrogate in a string\n");
 	expect_errors(SLICE("\"\\udc00\\ud800\\u0041\""), "STRING:\"\\udc00\\ud800\\u0041\"!",
-	              "1+6 half of a surrogate pair stands alone\n7+6 half of a surrogate pair stands alone\n");
+	              "1+6 unpaired surrogate in a string\n7+6 unpaired surrogate in a string\n");
 	expect_errors(SLICE("\"a\tb\""), "STRING:\"a\tb\"!", "2+1 a control character in a string\n");
 	expect_errors(SLICE("\"a\xFF\""), "STRING:\"a\xFF\"!", "2+1 this is not valid UTF-8\n");
 	expect_errors(SLICE("\"\xED\xA0\x80\""), "STRING:\"\xED\xA0\x80\"!",
@@ -196,13 +196,13 @@ static void what_is_no_text_is_refused(void **state)
 {
 	(void)state;
 	expect_errors(((struct slice){"a\0b", 3}), "LOWER:a LOWER:b!",
-	              "1+1 the control character U+0000 cannot stand in a source\n");
+	              "1+1 the control character U+0000 is not allowed in a source file\n");
 	expect_errors(SLICE("a # \x01\x01\x7F x\nb"), "LOWER:a LOWER:b!",
-	              "4+1 the control character U+0001 cannot stand in a source\n");
-	expect_errors(SLICE("\xC2\x85"), "", "0+2 the control character U+0085 cannot stand in a source\n");
+	              "4+1 the control character U+0001 is not allowed in a source file\n");
+	expect_errors(SLICE("\xC2\x85"), "", "0+2 the control character U+0085 is not allowed in a source file\n");
 	expect_errors(SLICE("a \xFF\xFE\xC0\x80 b"), "LOWER:a LOWER:b!", "2+4 this is not valid UTF-8\n");
 	expect_errors(SLICE("# \xE2\x82"), "", "2+2 this is not valid UTF-8\n");
-	expect_errors(SLICE("a\xC2\xA0" "b"), "LOWER:a LOWER:b!", "1+2 U+00A0 looks like a space, but is none\n");
+	expect_errors(SLICE("a\xC2\xA0" "b"), "LOWER:a LOWER:b!", "1+2 U+00A0 looks like a space, but is not one\n");
 }
 
 static void names_are_plain(void **state)
@@ -211,8 +211,8 @@ static void names_are_plain(void **state)
 	expect_errors(SLICE("gr\xC3\xB6\xC3\x9F" "e x"), "LOWER:gr\xC3\xB6\xC3\x9F" "e! LOWER:x",
 	              "0+7 names are made of A-Z, a-z, 0-9 and _\n");
 	expect_errors(SLICE("_x __"), "LOWER:_x! LOWER:__!",
-	              "0+2 a name begins with a letter; _ stands alone\n"
-	              "3+2 a name begins with a letter; _ stands alone\n");
+	              "0+2 a name must begin with a letter; _ is only valid by itself\n"
+	              "3+2 a name must begin with a letter; _ is only valid by itself\n");
 	expect_errors(SLICE("a-b"), "LOWER:a BAD:-! LOWER:b", "1+1 there is no arithmetic\n");
 }
 
@@ -221,12 +221,12 @@ static void slips_are_read_as_what_they_mean(void **state)
 	(void)state;
 	expect_errors(SLICE("a := b"), "LOWER:a =! LOWER:b", "2+2 a value is bound with =\n");
 	expect_errors(SLICE("a => b"), "LOWER:a ->! LOWER:b", "2+2 an arrow is written ->\n");
-	expect_errors(SLICE("a; b"), "LOWER:a LOWER:b!", "1+1 nothing is ended or separated by \";\"\n");
+	expect_errors(SLICE("a; b"), "LOWER:a LOWER:b!", "1+1 the language does not use \";\"\n");
 	expect_errors(SLICE("a // b\nc"), "LOWER:a LOWER:c!", "2+2 comments begin with #\n");
 	expect_errors(SLICE("a /* b\n*/ c"), "LOWER:a LOWER:c!", "2+2 comments begin with #\n");
 	expect_errors(SLICE("/* b"), "", "0+2 comments begin with #\n");
-	expect_errors(SLICE("'b c' d"), "STRING:'b c'! LOWER:d", "0+5 strings stand in double quotes\n");
-	expect_errors(SLICE("it's"), "LOWER:it BAD:'! LOWER:s", "2+1 strings stand in double quotes\n");
+	expect_errors(SLICE("'b c' d"), "STRING:'b c'! LOWER:d", "0+5 strings are written in double quotes\n");
+	expect_errors(SLICE("it's"), "LOWER:it BAD:'! LOWER:s", "2+1 strings are written in double quotes\n");
 	expect_errors(SLICE("n-1"), "LOWER:n BAD:-1!", "1+2 there is no arithmetic\n");
 	expect_errors(SLICE("n / m"), "LOWER:n BAD:/! LOWER:m", "2+1 there is no arithmetic\n");
 	expect_errors(SLICE("n >= m"), "LOWER:n BAD:>=! LOWER:m", "2+2 there is no comparison\n");

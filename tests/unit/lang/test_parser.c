@@ -489,7 +489,7 @@ static void a_wrong_configuration_file_leaves_the_settings_alone(void **state)
 	(void)state;
 	assert_int_equal(parser_parse_settings(&source, &arena, &settings, &diagnostics, &error), ERR_INVALID);
 	assert_string_equal(error.text, "1 syntax error");
-	assert_string_equal(diagnostics.entries[0]->message, "\"}\" closes nothing");
+	assert_string_equal(diagnostics.entries[0]->message, "unmatched \"}\"");
 	assert_int_equal(settings.count, 7);
 	arena_finish(&arena);
 	diagnostics_finish(&diagnostics);

@@ -178,7 +178,7 @@ void machine_fixture_apply(struct machine_fixture *fixture, struct command *comm
 	bool alone = !fixture->open;
 	uint64_t last = machine_last_stamp(fixture->machine);
 	uint64_t stamp = (uint64_t)fixture->now << 16;
-	command->machine_version = MACHINE_VERSION;
+	command->machine_version = fixture->version != 0 ? fixture->version : MACHINE_VERSION;
 	command->stamp = stamp > last ? stamp : last + 1;
 	if (command->kind != COMMAND_OPEN_SESSION && fixture->session != 0) {
 		command->session = fixture->session;

@@ -13,6 +13,7 @@ struct machine_fixture {
 	bool cold;
 	bool open;             /* between machine_fixture_begin and …_commit: one transaction for all */
 	uint64_t term;
+	uint32_t version;      /* of the state machine in the next commands; 0: the newest */
 	msec now;
 	uint64_t session;      /* of the next commands; 0: the node itself */
 	uint64_t sequence;

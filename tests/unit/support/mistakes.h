@@ -48,7 +48,7 @@ static const struct mistake {
 	 "a.flow:1:18: error: expected a constant, found \"red\"\n"
 	 "  1 | process P(x: X = red) -> Z\n"
 	 "    |                  ^^^\n"
-	 "    = hint: a default is written out; text stands in double quotes\n"},
+	 "    = hint: a default must be a constant; write text in double quotes\n"},
 	{"reserved_word_as_parameter",
 	 "process P(case: X) -> Y\n",
 	 "a.flow:1:11: error: \"case\" is a reserved word; expected a parameter's name\n"
@@ -107,7 +107,7 @@ static const struct mistake {
 	 "workflow W(x: X) -> Y {\n"
 	 "  Hotel (x)\n"
 	 "}\n",
-	 "a.flow:2:9: error: the \"(\" of a call touches the name before it\n"
+	 "a.flow:2:9: error: no space is allowed before the \"(\" of a call\n"
 	 "  2 |   Hotel (x)\n"
 	 "    |         ^\n"
 	 "    = hint: write Hotel(\342\200\246)\n"},
@@ -124,7 +124,7 @@ static const struct mistake {
 	 "workflow W(x: X) -> Y {\n"
 	 "  Color.red (x)\n"
 	 "}\n",
-	 "a.flow:2:13: error: the \"(\" of a label touches the name before it\n"
+	 "a.flow:2:13: error: no space is allowed before the \"(\" of a label\n"
 	 "  2 |   Color.red (x)\n"
 	 "    |             ^\n"
 	 "    = hint: write Color.red(\342\200\246)\n"},
@@ -178,7 +178,7 @@ static const struct mistake {
 	 "a.flow:1:23: note: the block begins here\n"
 	 "  1 | workflow W(x: X) -> Y {\n"
 	 "    |                       ^\n"
-	 "    = hint: the value of nothing is ()\n"},
+	 "    = hint: write () for an empty value\n"},
 	{"two_values_in_a_block",
 	 "workflow W(x: X) -> Y {\n"
 	 "  Notify(x)\n"
@@ -196,12 +196,12 @@ static const struct mistake {
 	 "  let a = Hotel(x);\n"
 	 "  return a\n"
 	 "}\n",
-	 "a.flow:2:3: error: a binding needs no word before it\n"
+	 "a.flow:2:3: error: a binding needs no keyword\n"
 	 "  2 |   let a = Hotel(x);\n"
 	 "    |   ^^^\n"
 	 "    = hint: write name = \342\200\246\n"
 	 "\n"
-	 "a.flow:2:19: error: nothing is ended or separated by \";\"\n"
+	 "a.flow:2:19: error: the language does not use \";\"\n"
 	 "  2 |   let a = Hotel(x);\n"
 	 "    |                   ^\n"
 	 "    = hint: leave it out\n"},
@@ -249,7 +249,7 @@ static const struct mistake {
 	 "    |   ^^\n"
 	 "    = hint: write # instead of //\n"
 	 "\n"
-	 "a.flow:3:9: error: strings stand in double quotes\n"
+	 "a.flow:3:9: error: strings are written in double quotes\n"
 	 "  3 |   Hotel('x')\n"
 	 "    |         ^^^\n"
 	 "    = hint: write \"\342\200\246\"\n"},
@@ -306,7 +306,7 @@ static const struct mistake {
 	 "workflow W(x: X) -> Y {\n"
 	 "  Hotel(_)\n"
 	 "}\n",
-	 "a.flow:2:9: error: \"_\" is no value: it only says that one is not wanted\n"
+	 "a.flow:2:9: error: \"_\" is not a value: it only discards one in a pattern\n"
 	 "  2 |   Hotel(_)\n"
 	 "    |         ^\n"},
 	{"commas_between_bindings",
@@ -404,7 +404,7 @@ static const struct mistake {
 	 "    blue z, x\n"
 	 "  }\n"
 	 "}\n",
-	 "a.flow:3:9: error: expected a name for what the label carries, or \"->\", found \"x\"\n"
+	 "a.flow:3:9: error: expected a name for the label's value, or \"->\", found \"x\"\n"
 	 "  3 |     red x\n"
 	 "    |         ^\n"
 	 "\n"
@@ -412,7 +412,7 @@ static const struct mistake {
 	 "  4 |     green y -> $\n"
 	 "    |                ^\n"
 	 "\n"
-	 "a.flow:5:10: error: expected a name for what the label carries, or \"->\", found \"z\"\n"
+	 "a.flow:5:10: error: expected a name for the label's value, or \"->\", found \"z\"\n"
 	 "  5 |     blue z, x\n"
 	 "    |          ^\n"},
 	{"empty_case_and_race",
@@ -434,7 +434,7 @@ static const struct mistake {
 	 "    sleep(1s) -> x\n"
 	 "  }\n"
 	 "}\n",
-	 "a.flow:4:5: error: expected \"->\" and what follows when this comes first, found \"sleep\"\n"
+	 "a.flow:4:5: error: expected \"->\" and the result if this arm wins, found \"sleep\"\n"
 	 "  4 |     sleep(1s) -> x\n"
 	 "    |     ^^^^^\n"},
 	{"else_without_try",
@@ -471,7 +471,7 @@ static const struct mistake {
 	 "a.flow:2:14: error: expected the signal's name, found \"x\"\n"
 	 "  2 |   a = signal(x)\n"
 	 "    |              ^\n"
-	 "    = hint: it is a string, written out: signal(\"paid\")\n"
+	 "    = hint: it must be a string literal: signal(\"paid\")\n"
 	 "\n"
 	 "a.flow:3:9: error: expected \"(\" and a duration: sleep(30s), found the duration 30s\n"
 	 "  3 |   sleep 30s\n"
@@ -484,19 +484,19 @@ static const struct mistake {
 	 "  d = each p in x limit 4294967296 { p }\n"
 	 "  a\n"
 	 "}\n",
-	 "a.flow:2:25: error: expected how many run at once, found \"n\"\n"
+	 "a.flow:2:25: error: expected the concurrency limit, found \"n\"\n"
 	 "  2 |   a = each p in x limit n { p }\n"
 	 "    |                         ^\n"
 	 "\n"
-	 "a.flow:3:25: error: expected how many run at once: a whole number from 1 to 4294967295\n"
+	 "a.flow:3:25: error: expected the concurrency limit: a whole number from 1 to 4294967295\n"
 	 "  3 |   b = each p in x limit 0 { p }\n"
 	 "    |                         ^\n"
 	 "\n"
-	 "a.flow:4:25: error: expected how many run at once: a whole number from 1 to 4294967295\n"
+	 "a.flow:4:25: error: expected the concurrency limit: a whole number from 1 to 4294967295\n"
 	 "  4 |   c = each p in x limit 1.5 { p }\n"
 	 "    |                         ^^^\n"
 	 "\n"
-	 "a.flow:5:25: error: expected how many run at once: a whole number from 1 to 4294967295\n"
+	 "a.flow:5:25: error: expected the concurrency limit: a whole number from 1 to 4294967295\n"
 	 "  5 |   d = each p in x limit 4294967296 { p }\n"
 	 "    |                         ^^^^^^^^^^\n"},
 	{"version_that_is_no_number",
@@ -524,31 +524,31 @@ static const struct mistake {
 	 "  {a: x, a: x}\n"
 	 "}\n"
 	 "process P(x: X = {a: 1, \"\\u0061\": 2}) -> X\n",
-	 "a.flow:1:23: error: this member stands here twice\n"
+	 "a.flow:1:23: error: this member appears twice\n"
 	 "  1 | type T = {a: A, b: B, \"a\": C}\n"
 	 "    |                       ^^^\n"
-	 "a.flow:1:11: note: it is here already\n"
+	 "a.flow:1:11: note: it first appears here\n"
 	 "  1 | type T = {a: A, b: B, \"a\": C}\n"
 	 "    |           ^\n"
 	 "\n"
-	 "a.flow:2:24: error: this label stands here twice\n"
+	 "a.flow:2:24: error: this label appears twice\n"
 	 "  2 | type U = red | green | red\n"
 	 "    |                        ^^^\n"
-	 "a.flow:2:10: note: it is here already\n"
+	 "a.flow:2:10: note: it first appears here\n"
 	 "  2 | type U = red | green | red\n"
 	 "    |          ^^^\n"
 	 "\n"
-	 "a.flow:4:10: error: this key stands here twice\n"
+	 "a.flow:4:10: error: this key appears twice\n"
 	 "  4 |   {a: x, a: x}\n"
 	 "    |          ^\n"
-	 "a.flow:4:4: note: it is here already\n"
+	 "a.flow:4:4: note: it first appears here\n"
 	 "  4 |   {a: x, a: x}\n"
 	 "    |    ^\n"
 	 "\n"
-	 "a.flow:6:25: error: this key stands here twice\n"
+	 "a.flow:6:25: error: this key appears twice\n"
 	 "  6 | process P(x: X = {a: 1, \"\\u0061\": 2}) -> X\n"
 	 "    |                         ^^^^^^^^\n"
-	 "a.flow:6:19: note: it is here already\n"
+	 "a.flow:6:19: note: it first appears here\n"
 	 "  6 | process P(x: X = {a: 1, \"\\u0061\": 2}) -> X\n"
 	 "    |                   ^\n"},
 	{"type_slips",
@@ -575,7 +575,7 @@ static const struct mistake {
 	 "a.flow:3:11: error: expected a member of the record, found \"}\"\n"
 	 "  3 | type F = {}\n"
 	 "    |           ^\n"
-	 "    = hint: the type of nothing is ()\n"
+	 "    = hint: write () for the empty type\n"
 	 "\n"
 	 "a.flow:4:12: error: \"]\" is missing\n"
 	 "  4 | type G = [A\n"
@@ -603,7 +603,7 @@ static const struct mistake {
 	 "  3 |   retries = ,\n"
 	 "    |             ^\n"
 	 "\n"
-	 "a.flow:4:10: error: a key begins with a small letter, or stands in quotes\n"
+	 "a.flow:4:10: error: a key must begin with a lowercase letter or be quoted\n"
 	 "  4 |   env = {PATH: \"/bin\"}\n"
 	 "    |          ^^^^\n"
 	 "    = hint: write \"PATH\" with the quotes\n"},
@@ -627,7 +627,7 @@ static const struct mistake {
 	 "a.flow:2:7: error: this is not a number\n"
 	 "  2 |   a = 12abc\n"
 	 "    |       ^^^^^\n"
-	 "    = hint: a name does not begin with a digit, and nothing may touch a number from behind\n"
+	 "    = hint: a name cannot begin with a digit; put a space after the number\n"
 	 "\n"
 	 "a.flow:3:7: error: this is not a duration\n"
 	 "  3 |   b = 30sec\n"
@@ -637,14 +637,14 @@ static const struct mistake {
 	 "a.flow:4:7: error: this string is not closed\n"
 	 "  4 |   c = \"abc\n"
 	 "    |       ^^^^\n"
-	 "    = hint: a string ends in its line with \"; a line break in it is written \\n\n"
+	 "    = hint: close the string with \" on the same line; write a line break as \\n\n"
 	 "\n"
 	 "a.flow:5:8: error: no such escape in a string\n"
 	 "  5 |   d = \"\\x \\ud800\"\n"
 	 "    |        ^^\n"
 	 "    = hint: escapes are \\\" \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four hexadecimal digits\n"
 	 "\n"
-	 "a.flow:5:11: error: half of a surrogate pair stands alone\n"
+	 "a.flow:5:11: error: unpaired surrogate in a string\n"
 	 "  5 |   d = \"\\x \\ud800\"\n"
 	 "    |           ^^^^^^\n"
 	 "    = hint: write the character itself, or both halves: \\ud83d\\ude00\n"
@@ -784,7 +784,7 @@ static const struct mistake {
 	 "}\n"
 	 "}\n"
 	 "type A = $\n",
-	 "a.flow:4:1: error: \"}\" closes nothing\n"
+	 "a.flow:4:1: error: unmatched \"}\"\n"
 	 "  4 | }\n"
 	 "    | ^\n"
 	 "\n"

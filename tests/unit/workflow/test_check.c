@@ -89,11 +89,11 @@ static void visible_name_is_not_bound_again(void **state)
 {
 	(void)state;
 	assert_workflow("workflow W(x: Number) -> Bool { x = 3 Ok(x) }",
-	                "33: error: `x` is bound already\n  note 2:12: here\n"
-	                "  hint: a visible name is not bound again; take another one\n");
+	                "33: error: `x` is already bound\n  note 2:12: here\n"
+	                "  hint: names cannot be shadowed; choose another name\n");
 	assert_workflow("workflow W(x: Number * Number) -> Number { (a, a) = x a }",
-	                "48: error: `a` is bound already\n  note 2:45: here\n"
-	                "  hint: a visible name is not bound again; take another one\n");
+	                "48: error: `a` is already bound\n  note 2:45: here\n"
+	                "  hint: names cannot be shadowed; choose another name\n");
 }
 
 static void sibling_arms_may_bind_the_same(void **state)
@@ -107,9 +107,9 @@ static void unused_name_is_a_warning(void **state)
 {
 	(void)state;
 	assert_workflow("workflow W(x: Number, y: Y) -> Bool { unused = Ok(x) _ = Ok(x) Ok(x) }",
-	                "23: warning: `y` is used nowhere\n"
-	                "39: warning: `unused` is used nowhere\n"
-	                "  hint: `_` in its place says that this is meant\n");
+	                "23: warning: `y` is never used\n"
+	                "39: warning: `unused` is never used\n"
+	                "  hint: write `_` instead if this is intended\n");
 	assert_int_equal(fixture.registration.count, 5);
 }
 
@@ -117,8 +117,8 @@ static void sleep_that_delays_nothing_is_an_error(void **state)
 {
 	(void)state;
 	assert_workflow("workflow W(x: Number) -> Bool { _ = sleep(3s) Ok(x) }",
-	                "33: error: this delays nothing: what else is here does not wait for it\n"
-	                "  hint: write `… after sleep(3s)` behind what shall wait\n");
+	                "33: error: this has no effect: the other steps do not wait for it\n"
+	                "  hint: append `after sleep(3s)` to the step that should wait\n");
 	assert_workflow("workflow W(x: Number) -> Bool { Ok(x) after sleep(3s) }", "");
 }
 
@@ -151,7 +151,7 @@ static void arguments_are_counted_and_named(void **state)
 	assert_workflow("workflow W() -> B { Two(b: \"x\") }",
 	                "21: error: `Two` needs an argument for `a`\n  hint: it is Two(a: A, b: Text) -> B\n");
 	assert_workflow("workflow W(a: A) -> B { Two(a, a: a) }",
-	                "32: error: `a` is given twice\n  note 2:29: here first\n");
+	                "32: error: `a` is given twice\n  note 2:29: it first appears here\n");
 	assert_workflow("workflow W(a: A) -> B { Two(a, c: 1) }",
 	                "32: error: `Two` has no parameter `c`\n  hint: it is Two(a: A, b: Text) -> B\n");
 	assert_workflow("workflow W(x: X) -> B { Two(b: \"x\", a: 1) after Sum(x) }", "");
@@ -163,11 +163,11 @@ static void case_covers_every_label_once(void **state)
 	assert_workflow("workflow W(x: X) -> A + B { case Sum(x) { left v -> left v } }",
 	                "29: error: not covered: `right`\n  hint: add an arm for each, or end with `_ -> …`\n");
 	assert_workflow("workflow W(x: X) -> Number { case See(x) { red -> 1 red -> 2 green n -> n } }",
-	                "53: error: `red` is covered twice\n  note 2:44: here first\n");
+	                "53: error: `red` is covered twice\n  note 2:44: it first appears here\n");
 	assert_workflow("workflow W(x: X) -> Number { case See(x) { redd -> 1 green n -> n } }",
 	                "44: error: red | green(Number) has no label `redd`\n  hint: did you mean `red`?\n");
 	assert_workflow("workflow W(x: X) -> Number { case See(x) { _ -> 1 green n -> n } }",
-	                "44: error: `_` covers all; nothing can come after it\n");
+	                "44: error: `_` matches everything, so it must be the last arm\n");
 	assert_workflow("workflow W(x: X) -> Number { case See(x) { red -> 1 green n -> n _ -> 3 } }",
 	                "66: warning: every label is covered before `_`\n");
 	assert_workflow("workflow W(x: X) -> Number { case See(x) { red r -> 1 green _ -> 2 } }",
@@ -192,11 +192,11 @@ static void type_that_is_not_expected_is_said_by_as(void **state)
 	(void)state;
 	assert_workflow("workflow W() -> Number { a = [] b = left 1 c = signal(\"s\") 1 }",
 	                "30: error: `[]` takes the type that is expected of it, and none is expected here\n"
-	                "  hint: say which: … as TYPE\n"
+	                "  hint: specify the type: … as TYPE\n"
 	                "37: error: `left` takes the type that is expected of it, and none is expected here\n"
-	                "  hint: say which: … as TYPE\n"
+	                "  hint: specify the type: … as TYPE\n"
 	                "48: error: `signal` takes the type that is expected of it, and none is expected here\n"
-	                "  hint: say which: … as TYPE\n");
+	                "  hint: specify the type: … as TYPE\n");
 	assert_workflow("workflow W() -> Number { _ = [] as [X] _ = (left 1) as Number + () _ = signal(\"s\") as X 1 }", "");
 	assert_workflow("workflow W(x: Number) -> Text { x as Text }",
 	                "33: error: expected Text, found Number\n  note 2:38: the type after `as` is Text\n");
@@ -342,10 +342,10 @@ static void types_are_not_recursive(void **state)
 {
 	(void)state;
 	assert_diagnosed("type A = [B] type B = {c: C} type C = A * Text type D = A",
-	                 "1:6: error: type `A` is made of itself: A → B → C → A\n"
+	                 "1:6: error: type `A` is recursive: A → B → C → A\n"
 	                 "  hint: types are not recursive; Json holds values of any depth\n");
 	assert_diagnosed("type A = A",
-	                 "1:6: error: type `A` is made of itself: A → A\n"
+	                 "1:6: error: type `A` is recursive: A → A\n"
 	                 "  hint: types are not recursive; Json holds values of any depth\n");
 }
 
@@ -353,13 +353,13 @@ static void declarations_are_made_once(void **state)
 {
 	(void)state;
 	assert_diagnosed("process P(x: X) -> Y\nworkflow P(x: X) -> X { x }",
-	                 "2:10: error: `P` is declared twice\n  note 1:9: process, here first\n");
-	assert_diagnosed("type A = X type A = Y", "1:17: error: type `A` is declared twice\n  note 1:6: here first\n");
+	                 "2:10: error: `P` is declared twice\n  note 1:9: first declared here, as a process\n");
+	assert_diagnosed("type A = X type A = Y", "1:17: error: type `A` is declared twice\n  note 1:6: it first appears here\n");
 	assert_diagnosed("type Text = X", "1:6: error: `Text` is built in\n");
 	assert_diagnosed("type A = {b: X, b: Y} type C = d | d",
-	                 "1:17: error: this member stands here twice\n  note 1:11: it is here already\n"
-	                 "1:36: error: this label stands here twice\n  note 1:32: it is here already\n");
-	assert_diagnosed("process P(x: X, x: Y) -> Z", "1:17: error: parameter `x` is there twice\n");
+	                 "1:17: error: this member appears twice\n  note 1:11: it first appears here\n"
+	                 "1:36: error: this label appears twice\n  note 1:32: it first appears here\n");
+	assert_diagnosed("process P(x: X, x: Y) -> Z", "1:17: error: parameter `x` appears twice\n");
 }
 
 static void types_are_transparent(void **state)
@@ -374,9 +374,9 @@ static void default_is_of_its_type(void **state)
 {
 	(void)state;
 	assert_diagnosed("process P(x: Number = \"a\") -> Y",
-	                 "1:23: error: this is no default for `x`: a string where Number is due\n  hint: `x` is Number\n");
+	                 "1:23: error: invalid default for `x`: found a string, expected Number\n  hint: `x` is Number\n");
 	assert_diagnosed("type R = {a: [Number] = [1, \"x\"]}",
-	                 "1:25: error: this is no default for `a`: at /1: a string where Number is due\n"
+	                 "1:25: error: invalid default for `a`: at /1: found a string, expected Number\n"
 	                 "  hint: `a` is [Number]\n");
 	assert_diagnosed("type L = red | green(Number) process P(x: L = \"red\", y: L = {green: 3}, z: Duration = 3s, "
 	                 "w: Any = [1s, null]) -> Y",
@@ -391,7 +391,7 @@ static void settings_are_checked(void **state)
 	(void)state;
 	static const char *const rows[][2] = {
 		{"tmeout = 3s", "there is no setting `tmeout`\n  hint: did you mean `timeout`?\n"},
-		{"retries = 1 retries = 2", "`retries` is set twice\n  note 1:30: here first\n"},
+		{"retries = 1 retries = 2", "`retries` is set twice\n  note 1:30: first set here\n"},
 		{"retries = 1.5", "`retries` takes an integer from 0 to 1000000\n"},
 		{"timeout = 30", "`timeout` takes a duration\n  hint: with its unit: 30s\n"},
 		{"timeout = 0s", "`timeout` takes a duration longer than 0\n"},
@@ -400,22 +400,22 @@ static void settings_are_checked(void **state)
 		{"exec = \"ls -l\"", "hint: there is no shell unless one is named: [\"sh\", \"-c\", \"ls -l\"]\n"},
 		{"exec = [\"ls\", number]", "`P` has no parameter `number`\n  hint: did you mean `numbr`?\n"},
 		{"exec = [ls]", "`P` has no parameter `ls`\n  hint: a literal word is written in quotes: \"ls\"\n"},
-		{"exec = [\"\"]", "`exec` takes a program as its first word, and this one is empty\n"},
-		{"pool = [\"a\", numbr]", "`pool` takes strings and numbers: its children read their inputs from stdin\n"},
+		{"exec = [\"\"]", "`exec` takes a program as its first word, not an empty string\n"},
+		{"pool = [\"a\", numbr]", "`pool` takes strings and numbers: pool processes read their inputs from stdin\n"},
 		{"files = [\"../a\"]", "this path has an empty part, `.` or `..` in it\n"},
 		{"files = [\"a//b\"]", "this path has an empty part, `.` or `..` in it\n"},
 		{"files = [\"/a\"]", "this path is not relative to the .flow file\n"},
-		{"files = [\"a.sh\"]", "the file `a.sh` was not sent along\n"},
+		{"files = [\"a.sh\"]", "the file `a.sh` was not included in the request\n"},
 		{"stdout = yaml", "`stdout` takes json, text, lines or none\n"},
 		{"stdout = lines", "`lines` gives [Text], but the result of `P` is Text\n"},
-		{"env = {\"A=B\": \"c\"}", "a variable's name is not empty and has no `=` in it\n"},
+		{"env = {\"A=B\": \"c\"}", "the name of a variable cannot be empty or contain `=`\n"},
 		{"on = [3]", "`on` takes a tag, or a list of tags, in quotes\n"},
 		{"backoff = 2s backoff_max = 1s", "`backoff_max` is shorter than `backoff`\n"},
 		{"concurrency = 3", "`concurrency` is not supported by this version of clusterd\n"},
 		{"job = \"x\"", "`job` takes the name of a batch job\n"},
 		{"stdout = jsn", "`stdout` takes json, text, lines or none\n  hint: did you mean `json`?\n"},
 		{"stdout = \"json\"", "`stdout` takes json, text, lines or none\n  hint: without quotes\n"},
-		{"schedule = \"@daily\"", "there is no setting `schedule`\n  hint: jobs have it, processes do not\n"},
+		{"schedule = \"@daily\"", "there is no setting `schedule`\n  hint: this setting applies to jobs, not to processes\n"},
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
 		char *source = mem_format("process P(numbr: X) -> Text{ %s }", rows[i][0]);
@@ -437,9 +437,9 @@ static void settings_that_do_nothing_are_told(void **state)
 	                 "  hint: children of a `pool` answer each call with a line of JSON\n");
 	assert_diagnosed("process P(x: X) -> Text { env = {a: \"b\"} }",
 	                 "1:27: warning: `env` does nothing here\n"
-	                 "  hint: without `exec` or `pool` a connected worker serves it, where and as that was started\n");
+	                 "  hint: without `exec` or `pool`, a connected worker runs the process in its own environment\n");
 	assert_diagnosed("process P(x: X) -> Text { exec = [\"./sub/b.sh\"]  files = [\"sub/a.sh\"] }",
-	                 "1:35: warning: `./sub/b.sh` will not be there\n  hint: it is sent along by files = [\"sub/b.sh\"]\n");
+	                 "1:35: warning: `./sub/b.sh` will not be in the working directory\n  hint: include it with files = [\"sub/b.sh\"]\n");
 	assert_diagnosed("process P(x: X) -> Text { exec = [\"./sub/a.sh\"]  files = [\"sub/a.sh\"]  env = {a: \"b\"}  stdout = text } "
 	                 "process Q = P { exec = [\"sub/a.sh\"] } process R = P { exec = [\"/sub/b.sh\"] } "
 	                 "process S = P { pool = [\"b.sh\"] } process T(x: X) -> Text { exec = [x] }",
@@ -533,7 +533,7 @@ static void expanded_types_are_limited(void **state)
 	buffer_clear(&text);
 	for (int i = 0; i < 2000; i++)
 		buffer_format(&text, "type A%d = A%d\n", i, i + 1);
-	assert_limited(mem_string(buffer_string(&text)), "error: type names lie more than 256 deep in one another\n");
+	assert_limited(mem_string(buffer_string(&text)), "error: type aliases are nested more than 256 deep\n");
 	buffer_finish(&text);
 }
 

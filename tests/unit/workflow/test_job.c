@@ -73,9 +73,9 @@ static void names_of_jobs_and_processes_are_one_space(void **state)
 {
 	(void)state;
 	assert_string_equal(registry_fixture_diagnose(&fixture, "process P(x: X) -> Y job P { exec = [\"a\"] }"),
-	                    "1:26: error: `P` is declared twice\n  note 1:9: process, here first\n");
+	                    "1:26: error: `P` is declared twice\n  note 1:9: first declared here, as a process\n");
 	assert_string_equal(registry_fixture_diagnose(&fixture, "job P { exec = [\"a\"] } process P(x: X) -> Y"),
-	                    "1:32: error: `P` is declared twice\n  note 1:5: job, here first\n");
+	                    "1:32: error: `P` is declared twice\n  note 1:5: first declared here, as a job\n");
 }
 
 static void new_file_makes_a_new_version(void **state)
@@ -264,13 +264,13 @@ static void wrong_parameters_are_refused(void **state)
 	(void)state;
 	static const char *const rows[][2] = {
 		{"parameters = [Text]", "1:35: error: `parameters` takes {name: Type, …}\n"},
-		{"parameters = {a: text}", "1:39: error: this is no type\n"},
-		{"parameters = {a: null}", "1:39: error: this is no type\n"},
+		{"parameters = {a: text}", "1:39: error: this is not a type\n"},
+		{"parameters = {a: null}", "1:39: error: this is not a type\n"},
 		{"parameters = {a: [Text, Text]}", "1:39: error: a list's type is written [Text]\n"},
 		{"parameters = {a: [3]}", "1:39: error: a list's type is written [Text]\n"},
 		{"parameters = {a: {}}", "1:39: error: a record has at least one member\n"},
 		{"parameters = {\"A b\": Text}",
-	         "1:36: error: the name of a parameter begins with a small letter, and is no word of the language\n"},
+	         "1:36: error: a parameter name must begin with a lowercase letter and cannot be a reserved word\n"},
 		{"parameters = {each: Text}", "1:36: error: the name of a parameter begins with"},
 		{"parameters = {inptu: Text} env = {\"B\": input}", "1:61: error: `env` takes strings as values\n"},
 	};
@@ -313,35 +313,35 @@ static void values_are_checked(void **state)
 		{"nodes = []", "`nodes` takes at least one node\n"},
 		{"nodes = [a]",
 	         "`nodes` takes the name of a node, or a list of names, in quotes\n  hint: in quotes: \"a\"\n"},
-		{"nodes = [\"a\", \"b\", \"a\"]", "`a` is there twice\n"},
-		{"on = [\"gpu\", \"!gpu\"]", "no node both has `gpu` and does not\n"},
-		{"on = [\"gpu\", \"gpu\"]", "`gpu` is there twice\n"},
+		{"nodes = [\"a\", \"b\", \"a\"]", "`a` appears twice\n"},
+		{"on = [\"gpu\", \"!gpu\"]", "the tag `gpu` is both required and excluded\n"},
+		{"on = [\"gpu\", \"gpu\"]", "`gpu` appears twice\n"},
 		{"on = \"!\"", "a tag is written \"gpu\" or \"zone=b\", or \"!gpu\" for nodes that do not have it\n"},
 		{"datacenter = \"\"", "`datacenter` takes the name of a datacenter, in quotes\n"},
 		{"priority = 101", "`priority` takes an integer from 1 to 100\n"},
 		{"cpu = \"1\"",
-	         "`cpu` takes processors, from 0 to 1000, to a thousandth of one\n  hint: half of one: cpu = 0.5\n"},
-		{"cpu = 0.0005", "`cpu` takes processors, from 0 to 1000, to a thousandth of one\n"},
-		{"cpu = 1001", "`cpu` takes processors, from 0 to 1000, to a thousandth of one\n"},
-		{"cpu = -1", "`cpu` takes processors, from 0 to 1000, to a thousandth of one\n"},
+	         "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n  hint: for half a CPU: cpu = 0.5\n"},
+		{"cpu = 0.0005", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
+		{"cpu = 1001", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
+		{"cpu = -1", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
 		{"memory = \"256MB\"",
 	         "`memory` takes bytes, up to \"1024TiB\": a number, or one with B, KiB, MiB, GiB or TiB in "
 	         "quotes\n  hint: \"256MiB\", \"1.5GiB\"\n"},
 		{"processes = 1000001", "`processes` takes an integer from 0 to 1000000\n"},
 		{"disk = 256",
-	         "`disk` takes at least a MiB, or 0 for what the node says\n  hint: a number is one of bytes; \"256MiB\"?\n"},
+	         "`disk` takes at least a MiB, or 0 for what the node says\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
 		{"memory = 256",
-	         "`memory` takes at least a MiB, or 0 for no limit\n  hint: a number is one of bytes; \"256MiB\"?\n"},
+	         "`memory` takes at least a MiB, or 0 for no limit\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
 		{"ports = \"http\"", "`ports` takes names in a list for free ports, [\"http\"], or with their numbers"},
 		{"ports = [http]", "`ports` takes names of ports, in quotes\n  hint: in quotes: \"http\"\n"},
-		{"ports = [\"Http\"]", "the name of a port is of small letters, digits and _, up to 64\n"},
-		{"ports = [\"a\", \"a\"]", "port `a` is there twice\n"},
-		{"ports = {a: 80, b: 80}", "port 80 is `a` already\n"},
+		{"ports = [\"Http\"]", "a port name consists of lowercase letters, digits and _, at most 64\n"},
+		{"ports = [\"a\", \"a\"]", "port `a` appears twice\n"},
+		{"ports = {a: 80, b: 80}", "port 80 is already used by `a`\n"},
 		{"ports = {a: 70000}", "a port is a number up to 65535, or 0 for a free one\n"},
 		{"ports = "
 	         "[\"a\",\"b\",\"c\",\"d\",\"e\",\"f\",\"g\",\"h\",\"i\",\"j\",\"k\",\"l\",\"m\",\"n\",\"o\",\"p\","
 	         "\"q\"]",
-	         "`ports` has 17 of them; the limit is 16\n"},
+	         "`ports` has 17 entries; the limit is 16\n"},
 		{"retries = \"all\"", "`retries` takes an integer from 0 to 1000000, or unlimited\n"},
 		{"retries = -1", "`retries` takes an integer from 0 to 1000000\n"},
 		{"backoff = 25h", "`backoff` takes a duration of at most 1d\n"},
@@ -352,8 +352,8 @@ static void values_are_checked(void **state)
 		{"group = yes", "`group` takes restart or stop\n"},
 		{"workers = 0", "`workers` takes an integer from 1 to 4096\n"},
 		{"wrkers = 2", "there is no setting `wrkers`\n  hint: did you mean `workers`?\n"},
-		{"stdout = json", "there is no setting `stdout`\n  hint: processes have it, jobs do not\n"},
-		{"cpu = 1 cpu = 2", "1:30: error: `cpu` is set twice\n  note 1:22: here first\n"},
+		{"stdout = json", "there is no setting `stdout`\n  hint: this setting applies to processes, not to jobs\n"},
+		{"cpu = 1 cpu = 2", "1:30: error: `cpu` is set twice\n  note 1:22: first set here\n"},
 	};
 	ASSERT_REFUSED(rows);
 }
@@ -381,7 +381,7 @@ static void submitted_program_is_checked(void **state)
 		{"program = 3", "`program` takes {path: \"solve\", sha256: "},
 		{"program = {}", "`program` takes {path: \"solve\", sha256: "},
 		{"program = {path: \"solve\", size: 1}", "`program` takes {path: \"solve\", sha256: "},
-		{"program = {path: \"a/b\", sha256: \"" HASH "\", size: 1}", "is more than the name of a file\n"},
+		{"program = {path: \"a/b\", sha256: \"" HASH "\", size: 1}", "must be a file name without a directory\n"},
 		{"program = {path: \"..\", sha256: \"" HASH "\", size: 1}", "this path "},
 		{"program = {path: \"a\", sha256: \"" HASH "0\", size: 1}", "`sha256` takes 64 hex digits"},
 		{"program = {path: \"a\", sha256: \"ABC\", size: 1}", "`sha256` takes 64 hex digits"},
@@ -403,10 +403,10 @@ static void health_is_checked(void **state)
 	static const char *const rows[][2] = {
 		{"health = 3",
 	         "`health` takes {tcp: \"http\"}, {http: \"http\", path: \"/up\"} or {exec: [\"./check\"]}\n"},
-		{"health = {interval: 3s}", "this does not say how health is checked\n"},
+		{"health = {interval: 3s}", "`health` needs one of exec, tcp and http\n"},
 		{"health = {tcp: \"htpp\"}", "`j` has no port `htpp`\n  hint: did you mean `http`?\n"},
 		{"health = {tcp: \"other\"}", "`j` has no port `other`\n  hint: ports = [\"other\"] gives it one\n"},
-		{"health = {tcp: \"http\", exec: [\"a\"]}", "`health` is one of exec, tcp and http\n"},
+		{"health = {tcp: \"http\", exec: [\"a\"]}", "`health` takes only one of exec, tcp and http\n"},
 		{"health = {tcp: \"http\", path: \"/\"}", "only `http` has a path\n"},
 		{"health = {http: \"http\", path: \"up\"}",
 	         "`path` takes a path that begins with /, without spaces, in quotes\n"},
@@ -429,21 +429,21 @@ static void settings_fit_the_type(void **state)
 {
 	(void)state;
 	static const char *const rows[][2] = {
-		{"schedule = \"@daily\"", "a batch job has no `schedule`: only a periodic job is begun by a schedule\n "
+		{"schedule = \"@daily\"", "a batch job has no `schedule`: only a periodic job runs on a schedule\n "
 	                                  " hint: type = periodic\n"},
 		{"type = service timezone = \"UTC\"",
-	         "a service job has no `timezone`: only a periodic job is begun by a schedule\n"},
+	         "a service job has no `timezone`: only a periodic job runs on a schedule\n"},
 		{"health = {exec: [\"a\"]}",
-	         "a batch job has no `health`: it ends by itself; `timeout` ends an attempt that hangs\n"},
+	         "a batch job has no `health`: it runs to completion; use `timeout` to stop a hung attempt\n"},
 		{"type = service timeout = 1h",
-	         "a service job has no `timeout`: it runs until it is stopped; `health` finds one that hangs\n"},
-		{"type = system count = 3", "a system job has no `count`: one of it runs on every node that fits\n"},
+	         "a service job has no `timeout`: it runs until it is stopped; use `health` to detect a hung task\n"},
+		{"type = system count = 3", "a system job has no `count`: it runs one task on every matching node\n"},
 		{"type = system group = stop",
-	         "a system job has no `group`: the nodes that it runs on come and go, and a group begins together\n"},
+	         "a system job has no `group`: its nodes change over time, but the tasks of a group start together\n"},
 		{"retries = 3 retries_within = 1h",
 	         "a batch job has no `retries_within`: all attempts of a task count\n"},
 		{"type = service parameters = {a: Text}",
-	         "a service job has no `parameters`: arguments are given to batch jobs as they are dispatched\n"},
+	         "a service job has no `parameters`: only dispatched batch jobs take arguments\n"},
 	};
 	ASSERT_REFUSED(rows);
 }
@@ -452,22 +452,22 @@ static void settings_fit_together(void **state)
 {
 	(void)state;
 	static const char *const rows[][2] = {
-		{"type = periodic", "1:29: error: a periodic job has a `schedule`\n"},
+		{"type = periodic", "1:29: error: a periodic job needs a `schedule`\n"},
 		{"type = periodic schedule = \"@daily\" parameters = {a: Text, b: 3}",
 	         "1:72: error: parameter `a` of a periodic job needs a default: its schedule gives no arguments\n"},
-		{"type = service retries_within = 1h", "`retries_within` says nothing without `retries`\n"},
+		{"type = service retries_within = 1h", "`retries_within` has no effect without `retries`\n"},
 		{"type = service retries = unlimited retries_within = 1h",
-	         "`retries_within` says nothing where `retries` are unlimited\n"},
-		{"register_timeout = 3s", "`register_timeout` says nothing without `group`\n"},
-		{"placement = pinned", "`pinned` puts each task on the one of `nodes` that is its own\n"},
+	         "`retries_within` has no effect when `retries` is unlimited\n"},
+		{"register_timeout = 3s", "`register_timeout` has no effect without `group`\n"},
+		{"placement = pinned", "`pinned` needs `nodes`, with one node for each task\n"},
 		{"placement = pinned nodes = [\"a\", \"b\"] count = 3",
-	         "`pinned` puts each task on a node of its own: here are 3 tasks, and 2 nodes\n"},
+	         "`pinned` needs one node for each task, but there are 3 tasks and 2 nodes\n"},
 		{"placement = random nodes = [\"a\", \"b\"] count = 3",
-	         "`random` puts each task on another node: here are 3 tasks, and 2 nodes\n"},
+	         "`random` needs a different node for each task, but there are 3 tasks and 2 nodes\n"},
 	};
 	ASSERT_REFUSED(rows);
 	assert_string_equal(registry_fixture_diagnose(&fixture, "job nothing { }"),
-	                    "1:5: error: a job has `exec`: what is run\n  hint: exec = [\"./run.sh\"]\n");
+	                    "1:5: error: a job needs `exec`, the command to run\n  hint: exec = [\"./run.sh\"]\n");
 }
 
 static void all_errors_are_told_at_once(void **state)
@@ -476,19 +476,19 @@ static void all_errors_are_told_at_once(void **state)
 	assert_string_equal(
 		registry_fixture_diagnose(&fixture, "job j {\n type = servce\n cout = 3\n cpu = all\n ports = [\"A\", "
 	                                            "\"B\"]\n schedule = \"61 * * * *\"\n}\njob k { cpu = no }"),
-		"1:5: error: a job has `exec`: what is run\n  hint: exec = [\"./run.sh\"]\n"
+		"1:5: error: a job needs `exec`, the command to run\n  hint: exec = [\"./run.sh\"]\n"
 		"2:9: error: `type` takes batch, service, system or periodic\n  hint: did you mean `service`?\n"
 		"3:2: error: there is no setting `cout`\n  hint: did you mean `count`?\n"
-		"4:8: error: `cpu` takes processors, from 0 to 1000, to a thousandth of one\n"
-		"  hint: half of one: cpu = 0.5\n"
-		"5:11: error: the name of a port is of small letters, digits and _, up to 64\n"
+		"4:8: error: `cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"
+		"  hint: for half a CPU: cpu = 0.5\n"
+		"5:11: error: a port name consists of lowercase letters, digits and _, at most 64\n"
 		"  hint: \"http\" is in the environment as CLUSTERD_PORT_HTTP\n"
-		"5:16: error: the name of a port is of small letters, digits and _, up to 64\n"
+		"5:16: error: a port name consists of lowercase letters, digits and _, at most 64\n"
 		"  hint: \"http\" is in the environment as CLUSTERD_PORT_HTTP\n"
 		"6:14: error: the minute is from 0 to 59\n"
-		"8:5: error: a job has `exec`: what is run\n  hint: exec = [\"./run.sh\"]\n"
-		"8:15: error: `cpu` takes processors, from 0 to 1000, to a thousandth of one\n"
-		"  hint: half of one: cpu = 0.5\n");
+		"8:5: error: a job needs `exec`, the command to run\n  hint: exec = [\"./run.sh\"]\n"
+		"8:15: error: `cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"
+		"  hint: for half a CPU: cpu = 0.5\n");
 }
 
 static void schedule_is_refused_where_it_is_wrong(void **state)
@@ -557,7 +557,7 @@ static void bound_job_must_fit(void **state)
 	assert_bound("process P() -> Y { job = j } job j { exec = [\"a\"] count = 2 }",
 	             "1:26: error: `j` has 2 tasks, and a call gives what one has printed\n");
 	assert_bound("process P(a: A) -> Y { job = there env = {\"A\": \"b\"} }",
-	             "1:36: error: a process that a job runs has no `env`\n  note 1:24: the job's settings count\n");
+	             "1:36: error: a process that a job runs has no `env`\n  note 1:24: the job's own settings apply\n");
 	assert_bound("process P(a: A) -> Y { job = there heartbeat = 1s }",
 	             "1:36: error: a process that a job runs has no `heartbeat`\n  note 1:24: the job's settings "
 	             "count\n");
@@ -568,7 +568,7 @@ static void bound_job_must_fit(void **state)
 	assert_bound("process P(a: A) -> Y { job = there stdout = text } type Y = Number",
 	             "1:45: error: `text` gives Text, but the result of `P` is Number\n");
 	assert_bound("process P(a: A) -> Y { job = j } job j { exec = [\"a\"] parameters = {a: a} }",
-	             "1:72: error: this is no type\n"
+	             "1:72: error: this is not a type\n"
 	             "  hint: parameters = {input: Text, n: 3}: types begin with a capital letter, a literal is a "
 	             "default\n");
 }

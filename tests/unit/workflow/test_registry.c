@@ -380,8 +380,8 @@ static void wrong_arguments_are_named(void **state)
 	assert_string_equal(accept_args(p, "{\"x\":1,\"y\":2}"),
 	                    "`P` has no parameter `y`; it takes (x: Number, t: Text) -> Y");
 	assert_int_equal(fixture.error.code, ERR_TYPE);
-	assert_string_equal(accept_args(p, "[1]"), "arguments are one JSON object keyed by parameter");
-	assert_string_equal(accept_args(p, "{\"x\":\"1\"}"), "argument `x`: a string where Number is due");
+	assert_string_equal(accept_args(p, "[1]"), "the arguments must be one JSON object keyed by parameter name");
+	assert_string_equal(accept_args(p, "{\"x\":\"1\"}"), "argument `x`: found a string, expected Number");
 	assert_int_equal(fixture.error.code, ERR_TYPE);
 	accept_args(p, "{\"x\":1");
 	assert_int_equal(fixture.error.code, ERR_INVALID);

@@ -261,12 +261,12 @@ static void leaves_are_accepted_by_kind(void **state)
 	accepts(plain(TYPE_BOOL), "true");
 	accepts(plain(TYPE_BOOL), "false");
 	accepts(plain(TYPE_UNIT), "null");
-	refuses(TEXT, "1", "a number where Text is due");
-	refuses(NUMBER, "\"1\"", "a string where Number is due");
-	refuses(plain(TYPE_BOOL), "null", "null where Bool is due");
-	refuses(plain(TYPE_UNIT), "{}", "an object where () is due");
-	refuses(TEXT, "[]", "an array where Text is due");
-	refuses(TEXT, "true", "true where Text is due");
+	refuses(TEXT, "1", "found a number, expected Text");
+	refuses(NUMBER, "\"1\"", "found a string, expected Number");
+	refuses(plain(TYPE_BOOL), "null", "found null, expected Bool");
+	refuses(plain(TYPE_UNIT), "{}", "found an object, expected ()");
+	refuses(TEXT, "[]", "found an array, expected Text");
+	refuses(TEXT, "true", "found true, expected Text");
 }
 
 static void open_types_take_anything(void **state)
@@ -285,11 +285,11 @@ static void durations_are_whole_milliseconds(void **state)
 	const struct type *duration = plain(TYPE_DURATION);
 	accepts(duration, "0");
 	accepts(duration, "9007199254740991");
-	refuses(duration, "-1", "-1 where Duration is due (whole milliseconds, 0 to 9007199254740991)");
-	refuses(duration, "1.0", "1.0 where Duration is due (whole milliseconds, 0 to 9007199254740991)");
+	refuses(duration, "-1", "found -1, expected Duration (whole milliseconds, 0 to 9007199254740991)");
+	refuses(duration, "1.0", "found 1.0, expected Duration (whole milliseconds, 0 to 9007199254740991)");
 	refuses(duration, "9007199254740992",
-	        "9007199254740992 where Duration is due (whole milliseconds, 0 to 9007199254740991)");
-	refuses(duration, "\"1s\"", "a string where Duration is due (whole milliseconds)");
+	        "found 9007199254740992, expected Duration (whole milliseconds, 0 to 9007199254740991)");
+	refuses(duration, "\"1s\"", "found a string, expected Duration (whole milliseconds)");
 }
 
 static void white_space_around_goes_and_inside_stays(void **state)
@@ -313,12 +313,12 @@ static void pairs_are_arrays_of_two(void **state)
 	(void)state;
 	const struct type *pair = PAIR(TEXT, PAIR(NUMBER, plain(TYPE_UNIT)));
 	accepts(pair, "[\"a\",[1, null]]");
-	refuses(pair, "[\"a\",1,null]", "at /1: a number where Number * () is due (an array of two)");
-	refuses(pair, "[\"a\"]", "an array of 1 where Text * Number * () is due (an array of two)");
-	refuses(pair, "[]", "an array of 0 where Text * Number * () is due (an array of two)");
-	refuses(pair, "[\"a\",[1,null,[]]]", "at /1: an array of 3 where Number * () is due (an array of two)");
-	refuses(pair, "[\"a\",[1,null],[]]", "an array of 3 where Text * Number * () is due (an array of two)");
-	refuses(pair, "[\"a\",[1,1]]", "at /1/1: a number where () is due");
+	refuses(pair, "[\"a\",1,null]", "at /1: found a number, expected Number * () (an array of two)");
+	refuses(pair, "[\"a\"]", "found an array of 1, expected Text * Number * () (an array of two)");
+	refuses(pair, "[]", "found an array of 0, expected Text * Number * () (an array of two)");
+	refuses(pair, "[\"a\",[1,null,[]]]", "at /1: found an array of 3, expected Number * () (an array of two)");
+	refuses(pair, "[\"a\",[1,null],[]]", "found an array of 3, expected Text * Number * () (an array of two)");
+	refuses(pair, "[\"a\",[1,1]]", "at /1/1: found a number, expected ()");
 }
 
 static void lists_take_any_number(void **state)
@@ -327,10 +327,10 @@ static void lists_take_any_number(void **state)
 	accepts(LIST(NUMBER), "[]");
 	accepts(LIST(NUMBER), "[ ]");
 	accepts(LIST(LIST(NUMBER)), "[[1],[],[2 , 3]]");
-	refuses(LIST(NUMBER), "[1,2,3,\"4\"]", "at /3: a string where Number is due");
+	refuses(LIST(NUMBER), "[1,2,3,\"4\"]", "at /3: found a string, expected Number");
 	refuses(RECORD(member("lines", LIST(NUMBER))), "{\"lines\":[1,2,3,\"4\"]}",
-	        "at /lines/3: a string where Number is due");
-	refuses(LIST(NUMBER), "{}", "an object where [Number] is due");
+	        "at /lines/3: found a string, expected Number");
+	refuses(LIST(NUMBER), "{}", "found an object, expected [Number]");
 }
 
 static void sums_are_objects_of_one_side(void **state)
@@ -340,12 +340,12 @@ static void sums_are_objects_of_one_side(void **state)
 	accepts(sum, "{\"left\":\"a\"}");
 	accepts(sum, "{ \"right\" : 1 }");
 	accepts(sum, "{\"lef\\u0074\":\"a\"}");
-	refuses(sum, "{\"left\":1}", "at /left: a number where Text is due");
-	refuses(sum, "{\"right\":\"a\"}", "at /right: a string where Number is due");
-	refuses(sum, "\"a\"", "a string where Text + Number is due ({\"left\": …} or {\"right\": …})");
-	refuses(sum, "{}", "an object where Text + Number is due (an object of one member, the label)");
+	refuses(sum, "{\"left\":1}", "at /left: found a number, expected Text");
+	refuses(sum, "{\"right\":\"a\"}", "at /right: found a string, expected Number");
+	refuses(sum, "\"a\"", "found a string, expected Text + Number ({\"left\": …} or {\"right\": …})");
+	refuses(sum, "{}", "found an object, expected Text + Number (an object of one member, the label)");
 	refuses(sum, "{\"left\":\"a\",\"right\":1}",
-	        "an object where Text + Number is due (an object of one member, the label)");
+	        "found an object, expected Text + Number (an object of one member, the label)");
 	refuses(sum, "{\"lft\":\"a\"}", "unknown label \"lft\" of Text + Number; known: left, right");
 }
 
@@ -359,15 +359,15 @@ static void choices_are_labels_with_or_without_payload(void **state)
 	accepts(choice, "{\"unit\":null}");
 	refuses(choice, "\"more\"", "unknown label \"more\"; known: none, some, unit");
 	refuses(choice, "{\"more\":1}", "unknown label \"more\"; known: none, some, unit");
-	refuses(choice, "\"some\"", "label \"some\" of none | some(Text) | unit(()) lacks its payload");
+	refuses(choice, "\"some\"", "label \"some\" of none | some(Text) | unit(()) needs a value");
 	refuses(choice, "{\"none\":null}",
-	        "label \"none\" of none | some(Text) | unit(()) has no payload: the label alone is due");
-	refuses(choice, "{\"some\":1}", "at /some: a number where Text is due");
-	refuses(choice, "1", "a number where none | some(Text) | unit(()) is due (\"label\" or {\"label\": …})");
+	        "label \"none\" of none | some(Text) | unit(()) takes no value: write the label alone");
+	refuses(choice, "{\"some\":1}", "at /some: found a number, expected Text");
+	refuses(choice, "1", "found a number, expected none | some(Text) | unit(()) (\"label\" or {\"label\": …})");
 	refuses(choice, "{}",
-	        "an object where none | some(Text) | unit(()) is due (an object of one member, the label)");
+	        "found an object, expected none | some(Text) | unit(()) (an object of one member, the label)");
 	refuses(choice, "{\"some\":\"x\",\"more\":1}",
-	        "an object where none | some(Text) | unit(()) is due (an object of one member, the label)");
+	        "found an object, expected none | some(Text) | unit(()) (an object of one member, the label)");
 }
 
 static void members_may_come_in_any_order(void **state)
@@ -376,8 +376,8 @@ static void members_may_come_in_any_order(void **state)
 	const struct type *type = RECORD(member("a", TEXT), member("b", NUMBER), member("c d", TEXT));
 	accepts(type, "{\"a\":\"\",\"b\":1,\"c d\":\"\"}");
 	accepts(type, "{\"c\\u0020d\":\"\",\"b\":1,\"a\":\"\"}");
-	refuses(type, "{\"c d\":\"\",\"b\":\"1\",\"a\":\"\"}", "at /b: a string where Number is due");
-	refuses(type, "[]", "an array where {a: Text, b: Number, \"c d\": Text} is due");
+	refuses(type, "{\"c d\":\"\",\"b\":\"1\",\"a\":\"\"}", "at /b: found a string, expected Number");
+	refuses(type, "[]", "found an array, expected {a: Text, b: Number, \"c d\": Text}");
 }
 
 static void missing_member_is_an_error(void **state)
@@ -490,8 +490,8 @@ static void pointer_is_escaped(void **state)
 {
 	(void)state;
 	refuses(RECORD(member("a/b", RECORD(member("~", RECORD(member("\n\"", TEXT)))))),
-	        "{\"a\\/b\":{\"~\":{\"\\n\\\"\":1}}}", "at /a~1b/~0/\\n\\\": a number where Text is due");
-	refuses(RECORD(member("", TEXT)), "{\"\":1}", "at /: a number where Text is due");
+	        "{\"a\\/b\":{\"~\":{\"\\n\\\"\":1}}}", "at /a~1b/~0/\\n\\\": found a number, expected Text");
+	refuses(RECORD(member("", TEXT)), "{\"\":1}", "at /: found a number, expected Text");
 }
 
 static void long_texts_are_cut_in_the_message(void **state)
@@ -507,10 +507,10 @@ static void long_texts_are_cut_in_the_message(void **state)
 	assert_int_equal(type_accept(type, buffer_slice(&json), TYPE_OUTPUT, &name, &error), ERR_TYPE);
 	assert_non_null(strstr(error.text, "at /éé"));
 	assert_non_null(strstr(error.text, "é…é"));
-	assert_non_null(strstr(error.text, "é/end: a string where Number is due"));
+	assert_non_null(strstr(error.text, "é/end: found a string, expected Number"));
 	assert_int_equal(type_accept(type, SLICE("1"), TYPE_OUTPUT, &name, &error), ERR_TYPE);
 	assert_non_null(strstr(error.text, "a number where {\"éé"));
-	assert_non_null(strstr(error.text, "é… is due"));
+	assert_non_null(strstr(error.text, "é…"));
 	type = with_members(TYPE_RECORD, 0, NULL);
 	assert_int_equal(type_accept(type, buffer_slice(&json), TYPE_ARGUMENT, &name, &error), ERR_TYPE);
 	assert_non_null(strstr(error.text, "unknown member \"éé"));
