@@ -150,6 +150,11 @@ static void apply_retries(struct setting_context *context, const struct syntax_s
 	setting_integer(context, &setting->key, setting->value, 0, SETTING_RETRIES_MAX, &settings_of(context)->retries);
 }
 
+static void apply_concurrency(struct setting_context *context, const struct syntax_setting *setting)
+{
+	check_refuse(context->checker, setting->key.span, "`concurrency`");
+}
+
 /* What can do nothing as it stands. No errors: catalogs may have such definitions, which are registered again at each start. */
 
 static void warn(const struct setting_context *context, const char *name, const char *why)
@@ -223,7 +228,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "retries", .apply = apply_retries},
 	{.name = "backoff", .apply = apply_backoff},
 	{.name = "backoff_max", .apply = apply_backoff_max},
-	{.name = "concurrency", .later = true},
+	{.name = "concurrency", .apply = apply_concurrency},
 	{.name = "stdout", .apply = apply_stdout},
 	{.name = "env", .apply = apply_env},
 	{.name = "on", .apply = apply_on},

@@ -73,9 +73,6 @@ void settings_apply(struct setting_context *context, size_t rule)
 		context->rules[rule].apply(context, setting);
 	check_needs_version(context->checker, context->rules[rule].since, setting->key.span,
 	                    check_format(context->checker, "`%s`", context->rules[rule].name));
-	if (context->rules[rule].later)
-		check_refuse(context->checker, setting->key.span,
-		             check_format(context->checker, "`%.*s`", SLICE_ARGS(setting->key.text)));
 }
 
 void settings_order_backoff(const struct setting_context *context, msec backoff, msec *backoff_max)

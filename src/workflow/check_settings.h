@@ -34,7 +34,6 @@ struct setting_context {
 struct setting_rule {
 	const char *name;
 	void (*apply)(struct setting_context *context, const struct syntax_setting *setting);
-	bool later;      /* checked, and refused all the same: this version cannot do it yet */
 	unsigned since;  /* the state machine version that introduced it; 0: the first */
 	unsigned types;  /* of jobs that it fits: 1 << JOB_…; 0: all */
 	const char *why; /* it fits no others */
@@ -46,7 +45,7 @@ struct setting_rule {
 void settings_find(struct setting_context *context, const struct syntax_settings *settings);
 /* NULL: it is not set. `name` is one of the rules'. */
 const struct syntax_setting *settings_get(const struct setting_context *context, const char *name);
-/* Applies the one that was found for this rule; refuses it, too, when it is for later. */
+/* Applies the one that was found for this rule; refuses it if the cluster's version is too old. */
 void settings_apply(struct setting_context *context, size_t rule);
 /* `backoff_max` is not shorter than `backoff`: an error when it was set, else it follows. */
 void settings_order_backoff(const struct setting_context *context, msec backoff, msec *backoff_max);

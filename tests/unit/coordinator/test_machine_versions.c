@@ -1,9 +1,10 @@
 /* Log entries of an older state machine version must write exactly the rows that the older release wrote. */
-#include "support/machine_fixture.h"
+#include "machine_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -13,8 +14,11 @@
 static const char *stored_responses(struct machine_fixture *fixture)
 {
 	fixture->session = opens_session(fixture);
+	fixture->sequence = 1;
 	registers(fixture, TWO_WORKFLOWS);
+	fixture->sequence++;
 	starts_with_key(fixture, "A", "{\"n\":1}", "k");
+	fixture->sequence++;
 	starts_with_key(fixture, "B", "{}", "k");
 	return tells(fixture, "SELECT answers FROM session");
 }
