@@ -296,8 +296,7 @@ static struct answer answer_absent(const struct topic *topic, const struct comma
 	if (topic->partitions == 0)
 		return answer_error(ERR_NOT_FOUND, "topic \"%.*s\" is not divided, and has no part %u", SLICE_ARGS(name),
 		                    command->subscribe.part);
-	return answer_error(ERR_NOT_FOUND, WORDING(machine->version, "nobody publishes part %u of topic \"%.*s\", which has %u partitions",
-	        "part %u of topic \"%.*s\" has no publisher (the topic has %u partitions)"),
+	return answer_error(ERR_NOT_FOUND, "nobody publishes part %u of topic \"%.*s\", which has %u partitions",
 	                    command->subscribe.part, SLICE_ARGS(name), topic->partitions);
 }
 

@@ -367,7 +367,7 @@ static void it_is_told_what_whole_jobs_wait_for(void **state)
 	job_add(fixture, 1, random);
 	assert_true(nothing_next(fixture));
 	scheduler_explain(fixture->scheduler, 1, &out);
-	assert_string_equal(buffer_string(&out), "3 tasks go to as many different nodes; 2 could take one.\n");
+	assert_string_equal(buffer_string(&out), "3 tasks need a different node each; 2 nodes have capacity.\n");
 	pinned->nodes = nodes;
 	pinned->node_count = 2;
 	job_add(fixture, 2, pinned);
@@ -402,8 +402,8 @@ static void what_could_never_be_placed_is_told_at_once(void **state)
 	assert_int_equal(scheduler_check(fixture->scheduler, random, 3, &error), 0);
 	assert_int_equal(scheduler_check(fixture->scheduler, random, 4, &error), ERR_CONFLICT);
 	assert_string_equal(error.text,
-	                    "4 tasks are to run on as many different nodes, but only 3 of the 3 nodes of this cluster "
-	                    "suit them: ask for fewer tasks, or add nodes");
+	                    "4 tasks need a different node each, but only 3 of the 3 nodes of this cluster "
+	                    "match; reduce the count or add nodes");
 	random->cpu = 4001;
 	assert_int_equal(scheduler_check(fixture->scheduler, random, 1, &error), ERR_CONFLICT);
 	pinned->nodes = nodes;

@@ -190,7 +190,7 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   Notify(x)\n"
 	 "    |   ^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; give a name to what comes before: a = \342\200\246\n"},
+	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"},
 	{"let",
 	 "workflow W(x: X) -> Y {\n"
 	 "  let a = Hotel(x);\n"
@@ -724,7 +724,7 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   (a, (P(x:\n"
 	 "    |   ^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; give a name to what comes before: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:4:5: error: expected \",\" or \")\", found \"[\"\n"
 	 "  4 |   (d[Q({\n"
@@ -888,7 +888,7 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   Hotel(x)\n"
 	 "    |   ^^^^^^^^\n"
-	 "    = hint: a block ends with its value; give a name to what comes before: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:4:3: error: expected \"}\" after the value of the block, found \"Color\"\n"
 	 "  4 |   Color.red\n"
@@ -896,7 +896,7 @@ static const struct mistake {
 	 "a.flow:3:3: note: this is the value of the block\n"
 	 "  3 |   Car(x) after x\n"
 	 "    |   ^^^^^^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; give a name to what comes before: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:5:3: error: expected \"}\" after the value of the block, found \"(\"\n"
 	 "  5 |   (a, b) = x\n"
@@ -904,7 +904,7 @@ static const struct mistake {
 	 "a.flow:4:3: note: this is the value of the block\n"
 	 "  4 |   Color.red\n"
 	 "    |   ^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; give a name to what comes before: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:6:5: error: expected \"}\" after the value of the block, found \"c\"\n"
 	 "  6 |   b c\n"
@@ -912,7 +912,7 @@ static const struct mistake {
 	 "a.flow:6:3: note: this is the value of the block\n"
 	 "  6 |   b c\n"
 	 "    |   ^\n"
-	 "    = hint: a block ends with its value; give a name to what comes before: a = \342\200\246\n"},
+	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"},
 	{"carriage_returns",
 	 "workflow W(x: X) -> Y {\r\n"
 	 "  $\r\n"

@@ -329,7 +329,7 @@ static void values_are_checked(void **state)
 	         "quotes\n  hint: \"256MiB\", \"1.5GiB\"\n"},
 		{"processes = 1000001", "`processes` takes an integer from 0 to 1000000\n"},
 		{"disk = 256",
-	         "`disk` takes at least a MiB, or 0 for what the node says\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
+	         "`disk` takes at least a MiB, or 0 for the node's default\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
 		{"memory = 256",
 	         "`memory` takes at least a MiB, or 0 for no limit\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
 		{"ports = \"http\"", "`ports` takes names in a list for free ports, [\"http\"], or with their numbers"},

@@ -509,7 +509,7 @@ static void long_texts_are_cut_in_the_message(void **state)
 	assert_non_null(strstr(error.text, "é…é"));
 	assert_non_null(strstr(error.text, "é/end: found a string, expected Number"));
 	assert_int_equal(type_accept(type, SLICE("1"), TYPE_OUTPUT, &name, &error), ERR_TYPE);
-	assert_non_null(strstr(error.text, "a number where {\"éé"));
+	assert_non_null(strstr(error.text, "found a number, expected {\"éé"));
 	assert_non_null(strstr(error.text, "é…"));
 	type = with_members(TYPE_RECORD, 0, NULL);
 	assert_int_equal(type_accept(type, buffer_slice(&json), TYPE_ARGUMENT, &name, &error), ERR_TYPE);
