@@ -271,7 +271,7 @@ static void wrong_parameters_are_refused(void **state)
 		{"parameters = {a: {}}", "1:39: error: a record has at least one member\n"},
 		{"parameters = {\"A b\": Text}",
 	         "1:36: error: a parameter name must begin with a lowercase letter and cannot be a reserved word\n"},
-		{"parameters = {each: Text}", "1:36: error: the name of a parameter begins with"},
+		{"parameters = {each: Text}", "1:36: error: a parameter name must begin with"},
 		{"parameters = {inptu: Text} env = {\"B\": input}", "1:61: error: `env` takes strings as values\n"},
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -515,8 +515,8 @@ static void workflow_calls_no_job(void **state)
 {
 	(void)state;
 	assert_string_equal(registry_fixture_diagnose(&fixture, "job J { exec = [\"a\"] } workflow W() -> Y { J() }"),
-	                    "1:44: error: `J` is a job, and workflows call processes\n  hint: a process with `job = J` "
-	                    "is run by it\n");
+	                    "1:44: error: `J` is a job, and workflows call processes\n  hint: declare a process with `job = J` "
+	                    "and call that\n");
 	assert_string_equal(
 		registry_fixture_diagnose(&fixture, "job J { exec = [\"a\"] } process P = J { retries = 1 }"),
 		"1:36: error: `J` is a job; only processes have variants\n");
@@ -559,8 +559,7 @@ static void bound_job_must_fit(void **state)
 	assert_bound("process P(a: A) -> Y { job = there env = {\"A\": \"b\"} }",
 	             "1:36: error: a process that a job runs has no `env`\n  note 1:24: the job's own settings apply\n");
 	assert_bound("process P(a: A) -> Y { job = there heartbeat = 1s }",
-	             "1:36: error: a process that a job runs has no `heartbeat`\n  note 1:24: the job's settings "
-	             "count\n");
+	             "1:36: error: a process that a job runs has no `heartbeat`\n  note 1:24: the job's own settings apply\n");
 	assert_bound("process P() -> Y { job = P }",
 	             "1:26: error: `P` is a process; what a process is bound to is a batch job\n");
 	assert_bound("process P(a: A) -> Y { exec = [\"a\"] job = there }",
