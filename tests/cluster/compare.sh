@@ -34,7 +34,7 @@ ended() { ! kill -0 "${pid_of[c]}" 2>/dev/null; }
 until_true "the server with other tables ends" ended
 wait "${pid_of[c]}"
 same "as one that has failed" $? 1
-has "it says why" "$(cat "$work/c.log")" "differ from those that most servers have"
+has "it says why" "$(cat "$work/c.log")" "differ from those of the majority"
 "$CLUSTERD" --data-dir "$work/c" --name c --secret-file "$secret" --listen 127.0.0.1:0 >"$work/again.log" 2>&1
 same "it does not start again" $? 1
 has "and says what to do" "$(cat "$work/again.log")" "Remove its data directory, and let it join with an empty one"

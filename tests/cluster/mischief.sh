@@ -42,7 +42,7 @@ child() { # workflow expected
 }
 child PrintsTooMuch "at most 1048576 are allowed"
 child FloodsStderr "exit code 1"
-child WrongType "a string where Number is due"
+child WrongType "found a string, expected Number"
 child NotJson "JSON"
 child NeverExits "did not finish within its timeout"
 same "a child that does not read its input" "$(ctl workflow start DoesNotRead 1 --wait)" 7

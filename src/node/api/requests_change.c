@@ -73,8 +73,8 @@ static bool check_registration(const struct request *request, const struct comma
 	for (size_t i = 0; i < attachment_count; i++)
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
 		                                     command->registering.attachments[i].hash};
-	int code = registry_register(machine_registry(node->machine), files, file_count, attachments, attachment_count,
-	                             true, &registration, &diagnostics, &error);
+	int code = registry_register_at(machine_registry(node->machine), versions_current(node), files, file_count,
+	                                attachments, attachment_count, true, &registration, &diagnostics, &error);
 	if (code == 0) {
 		code = node_check_zones(node, &registration, &error);
 		if (code == 0 && request->message->register_->plan)
