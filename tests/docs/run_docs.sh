@@ -6,12 +6,15 @@
 # begin with "> ". The lines beneath are what it prints, stdout and stderr together; where there are none, it may print
 # anything. "…" stands for anything within a line, and alone in its line for any lines, or none. A command succeeds, or else
 # the last line of its output is "[exit code N]". Other blocks are not run.
+# A block whose opening fence ends in "file=NAME" is saved as NAME before the next command.
 #
 # All commands of a document run in order in one shell, in a scratch directory that shows the source tree's files and is
 # removed afterwards, with the programs on PATH. What is left running in the background is stopped at the end: a node that is
 # started there finds CLUSTERD_DATA_DIR and a free port.
 #
-# Links of the document to files of the source tree must lead somewhere.
+# A document with the line "<!-- starts in an empty directory -->" does not see the source tree.
+#
+# Links to files of the source tree, and to headings in them, must resolve.
 set -euo pipefail
 
 document=$(realpath "$1")
@@ -22,12 +25,14 @@ limit=${RUN_DOCS_SECONDS:-100}
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/clusterd-docs.XXXXXX")
 trap 'rm -rf "$scratch"' EXIT
 mkdir "$scratch/steps" "$scratch/work"
-for entry in "$source"/*; do
-	case ${entry##*/} in
-	build | build-*) ;;
-	*) ln -s "$entry" "$scratch/work/" ;;
-	esac
-done
+if ! grep -qxF '<!-- starts in an empty directory -->' "$document"; then
+	for entry in "$source"/*; do
+		case ${entry##*/} in
+		build | build-*) ;;
+		*) ln -s "$entry" "$scratch/work/" ;;
+		esac
+	done
+fi
 
 # Steps: N.command, N.expected, N.line. Also refuses a block that does not end.
 awk -v steps="$scratch/steps" '
@@ -38,6 +43,13 @@ function end_step() {
 	}
 	step = ""
 }
+function begin_step() {
+	end_step()
+	step = sprintf("%s/%04d", steps, ++count)
+	print NR > (step ".line")
+	close(step ".line")
+	printf "" > (step ".expected")
+}
 /^[ \t]*```/ {
 	fence = $0
 	sub(/^[ \t]*/, "", fence)
@@ -45,22 +57,28 @@ function end_step() {
 		inside = NR
 		console = fence ~ /^```[ \t]*console[ \t]*$/
 		indent = length($0) - length(fence)
+		if (match(fence, / file=[A-Za-z0-9_.-]+$/)) {
+			begin_step()
+			saved = step ".file"
+			printf "" > saved
+			printf "cp --remove-destination \"%s\" ./%s\n", saved, substr(fence, RSTART + 6) > (step ".command")
+		}
 	} else if (fence ~ /^```[ \t]*$/) {
 		inside = console = 0
+		if (saved != "")
+			close(saved)
+		saved = ""
 		end_step()
 	}
 	next
 }
+saved != "" { print substr($0, indent + 1) > saved }
 !console { next }
 {
 	line = substr($0, indent + 1)
 }
 line ~ /^\$ / {
-	end_step()
-	step = sprintf("%s/%04d", steps, ++count)
-	print NR > (step ".line")
-	close(step ".line")
-	printf "" > (step ".expected")
+	begin_step()
 	print substr(line, 3) > (step ".command")
 	unfinished = line ~ /\\$/
 	in_command = 1
@@ -169,13 +187,25 @@ stop_jobs() {
 	exit "$status"
 }
 
+# The anchors of a page's headings: lower case, without punctuation, with hyphens for spaces.
+anchors_of() { # FILE
+	awk '/^[ \t]*```/ { inside = !inside } !inside && sub(/^#+ /, "") { print tolower($0) }' "$1" |
+		LC_ALL=C sed 's/[^a-z0-9 _-]//g; s/ /-/g'
+}
+
 failed=0
 # Links: [words](path), [words](path#part); not to other hosts.
 while IFS= read -r link; do
-	[ -e "$(dirname "$document")/${link%%#*}" ] && continue
+	target=$(dirname "$document")/${link%%#*}
+	[[ $link != '#'* ]] || target=$document
+	if [[ $link == *'#'* && $target == *.md && -f $target ]]; then
+		grep -qxF -e "${link#*#}" <(anchors_of "$target") && continue
+	elif [ -e "$target" ]; then
+		continue
+	fi
 	echo "${document#"$source"/}: the link to $link leads nowhere"
 	failed=1
-done < <(grep -o '](\([^)]*\))' "$document" | sed 's/^](//; s/)$//' | grep -v -e '^[a-z]*:' -e '^#' | sort -u)
+done < <(grep -o '](\([^)]*\))' "$document" | sed 's/^](//; s/)$//' | grep -v -e '^[a-z]*:' | sort -u)
 
 count=$(find "$scratch/steps" -name '*.command' | wc -l)
 if [ "$count" -gt 0 ]; then

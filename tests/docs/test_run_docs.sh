@@ -56,6 +56,11 @@ is_right "$(block '$ cat file.txt' 'a file' '$ echo mine >made.txt')"
 is_right "$(block '$ sh -c "echo no; exit 3"' no '[exit code 3]')"
 is_right "$(block '$ sleep 60 &' '$ echo goes on' 'goes on')"
 is_right "$(printf '```sh\n$ false\n```\n[a link](file.txt#part) [another](https://example.org/x)\n')"
+is_right "$(printf '```sh file=made.txt\n$ one\n\n  two\n```\n' && block '$ cat made.txt' '$ wc -l <made.txt' 3)"
+is_right "$(printf '```text file=file.txt\nanother\n```\n' && block '$ cat file.txt' another)"
+is_right "$(block '$ cat file.txt' 'a file')"
+is_right "$(echo '<!-- starts in an empty directory -->' && block '$ ls -A | wc -l' 0)"
+is_right "$(printf '## The `each`, again\n[here](#the-each-again) [there](README.md#the-each-again)\n')"
 if [ -e "$tree/made.txt" ]; then
 	echo "a command wrote into the source tree"
 	failures=$((failures + 1))
@@ -72,6 +77,8 @@ is_wrong "$(block '$ true' '$ no-such-program')" 'README.md:4: "no-such-program"
 is_wrong "$(block 'output')" 'output without a command'
 is_wrong "$(printf '```console\n$ true\n')" 'README.md:1: this block does not end'
 is_wrong '[nowhere](missing.md)' 'the link to missing.md leads nowhere'
+is_wrong '[nowhere](README.md#missing)' 'the link to README.md#missing leads nowhere'
+is_wrong "$(printf '```sh\n# comment\n```\n[nowhere](#comment)\n')" 'the link to #comment leads nowhere'
 is_wrong "$(block '$ sleep 60')" 'took longer than 1 s' 1
 
 [ "$failures" -eq 0 ] && echo "right documents were accepted, wrong ones refused"
