@@ -2,6 +2,10 @@
 
 #include "lang/parser.h"
 
+#define SETTING_CONCURRENCY_MAX 1000000u
+#define SETTING_RATE_MAX 1000000u
+#define SETTING_RATE_PERIOD_MAX ((msec)31 * 86400000)
+
 void check_settings_default(struct process_settings *settings)
 {
 	*settings = (struct process_settings){
@@ -150,9 +154,101 @@ static void apply_retries(struct setting_context *context, const struct syntax_s
 	setting_integer(context, &setting->key, setting->value, 0, SETTING_RETRIES_MAX, &settings_of(context)->retries);
 }
 
+static void apply_fatal_exit_codes(struct setting_context *context, const struct syntax_setting *setting)
+{
+	uint64_t *codes = settings_of(context)->fatal_exit_codes;
+	const struct syntax_value *value = setting->value;
+	bool list = value->kind == SYNTAX_VALUE_LIST;
+	uint32_t code;
+	memset(codes, 0, sizeof settings_of(context)->fatal_exit_codes);
+	for (uint32_t i = 0; i < (list ? value->item_count : 1); i++)
+		if (setting_integer(context, &setting->key, list ? value->items[i] : value, 1, 255, &code))
+			codes[code / 64] |= UINT64_C(1) << (code % 64);
+}
+
+static void apply_result(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct slice path;
+	if (!setting_text(context, &setting->key, setting->value, "the path of a file, in quotes", &path))
+		return;
+	if (path.size > 2 && memcmp(path.data, "./", 2) == 0)
+		path = (struct slice){path.data + 2, path.size - 2};
+	if (check_path_fault(path) != NULL)
+		setting_refuse(context, &setting->key, setting->value,
+		               "a path inside the working directory, such as \"out.json\"");
+	else
+		settings_of(context)->result_path = path;
+}
+
+/* Limits for the whole cluster. */
+
 static void apply_concurrency(struct setting_context *context, const struct syntax_setting *setting)
 {
-	check_refuse(context->checker, setting->key.span, "`concurrency`");
+	setting_integer(context, &setting->key, setting->value, 1, SETTING_CONCURRENCY_MAX,
+	                &settings_of(context)->concurrency);
+}
+
+static struct slice skip_spaces(struct slice text)
+{
+	while (text.size > 0 && text.data[0] == ' ')
+		text = (struct slice){text.data + 1, text.size - 1};
+	return text;
+}
+
+/* Removes the digits at the start of `text`, with the spaces around them. Returns `absent` if there are none, and more
+ * than SETTING_RATE_MAX if the number is too large. */
+static uint64_t take_count(struct slice *text, uint64_t absent)
+{
+	uint64_t count = 0;
+	size_t digits = 0;
+	*text = skip_spaces(*text);
+	for (; digits < text->size && text->data[digits] >= '0' && text->data[digits] <= '9'; digits++)
+		count = count > SETTING_RATE_MAX ? count : count * 10 + (uint64_t)(text->data[digits] - '0');
+	*text = skip_spaces((struct slice){text->data + digits, text->size - digits});
+	return digits > 0 ? count : absent;
+}
+
+/* Returns 0 if it is not a unit of time. */
+static msec period_unit(struct slice name)
+{
+	static const struct {
+		const char *names[4];
+		msec size;
+	} units[] = {
+		{{"ms"}, 1},
+		{{"s", "sec", "second", "seconds"}, 1000},
+		{{"m", "min", "minute", "minutes"}, 60000},
+		{{"h", "hr", "hour", "hours"}, 3600000},
+		{{"d", "day", "days"}, 86400000},
+	};
+	for (size_t i = 0; i < sizeof units / sizeof units[0]; i++)
+		for (size_t k = 0; k < 4 && units[i].names[k] != NULL; k++)
+			if (slice_is(name, units[i].names[k]))
+				return units[i].size;
+	return 0;
+}
+
+static void apply_rate(struct setting_context *context, const struct syntax_setting *setting)
+{
+	static const char expected[] = "a number of calls per period in quotes, such as \"10/s\" or \"100/15m\"";
+	struct slice text;
+	msec period = 0;
+	if (!setting_text(context, &setting->key, setting->value, expected, &text))
+		return;
+	uint64_t count = take_count(&text, 0);
+	if (text.size > 0 && text.data[0] == '/') {
+		text = (struct slice){text.data + 1, text.size - 1};
+		period = (msec)take_count(&text, 1);
+		period *= period_unit(text);
+	}
+	if (count == 0 || period == 0) {
+		setting_refuse(context, &setting->key, setting->value, expected);
+	} else if (count > SETTING_RATE_MAX || period > SETTING_RATE_PERIOD_MAX) {
+		setting_refuse(context, &setting->key, setting->value, "at most 1000000 calls in a period of at most 31d");
+	} else {
+		settings_of(context)->rate_count = (uint32_t)count;
+		settings_of(context)->rate_period = period;
+	}
 }
 
 /* What can do nothing as it stands. No errors: catalogs may have such definitions, which are registered again at each start. */
@@ -172,6 +268,8 @@ static void warn_of_idle(const struct setting_context *context)
 	const struct process_settings *settings = settings_of(context);
 	if (settings->exec_count > 0 || settings->job != NULL)
 		return;
+	warn(context, "fatal_exit_codes", "a pool child or worker prevents retries by responding with \"retry\": false");
+	warn(context, "result", "a pool child or worker sends the result in its response");
 	if (settings->pool_count > 0 && settings->stdout_form != STDOUT_JSON)
 		warn(context, "stdout", "children of a `pool` answer each call with a line of JSON");
 	for (size_t i = 0; settings->pool_count == 0 && i < sizeof names / sizeof names[0]; i++)
@@ -228,7 +326,10 @@ const struct setting_rule process_rules[] = {
 	{.name = "retries", .apply = apply_retries},
 	{.name = "backoff", .apply = apply_backoff},
 	{.name = "backoff_max", .apply = apply_backoff_max},
-	{.name = "concurrency", .apply = apply_concurrency},
+	{.name = "concurrency", .apply = apply_concurrency, .since = 3},
+	{.name = "rate", .apply = apply_rate, .since = 3},
+	{.name = "fatal_exit_codes", .apply = apply_fatal_exit_codes, .since = 3},
+	{.name = "result", .apply = apply_result, .since = 3},
 	{.name = "stdout", .apply = apply_stdout},
 	{.name = "env", .apply = apply_env},
 	{.name = "on", .apply = apply_on},

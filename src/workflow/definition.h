@@ -49,7 +49,17 @@ struct process_settings {
 	uint32_t retries;   /* further attempts; default 2 */
 	msec backoff;       /* before the second attempt, doubles; default 1 s */
 	msec backoff_max;   /* default 1 min */
+	uint32_t concurrency; /* attempts that may run at the same time in the whole cluster; 0: no limit */
+	uint32_t rate_count;  /* attempts that may start in each `rate_period` in the whole cluster; 0: no limit */
+	msec rate_period;
+	uint64_t fatal_exit_codes[4]; /* bit N: an attempt that exits with code N is not retried */
+	struct slice result_path;     /* the file that holds the result; empty: the result is on stdout */
 };
+
+static inline bool process_exit_is_fatal(const struct process_settings *settings, int code)
+{
+	return code > 0 && code < 256 && (settings->fatal_exit_codes[code / 64] >> (code % 64) & 1) != 0;
+}
 
 struct param {
 	struct slice name;
