@@ -411,7 +411,7 @@ static void settings_are_checked(void **state)
 		{"env = {\"A=B\": \"c\"}", "the name of a variable cannot be empty or contain `=`\n"},
 		{"on = [3]", "`on` takes a tag, or a list of tags, in quotes\n"},
 		{"backoff = 2s backoff_max = 1s", "`backoff_max` is shorter than `backoff`\n"},
-		{"concurrency = 3", "`concurrency` is not supported by this version of clusterd\n"},
+		{"concurrency = 0", "`concurrency` takes an integer from 1 to 1000000\n"},
 		{"job = \"x\"", "`job` takes the name of a batch job\n"},
 		{"stdout = jsn", "`stdout` takes json, text, lines or none\n  hint: did you mean `json`?\n"},
 		{"stdout = \"json\"", "`stdout` takes json, text, lines or none\n  hint: without quotes\n"},
