@@ -33,7 +33,7 @@ struct node_query {
 #define NODE_CLUSTER_ID_SIZE 33 /* 32 hex digits and a NUL; "": none yet */
 
 /* What a node must not forget of which cluster it belongs to. Beginning one with others (`expect`): each pledges itself to one
- * cluster, for good, before there is one (PROTOCOL, 24). */
+ * cluster, for good, before there is one. */
 struct node_identity {
 	char cluster_id[NODE_CLUSTER_ID_SIZE]; /* that it is of */
 	char pledged_id[NODE_CLUSTER_ID_SIZE]; /* that it has promised to be of */

@@ -322,7 +322,7 @@ void runner_order(struct node *node, const struct call_order *order)
 {
 	struct runner *runner = &node->calls->runner;
 	if (order->term < runner->term || run_find(runner, order->call) != NULL)
-		return; /* of a leader that is none any more (PROTOCOL, 16), or said twice */
+		return; /* of a leader that is none any more, or said twice */
 	if (runner->draining || HASH_COUNT(runner->runs) >= RUNS_MAX) {
 		refuse(node, order->call);
 		return;
