@@ -99,7 +99,7 @@ static void sweep_due(void *context)
 static void drain_over(void *context)
 {
 	struct host *host = context;
-	log_write(LOG_WARNING, "node", "calls still run after %lld ms: they are stopped, and start again with the node",
+	log_write(LOG_WARNING, "node", "calls are still running after %lld ms; stopping them, they will be retried",
 	          (long long)host->config->drain_timeout);
 	loop_stop(host->loop);
 }
@@ -113,7 +113,7 @@ static void asked_to_stop(void *context)
 	}
 	host->stopping = true;
 	notify_service_manager("STOPPING=1");
-	log_write(LOG_INFO, "node", "stopping: no new calls, running ones have %lld ms",
+	log_write(LOG_INFO, "node", "stopping: accepting no new calls, waiting up to %lld ms for running calls",
 	          (long long)host->config->drain_timeout);
 	node_drain(host->node);
 	loop_timer_set(host->drain_timer, loop_now(host->loop) + host->config->drain_timeout);
@@ -129,7 +129,8 @@ static void asked_to_reload(void *context)
 	if (code != 0)
 		log_write(LOG_ERROR, "config", "%s", error.text);
 	else if (host->config->config_file != NULL)
-		log_write(LOG_INFO, "config", "%s was read again for log_level and tag; all else is as it was at the start",
+		log_write(LOG_INFO, "config",
+		          "reloaded log_level and tag from %s; other options take effect after a restart",
 		          host->config->config_file);
 	log_set_level(host->config->log_level);
 	notify_service_manager("READY=1");
@@ -177,7 +178,8 @@ static void let_in_again(const struct host *host, const struct stat *before)
 	if (!S_ISSOCK(before->st_mode))
 		return;
 	if (lchown(host->socket_path, (uid_t)-1, before->st_gid) != 0 || chmod(host->socket_path, before->st_mode & ACCESSPERMS) != 0)
-		log_write(LOG_WARNING, "node", "%s is for this user alone now: it cannot get the group and mode that it had: %s",
+		log_write(LOG_WARNING, "node",
+		          "cannot restore the group and mode of %s, so only this user can connect: %s",
 		          host->socket_path, strerror(errno));
 }
 
@@ -219,7 +221,9 @@ static int check_still_there(const char *directory, struct error *error)
 	char *path = mem_format("%s/catalog.db", directory);
 	int code = 0;
 	if (access(path, F_OK) != 0)
-		code = error_set(error, ERR_NOT_FOUND, "%s: %s; start clusterd again when its directory is back", path, strerror(errno));
+		code = error_set(error, ERR_NOT_FOUND,
+		                 "%s: %s; restart clusterd when its data directory is available again", path,
+		                 strerror(errno));
 	mem_free(path);
 	return code;
 }
@@ -233,8 +237,9 @@ static enum ending live_again(struct daemon_state *state, struct error *error)
 	enum ending ending;
 	do {
 		if (strcmp(error->text, said.text) != 0)
-			log_write(LOG_ERROR, "node", "%s; the node is down, and is started again when there is room in %s", error->text,
-			          config->data_dir);
+			log_write(LOG_ERROR, "node",
+			          "%s; the node is down and will restart when disk space is available in %s",
+			          error->text, config->data_dir);
 		said = *error;
 		*error = (struct error){0};
 		if (signals_await_stop(RESTART_MS) || check_still_there(config->data_dir, error) != 0)
@@ -250,7 +255,7 @@ int host_run(struct config *config, struct error *error)
 {
 	struct daemon_state state = {.config = config, .signals = signals_open()};
 	if (state.signals < 0)
-		return error_set(error, ERR_IO, "signals cannot be watched: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot watch for signals: %s", strerror(errno));
 	enum ending ending = live(&state, error);
 	while (ending == ENDED_WITHOUT_ROOM)
 		ending = live_again(&state, error);

@@ -129,7 +129,7 @@ static int open_discovery(struct host *host, const struct node_config *node, str
 static int draw_seed(uint64_t *ret_seed, struct error *error)
 {
 	if (getrandom(ret_seed, sizeof *ret_seed, 0) != sizeof *ret_seed)
-		return error_set(error, ERR_IO, "the system gives no random numbers: %s", strerror(errno));
+		return error_set(error, ERR_IO, "cannot get random numbers from the system: %s", strerror(errno));
 	return 0;
 }
 
@@ -143,7 +143,7 @@ int host_open(struct host *host, struct error *error)
 	if (code == 0)
 		code = open_store(host, &node, error);
 	if (code == 0 && loop_create(&host->loop) != 0)
-		code = error_set(error, ERR_IO, "the event loop cannot be made: %s", strerror(errno));
+		code = error_set(error, ERR_IO, "cannot create the event loop: %s", strerror(errno));
 	if (code == 0)
 		code = disk_run(host->disk, host->loop, &host_disk_handler, host, error);
 	if (code == 0)

@@ -85,7 +85,7 @@ static void host_refuse_busy(struct host *host, uint64_t connection, uint32_t st
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 	error.code = ERR_BUSY;
-	error.text = (char *)(uintptr_t)"too many requests wait on this node: come back later";
+	error.text = (char *)(uintptr_t)"too many requests are queued on this node; try again later";
 	error.retry_after_ms = 1000;
 	response.error = &error;
 	host_answer(host, connection, stream, &response, SLICE(""));

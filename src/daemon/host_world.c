@@ -240,7 +240,7 @@ static void take_hash(struct host *host, const struct reader_answer *answer)
 	if (answer->code == 0)
 		node_tables_hashed(host->node, answer->hashed, answer->hash);
 	else if (answer->code != ERR_CORRUPT)
-		log_write(LOG_WARNING, "node", "the tables are not compared this time: %s", answer->error.text);
+		log_write(LOG_WARNING, "node", "skipping this replica consistency check: %s", answer->error.text);
 }
 
 void host_reader_answered(void *context, const struct reader_answer *answer)

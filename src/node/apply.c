@@ -82,7 +82,7 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	struct command command;
 	int code = command_decode(body, &node->arena, &command, error);
 	if (code != 0) {
-		error_prefix(error, "entry %" PRIu64 " of the log", index);
+		error_prefix(error, "log entry %" PRIu64, index);
 		return code;
 	}
 	replica_raise_clock(node, command.stamp);
@@ -205,7 +205,7 @@ void apply_read(struct node *node, const struct wal_record *records, size_t coun
 	if (node->installing)
 		return;
 	if (count == 0 || records[0].index != machine_applied_index(node->machine) + 1) {
-		error_set(&error, ERR_CORRUPT, "the log lacks entry %" PRIu64 ", which the catalog needs next",
+		error_set(&error, ERR_CORRUPT, "the Raft log is missing entry %" PRIu64 ", which must be applied next",
 		          machine_applied_index(node->machine) + 1);
 		node_fail(node, &error);
 		return;
@@ -260,7 +260,7 @@ bool node_return_pages(struct node *node)
 		return false;
 	int returned = catalog_return_pages(node->catalog);
 	if (returned < 0) {
-		error_set(&error, returned, "the catalog cannot be written: %s", catalog_error(node->catalog));
+		error_set(&error, returned, "cannot write the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	}
 	return returned > 0;

@@ -310,6 +310,6 @@ int node_file(struct node *node, struct slice hash, struct buffer *ret_content, 
 	bool executable;
 	int code = catalog_file_read(node->catalog, hash, &executable, ret_content);
 	if (code != 0)
-		return error_set(error, code, "the catalog has no file with the hash %.*s", SLICE_ARGS(hash));
+		return error_set(error, code, "the catalog has no file with hash %.*s", SLICE_ARGS(hash));
 	return 0;
 }

@@ -16,7 +16,7 @@ static void respond_to_peer(struct node *node, uint64_t member, uint32_t stream,
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 	if (!message_fits(FRAME_RESPONSE, &response->base, payload)) {
 		error.code = ERR_LIMIT;
-		error.text = (char *)(uintptr_t)"the answer is larger than a frame (16 MiB): ask for less";
+		error.text = (char *)(uintptr_t)"the response exceeds the frame limit of 16 MiB; request less data";
 		refusal.error = &error;
 		response = &refusal;
 		payload = SLICE("");
@@ -116,7 +116,7 @@ void request_await(const struct request *request, uint64_t id, enum awaited_form
 	if (code == ERR_NOT_FOUND) {
 		request_refuse(request, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
 	} else if (code != 0) {
-		request_refuse(request, code, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		request_refuse(request, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	} else if (row.finished_ms == 0) {
 		request_wait(request, WAIT_FINISHED, id, 0, form);
 	} else {

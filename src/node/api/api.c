@@ -67,7 +67,7 @@ void api_stepped_down(struct node *node)
 static void tell_unchanged(struct node *node, const struct waiter *waiter)
 {
 	respond_error(node, waiter->connection, waiter->stream, ERR_NOT_LEADER,
-	              SLICE("another node leads, and may know nothing of this change: ask again"));
+	              SLICE("the leader changed and this membership change may have been lost; try again"));
 }
 
 void api_entry_truncated(struct node *node, uint64_t index)
@@ -95,7 +95,7 @@ void api_check_transfer(struct node *node)
 	node->api->handing_over = false;
 	while (waiters_take(node->waiters, WAIT_LEADER, 0, 0, &waiter))
 		respond_error(node, waiter.connection, waiter.stream, ERR_BUSY,
-		              SLICE("leadership was not taken over in time: come back later"));
+		              SLICE("leadership transfer timed out; try again later"));
 }
 
 void api_turn(struct node *node, msec now)

@@ -160,9 +160,8 @@ static void give_up(struct node *node, struct parked *parked)
 {
 	take_out(node, parked);
 	respond_error(node, parked->connection, parked->stream, ERR_NOT_LEADER,
-	              SLICE("no leader has said in time what the answer must contain; with --consistency local this "
-	                    "node would "
-	                    "answer alone"));
+	              SLICE("no leader confirmed the read in time; use --consistency local to read this node's "
+	                    "possibly stale data"));
 	parked_destroy(parked);
 }
 

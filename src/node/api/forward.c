@@ -205,7 +205,8 @@ static void look_at(struct node *node, struct parked *parked)
 	else if (forward_serves(node))
 		carry_out(node, parked);
 	else if (is_peer(parked->connection) && !node->leader)
-		refuse(node, parked, ERR_NOT_LEADER, "another node leads"); /* it goes on from there, not from here */
+		refuse(node, parked, ERR_NOT_LEADER,
+		       "this node is not the leader"); /* it goes on from there, not from here */
 	else if (was_given_to(parked, leader) && !parked->refused)
 		parked_rests(parked);
 	else if (leader != 0 && !was_given_to(parked, leader) && forward_reaches(node, leader))
@@ -273,7 +274,7 @@ void forward_request(const struct request *request)
 	struct error error = {0};
 	uint64_t leader = other_leader(node);
 	if (is_peer(request->connection) && !node->leader) {
-		request_refuse(request, ERR_NOT_LEADER, "another node leads");
+		request_refuse(request, ERR_NOT_LEADER, "this node is not the leader");
 		return;
 	}
 	uint32_t stream = new_stream(forwarding);
@@ -331,16 +332,16 @@ static void expire(struct node *node, msec now)
 	struct parked *next;
 	HASH_ITER (hh, parking->items, parked, next) {
 		if (parked->until <= now && parked->target != 0)
-			refuse(node, parked, ERR_TIMEOUT, "the node that has it cannot be reached from here");
+			refuse(node, parked, ERR_TIMEOUT, "cannot reach the target node from this node");
 		else if (parked->until <= now)
 			refuse(node, parked, ERR_NOT_LEADER,
-			       "no leader has taken the request in time: the cluster has none, or it "
-			       "cannot be reached from here");
+			       "no leader accepted the request in time: the cluster has none, or this node cannot "
+			       "reach it");
 		else if (parked->deadline <= now) {
 			cancel_at(node, parked);
 			refuse(node, parked, ERR_TIMEOUT,
-			       parked->target != 0 ? "the node that has it has not answered in time"
-			                           : "the leader has not answered in time");
+			       parked->target != 0 ? "timed out waiting for a response from the target node"
+			                           : "timed out waiting for a response from the leader");
 		} else if (parked->target != 0 && parked->again <= now) {
 			knock(node, parked);
 		}
@@ -471,7 +472,8 @@ static void forwarded(struct node *node, uint64_t member, uint32_t stream, const
 		return;
 	}
 	if (response->error != NULL && response->error->code == ERR_EXPIRED && may_be_done(node, parked)) {
-		refuse(node, parked, ERR_TIMEOUT, "the session has ended before there was an answer: it may have been carried out");
+		refuse(node, parked, ERR_TIMEOUT,
+		       "the session expired before a response arrived; the request may have been executed");
 		return;
 	}
 	take_out(node, parked);

@@ -80,7 +80,8 @@ static const struct request_handler handlers[] = {
 
 static void refuse_unknown(const struct request *request)
 {
-	request_refuse(request, ERR_UNSUPPORTED, "this node does not know this request");
+	request_refuse(request, ERR_UNSUPPORTED,
+	               "unknown request type; this node may run an older version of clusterd");
 }
 
 const struct request_handler *request_handler_find(uint32_t number)

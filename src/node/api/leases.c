@@ -62,18 +62,19 @@ void request_grant_lease(const struct request *request)
 	const Clusterd__Wire__GrantLease *body = request->message->grant_lease;
 	struct command command = {.kind = COMMAND_GRANT_LEASE};
 	if (body->ttl_ms < LEASE_TTL_MIN || body->ttl_ms > LEASE_TTL_MAX) {
-		request_refuse(request, ERR_LIMIT, "a lease lives for %d ms to %d ms, not %" PRIu64, LEASE_TTL_MIN, LEASE_TTL_MAX,
-		               body->ttl_ms);
+		request_refuse(request, ERR_LIMIT, "lease TTL must be between %d ms and %d ms, not %" PRIu64,
+		               LEASE_TTL_MIN, LEASE_TTL_MAX, body->ttl_ms);
 		return;
 	}
 	if (strlen(body->owner) > LEASE_OWNER_MAX) {
-		request_refuse(request, ERR_LIMIT, "a lease's owner may have %d bytes, not %zu", LEASE_OWNER_MAX,
+		request_refuse(request, ERR_LIMIT, "lease owner must be at most %d bytes, not %zu", LEASE_OWNER_MAX,
 		               strlen(body->owner));
 		return;
 	}
 	if (machine_lease_count(request->node->machine) >= NODE_LEASES_MAX) {
 		request->node->counts.busy++;
-		request_refuse(request, ERR_BUSY, "there are %u leases: those that nobody keeps alive end some time later",
+		request_refuse(request, ERR_BUSY,
+		               "too many leases (limit %u); revoke unused leases or wait for them to expire",
 		               NODE_LEASES_MAX);
 		return;
 	}
@@ -97,12 +98,13 @@ void request_keep_lease(const struct request *request)
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Lease body = CLUSTERD__WIRE__LEASE__INIT;
 	if (!node->ready) { /* what ends it may be in the log already */
-		request_refuse(request, ERR_NOT_LEADER, "leases are kept alive by the leader, which this node is not");
+		request_refuse(request, ERR_NOT_LEADER, "cannot renew the lease: this node is not the leader");
 		return;
 	}
 	const struct lease *lease = machine_lease(node->machine, id);
 	if (lease == NULL || !lease_clock_keep(node->api->leases, id, node->host->clock.now(node->context))) {
-		request_refuse(request, ERR_NOT_FOUND, "there is no lease %" PRIu64 ": it was never granted, or has ended", id);
+		request_refuse(request, ERR_NOT_FOUND,
+		               "there is no lease %" PRIu64 ": it expired, was revoked or was never granted", id);
 		return;
 	}
 	body.id = id;

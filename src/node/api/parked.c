@@ -11,7 +11,8 @@ struct parked *parked_add(struct parking *parking, uint64_t id, uint64_t connect
 {
 	size_t most = PARKED_MAX + (request_type_of(request)->blocks(request) ? 0 : PARKED_MORE);
 	if (parking->count >= most) {
-		error_set(error, ERR_BUSY, "%zu requests wait to be taken: come back later", most);
+		error_set(error, ERR_BUSY, "too many requests are queued on this node (limit %zu); try again later",
+		          most);
 		return NULL;
 	}
 	struct parked *parked = mem_zero(sizeof *parked);
@@ -19,7 +20,7 @@ struct parked *parked_add(struct parking *parking, uint64_t id, uint64_t connect
 	parked->message_size = parked->bytes.size;
 	if (parking->size + parked->message_size + payload.size > PARKED_BYTES_MAX) {
 		error_set(error, ERR_BUSY,
-		          "the requests that wait to be taken have %zu bytes; with this one it would be more than %u",
+		          "queued requests use %zu bytes, and this one would exceed the limit of %u; try again later",
 		          parking->size, PARKED_BYTES_MAX);
 		parked_destroy(parked);
 		return NULL;

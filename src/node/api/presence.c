@@ -95,8 +95,8 @@ void waiters_not_leader(struct node *node)
 	struct waiter waiter;
 	while (waiters_take_any(node->waiters, WAIT_ANSWER, &waiter) || waiters_take_any(node->waiters, WAIT_DISPLACED, &waiter))
 		respond_error(node, waiter.connection, waiter.stream, ERR_NOT_LEADER,
-		              SLICE("the node leads no more, and does not know what became of this: ask again, with the same "
-		                    "session and sequence"));
+		              SLICE("this node lost leadership and the outcome of the request is unknown; retry with "
+		                    "the same session and sequence number"));
 }
 
 /* All ids; released by the caller. */

@@ -63,7 +63,7 @@ void node_request(struct node *node, uint64_t connection, uint32_t stream, const
 	node->counts.requests++;
 	if (waiters_count_connection(node->waiters, connection) >= most) {
 		node->counts.busy++;
-		request_refuse(&request, ERR_BUSY, "%u requests of this connection wait for their answers", most);
+		request_refuse(&request, ERR_BUSY, "too many pending requests on this connection (limit %u)", most);
 		return;
 	}
 	const struct request_handler *handler = request_handler_of(message);

@@ -53,8 +53,8 @@ static bool find_table(const struct request *request, const char *name, enum cat
 	if (catalog_table_find(slice_of(name), ret_table))
 		return true;
 	request_refuse(request, ERR_NOT_FOUND,
-	               "there is no table \"%.100s\": there are executor, job, allocation, topic, publication, subscription and "
-	               "member",
+	               "there is no table \"%.100s\"; valid tables are executor, job, allocation, topic, publication, "
+	               "subscription and member",
 	               name);
 	return false;
 }
@@ -69,7 +69,7 @@ void request_catalog_list(const struct request *request)
 	if (!find_table(request, body->table, &table))
 		return;
 	if (body->after >= INT64_MAX) {
-		request_refuse(request, ERR_INVALID, "there are no ids behind %" PRIu64, body->after);
+		request_refuse(request, ERR_INVALID, "row id %" PRIu64 " is out of range", body->after);
 		return;
 	}
 	node_settle(request->node);
@@ -229,12 +229,12 @@ static void go_on(struct node *node, struct waiter *waiter, bool late, struct ch
 	look(node, waiter->more, changes);
 	if (changes->code == ERR_COMPACTED || changes->code == 1) {
 		error_set(&error, ERR_COMPACTED,
-		          "what has changed in the catalog from index %" PRIu64
-		          " on is compacted: list the tables, and watch from that answer's index + 1",
+		          "catalog changes from index %" PRIu64
+		          " were compacted; list the tables again and watch from the returned index + 1",
 		          waiter->more >> TABLE_BITS);
 		respond_error(node, waiter->connection, waiter->stream, error.code, slice_of(error.text));
 	} else if (changes->code < 0) {
-		error_set(&error, ERR_IO, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		error_set(&error, ERR_IO, "cannot read the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	} else if (changes->count > 0 || late) {
 		respond_changes(node, waiter, changes);
@@ -263,7 +263,7 @@ void request_catalog_watch(const struct request *request)
 		tables |= UINT64_C(1) << table;
 	}
 	if (body->from >= UINT64_C(1) << 53) {
-		request_refuse(request, ERR_INVALID, "there is no index %" PRIu64, body->from);
+		request_refuse(request, ERR_INVALID, "log index %" PRIu64 " is out of range", body->from);
 		return;
 	}
 	node_settle(node);

@@ -105,8 +105,9 @@ static bool check_contents(const struct request *request)
 		char hash[CONTENT_HASH_SIZE];
 		content_hash((struct slice){(const char *)from->content.data, from->content.len}, hash);
 		if (strcmp(hash, from->hash) != 0) {
-			request_refuse(request, ERR_INVALID, "attachment %s: its content has the hash %s, not %s",
-			               from->path, hash, from->hash);
+			request_refuse(request, ERR_INVALID,
+			               "attachment %s: hash mismatch: the content has hash %s, expected %s", from->path,
+			               hash, from->hash);
 			return false;
 		}
 	}
@@ -209,7 +210,8 @@ bool request_args(const struct request *request, const struct definition *defini
 	uint32_t limit = machine_settings(request->node->machine)->value_max;
 	int code = 0;
 	if (strlen(key) > KEY_MAX)
-		code = error_set(&error, ERR_LIMIT, "a key may have %d bytes, not %zu", KEY_MAX, strlen(key));
+		code = error_set(&error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
+		                 strlen(key));
 	if (code == 0 && word_count != 0) {
 		code = write_words(definition, words, word_count, &written, &error);
 		json = buffer_slice(&written);
@@ -253,7 +255,9 @@ void request_start(const struct request *request)
 
 static int need_json(const char *what, struct slice text, struct error *error)
 {
-	return json_check(text, error) == 0 ? 0 : error_prefix(error, "%s is not JSON, where text stands in \"quotes\"", what);
+	return json_check(text, error) == 0
+	               ? 0
+	               : error_prefix(error, "%s is not valid JSON (strings need \"quotes\")", what);
 }
 
 static void propose_signal(const struct request *request)
@@ -279,14 +283,14 @@ static void propose_signal(const struct request *request)
 			type = &running->workflow->signals[i];
 	}
 	if (type == NULL) {
-		request_refuse(request, ERR_NOT_FOUND, "workflow %.*s waits for no signal \"%s\"",
+		request_refuse(request, ERR_NOT_FOUND, "workflow %.*s does not accept a signal named \"%s\"",
 		               SLICE_ARGS(running->workflow->name), body->name);
 		return;
 	}
 	struct slice payload = request->payload.size != 0 ? request->payload : SLICE("null");
-	int code = need_json("its key", key, &error);
+	int code = need_json("the key", key, &error);
 	if (code == 0)
-		code = need_json("its value", payload, &error);
+		code = need_json("the value", payload, &error);
 	if (code == 0)
 		code = type_accept(type->type, payload, TYPE_ARGUMENT, &value, &error);
 	if (code == 0 && value.size > machine_settings(node->machine)->value_max)
@@ -343,7 +347,8 @@ static bool admit_session(const struct request *request)
 	if (machine_session_count(request->node->machine) < NODE_SESSIONS_MAX)
 		return true;
 	request->node->counts.busy++;
-	request_refuse(request, ERR_BUSY, "there are %u sessions: those that nobody uses end some time later",
+	request_refuse(request, ERR_BUSY,
+	               "too many sessions (limit %u); close unused sessions or wait for them to expire",
 	               NODE_SESSIONS_MAX);
 	return false;
 }
@@ -362,7 +367,7 @@ static bool admit(const struct request *request)
 	const Clusterd__Wire__Request *message = request->message;
 	const struct answer *answer;
 	if (node->draining) {
-		request_refuse(request, ERR_CLOSED, "the node is shutting down and takes no new requests");
+		request_refuse(request, ERR_CLOSED, "the node is shutting down and is not accepting new requests");
 		return false;
 	}
 	if (node->refusal != NULL && !request_handler_of(message)->frees_space) {
@@ -372,7 +377,8 @@ static bool admit(const struct request *request)
 	}
 	if (node_overloaded(node)) {
 		node->counts.busy++;
-		request_refuse(request, ERR_BUSY, "the node has %" PRIu64 " commands waiting: come back later",
+		request_refuse(request, ERR_BUSY,
+		               "the node is overloaded (%" PRIu64 " commands pending); try again later",
 		               raft_last_index(node->raft) - machine_applied_index(node->machine));
 		return false;
 	}
@@ -380,11 +386,11 @@ static bool admit(const struct request *request)
 		return admit_session(request);
 	if (message->session == 0 || message->sequence == 0) {
 		request_refuse(request, ERR_INVALID,
-		               "a request that changes something needs a session and a sequence number");
+		               "a write request needs a session and a sequence number");
 		return false;
 	}
 	if (message->sequence >= SEQUENCE_END) {
-		request_refuse(request, ERR_INVALID, "a sequence number is below %" PRIu64 ", not %" PRIu64,
+		request_refuse(request, ERR_INVALID, "sequence number must be less than %" PRIu64 ", not %" PRIu64,
 		               SEQUENCE_END, message->sequence);
 		return false;
 	}
@@ -400,7 +406,7 @@ static bool admit(const struct request *request)
 		node->counts.busy++;
 		request_refuse(request, ERR_BUSY,
 		               "session %" PRIu64
-		               " has %u answers that its client does not say it has (answered_below)",
+		               " has %u unacknowledged responses; the client must advance answered_below",
 		               message->session, NODE_ANSWERS_MAX);
 		return false;
 	}

@@ -33,20 +33,23 @@ static bool begin_change(const struct request *request, enum raft_change_kind ki
 		if (kind == RAFT_REMOVE)
 			respond_text(request, SLICE(""));
 		else
-			request_refuse(request, code, "%s is not in the replicated group", name);
+			request_refuse(request, code, "%s is not in the Raft configuration", name);
 		break;
 	case ERR_LIMIT:
-		request_refuse(request, code, "the group has %d members or %d voters already", RAFT_MEMBERS_MAX, RAFT_VOTERS_MAX);
+		request_refuse(request, code, "the Raft configuration is full (limit %d servers, %d voters)",
+		               RAFT_MEMBERS_MAX, RAFT_VOTERS_MAX);
 		break;
 	case ERR_INVALID:
-		request_refuse(request, code, "%s is the last voter: without it there would be no cluster", name);
+		request_refuse(request, code, "%s is the last voter; the cluster cannot run without it", name);
 		break;
 	case ERR_NOT_LEADER:
-		request_refuse(request, code, "this node does not lead any more");
+		request_refuse(request, code, "this node is no longer the leader");
 		break;
 	default:
 		request_refuse(request, code,
-		               "another change of the group is under way, too few voters answer, or %s has not caught up yet", name);
+		               "cannot change membership now: another change is in progress, too few voters are "
+		               "reachable, or %s has not caught up yet",
+		               name);
 		break;
 	}
 	return false;
@@ -126,8 +129,10 @@ void request_remove(const struct request *request)
 		return;
 	}
 	if (gossip_is_live(&member)) {
-		request_refuse(request, ERR_CONFLICT, "%s is alive: let it leave (clusterctl member leave, asked of that node)",
-		               member.name);
+		request_refuse(
+			request, ERR_CONFLICT,
+			"cannot remove %s because it is alive; run `clusterctl member leave` on that node instead",
+			member.name);
 		return;
 	}
 	change(request, RAFT_REMOVE, member.id, member.name);
@@ -139,11 +144,12 @@ static void replace(const struct request *request, const struct gossip_member *m
 	struct node *node = request->node;
 	bool votes = cluster_has_vote(node, member->id);
 	if (other->self)
-		request_refuse(request, ERR_CONFLICT, "%s leads: let another one lead first (clusterctl leader transfer)", other->name);
+		request_refuse(request, ERR_CONFLICT, "%s is the leader; run `clusterctl leader transfer` first",
+		               other->name);
 	else if (votes && cluster_voters(node).count <= machine_settings(node->machine)->voters)
-		request_refuse(request, ERR_EXISTS, "%s has a vote already, and so has %s", member->name, other->name);
+		request_refuse(request, ERR_EXISTS, "%s and %s are both voters already", member->name, other->name);
 	else if (roster_displaced(node) != 0 && roster_displaced(node) != other->id)
-		request_refuse(request, ERR_BUSY, "another change of the group is under way");
+		request_refuse(request, ERR_BUSY, "another membership change is in progress; try again later");
 	else if (votes || begin_change(request, RAFT_PROMOTE, member->id, member->name)) {
 		roster_displace(node, other->id);
 		request_wait(request, WAIT_DISPLACED, other->id, 0, 0);
@@ -163,8 +169,10 @@ void request_promote(const struct request *request)
 	if (cluster_has_vote(node, other.id))
 		replace(request, &member, &other);
 	else if (cluster_is_learner(node, member.id) && cluster_voters(node).count >= wanted)
-		request_refuse(request, ERR_LIMIT, "there are as many voters as there are to be, %u: say whose vote %s gets (--instead-of "
-		               "NAME), or raise the setting voters (clusterctl setting set voters N), and it gets one by itself",
+		request_refuse(request, ERR_LIMIT,
+		               "the cluster already has the configured number of voters (%u); name the voter that %s "
+		               "replaces with --instead-of NAME, or run `clusterctl setting set voters N` to have it "
+		               "promoted automatically",
 		               wanted, member.name);
 	else
 		change(request, RAFT_PROMOTE, member.id, member.name);
@@ -188,10 +196,12 @@ void request_transfer(const struct request *request)
 	if (code == 0)
 		request_wait(request, WAIT_LEADER, 0, 0, 0);
 	else if (code == ERR_NOT_FOUND)
-		request_refuse(request, code, who[0] != '\0' ? "%s has no vote, and cannot lead" : "nobody but %s can lead",
+		request_refuse(request, code,
+		               who[0] != '\0' ? "%s is not a voter and cannot become the leader"
+		                              : "no voter other than %s can become the leader",
 		               who[0] != '\0' ? who : node->name);
 	else
-		request_refuse(request, code, "leadership cannot be handed over now: come back later");
+		request_refuse(request, code, "cannot transfer leadership now; try again later");
 }
 
 /* Asked of the node that is to leave, and answered when it goes. */

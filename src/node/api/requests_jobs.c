@@ -66,8 +66,8 @@ void request_drain_node(const struct request *request)
 	if (!may_be_name(request, body->member))
 		return;
 	if (body->within_ms > DRAIN_WITHIN_MAX) {
-		request_refuse(request, ERR_LIMIT, "a deadline is at most %lld ms, not %" PRIu64, DRAIN_WITHIN_MAX,
-		               body->within_ms);
+		request_refuse(request, ERR_LIMIT, "drain deadline must be at most %lld ms, not %" PRIu64,
+		               DRAIN_WITHIN_MAX, body->within_ms);
 		return;
 	}
 	command.drain.node = member_named(request, body->member);
@@ -84,7 +84,8 @@ void request_scale_job(const struct request *request)
 	struct command command = {.kind = COMMAND_SCALE_JOB, .scale_job = {body->job, body->count}};
 	struct error error = {0};
 	if (body->count > JOB_COUNT_MAX)
-		request_refuse(request, ERR_LIMIT, "a job may have %u tasks, not %u", JOB_COUNT_MAX, body->count);
+		request_refuse(request, ERR_LIMIT, "a job can have at most %u tasks, not %u", JOB_COUNT_MAX,
+		               body->count);
 	else if (job != NULL && task_order_check(job->definition->job, body->count, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
@@ -97,7 +98,7 @@ void request_task_ready(const struct request *request)
 	const struct command_allocation change = {.id = id, .event = ALLOCATION_EVENT_REGISTERED};
 	struct command command = {.kind = COMMAND_ALLOCATIONS};
 	if (machine_allocation(request->node->machine, id) == NULL) {
-		request_refuse(request, ERR_NOT_FOUND, "there is no allocation %" PRIu64 " that runs", id);
+		request_refuse(request, ERR_NOT_FOUND, "there is no running allocation %" PRIu64, id);
 		return;
 	}
 	command.allocations.changes = &change;
@@ -178,7 +179,7 @@ void await_job(const struct request *request, uint64_t id, bool running)
 	else if (found == 0)
 		request_refuse(request, ERR_NOT_FOUND, "there is no job with the id %" PRIu64, id);
 	else
-		request_refuse(request, found, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		request_refuse(request, found, "cannot read the catalog: %s", catalog_error(node->catalog));
 	buffer_finish(&state);
 	buffer_finish(&error);
 }

@@ -15,9 +15,9 @@ bool request_key_fits(const struct request *request, const char *key)
 	if (size != 0 && size <= KEY_SIZE_MAX)
 		return true;
 	if (size == 0)
-		request_refuse(request, ERR_INVALID, "a key is not empty");
+		request_refuse(request, ERR_INVALID, "key must not be empty");
 	else
-		request_refuse(request, ERR_LIMIT, "a key may have %d bytes, not %zu", KEY_SIZE_MAX, size);
+		request_refuse(request, ERR_LIMIT, "key must be at most %d bytes, not %zu", KEY_SIZE_MAX, size);
 	return false;
 }
 
@@ -60,7 +60,8 @@ void request_delete_key(const struct request *request)
 static bool writes_fit(const struct request *request, Clusterd__Wire__Write *const *writes, size_t count)
 {
 	if (count > TRANSACTION_PARTS_MAX) {
-		request_refuse(request, ERR_LIMIT, "a transaction may have %d writes, not %zu", TRANSACTION_PARTS_MAX, count);
+		request_refuse(request, ERR_LIMIT, "a transaction can have at most %d writes, not %zu",
+		               TRANSACTION_PARTS_MAX, count);
 		return false;
 	}
 	for (size_t i = 0; i < count; i++) {
@@ -68,7 +69,8 @@ static bool writes_fit(const struct request *request, Clusterd__Wire__Write *con
 			return false;
 		for (size_t j = 0; j < i; j++) {
 			if (strcmp(writes[i]->key, writes[j]->key) == 0) {
-				request_refuse(request, ERR_INVALID, "a transaction writes key \"%.100s\" twice", writes[i]->key);
+				request_refuse(request, ERR_INVALID, "the transaction writes key \"%.100s\" twice",
+				               writes[i]->key);
 				return false;
 			}
 		}
@@ -93,8 +95,8 @@ static bool comparisons_fit(const struct request *request)
 {
 	const Clusterd__Wire__Transact *body = request->message->transact;
 	if (body->n_comparisons > TRANSACTION_PARTS_MAX) {
-		request_refuse(request, ERR_LIMIT, "a transaction may have %d comparisons, not %zu", TRANSACTION_PARTS_MAX,
-		               body->n_comparisons);
+		request_refuse(request, ERR_LIMIT, "a transaction can have at most %d comparisons, not %zu",
+		               TRANSACTION_PARTS_MAX, body->n_comparisons);
 		return false;
 	}
 	for (size_t i = 0; i < body->n_comparisons; i++) {
@@ -139,7 +141,7 @@ static void respond(const struct request *request, const Clusterd__Wire__Respons
 void request_catalog_fails(const struct request *request)
 {
 	struct error error;
-	error_set(&error, ERR_IO, "the catalog cannot be read: %s", catalog_error(request->node->catalog));
+	error_set(&error, ERR_IO, "cannot read the catalog: %s", catalog_error(request->node->catalog));
 	node_fail(request->node, &error);
 }
 

@@ -17,12 +17,13 @@ static bool is_there(const struct request *request, uint64_t id)
 	if (forward_reaches(request->node, id))
 		return true;
 	if (!cluster_find(request->node, digits, &member)) {
-		request_refuse(request, ERR_NOT_FOUND, "the node that has it is not of the cluster any more (%s)", digits);
+		request_refuse(request, ERR_NOT_FOUND, "the target node (id %s) is no longer a member of the cluster",
+		               digits);
 		return false;
 	}
 	if (member.state == GOSSIP_FAILED || member.state == GOSSIP_LEFT) {
-		request_refuse(request, ERR_NOT_FOUND, "the node that has it, %s, is %s", member.name,
-		               member.state == GOSSIP_LEFT ? "gone" : "dead");
+		request_refuse(request, ERR_NOT_FOUND, "the target node %s has %s", member.name,
+		               member.state == GOSSIP_LEFT ? "left" : "failed");
 		return false;
 	}
 	return true;
@@ -34,7 +35,7 @@ void request_to_named_node(const struct request *request)
 	if (id == 0 || id == request->node->id)
 		request_serve(request);
 	else if ((request->connection & NODE_PEER_CONNECTION) != 0)
-		request_refuse(request, ERR_CONFLICT, "this node is another one than the one that is meant");
+		request_refuse(request, ERR_CONFLICT, "the request was addressed to a different node");
 	else if (is_there(request, id))
 		forward_to(request, id);
 }
@@ -43,7 +44,7 @@ void request_local(const struct request *request)
 {
 	struct node *node = request->node;
 	if (node->host->clients.local == NULL)
-		request_refuse(request, ERR_UNSUPPORTED, "this node runs no tasks");
+		request_refuse(request, ERR_UNSUPPORTED, "this node does not run tasks");
 	else
 		node->host->clients.local(node->context, request->connection, request->stream, request->message, request->payload);
 }

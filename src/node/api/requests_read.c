@@ -26,7 +26,7 @@ void request_save_snapshot(const struct request *request)
 {
 	if ((request->connection & NODE_PEER_CONNECTION) != 0) {
 		request_refuse(request, ERR_UNSUPPORTED,
-		               "a copy of the catalog is given by servers only: ask one of them");
+		               "only a server can save a snapshot; connect to a server instead of an agent");
 		return;
 	}
 	node_settle(request->node);
@@ -114,7 +114,7 @@ void request_inspect(const struct request *request)
 	else if (body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_INSTANCE)
 		code = inspect_instance(node, body->instance, &text, &error);
 	else
-		error_set(&error, ERR_INVALID, "what is to be inspected is not said");
+		error_set(&error, ERR_INVALID, "the inspect request names neither a process nor an instance");
 	if (code == 0)
 		respond_text(request, buffer_slice(&text));
 	else
@@ -129,7 +129,8 @@ static void request_of_unknown_session(const struct request *request)
 	uint64_t session = request->message->session;
 	const struct answer *answer;
 	if (machine_session_answer(request->node->machine, session, request->message->sequence, &answer) < 0)
-		request_refuse(request, ERR_EXPIRED, "session %" PRIu64 " is unknown or has expired: open a new one", session);
+		request_refuse(request, ERR_EXPIRED,
+		               "session %" PRIu64 " is unknown or has expired; open a new session", session);
 	else
 		request_to_leader(request);
 }

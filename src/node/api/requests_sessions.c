@@ -24,7 +24,8 @@ bool request_shows_secret(const struct request *request)
 	secret_digest(shown_secret(request), shown);
 	if (secret_equal(shown, proof, SESSION_PROOF_SIZE))
 		return true;
-	request_refuse(request, ERR_DENIED, "session %" PRIu64 " is of another client: its secret was not shown",
+	request_refuse(request, ERR_DENIED,
+	               "session %" PRIu64 " belongs to another client: the session secret is missing or wrong",
 	               request->message->session);
 	return false;
 }
@@ -37,12 +38,12 @@ void request_open_session(const struct request *request)
 	struct command command = {.kind = COMMAND_OPEN_SESSION, .sequence = node->api->next_nonce};
 	char proof[SECRET_TOKEN_SIZE];
 	if (ttl != 0 && (ttl < SESSION_TTL_MIN || ttl > SESSION_TTL_MAX)) {
-		request_refuse(request, ERR_LIMIT, "a session lives for %d ms to %d ms, not %" PRIu64, SESSION_TTL_MIN,
-		               SESSION_TTL_MAX, ttl);
+		request_refuse(request, ERR_LIMIT, "session TTL must be between %d ms and %d ms, not %" PRIu64,
+		               SESSION_TTL_MIN, SESSION_TTL_MAX, ttl);
 		return;
 	}
 	if (secret.size != 0 && (secret.size < SECRET_SIZE_LEAST || secret.size > SECRET_SIZE_MOST)) {
-		request_refuse(request, ERR_LIMIT, "a session's secret has %d to %d bytes, not %zu", SECRET_SIZE_LEAST,
+		request_refuse(request, ERR_LIMIT, "session secret must be %d to %d bytes, not %zu", SECRET_SIZE_LEAST,
 		               SECRET_SIZE_MOST, secret.size);
 		return;
 	}
@@ -97,11 +98,13 @@ void request_keep_session(const struct request *request)
 	struct node *node = request->node;
 	uint64_t session = request->message->session;
 	if (!node->ready)
-		request_refuse(request, ERR_NOT_LEADER, "sessions are kept alive by the leader, which this node is not");
+		request_refuse(request, ERR_NOT_LEADER, "cannot renew the session: this node is not the leader");
 	else if (machine_session_proof(node->machine, session) == NULL)
-		request_refuse(request, ERR_EXPIRED, "session %" PRIu64 " is unknown or has expired: open a new one", session);
+		request_refuse(request, ERR_EXPIRED,
+		               "session %" PRIu64 " is unknown or has expired; open a new session", session);
 	else if (session_is_ending(node, session)) /* what is in the log already, nobody takes back */
-		request_refuse(request, ERR_BUSY, "the end of session %" PRIu64 " is under way: ask again what became of it", session);
+		request_refuse(request, ERR_BUSY, "session %" PRIu64 " is expiring; try again to learn the outcome",
+		               session);
 	else
 		respond_opened(node, request->connection, request->stream, session);
 }

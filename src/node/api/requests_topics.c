@@ -19,9 +19,9 @@ static bool text_fits(const struct request *request, const char *what, const cha
 {
 	size_t size = strlen(text);
 	if (size > size_max)
-		request_refuse(request, ERR_LIMIT, "%s may have %zu bytes, not %zu", what, size_max, size);
+		request_refuse(request, ERR_LIMIT, "%s must be at most %zu bytes, not %zu", what, size_max, size);
 	else if (!utf8_is_text(slice_of(text)))
-		request_refuse(request, ERR_INVALID, "%s is not UTF-8", what);
+		request_refuse(request, ERR_INVALID, "%s is not valid UTF-8", what);
 	else
 		return true;
 	return false;
@@ -30,7 +30,7 @@ static bool text_fits(const struct request *request, const char *what, const cha
 static bool kind_fits(const struct request *request, Clusterd__Wire__TopicKind kind, bool any)
 {
 	if ((int)kind < (any ? 0 : 1) || (int)kind >= TOPIC_KIND_END) {
-		request_refuse(request, ERR_INVALID, "there is no kind of topics %d", (int)kind);
+		request_refuse(request, ERR_INVALID, "invalid topic kind %d", (int)kind);
 		return false;
 	}
 	return true;
@@ -38,13 +38,13 @@ static bool kind_fits(const struct request *request, Clusterd__Wire__TopicKind k
 
 static bool name_fits(const struct request *request, const char *name)
 {
-	if (!text_fits(request, "a topic's name", name, TOPIC_NAME_MAX))
+	if (!text_fits(request, "topic name", name, TOPIC_NAME_MAX))
 		return false;
 	if (topic_is_name(slice_of(name)))
 		return true;
 	request_refuse(request, ERR_INVALID,
-	               "\"%s\" cannot be a topic's name: it is not empty, has no blanks, begins without \"$\", and does not end "
-	               "in a dot and digits, which name a part",
+	               "invalid topic name \"%s\": it must not be empty, contain whitespace, start with \"$\", or end "
+	               "in a dot and digits (which select a partition)",
 	               name);
 	return false;
 }
@@ -53,23 +53,23 @@ static bool address_fits(const struct request *request, const char *address)
 {
 	const char *colon = strrchr(address, ':');
 	long long port = 0;
-	if (!text_fits(request, "an address", address, TOPIC_ADDRESS_MAX))
+	if (!text_fits(request, "address", address, TOPIC_ADDRESS_MAX))
 		return false;
 	if (colon != NULL && colon != address && json_integer(slice_of(colon + 1), 1, 65535, &port) == 0)
 		return true;
-	request_refuse(request, ERR_INVALID, "\"%s\" is not HOST:PORT", address);
+	request_refuse(request, ERR_INVALID, "invalid address \"%s\": expected HOST:PORT", address);
 	return false;
 }
 
 /* Schemas are kept, and compared, in one form. */
 static bool schema_fits(const struct request *request, const char *text, struct buffer *out)
 {
-	if (!text_fits(request, "a schema", text, TOPIC_SCHEMA_MAX))
+	if (!text_fits(request, "schema", text, TOPIC_SCHEMA_MAX))
 		return false;
 	topic_schema(slice_of(text), out);
 	if (out->size <= TOPIC_SCHEMA_MAX)
 		return true;
-	request_refuse(request, ERR_LIMIT, "a schema may have %d bytes, not %zu", TOPIC_SCHEMA_MAX, out->size);
+	request_refuse(request, ERR_LIMIT, "schema must be at most %d bytes, not %zu", TOPIC_SCHEMA_MAX, out->size);
 	return false;
 }
 
@@ -78,10 +78,11 @@ static bool parts_fit(const struct request *request)
 	const Clusterd__Wire__Publish *body = request->message->publish;
 	bool keeper = body->kind == CLUSTERD__WIRE__TOPIC_KIND__TOPIC_KEEPER;
 	if (body->partitions > (keeper ? 0 : TOPIC_PARTS_MAX))
-		request_refuse(request, ERR_LIMIT, "a %s may have %d partitions, not %u", keeper ? "keeper" : "topic",
-		               keeper ? 0 : TOPIC_PARTS_MAX, body->partitions);
+		request_refuse(request, ERR_LIMIT, "a %s can have at most %d partitions, not %u",
+		               keeper ? "keeper" : "topic", keeper ? 0 : TOPIC_PARTS_MAX, body->partitions);
 	else if (body->part != 0 && body->part >= body->partitions)
-		request_refuse(request, ERR_INVALID, "of %u partitions there is no part %u", body->partitions, body->part);
+		request_refuse(request, ERR_INVALID, "the topic has %u partitions, so partition %u does not exist",
+		               body->partitions, body->part);
 	else
 		return true;
 	return false;
@@ -111,7 +112,7 @@ void request_subscribe(const struct request *request)
 	const Clusterd__Wire__Subscribe *body = request->message->subscribe;
 	struct command command = {.kind = COMMAND_SUBSCRIBE};
 	struct buffer schema = BUFFER_EMPTY;
-	if (text_fits(request, "a topic's name", body->topic, TOPIC_NAME_MAX) && kind_fits(request, body->kind, true) &&
+	if (text_fits(request, "topic name", body->topic, TOPIC_NAME_MAX) && kind_fits(request, body->kind, true) &&
 	    schema_fits(request, body->schema, &schema)) {
 		topic_split(slice_of(body->topic), &command.subscribe.topic, &command.subscribe.all, &command.subscribe.part);
 		command.subscribe.kind = (enum topic_kind)body->kind;
@@ -303,7 +304,8 @@ static void go_on_lookup(struct node *node, struct waiter *waiter, bool late)
 			wait_for(node, waiter);
 			return;
 		}
-		error_set(&error, ERR_TIMEOUT, "nobody has published topic \"%s\" in time", waiter->text->data);
+		error_set(&error, ERR_TIMEOUT, "timed out waiting for topic \"%s\" to be published",
+		          waiter->text->data);
 		respond_error(node, waiter->connection, waiter->stream, error.code, slice_of(error.text));
 		return;
 	}
@@ -344,7 +346,7 @@ void request_lookup_topic(const struct request *request)
 	struct slice name;
 	bool all;
 	uint32_t part;
-	if (!text_fits(request, "a topic's name", body->topic, TOPIC_NAME_MAX))
+	if (!text_fits(request, "topic name", body->topic, TOPIC_NAME_MAX))
 		return;
 	topic_split(slice_of(body->topic), &name, &all, &part);
 	const struct topic *topic = machine_topic(request->node->machine, name);
@@ -353,13 +355,14 @@ void request_lookup_topic(const struct request *request)
 	else if (topic == NULL)
 		request_refuse(request, ERR_NOT_FOUND, "there is no topic \"%.*s\"", SLICE_ARGS(name));
 	else
-		request_refuse(request, ERR_NOT_FOUND, "nobody publishes part %u of topic \"%.*s\"", part, SLICE_ARGS(name));
+		request_refuse(request, ERR_NOT_FOUND, "partition %u of topic \"%.*s\" has no publisher", part,
+		               SLICE_ARGS(name));
 }
 
 void request_watch_topic(const struct request *request)
 {
 	const Clusterd__Wire__WatchTopic *body = request->message->watch_topic;
-	if (text_fits(request, "a topic's name", body->topic, TOPIC_NAME_MAX))
+	if (text_fits(request, "topic name", body->topic, TOPIC_NAME_MAX))
 		begin(request, WAIT_TOPIC, body->topic, slice_of(body->topic), body->version);
 }
 

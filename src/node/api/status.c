@@ -97,7 +97,7 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 		return 0;
 	}
 	if (definition->kind != DEFINITION_WORKFLOW)
-		return error_set(error, ERR_INVALID, "%s is a %s: only a workflow is a term", what->name,
+		return error_set(error, ERR_INVALID, "%s is a %s; only a workflow can be shown as a term", what->name,
 		                 definition_kind_name(definition->kind));
 	program_print(definition->program, out);
 	return 0;

@@ -86,8 +86,8 @@ static void refuse_compacted(struct node *node, const struct waiter *waiter)
 {
 	struct error error;
 	error_set(&error, ERR_COMPACTED,
-	          "changes from version %" PRIu64 " on are compacted: those up to %" PRIu64
-	          " are not kept any more. List the keys, and watch from that answer's version on",
+	          "changes from version %" PRIu64 " were compacted (history up to version %" PRIu64
+	          " is gone); list the keys again and watch from the returned version",
 	          waiter->more, machine_compacted(node->machine));
 	node->counts.refused++;
 	respond_error(node, waiter->connection, waiter->stream, error.code, slice_of(error.text));
@@ -117,7 +117,7 @@ static void go_on(struct node *node, struct waiter *take_waiter)
 		refuse_compacted(node, take_waiter);
 	} else if (code < 0) {
 		struct error error;
-		error_set(&error, ERR_IO, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		error_set(&error, ERR_IO, "cannot read the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	} else if (changes.page.count > 0 || changes.more || changes.looked_at >= LOOKED_AT_IN_VAIN) {
 		respond_changes(node, take_waiter, &changes, next);

@@ -163,7 +163,7 @@ void node_calls_scan(struct node *node)
 		return;
 	int count = catalog_instances_open(node->catalog, calls->scan_after, ids, SCAN_AT_ONCE);
 	if (count < 0) {
-		error_set(&error, count, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		error_set(&error, count, "cannot read the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 		return;
 	}

@@ -57,7 +57,7 @@ static void update_timers(struct node *node)
 	calls->timers_changed = false;
 	if (catalog_timer_next(node->catalog, &calls->next_timer) != 0) {
 		struct error error;
-		error_set(&error, ERR_IO, "the catalog cannot be read: %s", catalog_error(node->catalog));
+		error_set(&error, ERR_IO, "cannot read the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	}
 }

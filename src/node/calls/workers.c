@@ -142,14 +142,15 @@ static int check_offer(const struct node *node, const Clusterd__Wire__Offer *off
 {
 	if (offer->n_processes > OFFERS_MAX || offer->credit > CREDIT_MAX || offer->n_held > HELD_MAX)
 		return error_set(error, ERR_LIMIT,
-		                 "an offer may have %d processes, a credit of %u and %d calls, not %zu, %u and %zu", OFFERS_MAX,
-		                 CREDIT_MAX, HELD_MAX, offer->n_processes, offer->credit, offer->n_held);
+		                 "a worker's offer can have at most %d processes, a credit of %u and %d held calls, "
+		                 "not %zu, %u and %zu",
+		                 OFFERS_MAX, CREDIT_MAX, HELD_MAX, offer->n_processes, offer->credit, offer->n_held);
 	for (size_t i = 0; i < offer->n_processes; i++) {
 		const Clusterd__Wire__OfferedProcess *offered = offer->processes[i];
 		const struct definition *definition = registry_find(machine_registry(node->machine), slice_of(offered->name), 0);
 		if (definition != NULL && definition->kind != DEFINITION_PROCESS)
-			return error_set(error, ERR_INVALID, "%s is a %s; a worker serves processes", offered->name,
-			                 definition_kind_name(definition->kind));
+			return error_set(error, ERR_INVALID, "%s is a %s; a worker can serve only processes",
+			                 offered->name, definition_kind_name(definition->kind));
 	}
 	return 0;
 }
@@ -246,9 +247,10 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 	struct worker *worker = worker_of(runner, connection);
 	struct run *run = run_find(runner, call);
 	if (worker == NULL)
-		return error_set(error, ERR_INVALID, "a result came before an offer");
+		return error_set(error, ERR_INVALID, "the worker sent a result before its offer");
 	if (run != NULL && run->worker != worker && run->state != RUN_DONE)
-		return error_set(error, ERR_DENIED, "call %u of workflow %" PRIu64 " (attempt %" PRIu64 ") runs elsewhere",
+		return error_set(error, ERR_DENIED,
+		                 "call %u of workflow %" PRIu64 " (attempt %" PRIu64 ") is not assigned to this worker",
 		                 call.ref, call.instance, call.attempt);
 	if (run == NULL) {
 		if (HASH_COUNT(runner->runs) >= RUNS_MAX || !receipt_fits(node, worker, call, result->receipt)) {

@@ -127,8 +127,8 @@ static void take_sighting(struct node *node, const struct gossip_sighting *sight
 		forming_formed(node);
 	} else if (identity->pledged_id[0] != '\0') {
 		error_set(&cluster->problem, ERR_CONFLICT,
-		          "it has pledged itself to begin cluster %s, but hears of cluster %s at %s: remove its data directory, "
-		          "and start it again to join",
+		          "this node committed to bootstrapping cluster %s but found cluster %s at %s; to join that "
+		          "cluster, remove this node's data directory and restart it",
 		          identity->pledged_id, sighting->cluster_id, sighting->address);
 	} else {
 		memcpy(identity->cluster_id, sighting->cluster_id, sizeof identity->cluster_id);
@@ -142,19 +142,25 @@ static void take_conflict(struct node *node, const struct gossip_conflict *confl
 	struct error error = {0};
 	switch (conflict->reason) {
 	case GOSSIP_REFUSED_NAME:
-		error_set(&error, ERR_EXISTS, "the cluster has a member with the name %s already, at %s: start this one with another "
-		          "--name", node->name, conflict->address);
+		error_set(&error, ERR_EXISTS,
+		          "the cluster already has a member named %s, at %s; start this node with a different --name",
+		          node->name, conflict->address);
 		break;
 	case GOSSIP_REFUSED_ID:
-		error_set(&error, ERR_EXISTS, "the node with this one's id runs already, at %s: a data directory was copied; remove "
-		          "this one's, and start it again", conflict->address);
+		error_set(&error, ERR_EXISTS,
+		          "a node with the same id is already running at %s, so a data directory was copied; remove "
+		          "this node's data directory and restart it",
+		          conflict->address);
 		break;
 	case GOSSIP_REFUSED_GENERATION:
-		error_set(&error, ERR_CONFLICT, "the cluster knows this node from a later start (%" PRIu64 ") than this (%" PRIu64 "): "
-		          "its data directory is an old copy; remove it, and start it again", conflict->generation, node->generation);
+		error_set(&error, ERR_CONFLICT,
+		          "the cluster has seen a later generation of this node (%" PRIu64 ", now %" PRIu64
+		          "), so its data directory is an old copy; remove the directory and restart the node",
+		          conflict->generation, node->generation);
 		break;
 	default:
-		error_set(&error, ERR_VERSION, "the node at %s speaks another version of the gossip protocol", conflict->address);
+		error_set(&error, ERR_VERSION, "the node at %s uses a different version of the gossip protocol",
+		          conflict->address);
 		break;
 	}
 	if (conflict->reason == GOSSIP_REFUSED_PROTOCOL)
@@ -456,7 +462,7 @@ void cluster_start(struct node *node)
 		tell_seeds(node);
 	if (code == 0)
 		return;
-	error_set(&error, code, "the catalog cannot be read: %s", catalog_error(node->catalog));
+	error_set(&error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	node_fail(node, &error);
 }
 
@@ -524,9 +530,11 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	int code = gossip_create(&settings, &node->gossip);
 	arena_finish(&arena);
 	if (code != 0)
-		return error_set(error, code, "a member has a name of at most %d bytes, an address IP:PORT, and at most %zu tags, of %d "
-		                 "bytes together; these cannot be of one: name %s, address %s, tags %s",
-		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address, config->tags);
+		return error_set(error, code,
+		                 "invalid member settings: a node needs a name of at most %d bytes, an IP:PORT "
+		                 "address, and at most %zu tags of %d bytes in total; got name %s, address %s, tags %s",
+		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address,
+		                 config->tags);
 	node->cluster->bootstrap.expect = config->expect;
 	node->cluster->entered = config->identity.cluster_id[0] != '\0';
 	node->cluster->bootstrap.forming_seed = config->seed ^ config->id;

@@ -88,7 +88,7 @@ static void tell_connection(const struct node *node, struct error *problem)
 	const struct error before = *problem;
 	const char *apart = node->host->peers.apart != NULL ? node->host->peers.apart(node->context) : "";
 	if (problem->code != 0 && apart[0] != '\0')
-		error_set(problem, before.code, "%s. No connection with %s", before.text, apart);
+		error_set(problem, before.code, "%s. Cannot connect to %s", before.text, apart);
 }
 
 /* Why it is of no cluster. */
@@ -100,26 +100,25 @@ static void tell_outside(const struct node *node, struct error *problem)
 	gossip_statistics(node->gossip, &members);
 	if (missing != 0)
 		error_set(problem, ERR_BUSY,
-		          "it has pledged itself to begin a cluster with node %" PRIu64
-		          ", which is not there: start that one. If its data "
-		          "directory is lost, remove those of all that wait, which hold nothing yet, and start them "
-		          "again",
+		          "waiting for node %" PRIu64
+		          ", with which this node committed to bootstrapping a cluster; start that node. If its data "
+		          "directory is lost, remove the data directories of all waiting nodes (they hold no data yet) "
+		          "and restart them",
 		          missing);
 	else if (bootstrap->expect > 0)
 		error_set(problem, ERR_BUSY,
-		          "a cluster begins when %u servers that expect %u have found one another; %u have%s",
+		          "waiting to bootstrap: need %u servers with --expect %u, found %u%s",
 		          bootstrap->expect, bootstrap->expect, bootstrap->forming_seen,
 		          members.live > bootstrap->forming_seen && bootstrap->forming_seen > 0
-		                  ? ", and others that do not expect as many"
+		                  ? ", and other nodes without the same --expect"
 		                  : "");
 	else if (members.live > 1)
 		error_set(problem, ERR_BUSY,
-		          "%zu nodes have found one another, and none is of a cluster: start the servers that are to "
-		          "begin one with "
-		          "--expect and their number",
+		          "found %zu nodes, but none belongs to a cluster; start the initial servers with --expect N, "
+		          "where N is their number",
 		          members.live);
 	else
-		error_set(problem, ERR_BUSY, "no node of a cluster has been found yet");
+		error_set(problem, ERR_BUSY, "no cluster member has been found yet");
 	tell_connection(node, problem);
 }
 
@@ -131,16 +130,16 @@ static void tell_apart(const struct node *node, struct error *problem)
 	uint32_t quorum = voters.count / 2 + 1;
 	bool led = cluster_member_name(node, raft_leader(node->raft))[0] != '\0';
 	if (node->agent && hears_nobody(node))
-		error_set(problem, ERR_BUSY, "no node of its cluster answers: %zu addresses are tried, such as %s",
+		error_set(problem, ERR_BUSY, "no cluster member is responding; trying %zu addresses, including %s",
 		          cluster->seed_count + cluster->known_count,
 		          cluster->seed_count > 0 ? cluster->seeds[0] : cluster->known[0]);
 	else if (!node->agent && voters.count > 0 && voters.live < quorum)
 		error_set(problem, ERR_BUSY, "no quorum: %u of %u voters are alive, and %u are needed", voters.live,
 		          voters.count, quorum);
 	else if (!node->agent && voters.count == 0 && !led)
-		error_set(problem, ERR_BUSY, "it has found its cluster, but no leader of it that could take it in");
+		error_set(problem, ERR_BUSY, "found the cluster, but it has no leader to add this node");
 	else if (!node->agent && !led)
-		error_set(problem, ERR_BUSY, "%u of %u voters are alive, but no leader is heard", voters.live,
+		error_set(problem, ERR_BUSY, "%u of %u voters are alive, but there is no known leader", voters.live,
 		          voters.count);
 	tell_connection(node, problem);
 }
@@ -151,21 +150,20 @@ static void tell_mistake(const struct node *node, struct error *problem)
 	msec ahead = node->host->clock.wall(node->context) - node_wall(node);
 	if (is_left_out(node))
 		error_set(problem, ERR_BUSY,
-		          "the group has %d servers, and takes no more: start this one with --role agent",
+		          "the cluster already has the maximum of %d servers; start this node with --role agent",
 		          RAFT_MEMBERS_MAX);
 	else if (versions_left_behind(node))
 		error_set(problem, ERR_VERSION,
-		          "the servers of the cluster run a newer clusterd, whose state machine this one does not "
-		          "know: install it here");
+		          "the other servers use a newer state machine version than this node supports; upgrade "
+		          "clusterd on this node");
 	else if (is_apart(node))
 		error_set(problem, ERR_CONFLICT,
-		          "it is a cluster by itself, which others may join; it joins no other one itself, unless its "
-		          "data directory, "
-		          "with all that it has, is removed first");
+		          "this node is a single-node cluster: others can join it, but it cannot join another cluster "
+		          "unless its data directory is removed first, which deletes all its data");
 	else if (node->leader && ahead > WRONG_CLOCK_MS)
 		error_set(problem, ERR_CONFLICT,
-		          "the clock of this machine is %lld s ahead of those of most servers, by which the cluster "
-		          "goes: set it right",
+		          "this node's clock is %lld s ahead of the majority of servers, whose time the cluster uses; "
+		          "correct the clock",
 		          (long long)ahead / 1000);
 }
 
@@ -177,11 +175,11 @@ static void tell_held_up(const struct node *node, struct error *problem)
 		error_set(problem, ERR_BUSY, "%s", node->refusal);
 	else if (standstill_time(node) > 0)
 		error_set(problem, ERR_BUSY,
-		          "nothing has been applied for %lld s, though there is something: does a disk hang?",
+		          "log entries are pending but none was applied for %lld s; check for a hung disk",
 		          (long long)standstill_time(node) / 1000);
 	else if (members.deaf >= DEAF_PROBES)
 		error_set(problem, ERR_BUSY,
-		          "other members answer over TCP only: UDP has to reach the port of %s as well", node->address);
+		          "other members respond only over TCP; allow UDP traffic to %s as well", node->address);
 }
 
 const char *node_problem(const struct node *node, struct error *ret_problem)

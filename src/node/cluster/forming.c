@@ -160,8 +160,8 @@ void forming_turn(struct node *node, msec now)
 	}
 	if (present.count >= 2 * bootstrap->expect) {
 		error_set(&node->cluster->problem, ERR_CONFLICT,
-		          "%u servers that expect %u are there, and no cluster: they could begin two. Start all but %u of them with "
-		          "--join instead of --expect",
+		          "refusing to bootstrap: found %u servers with --expect %u, enough to form two clusters; keep "
+		          "--expect on %u of them and use only --join on the rest",
 		          present.count, bootstrap->expect, bootstrap->expect);
 		return;
 	}
@@ -240,8 +240,8 @@ static void take_refusal(struct node *node, uint64_t member, const Clusterd__Wir
 	if (message->cluster_id[0] == '\0')
 		return;
 	error_set(&node->cluster->problem, ERR_CONFLICT,
-	          "node %llu has pledged itself to begin cluster %s, this one cluster %s: remove the data directory of the one that is to "
-	          "give in, and start it again",
+	          "node %llu committed to bootstrapping cluster %s, but this node to cluster %s; remove the data "
+	          "directory of one of them and restart it",
 	          (unsigned long long)member, message->cluster_id, node->identity.pledged_id);
 }
 

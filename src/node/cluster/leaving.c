@@ -29,15 +29,15 @@ bool leaving_allowed(const struct node *node, struct error *error)
 	if (!voters.self || cluster_spares_one(node))
 		return true;
 	if (others == 0)
-		error_set(error, ERR_INVALID, "%s is the last voter: without it there would be no cluster", node->name);
+		error_set(error, ERR_INVALID, "%s is the last voter; the cluster cannot run without it", node->name);
 	else /* of one that has left it is soon heard that its vote is gone: then it may be asked again */
 		error_set(error, voters.left ? ERR_BUSY : ERR_CONFLICT,
-		          "without %s the cluster would have no quorum: %u of the %u other voters are alive, and %u are needed; "
-		          "start them again%s",
+		          "without %s the cluster would have no quorum: %u of the %u other voters are alive, and %u "
+		          "are needed; restart the failed voters%s",
 		          node->name, voters.live - 1, others, others / 2 + 1,
 		          voters.live > voters.count / 2
-		                  ? ", or remove first who will not come back (clusterctl member remove NAME)"
-		                  : ". If they are gone for good: docs/BACKUP.md, \"When most servers are lost\"");
+		                  ? ", or first remove those that will not return (clusterctl member remove NAME)"
+		                  : ". If they are permanently lost, see docs/operations/recovery.md");
 	return false;
 }
 

@@ -94,7 +94,7 @@ int node_tag(struct node *node, const char *tags, struct error *error)
 	int code = change_tags(node, node->tags, tags);
 	if (code != 0) {
 		change_tags(node, tags, node->tags);
-		return error_set(error, code, "a member cannot have the tags %s: they are too many or too long; it keeps %s", tags,
+		return error_set(error, code, "cannot set the tags %s: too many or too long; keeping %s", tags,
 		                 node->tags);
 	}
 	mem_free(node->tags);

@@ -12,7 +12,7 @@ int node_zone(const struct node *node, struct slice name, struct timetable_zone 
 		return 0;
 	}
 	if (node->host->clock.zone == NULL)
-		return error_set(error, ERR_NOT_FOUND, "there is no time zone but UTC here");
+		return error_set(error, ERR_NOT_FOUND, "this node supports only the time zone UTC");
 	return node->host->clock.zone(node->context, name, ret_zone, error);
 }
 

@@ -156,7 +156,7 @@ int plan_print(const struct node *node, const struct registration *registration,
 	json_quote(out, warnings);
 	buffer_append_char(out, '}');
 	if (code == 0 && count == 0)
-		return error_set(error, ERR_NOT_FOUND, "there is no job in what was given");
+		return error_set(error, ERR_NOT_FOUND, "the given files define no job");
 	return code;
 }
 

@@ -166,10 +166,14 @@ int task_order_check(const struct job_settings *settings, uint32_t tasks, struct
 	uint64_t own = UINT64_C(1) + settings->exec_count + settings->env_count + settings->file_count + settings->port_count +
 	               settings->check.exec_count + settings->program.at_count;
 	if (own > TASK_ORDER_ELEMENTS_MAX)
-		return error_set(error, ERR_LIMIT, "a task with %" PRIu64 " words, variables, files and ports: at most %u are possible",
+		return error_set(error, ERR_LIMIT,
+		                 "a task has %" PRIu64
+		                 " arguments, variables, files and ports in total; the limit is %u",
 		                 own, TASK_ORDER_ELEMENTS_MAX);
 	if (settings->group && tasks > TASK_ORDER_ELEMENTS_MAX - own)
-		return error_set(error, ERR_LIMIT, "a group of %u tasks: each is told where all are, which is possible for %u at most",
+		return error_set(error, ERR_LIMIT,
+		                 "a task group of %u tasks is too large: each task receives the addresses of all "
+		                 "others, which limits this group to %u",
 		                 tasks, (unsigned)(TASK_ORDER_ELEMENTS_MAX - own));
 	return 0;
 }

@@ -18,7 +18,7 @@ void log_facts_finish(struct log_facts *facts)
 
 static int wrong(int code, const struct wal_record *record, struct error *error)
 {
-	error_prefix(error, "entry %" PRIu64 " of the log", record->index);
+	error_prefix(error, "log entry %" PRIu64, record->index);
 	return code;
 }
 
@@ -28,7 +28,8 @@ static int add_run(struct log_facts *facts, const struct wal_record *record, str
 	if (record->term == last)
 		return 0;
 	if (record->term < last)
-		return wrong(error_set(error, ERR_CORRUPT, "its term %" PRIu64 " is below that of the one before, %" PRIu64,
+		return wrong(error_set(error, ERR_CORRUPT,
+		                       "term %" PRIu64 " is lower than the previous entry's term %" PRIu64,
 		                       record->term, last),
 		             record, error);
 	mem_grow(facts->runs, facts->run_capacity, facts->run_count + 1);
@@ -41,7 +42,7 @@ static int add_configuration(struct log_facts *facts, const struct wal_record *r
 	struct command command;
 	int code = command_decode(record->body, &facts->arena, &command, error);
 	if (code == 0 && command.kind != COMMAND_CONFIGURATION)
-		code = error_set(error, ERR_CORRUPT, "it holds two commands");
+		code = error_set(error, ERR_CORRUPT, "contains more than one command");
 	if (code != 0)
 		return wrong(code, record, error);
 	mem_grow(facts->configurations, facts->configuration_capacity, facts->configuration_count + 1);
@@ -59,7 +60,7 @@ int log_facts_add(struct log_facts *facts, const struct wal_record *record, stru
 	struct command_head head;
 	int code = command_peek(record->body, &head);
 	if (code != 0)
-		return wrong(error_set(error, code, "it cannot be decoded"), record, error);
+		return wrong(error_set(error, code, "cannot be decoded"), record, error);
 	code = add_run(facts, record, error);
 	if (code == 0 && head.configuration)
 		code = add_configuration(facts, record, error);

@@ -174,7 +174,7 @@ static void take_last_entry(struct node *node, const struct wal_record *records,
 	if (!node->leader)
 		return;
 	if (count == 0 || command_peek(records[0].body, &head) != 0) {
-		error_set(&error, ERR_CORRUPT, "the last entry of the log, %" PRIu64 ", cannot be read",
+		error_set(&error, ERR_CORRUPT, "cannot read the last entry of the Raft log (index %" PRIu64 ")",
 		          raft_last_index(node->raft));
 		node_fail(node, &error);
 		return;
@@ -461,8 +461,8 @@ static int open_raft(struct node *node, const struct node_config *config, struct
 	mem_free(configurations);
 	if (code != 0)
 		return error_set(error, ERR_CORRUPT,
-		                 "log (up to entry %" PRIu64 ") and catalog (up to %" PRIu64 ") contradict each other: remove the "
-		                 "data directory, and join the cluster anew",
+		                 "the Raft log (last entry %" PRIu64 ") and the catalog (applied entry %" PRIu64
+		                 ") are inconsistent; remove the data directory and join the cluster again",
 		                 config->last_index, applied);
 	tail_init(&node->replica->tail, raft.last_index + 1);
 	node->replica->given = raft.last_index;

@@ -87,8 +87,9 @@ void standing_told(struct node *node, uint64_t member)
 {
 	struct error error = {0};
 	error_set(&error, ERR_CONFLICT,
-	          "member %" PRIx64 " has heard of more from this node than is in its data directory: that is an old copy; remove "
-	          "it, and start the node again to join as a new one", member);
+	          "member %" PRIx64 " has seen newer state from this node than its data directory contains, so the "
+	                            "directory is an old copy; remove it and restart the node to join as a new member",
+	          member);
 	node_fail(node, &error);
 }
 

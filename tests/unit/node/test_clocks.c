@@ -149,7 +149,7 @@ static void status_says_that_the_clock_is_wrong(void **state)
 	request.status = &body;
 	fixture->wall_offset = 2 * HOUR;
 	node_fixture_ask(fixture, CLIENT, &request, SLICE(""));
-	assert_non_null(strstr(buffer_string(&fixture->answered.payload), "the clock of this machine is 7199 s ahead"));
+	assert_non_null(strstr(buffer_string(&fixture->answered.payload), "this node's clock is 7199 s ahead"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -104,7 +104,7 @@ static void sequence_that_cannot_be_kept_is_refused(void **state)
 {
 	struct world *world = *state;
 	ask_cancel(world, UINT64_MAX, 99);
-	assert_refused(world, ERR_INVALID, "a sequence number is below 9007199254740992, not 18446744073709551615");
+	assert_refused(world, ERR_INVALID, "sequence number must be less than 9007199254740992, not 18446744073709551615");
 	ask_cancel(world, (UINT64_C(1) << 53) - 1, 99);
 	assert_refused(world, ERR_NOT_FOUND, "there is no workflow with the id 99");
 	node_fixture_restart(&world->fixture, true);
@@ -243,7 +243,7 @@ static void sessions_have_a_limit_and_end_when_nobody_uses_them(void **state)
 	node_fixture_settle(fixture);
 	assert_int_equal(fixture->answered.code, 0);
 	ask_open(world, STRANGER);
-	assert_refused(world, ERR_BUSY, "there are 10000 sessions: those that nobody uses end some time later");
+	assert_refused(world, ERR_BUSY, "too many sessions (limit 10000); close unused sessions or wait for them to expire");
 	for (int i = 0; i < 30; i++)
 		node_fixture_pass(fixture, 5000);
 	ask_open(world, STRANGER);
@@ -278,7 +278,7 @@ static void answers_that_nobody_says_to_have_have_a_limit(void **state)
 	struct node_fixture *fixture = &world->fixture;
 	ask_cancels(world, NODE_ANSWERS_MAX - 1, 0);
 	ask_cancel(world, world->sequence, 99);
-	assert_refused(world, ERR_BUSY, "session 1 has 10000 answers that its client does not say it has (answered_below)");
+	assert_refused(world, ERR_BUSY, "session 1 has 10000 unacknowledged responses; the client must advance answered_below");
 	ask_cancel(world, world->sequence - 1, 99); /* known: told again */
 	assert_int_equal(fixture->answered.code, ERR_NOT_FOUND);
 	assert_true(node_ready(fixture->node));
@@ -363,10 +363,10 @@ static void request_of_nothing_is_refused_in_a_session_that_is_not_known_too(voi
 	request.session = 99;
 	request.sequence = 1;
 	node_fixture_ask(&world->fixture, CLIENT, &request, SLICE(""));
-	assert_refused(world, ERR_UNSUPPORTED, "this node does not know this request");
+	assert_refused(world, ERR_UNSUPPORTED, "unknown request type; this node may run an older version of clusterd");
 	request.session = world->session;
 	node_fixture_ask(&world->fixture, CLIENT, &request, SLICE(""));
-	assert_refused(world, ERR_UNSUPPORTED, "this node does not know this request");
+	assert_refused(world, ERR_UNSUPPORTED, "unknown request type; this node may run an older version of clusterd");
 }
 
 static void requests_of_a_connection_that_wait_have_a_limit(void **state)
@@ -383,7 +383,7 @@ static void requests_of_a_connection_that_wait_have_a_limit(void **state)
 		node_fixture_ask(fixture, STRANGER, &request, SLICE(""));
 	assert_int_equal(fixture->answered.count, before);
 	node_fixture_ask(fixture, STRANGER, &request, SLICE(""));
-	assert_refused(world, ERR_BUSY, "10000 requests of this connection wait for their answers");
+	assert_refused(world, ERR_BUSY, "too many pending requests on this connection (limit 10000)");
 	assert_int_equal(fixture->answered.count, before + 1);
 	ask_open(world, STRANGER); /* this one waits for nothing to happen */
 	node_fixture_settle(fixture);

@@ -332,7 +332,7 @@ static void leader_whose_disk_hangs_says_so_and_hands_over(void **state)
 	go_on_without_disk(world, 200);
 	assert_string_equal(status_state(node), "primary");
 	assert_false(node_ready(node));
-	assert_true(has_problem(world, "nothing has been applied for 5 s"));
+	assert_true(has_problem(world, "none was applied for 5 s"));
 	assert_true(world->bob.asked);
 	while (node_applied_index(node) < last_index(world))
 		go_on(world);
