@@ -22,7 +22,7 @@ done
 # A server that can open no file for a while leaves it out.
 files=$(prlimit --pid "${pid_of[c]}" --nofile --output SOFT --noheadings)
 prlimit --pid "${pid_of[c]}" --nofile=3:
-until_true "tables that cannot be read now are not compared" grep -q "tables are not compared this time" "$work/c.log"
+until_true "tables that cannot be read now are not compared" grep -q "skipping this replica consistency check" "$work/c.log"
 prlimit --pid "${pid_of[c]}" --nofile="$((files)):"
 until_true "they are the next time" compared_after c "$(number_of a compared_index)"
 

@@ -29,7 +29,7 @@ until_true "the others have a leader" agree b c
 of b kv put color blue >/dev/null || fail "nothing can be put"
 until_true "who knows the others is told by them" grep -q blue "$work/all"
 same "the emptied node has nothing" "$(of a kv get color 2>&1 | grep -c 'no key')" 1
-until_true "it says that it is alone" eval '[[ $(status_field a problem) == *"cluster by itself"* ]]'
+until_true "it says that it is alone" eval '[[ $(status_field a problem) == *"single-node cluster"* ]]'
 wait "$one"
 has "who knows no other is told in the end" "$(cat "$work/one")" "now belong to a different cluster"
 finish

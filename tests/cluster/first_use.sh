@@ -68,8 +68,8 @@ workflow Ask() -> Text { signal("answer", "k") }
 F
 ctl process register ask.flow >/dev/null || fail "a file is refused"
 id=$(ctl workflow start Ask)
-wrong "a signal's value that is not JSON" 1 'its value is not JSON, where text stands in "quotes"' workflow signal "$id" answer yes
-wrong "a key that is not" 1 'its key is not JSON' workflow signal "$id" answer '"yes"' --key k
+wrong "a signal's value that is not JSON" 1 'the value is not valid JSON (strings need "quotes")' workflow signal "$id" answer yes
+wrong "a key that is not" 1 'the key is not valid JSON' workflow signal "$id" answer '"yes"' --key k
 ctl workflow cancel "$id"
 wrong "a cancelled workflow is said to be so" 1 "workflow $id is cancelled" workflow wait "$id"
 has "once" "$(head -n 1 said)|" "cancelled|"
@@ -86,7 +86,7 @@ worker=$!
 same "a worker's command runs where it was typed" "$(ctl --timeout 20s workflow start Wait x --wait)" '"beside"'
 kill "$worker"
 wait "$worker" || fail "a worker does not stop as it should"
-wrong "a worker for a workflow is refused once" 1 "Wait is a workflow; a worker serves processes" worker run -p Wait -- cat
+wrong "a worker for a workflow is refused once" 1 "Wait is a workflow; a worker can serve only processes" worker run -p Wait -- cat
 same "and ends" "$(wc -l <said | tr -d ' ')" 2
 wrong "a worker whose program is not there" 1 "cannot find the program nodee" worker run -p Nobody -- nodee worker.js
 wrong "or cannot be run" 1 "cannot find the program ./beside.sh" worker run -p Nobody -- ./beside.sh
@@ -137,7 +137,7 @@ has "it is named" "$(cat said)" "unknown option --bad"
 printf '\xef\xbb\xbflog_level = "info"\r\nexec_slots = 3\r\n' >node.conf
 start_node --config node.conf
 kill -HUP "$node"
-until_true "who reloads is told what that does" grep -q "node.conf was read again for log_level" node.log
+until_true "who reloads is told what that does" grep -q "reloaded log_level and tag from .*node.conf" node.log
 echo 'log_level = "loud"' >node.conf
 kill -HUP "$node"
 until_true "a mistake in the file is told with its place" grep -q "node.conf:1:13: error: log-level must be debug" node.log

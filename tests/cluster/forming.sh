@@ -64,7 +64,7 @@ if timeout 10 "$CLUSTERD" --data-dir "$work/e" --listen 127.0.0.1:0 --name a --s
 	--join "$(address_of b)" >"$work/e.log" 2>&1; then
 	fail "a second node of the same name went on"
 fi
-has "a second node of the same name is told so" "$(cat "$work/e.log")" "a member with the name a"
+has "a second node of the same name is told so" "$(cat "$work/e.log")" "already has a member named a"
 
 # Without a quorum nobody leads, and that is said.
 kill_member b

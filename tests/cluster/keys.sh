@@ -35,7 +35,7 @@ next=$(ctl kv put a x --if-version "$version") || fail "a condition that holds i
 ctl kv delete a --if-version "$next" >/dev/null || fail "a delete whose condition holds is refused"
 has "a value that is too large" "$(head -c 1100000 /dev/zero | ctl kv put large 2>&1)" "value_max"
 has "a key that is too long" "$(ctl kv put "$(head -c 1025 /dev/zero | tr '\0' k)" x 2>&1)" "1024"
-has "a key that is empty" "$(ctl kv put '' x 2>&1)" "not empty"
+has "a key that is empty" "$(ctl kv put '' x 2>&1)" "must not be empty"
 
 for i in $(seq 1 25); do echo "p/$i"; done | xargs -P 4 -I{} "$CLUSTERCTL" --data-dir "$data" kv put {} v >/dev/null
 same "all keys of a prefix" "$(keys_below p/)" 25
@@ -141,7 +141,7 @@ kill -CONT "$node"
 ctl lease revoke "$lease" || fail "a lease ends though its time is not over"
 wait "$keeper"
 same "who keeps it alive goes on until it has ended" "$? $(cat "$work/said")" \
-	"1 clusterctl: there is no lease $lease: it was never granted, or has ended"
+	"1 clusterctl: there is no lease $lease: it expired, was revoked or was never granted"
 lease=$(ctl lease grant --ttl 1h)
 for i in $(seq 1 30); do ctl kv put "leased/$i" 1 --lease "$lease" >/dev/null; done
 ctl lease revoke "$lease"

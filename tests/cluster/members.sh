@@ -11,13 +11,13 @@ says() { problem_of "$1" | grep -q "$2"; }
 # One by itself.
 start alone
 said=$(of alone leader transfer 2>&1) && fail "somebody else leads where there is nobody"
-has "who is alone leads" "$said" "nobody but alone can lead"
+has "who is alone leads" "$said" "no voter other than alone can become the leader"
 
 # What it was told first does not change by what it is told later: it says so.
 start lonely
 stop_member lonely
 restart lonely --join "$(address_of alone)"
-until_true "who is a cluster by itself and is to join another says so" says lonely "a cluster by itself"
+until_true "who is a cluster by itself and is to join another says so" says lonely "a single-node cluster"
 same "whom others talk to is well" "$(problem_of alone)" '"problem":""'
 kill_member lonely
 
@@ -25,16 +25,16 @@ kill_member lonely
 start two --expect 2
 start three --expect 3 --join "$(address_of two)"
 until_true "both are there" all_see 2 alive two three
-until_true "and each is said to be alone" says two "2 servers that expect 2 have found one another; 1 have"
+until_true "and each is said to be alone" says two "need 2 servers with --expect 2, found 1"
 kill_member two
 kill_member three
 
 # A node that waits says what for, also to who waits for it.
 start a --expect 3
-until_true "a node that waits for others says so" says a "3 servers that expect 3 have found one another; 1 have"
+until_true "a node that waits for others says so" says a "need 3 servers with --expect 3, found 1"
 waited=$(timeout=500ms of a status --wait 2>&1)
 same "it is not ready in time" $? 4
-has "and says why" "$waited" "3 servers that expect 3"
+has "and says why" "$waited" "3 servers with --expect 3"
 start b --expect 3 --join "$(address_of a)"
 
 # The leader's disk is full: one leads that has room. (Not where nothing may be mounted.)
@@ -82,7 +82,7 @@ start d --join "$(address_of a)"
 is_learner() { of a member list -o json | tr '}' '\n' | grep '"name":"d"' | grep -q '"seat":"learner"'; }
 until_true "a fourth server has no vote" is_learner
 said=$(of a member promote d 2>&1) && fail "there are more voters than there are to be"
-has "who would have a vote too many is told of the setting" "$said" "setting voters"
+has "who would have a vote too many is told of the setting" "$said" "setting set voters"
 until_true "all four know who leads" agree a b c d
 other=$(others_of "$leader" | cut -d " " -f 1)
 seat_of() { of a member list -o json | tr '}' '\n' | grep '"state":"alive"' | grep "\"name\":\"$1\"" | grep -o '"seat":"[a-z]*"'; }

@@ -65,7 +65,7 @@ same "and counts once" "$(sql "SELECT count(*) FROM pi_history WHERE instance = 
 id=$(ctl workflow start Slow 1)
 until_true "a call runs" running running
 attempt=$(sql "SELECT attempt FROM pi_call WHERE instance = $id")
-has "a worker answers for another's call" "$("$MISCHIEF" "$socket" worker foreign "$id" 1 "$attempt")" "runs elsewhere"
+has "a worker answers for another's call" "$("$MISCHIEF" "$socket" worker foreign "$id" 1 "$attempt")" "is not assigned to this worker"
 same "which goes on" "$(ctl workflow wait "$id")" '"slow"'
 id=$(ctl workflow start Waits 1)
 "$MISCHIEF" "$socket" worker type >/dev/null &

@@ -70,7 +70,7 @@ refused() { # WHAT EXPECTED NAME DIRECTORY
 }
 launch_in() (launch "$@")
 refused "a node with the id of another" "a data directory was copied" b copy
-refused "a node with the name of another" "a member with the name b already" b another
+refused "a node with the name of another" "already has a member named b" b another
 until_true "which nobody notices" all_see 3 alive a b c
 
 # Leaving is heard of, with id and address; dying is noticed, once.

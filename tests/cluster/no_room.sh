@@ -12,7 +12,7 @@ trap 'touch "$work/enough"; while umount -l "$data" 2>/dev/null; do :; done; cle
 
 head -c 900000 /dev/urandom >"$work/value"
 take_all() { cat /dev/zero >>"$data/filler" 2>/dev/null; }
-waits() { grep -q "is started again when there is room" "$work/node.log"; }
+waits() { grep -q "will restart when disk space is available" "$work/node.log"; }
 # Who has seen that the disk is full takes no puts any more, but a setting.
 write_until_it_fails() {
 	kill -0 "$node" 2>/dev/null || fail "the daemon has ended"

@@ -126,10 +126,10 @@ kill_member f
 timeout=8s of b allocation logs "$alloc" --tail 1 >/dev/null 2>"$work/said"
 code=$?
 [ $code = 1 ] || [ $code = 4 ] || fail "output of a node that died: exit code $code"
-has "a node that died is said not to be reached" "$(cat "$work/said")" "the node that has it"
+has "a node that died is said not to be reached" "$(cat "$work/said")" "the target node"
 dead() { of b allocation logs "$alloc" --tail 1 >/dev/null 2>"$work/said"; [ $? = 1 ]; }
 until_true "one that is known to be dead is named at once" dead
-has "by its name" "$(cat "$work/said")" "f, is dead"
+has "by its name" "$(cat "$work/said")" "f has failed"
 of a job stop "$id" >/dev/null
 for pid in "$work"/f/allocations/*/work; do
 	for task in /proc/[0-9]*; do

@@ -144,7 +144,7 @@ same "all that was written is there" "$(for name in a b c; do got b lossy/$name;
 
 # No datagram comes through, as where the port is open for TCP only.
 for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done
-says_why() { of "$1" status -o json | grep -q "UDP has to reach the port"; }
+says_why() { of "$1" status -o json | grep -q "allow UDP traffic to"; }
 for name in a b c; do until_true "$name says that UDP is missing" says_why $name; done
 settled=$(elections_of a)
 same "and work is done all the same, once" "$(timeout=120s of a run "$here/../../examples/countdown/countdown.flow" 3)" '"lift-off"'

@@ -33,7 +33,7 @@ echo 'nane = "x"' >"$work/etc/clusterd.conf"
 has "a setting that does not exist" "$(refusal --config "$work/etc/clusterd.conf")" "clusterd.conf:1:1"
 has "an option that does not exist" "$(refusal --nane x)" "--nane"
 has "an address that is none" "$(refusal --listen 127.nowhere)" "nowhere"
-has "more tags than others could be told of" "$(refusal $(printf -- '--tag t%s=1 ' {1..30}))" "tags, of 900 bytes"
+has "more tags than others could be told of" "$(refusal $(printf -- '--tag t%s=1 ' {1..30}))" "tags of 900 bytes"
 has "an address that others reach" "$(refusal --listen 0.0.0.0:0)" "loopback"
 
 # A graceful stop waits for what runs, and leaves nothing outstanding.

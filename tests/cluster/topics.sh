@@ -60,7 +60,7 @@ counts_are "1 1 1" || fail "somebody else's is gone"
 
 # Waiting (checks 13, 15).
 began=$SECONDS
-refused "who waits does so for its time" "in time" "$client" subscribe "$(nodes_from c)" 60000 later '' wait 1500
+refused "who waits does so for its time" "timed out waiting for topic" "$client" subscribe "$(nodes_from c)" 60000 later '' wait 1500
 [ $((SECONDS - began)) -le 20 ] || fail "the wait has lasted $((SECONDS - began)) s"
 "$client" subscribe "$(nodes_from "$leader")" 2000 later '' wait 60000 >"$work/waits" &
 waits=$!
@@ -84,7 +84,7 @@ publish part2 a 60000 parts stream S 10.0.0.1:7102 4 2
 publish part0 b 60000 parts stream S 10.0.0.1:7100 4 0
 refused "a part is published once" "already exists" "$client" publish "$(nodes_from a)" 60000 parts stream S 10.0.0.2:1 4 2
 has "a topic has its parts" "$(ask c topic lookup parts)" 10.0.0.1:7100
-refused "a part that nobody publishes is not found" "nobody publishes" ask a topic lookup parts.1
+refused "a part that nobody publishes is not found" "has no publisher" ask a topic lookup parts.1
 publish keeper1 a 60000 kept keeper S 10.0.0.1:7201
 publish keeper2 b 60000 kept keeper S 10.0.0.1:7202
 one=$(ask a topic lookup kept -o json) two=$(ask a topic lookup kept -o json)
