@@ -106,8 +106,7 @@ static void tell_outside(const struct node *node, struct error *problem)
 		          "and restart them",
 		          missing);
 	else if (bootstrap->expect > 0)
-		error_set(problem, ERR_BUSY,
-		          "waiting to bootstrap: need %u servers with --expect %u, found %u%s",
+		error_set(problem, ERR_BUSY, "waiting to bootstrap: need %u servers with --expect %u, found %u%s",
 		          bootstrap->expect, bootstrap->expect, bootstrap->forming_seen,
 		          members.live > bootstrap->forming_seen && bootstrap->forming_seen > 0
 		                  ? ", and other nodes without the same --expect"
@@ -178,8 +177,8 @@ static void tell_held_up(const struct node *node, struct error *problem)
 		          "log entries are pending but none was applied for %lld s; check for a hung disk",
 		          (long long)standstill_time(node) / 1000);
 	else if (members.deaf >= DEAF_PROBES)
-		error_set(problem, ERR_BUSY,
-		          "other members respond only over TCP; allow UDP traffic to %s as well", node->address);
+		error_set(problem, ERR_BUSY, "other members respond only over TCP; allow UDP traffic to %s as well",
+		          node->address);
 }
 
 const char *node_problem(const struct node *node, struct error *ret_problem)
