@@ -1,5 +1,5 @@
 /* When a batch of the log is better written and synced on the loop's thread: a small one, while syncs are short. Two changes of threads
- * cost more than such a sync (docs/PERFORMANCE.md). Larger ones come when there is much to do beside them. */
+ * cost more than such a sync (docs/internals/storage.md). Larger ones come when there is much to do beside them. */
 #ifndef CLUSTERD_DAEMON_STORAGE_SHORT_SYNCS_H
 #define CLUSTERD_DAEMON_STORAGE_SHORT_SYNCS_H
 
