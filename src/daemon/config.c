@@ -519,8 +519,10 @@ static int check_secret(const struct config *config, struct error *error)
 		                 "the cluster secret; set secret-file",
 		                 config->listen);
 	if (config->advertise != NULL && !is_loopback(config->advertise))
-		return error_set(error, ERR_INVALID, "advertise is \"%s\": a non-loopback address requires the cluster secret; set secret-file",
-		                 config->advertise);
+		return error_set(
+			error, ERR_INVALID,
+			"advertise is \"%s\": a non-loopback address requires the cluster secret; set secret-file",
+			config->advertise);
 	for (size_t i = 0; i < config->join_count; i++) {
 		if (!discovery_is_local(config->join[i]))
 			return error_set(error, ERR_INVALID,

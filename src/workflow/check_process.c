@@ -273,8 +273,10 @@ static void warn_of_idle(const struct setting_context *context)
 	if (settings->pool_count > 0 && settings->stdout_form != STDOUT_JSON)
 		warn(context, "stdout", "children of a `pool` answer each call with a line of JSON");
 	for (size_t i = 0; settings->pool_count == 0 && i < sizeof names / sizeof names[0]; i++)
-		warn(context, names[i], WORDING(context->checker->version, "without `exec` or `pool` a connected worker serves it, where and as that was started",
-		        "without `exec` or `pool`, a connected worker runs the process in its own environment"));
+		warn(context, names[i],
+		     WORDING(context->checker->version,
+		             "without `exec` or `pool` a connected worker serves it, where and as that was started",
+		             "without `exec` or `pool`, a connected worker runs the process in its own environment"));
 }
 
 /* A child's working directory has what `files` sends, and nothing else. */
@@ -294,11 +296,13 @@ static void warn_of_missing(const struct setting_context *context, const struct 
 			return;
 	struct diagnostics *diagnostics = context->checker->diagnostics;
 	diagnostics_hint(diagnostics,
-	                 diagnostics_warning(diagnostics, setting->value->items[0]->span, WORDING(context->checker->version, "`%.*s` will not be there",
-	                         "`%.*s` will not be in the working directory"),
+	                 diagnostics_warning(diagnostics, setting->value->items[0]->span,
+	                                     WORDING(context->checker->version, "`%.*s` will not be there",
+	                                             "`%.*s` will not be in the working directory"),
 	                                     SLICE_ARGS(words[0].literal)),
 	                 WORDING(context->checker->version, "it is sent along by files = [\"%.*s\"]",
-	                         "include it with files = [\"%.*s\"]"), SLICE_ARGS(path));
+	                         "include it with files = [\"%.*s\"]"),
+	                 SLICE_ARGS(path));
 }
 
 static void give_warnings(const struct setting_context *context)

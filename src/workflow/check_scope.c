@@ -54,8 +54,9 @@ void check_unused(struct checker *checker, bool give)
 			checker->diagnostics, variable->span, WORDING(checker->version, "`%.*s` is used nowhere",
 			        "`%.*s` is never used"), SLICE_ARGS(variable->name));
 		if (!variable->param)
-			diagnostics_hint(checker->diagnostics, diagnostic, WORDING(checker->version, "`_` in its place says that this is meant",
-			        "write `_` instead if this is intended"));
+			diagnostics_hint(checker->diagnostics, diagnostic,
+			                 WORDING(checker->version, "`_` in its place says that this is meant",
+			                         "write `_` instead if this is intended"));
 	}
 	checker->unused_count = 0;
 }

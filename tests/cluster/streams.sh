@@ -247,7 +247,7 @@ wait "$more" 2>/dev/null
 code=$?
 kill -CONT "${pid_of[@]}"
 same "without a node that answers it ends all the same" $code 143
-has "and says what is left" "$(cat "$work/again.log")" '"more" may stay published'
+has "and says what is left" "$(cat "$work/again.log")" '"more"; it may stay published'
 exec 4>&-
 
 # --- a collection (24)

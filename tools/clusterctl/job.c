@@ -428,7 +428,10 @@ static int await_drained(struct context *context, const char *name)
 	interrupt_say("clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n", name);
 	while ((state = drain_state(context, name, &code)) == 0) {
 		if (context->timeout_given && waited >= context->timeout) {
-			fprintf(stderr, "clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n", name);
+			fprintf(stderr,
+			        "clusterctl: %s is still draining; the drain continues in the background\nSee: "
+			        "clusterctl node status\n",
+			        name);
 			return EXIT_TIME;
 		}
 		usleep(LOOK_AGAIN_US);

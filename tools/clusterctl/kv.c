@@ -52,7 +52,8 @@ static bool read_condition(const char *version, const char *absent, bool may_be_
 		return false;
 	if (*ret_version != 0)
 		return true;
-	fprintf(stderr, "clusterctl: versions start at 1%s\n", may_be_absent ? "; use --if-absent to require that the key does not exist" : "");
+	fprintf(stderr, "clusterctl: versions start at 1%s\n",
+	        may_be_absent ? "; use --if-absent to require that the key does not exist" : "");
 	return false;
 }
 

@@ -112,7 +112,9 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 	*options = (struct submit_options){.group = flags[FLAG_GROUP]};
 	options->name = flags[FLAG_NAME] != NULL ? mem_string(flags[FLAG_NAME]) : name_of(arguments->values[0]);
 	if (!is_job_name(options->name)) {
-		fprintf(stderr, "clusterctl: --name must start with a letter, contain only letters, digits and _, and not be a keyword; got \"%s\"\n",
+		fprintf(stderr,
+		        "clusterctl: --name must start with a letter, contain only letters, digits and _, and not be a "
+		        "keyword; got \"%s\"\n",
 		        options->name);
 		return false;
 	}

@@ -191,6 +191,7 @@ int scheduler_check(struct scheduler *scheduler, const struct job_settings *sett
 	if (tasks <= suit)
 		return 0;
 	return error_set(error, ERR_CONFLICT,
-	                 "%u tasks need a different node each, but only %u of the %u nodes of this cluster match; reduce the count or add nodes",
+	                 "%u tasks need a different node each, but only %u of the %u nodes of this cluster match; "
+	                 "reduce the count or add nodes",
 	                 tasks, suit, scheduler->known_nodes);
 }

@@ -278,9 +278,11 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 		                           "job %.*s is of type %s: only a batch or periodic job can be dispatched",
 		                           SLICE_ARGS(name), job_type_name(definition->job->type));
 	else if (is_periodic && (periodic == NULL || job_kind(periodic) != JOB_PERIODIC))
-		*ret_answer = answer_error(ERR_CONFLICT, WORDING(machine->version, "the periodic job %.*s has not been begun: `clusterctl job run` does",
-		        "the periodic job %.*s is not active; start it with `clusterctl job run`"),
-		                           SLICE_ARGS(name));
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			WORDING(machine->version, "the periodic job %.*s has not been begun: `clusterctl job run` does",
+		                "the periodic job %.*s is not active; start it with `clusterctl job run`"),
+			SLICE_ARGS(name));
 	else if (definition_accept_args(definition, command->dispatch_job.args, &args, &refused) != 0)
 		*ret_answer = answer_error(ERR_TYPE, "job %.*s: %s", SLICE_ARGS(name), refused.text);
 	else {

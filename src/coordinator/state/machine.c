@@ -210,7 +210,9 @@ static int check_usable(const struct machine *machine, struct error *error)
 	uint64_t differs = 0;
 	if (machine->version > MACHINE_VERSION)
 		return error_set(error, ERR_VERSION,
-		                 "the catalog is of version %" PRIu64 " of the state machine, but this clusterd supports only versions up to %d; run a newer clusterd",
+		                 "the catalog is of version %" PRIu64
+		                 " of the state machine, but this clusterd supports only versions up to %d; run a "
+		                 "newer clusterd",
 		                 machine->version, MACHINE_VERSION);
 	int code = catalog_meta_number(machine->catalog, META_DIFFERS, &differs);
 	if (code != 0)
@@ -346,7 +348,10 @@ int machine_begin(struct machine *machine, struct error *error)
 		return error_set(error, code, "the catalog cannot begin a transaction: %s", catalog_error(machine->catalog));
 	if (catalog_foreign_write(machine->catalog))
 		return error_set(error, ERR_CONFLICT,
-		                 "another program has written to the catalog or truncated its SQLite WAL while the node was running, so it may no longer match the Raft log. If rows were changed, do not restart with them: in a cluster, remove this data directory and join again; on a single node, restore a snapshot");
+		                 "another program has written to the catalog or truncated its SQLite WAL while the "
+		                 "node was running, so it may no longer match the Raft log. If rows were changed, do "
+		                 "not restart with them: in a cluster, remove this data directory and join again; on a "
+		                 "single node, restore a snapshot");
 	machine->open = true;
 	return 0;
 }

@@ -118,12 +118,15 @@ bool session_admit(struct machine *machine, const struct command *command, struc
 		return false;
 	}
 	if (command->sequence < session->answered_below) {
-		session_answer(machine, NULL, command,
-		               answer_error(ERR_EXPIRED,
-		                            WORDING(machine->version, "request %" PRIu64 " of session %" PRIu64
-		                            " is below those the client said it has the answers of (%" PRIu64 ")",
-		                                    "request %" PRIu64 " of session %" PRIu64 " was already acknowledged (answered_below is %" PRIu64 ")"),
-		                            command->sequence, session->id, session->answered_below));
+		session_answer(
+			machine, NULL, command,
+			answer_error(ERR_EXPIRED,
+		                     WORDING(machine->version,
+		                             "request %" PRIu64 " of session %" PRIu64
+		                             " is below those the client said it has the answers of (%" PRIu64 ")",
+		                             "request %" PRIu64 " of session %" PRIu64
+		                             " was already acknowledged (answered_below is %" PRIu64 ")"),
+		                     command->sequence, session->id, session->answered_below));
 		return false;
 	}
 	session_forget_below(machine, session, command->answered_below);

@@ -439,7 +439,8 @@ static void settings_that_do_nothing_are_told(void **state)
 	                 "1:27: warning: `env` does nothing here\n"
 	                 "  hint: without `exec` or `pool`, a connected worker runs the process in its own environment\n");
 	assert_diagnosed("process P(x: X) -> Text { exec = [\"./sub/b.sh\"]  files = [\"sub/a.sh\"] }",
-	                 "1:35: warning: `./sub/b.sh` will not be in the working directory\n  hint: include it with files = [\"sub/b.sh\"]\n");
+	                 "1:35: warning: `./sub/b.sh` will not be in the working directory\n  hint: include it with "
+	                 "files = [\"sub/b.sh\"]\n");
 	assert_diagnosed("process P(x: X) -> Text { exec = [\"./sub/a.sh\"]  files = [\"sub/a.sh\"]  env = {a: \"b\"}  stdout = text } "
 	                 "process Q = P { exec = [\"sub/a.sh\"] } process R = P { exec = [\"/sub/b.sh\"] } "
 	                 "process S = P { pool = [\"b.sh\"] } process T(x: X) -> Text { exec = [x] }",

@@ -319,8 +319,8 @@ static void values_are_checked(void **state)
 		{"on = \"!\"", "a tag is written \"gpu\" or \"zone=b\", or \"!gpu\" for nodes that do not have it\n"},
 		{"datacenter = \"\"", "`datacenter` takes the name of a datacenter, in quotes\n"},
 		{"priority = 101", "`priority` takes an integer from 1 to 100\n"},
-		{"cpu = \"1\"",
-	         "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n  hint: for half a CPU: cpu = 0.5\n"},
+		{"cpu = \"1\"", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n  hint: for "
+	                        "half a CPU: cpu = 0.5\n"},
 		{"cpu = 0.0005", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
 		{"cpu = 1001", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
 		{"cpu = -1", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
@@ -328,10 +328,10 @@ static void values_are_checked(void **state)
 	         "`memory` takes bytes, up to \"1024TiB\": a number, or one with B, KiB, MiB, GiB or TiB in "
 	         "quotes\n  hint: \"256MiB\", \"1.5GiB\"\n"},
 		{"processes = 1000001", "`processes` takes an integer from 0 to 1000000\n"},
-		{"disk = 256",
-	         "`disk` takes at least a MiB, or 0 for the node's default\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
-		{"memory = 256",
-	         "`memory` takes at least a MiB, or 0 for no limit\n  hint: a plain number means bytes; did you mean \"256MiB\"?\n"},
+		{"disk = 256", "`disk` takes at least a MiB, or 0 for the node's default\n  hint: a plain number means "
+	                       "bytes; did you mean \"256MiB\"?\n"},
+		{"memory = 256", "`memory` takes at least a MiB, or 0 for no limit\n  hint: a plain number means "
+	                         "bytes; did you mean \"256MiB\"?\n"},
 		{"ports = \"http\"", "`ports` takes names in a list for free ports, [\"http\"], or with their numbers"},
 		{"ports = [http]", "`ports` takes names of ports, in quotes\n  hint: in quotes: \"http\"\n"},
 		{"ports = [\"Http\"]", "a port name consists of lowercase letters, digits and _, at most 64\n"},
@@ -352,7 +352,8 @@ static void values_are_checked(void **state)
 		{"group = yes", "`group` takes restart or stop\n"},
 		{"workers = 0", "`workers` takes an integer from 1 to 4096\n"},
 		{"wrkers = 2", "there is no setting `wrkers`\n  hint: did you mean `workers`?\n"},
-		{"stdout = json", "there is no setting `stdout`\n  hint: this setting applies to processes, not to jobs\n"},
+		{"stdout = json",
+	         "there is no setting `stdout`\n  hint: this setting applies to processes, not to jobs\n"},
 		{"cpu = 1 cpu = 2", "1:30: error: `cpu` is set twice\n  note 1:22: first set here\n"},
 	};
 	ASSERT_REFUSED(rows);
