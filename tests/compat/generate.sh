@@ -1,0 +1,90 @@
+#!/bin/bash
+# Writes the files in released/ from a build of the released commit: the lists of its interfaces, and a data directory and a
+# backup with work in progress. Run it only to add to the fixtures, and never with a newer build.
+#   generate.sh RELEASED_SOURCE RELEASED_BUILD
+# The longest possible retention is ten years; after that the node deletes the finished workflows, and this must be run again.
+source_dir=$(realpath "$1") build=$(realpath "$2")
+CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
+. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/compat_lib.sh"
+set -eo pipefail
+trap 'set +e; cleanup' EXIT
+cd "$compat"
+out=$work/fixture
+mkdir "$out"
+
+# --- interfaces
+
+# Prints the options of a help text, with "=" after those that take a value.
+options() { sed -nE 's/^  (-[a-z], )?(--[a-z-]+)( [^ ])?.*/\1\2\3/p' | sed -E 's/^(-.), (--[a-z-]+)(.*)/\1\3\n\2\3/' | sed 's/ .$/=/'; }
+{
+	"$CLUSTERCTL" --help | options | sed 's/^/status /'
+	"$CLUSTERCTL" --help | sed -nE '/^Commands:/,/^$/s/^  ([a-z]+( [a-z-]+)?)( .*)?$/\1/p' | while read -ra words; do
+		echo "${words[*]}"
+		"$CLUSTERCTL" "${words[@]}" --help | options | sed "s/^/${words[*]} /"
+	done
+} >"$released/clusterctl.txt"
+"$CLUSTERD" --help | options | grep '=$' >"$released/clusterd.txt"
+list_symbols "$build/src/client/libclusterd.so" >"$released/symbols.txt"
+cc -E -P -I"$source_dir/src/client" "$source_dir/src/client/clusterd_streams.h" | perl list_declarations.pl >"$work/declarations.c"
+cc -I"$source_dir/src/client" '-DMEMBER_SIZE(type, member)=sizeof(((type *)0)->member)' "$work/declarations.c" -o "$work/declarations"
+"$work/declarations" >"$released/declarations.inc"
+start_node
+list_columns >"$released/columns.txt"
+list_status_keys >"$released/status_keys.txt"
+stop_node
+sqlite3 -readonly "$data/catalog.db" ".backup $out/empty_catalog.db"
+
+# --- stored data
+
+start() { ctl workflow start --key "$@"; } # KEY WORKFLOW [ARGUMENT...]
+start_node --exec-slots 16
+ctl setting set retention 3650d
+ctl process register fixture.flow
+start completed Completed 5 --wait
+start failed Failed --wait && fail "the workflow Failed completed"
+ctl workflow cancel "$(start cancelled Signalled)"
+ctl job wait "$(ctl job dispatch finished)"
+ctl job wait "$(ctl job dispatch failing)" && fail "the job failing completed"
+
+ctl kv put text 'grüße "quoted"'
+printf '\0\1\377' | ctl kv put binary
+ctl kv put deleted 1
+ctl kv delete deleted
+ctl kv put long-lease 1 --lease "$(ctl lease grant --ttl 1d --owner fixture)"
+
+start calling Calling 2
+start each Each '[1, 2, 3, 4, 5, 6]'
+start recursive Recursive 5
+start job JobBacked 7
+start worker Worker 4
+ctl workflow signal "$(start signalled Signalled)" first '"one"'
+ctl workflow signal "$(start queued Signalled)" second '"early"'
+start long-sleep Sleeping 1 $((36500 * 86400000))
+ctl job dispatch batch
+for job in service yearly; do
+	grep "^job $job " fixture.flow >"$work/$job.flow"
+	(cd "$work" && ctl job run "$job.flow")
+done
+"$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- compat-gate --serve &
+patience=60
+until_true "the tasks run" sql_is 4 "SELECT count(*) FROM allocation WHERE state = 'running'"
+until_true "the calls are in progress" sql_is 'Held 4,Held 3,Held 4,Step 2,Triple 7,Remote 4' \
+	"SELECT group_concat(process || ' ' || (args ->> 'n')) FROM pi_call WHERE kind = 'process' AND state = 'running'"
+cc -I"$source_dir/src/client" refusals.c -o "$work/refusals" -L"$build/src/client" -lclusterd
+LD_LIBRARY_PATH=$build/src/client "$work/refusals" "$data/clusterd.sock"
+start sleep Sleeping 8 20000
+lease=$(ctl lease grant --ttl 3s)
+ctl kv put short-lease 1 --lease "$lease"
+ctl snapshot save "$out/backup.db"
+
+# A copy of the files of a paused node is what a power failure would leave.
+kill -STOP "$node"
+tar -C "$work" -c --exclude={token,lock,endpoint,clusterd.sock,control} data | tar -C "$out" -x
+kill_node || true
+cp -a "$out/data" "$work/copy"
+"$CLUSTERD" --data-dir "$work/copy" --salvage "$work/salvaged.db"
+released_rows "$work/salvaged.db" >"$out/data.rows"
+grep -q "^'kv','short-lease'" "$out/data.rows" || fail "the short lease expired too early; run this again"
+grep -rlaF -e "$work" -e "$source_dir" -e "$(realpath "$compat")" "$out" && fail "the files above contain a local path"
+tar -C "$out" -c --sort=name --owner=0 --group=0 --numeric-owner . | xz -9 >"$released/stored.tar.xz"

@@ -1,0 +1,93 @@
+#!/bin/bash
+# A data directory and a backup that the first release wrote (see generate.sh) open with all their rows, and the work that was
+# in progress in them finishes correctly.
+#   stored_data.sh CLUSTERD CLUSTERCTL
+CLUSTERD=$1 CLUSTERCTL=$2
+. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/compat_lib.sh"
+tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
+open_gate
+touch "$work/repaired"
+patience=60
+
+# --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.
+check_salvage() { # WHAT
+	"$CLUSTERD" --data-dir "$work/copy" --salvage "$work/salvaged.db" >"$work/node.log" 2>&1 || fail "$1: cannot salvage"
+	released_rows "$work/salvaged.db" >"$work/rows"
+	same_rows "$1" "$work/data.rows" "$work/rows"
+	rm -r "$work/copy" "$work"/salvaged.db*
+}
+cp -a "$data" "$work/copy"
+check_salvage "the data directory has the rows that the release had"
+cp -a "$data" "$work/copy"
+rm "$work"/copy/catalog.db*
+cp "$work/empty_catalog.db" "$work/copy/catalog.db"
+check_salvage "replaying the whole log writes the rows that the release wrote"
+
+# The rows that nothing changes any more: definitions, history, finished calls and jobs, and keys without a short lease.
+final_rows() {
+	grep -aE -e "^'(setting|unit|file|process|pi_history|kv_change)'," -e "^'kv','(text|binary|long-lease)'" \
+		-e "^'pi_call',[0-9]+,[0-9]+,'[A-Za-z]+','done'" -e "^'pi_instance',[0-9]+,'(completed|failed|cancelled)'" \
+		-e "^'job',[0-9]+,[^,]*,'(finished|failing)'" "$1"
+}
+id_of() { sql "SELECT id FROM pi_instance WHERE key = '$1'"; }
+result_is() { same "the workflow '$1' finishes" "$(ctl workflow wait "$(id_of "$1")")" "$2"; }
+
+check_work_finishes() { # ROWS_BEFORE
+	local worker
+	start_node
+	"$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- \
+		sed -u 's/^{"call":\([^,]*\),.*"n":\([0-9]*\).*/{"call":\1,"output":\2\2}/' 2>>"$work/node.log" &
+	worker=$!
+	ctl workflow signal "$(id_of signalled)" second '"two"' >/dev/null
+	ctl workflow signal "$(id_of queued)" first '"late"' >/dev/null
+	result_is calling 8
+	result_is each '[2,4,6,8,10,12]'
+	result_is recursive '"done"'
+	result_is job 42
+	result_is worker 88
+	result_is signalled '["one","two"]'
+	result_is queued '["late","early"]'
+	result_is sleep 16
+	kill "$worker"
+	wait "$worker"
+	same "the long sleep continues" "$(sql "SELECT state FROM pi_instance JOIN timer ON instance = id WHERE key = 'long-sleep'")" running
+	same "no result was recorded twice" \
+		"$(sql "SELECT count(*) - count(DISTINCT instance || '/' || ref) FROM pi_history WHERE kind = 'return'")" 0
+	same "an idempotency key still names its workflow" "$(ctl workflow start Completed 5 --key completed)" 1
+
+	until_true "the batch job completes" sql_is 'completed|2' "SELECT state, completed FROM job WHERE name = 'batch'"
+	until_true "the service runs again" sql_is 1 "SELECT count(*) FROM allocation a JOIN job ON job.id = a.job
+		WHERE name = 'service' AND a.state = 'running' AND a.attempt > 1"
+	until_true "the periodic job is scheduled" sql_is 1 "SELECT next_ms > 1000 * unixepoch() FROM job WHERE type = 'periodic'"
+
+	same "a text value is intact" "$(ctl kv get text)" 'grüße "quoted"'
+	same "a binary value is intact" "$(ctl kv get binary | od -An -tx1)" ' 00 01 ff'
+	until_true "the short lease expires" sql_is long-lease "SELECT group_concat(key) FROM kv WHERE key LIKE '%-lease'"
+	released_rows "$data/catalog.db" >"$work/rows"
+	final_rows "$1" >"$work/final"
+	[ -s "$work/final" ] || fail "no rows to compare"
+	same "finished rows are unchanged" "$(grep -avxFf "$work/rows" "$work/final")" ""
+
+	ctl lease revoke "$(sql "SELECT id FROM lease WHERE owner = 'fixture'")" >/dev/null
+	until_true "revoking the long lease deletes its key" sql_is 0 "SELECT count(*) FROM kv WHERE key = 'long-lease'"
+	has "the failed workflow keeps its error" "$(ctl workflow wait "$(id_of failed)" 2>&1)" "the gate is closed"
+	ctl workflow retry "$(id_of failed)" >/dev/null
+	result_is failed '"repaired"'
+	same "a stored definition starts a new workflow" "$(ctl workflow start Completed 1 --wait)" 4
+	ctl job stop "$(sql "SELECT id FROM job WHERE name = 'service'")" >/dev/null
+	until_true "the service stops" sql_is stopped "SELECT state FROM job WHERE name = 'service'"
+	stop_node
+}
+
+echo "# the data directory"
+check_work_finishes "$work/data.rows"
+
+echo "# the backup"
+data=$work/restored
+# A restore discards the history of key changes by design: watches cannot continue in a new cluster.
+released_rows "$work/backup.db" | grep -av "^'kv_change'," >"$work/backup.rows"
+"$CLUSTERCTL" snapshot inspect "$work/backup.db" >/dev/null || fail "cannot inspect the backup"
+"$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the backup"
+check_work_finishes "$work/backup.rows"
+finish

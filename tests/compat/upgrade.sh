@@ -1,0 +1,157 @@
+#!/bin/bash
+# Upgrades three servers from the first release to this build, one at a time and under load. Old and new servers both lead in
+# each mixed phase, their tables must stay equal, and nothing that was acknowledged may be lost.
+#   upgrade.sh NEW_BUILD OLD_BUILD
+# Servers compare table hashes only with servers of the same schema version, so this script also compares the rows itself.
+new=$1 old=$2
+CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
+. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/nodes.sh"
+. "$(dirname "$0")/../cluster/job_words.sh"
+. "$(dirname "$0")/compat_lib.sh"
+patience=120
+all=$(nodes_from a)
+open_gate
+touch "$work"/{keys,workflows,jobs.acknowledged}
+
+fail() {
+	echo "FAILED: $*" >&2
+	tail -n 10 "$work"/*.log >&2
+	exit 1
+}
+
+# Sends requests until stop_load, and records each acknowledged one with its expected outcome.
+load() { # BUILD PREFIX
+	local n=0 id key client=("$1/tools/clusterctl/clusterctl" --address "$all" --timeout 20s)
+	workflow() { # OUTCOME WORKFLOW [ARGUMENT...]
+		id=$("${client[@]}" workflow start "${@:2}") && echo "$id|$1" >>"$work/workflows"
+	}
+	until [ -e "$work/stop" ]; do
+		n=$((n + 1)) key=$2/$n
+		"${client[@]}" kv put "$key" "$n" && echo "$key|$n" >>"$work/keys"
+		"${client[@]}" kv put "$key" other --if-version 1 && echo "$key" >>"$work/wrongly_accepted"
+		id=$("${client[@]}" lease grant --ttl 1s) && "${client[@]}" kv put "expiring/$key" 1 --lease "$id"
+		workflow "completed|$((n * 4))" Completed "$n"
+		workflow 'failed|' Failed
+		case $((n % 4)) in
+		0) workflow 'completed|[2,4,6]' Each '[1, 2, 3]' && workflow 'completed|"done"' Recursive 2 ;;
+		1) workflow "completed|$((n * 6))" JobBacked "$n" && workflow "completed|$((n * 2))" Sleeping "$n" 300 ;;
+		2) id=$("${client[@]}" job dispatch finished) && echo "$id|completed" >>"$work/jobs.acknowledged" ;;
+		3) id=$("${client[@]}" job dispatch failing) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
+		esac
+		sleep 0.05
+	done
+}
+start_load() { # PHASE
+	rm -f "$work/stop"
+	load "$old" "old-client/$1" >/dev/null 2>&1 &
+	loaders=($!)
+	load "$new" "new-client/$1" >/dev/null 2>&1 &
+	loaders+=($!)
+}
+stop_load() {
+	touch "$work/stop"
+	wait "${loaders[@]}"
+}
+has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
+
+# Lets one server lead for a number of acknowledged writes, then leaves refused requests in the session table.
+lead_under_load() { # NAME
+	until_true "$1 becomes the leader" transfer_to "$1"
+	until_true "requests succeed while $1 leads" has_lines "$work/keys" $(($(wc -l <"$work/keys") + 20))
+	"$new/tests/compat/compat_refusals" "$all" || fail "an invalid request was accepted"
+}
+transfer_to() { of "$1" leader transfer "$1" >/dev/null 2>&1; agree a b c && [ "$leader" = "$1" ]; }
+
+dump_at_same_index() {
+	local name dumps=()
+	for name in a b c; do
+		{ of $name sql "SELECT 1" >/dev/null && released_rows "$work/$name/catalog.db"; } >"$work/$name.rows" &
+		dumps+=($!)
+	done
+	wait "${dumps[@]}"
+	[ "$(grep -ah "^'meta','applied_index'" "$work"/[abc].rows | uniq -c | awk '{ print $1 }')" = 3 ]
+}
+hashes_agree_after() { # INDEX COUNT: on at least COUNT servers
+	local name count=0
+	for name in a b c; do
+		[ "$(status_field $name compared_index)" -gt "$1" ] && count=$((count + 1))
+	done 2>/dev/null
+	[ $count -ge "$2" ]
+}
+compare_servers() { # COUNT: the number of servers that are certain to have the same schema
+	local name
+	until_true "table hashes agree" hashes_agree_after "$(status_field a applied_index)" "$1"
+	for name in a b c; do
+		lives "${pid_of[$name]}" || fail "server $name has stopped"
+	done
+	until_true "all servers have applied the same entry" dump_at_same_index
+	grep -qa "^'session',.*999999999" "$work/a.rows" || fail "no refusal is stored, so none would be compared"
+	same_rows "a and b have the same rows" "$work/a.rows" "$work/b.rows"
+	same_rows "a and c have the same rows" "$work/a.rows" "$work/c.rows"
+}
+version_is() { [ "$(status_field a machine_version)$(status_field b machine_version)$(status_field c machine_version)" = "$1$1$1" ]; }
+upgrade() { # NAME
+	stop_member "$1" || fail "server $1 did not stop cleanly"
+	CLUSTERD=$new/src/daemon/clusterd restart "$1"
+	timeout=60s of "$1" status --wait >/dev/null || fail "server $1 does not become ready after the upgrade"
+}
+
+# The state machine version that a cluster of new servers uses.
+start_node
+ctl kv put key value >/dev/null
+newest=$(sql "SELECT value FROM meta WHERE key = 'machine_version'")
+stop_node
+
+CLUSTERD=$old/src/daemon/clusterd three_nodes
+until_true "the released cluster uses state machine version 2" version_is 2
+of a setting set compare_every 1s >/dev/null || fail "cannot set compare_every"
+of a process register "$compat/fixture.flow" >/dev/null || fail "cannot register the definitions"
+job_file service "$(grep '^job service ' "$compat/fixture.flow")"
+service=$(run_job a service)
+until_true "a service runs" running_are a "$service" 1
+signalled=$(of a workflow start Signalled)
+of a workflow signal "$signalled" first '"before"' >/dev/null
+
+for name in a b; do
+	echo "# upgrading $name"
+	start_load $name
+	lead_under_load $name
+	upgrade $name
+	lead_under_load c
+	lead_under_load $name
+	stop_load
+	compare_servers 2
+	version_is 2 || fail "the state machine version rose while an old server was left"
+done
+
+echo "# upgrading c"
+start_load c
+lead_under_load c
+upgrade c
+until_true "the cluster moves to state machine version $newest" version_is "$newest"
+lead_under_load c
+stop_load
+
+of a workflow signal "$signalled" second '"after"' >/dev/null
+echo "$signalled|completed|[\"before\",\"after\"]" >>"$work/workflows"
+until_true "all workflows finish" is a 0 "SELECT count(*) AS n FROM pi_instance WHERE state = 'running'"
+until_true "all batch jobs finish" is a 0 "SELECT count(*) AS n FROM job WHERE type = 'batch' AND finished_ms IS NULL"
+until_true "all leases expire" is a 0 "SELECT count(*) AS n FROM kv WHERE key LIKE 'expiring/%'"
+compare_servers 3
+none_lost() { # WHAT FILE QUERY
+	[ -s "$work/$2" ] || fail "no $1 were acknowledged"
+	sqlite3 -readonly "$work/a/catalog.db" "$3" >"$work/present"
+	same "all $(wc -l <"$work/$2") acknowledged $1 are correct" "$(grep -vxFf "$work/present" "$work/$2")" ""
+}
+none_lost keys keys "SELECT key, value FROM kv"
+none_lost workflows workflows "SELECT id, state, result FROM pi_instance"
+none_lost jobs jobs.acknowledged "SELECT id, state FROM job"
+[ ! -e "$work/wrongly_accepted" ] || fail "a write with a wrong version was accepted"
+same "the service was never restarted" "$(value_of a "SELECT group_concat(state) AS s FROM allocation WHERE job = $service")" running
+of a job stop "$service" >/dev/null
+until_true "the service stops" state_is a "$service" stopped
+for name in a b c; do
+	stop_member $name || fail "server $name did not stop cleanly"
+done
+finish
