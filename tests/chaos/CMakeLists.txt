@@ -18,3 +18,5 @@ endfunction()
 
 clusterd_chaos_test(three 3 40)
 clusterd_chaos_test(five 5 40)
+set_tests_properties(chaos/three chaos/five PROPERTIES LABELS long)
+clusterd_chaos_test(short 3 15)

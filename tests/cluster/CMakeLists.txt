@@ -34,6 +34,8 @@ clusterd_cluster_test(restore 300)
 clusterd_cluster_test(lost_quorum 300)
 clusterd_cluster_test(old_copy 120)
 clusterd_cluster_test(crash 900 200)
+add_test(NAME cluster/crash_short
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> 20)
 clusterd_cluster_test(streams 500 $<TARGET_FILE_DIR:example_publisher>)
 clusterd_cluster_test(forming 300)
 clusterd_cluster_test(members 300)
@@ -87,8 +89,9 @@ clusterd_cluster_test(names 300 $<TARGET_FILE:fake_dns>)
 # That these happen at all; how fast they are is measured where nothing else runs.
 foreach(name failover membership)
   add_test(NAME bench/${name} COMMAND bash ${CMAKE_SOURCE_DIR}/tools/bench/${name}.sh ${CMAKE_BINARY_DIR} 2)
-  set_tests_properties(bench/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
+  set_tests_properties(bench/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS long)
 endforeach()
+set_tests_properties(cluster/crash cluster/topics_many PROPERTIES LABELS long)
 
 # A test that needs a helper program, more arguments, another timeout or a label calls clusterd_cluster_test in its own NAME.cmake.
 file(GLOB fragments CONFIGURE_DEPENDS *.cmake)

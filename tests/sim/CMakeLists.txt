@@ -72,13 +72,18 @@ if(CLUSTERD_SANITIZE) # which makes each seed take some ten times as long
   set(limit 1800)
 endif()
 set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES TIMEOUT ${limit})
-# 200 seeds, which tools/test runs while other tests wait: in small parts, so that all processors are busy to the end.
+set_tests_properties(sim/seeds sim/cluster_bites PROPERTIES LABELS long)
+# 200 seeds in small parts, so that all cores are busy to the end. tools/test runs the first part.
 foreach(first RANGE 1 197 4)
   add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 4)
-  set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit} LABELS seeds)
+  set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit})
+  if(first GREATER 1)
+    set_tests_properties(sim/cluster_${first} PROPERTIES LABELS long)
+  endif()
 endforeach()
-add_test(NAME sim/wal_restart COMMAND clusterd-sim --nodes mix --seed 201 --seeds 6 --wal-restart)
-set_tests_properties(sim/wal_restart PROPERTIES TIMEOUT ${limit} LABELS seeds)
+add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
+add_test(NAME sim/no_wal_restart COMMAND clusterd-sim --nodes mix --seed 201 --seeds 6 --no-wal-restart)
+set_tests_properties(sim/no_wal_restart PROPERTIES TIMEOUT ${limit} LABELS long)
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES
   PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")
