@@ -64,6 +64,7 @@ clusterd_cluster_test(library_tour 120 $<TARGET_FILE:library_tour>)
 if(NOT CLUSTERD_SANITIZE)
   clusterd_cluster_test(library_installed 120 ${CMAKE_BINARY_DIR} ${CMAKE_COMMAND} ${CMAKE_C_COMPILER} ${CMAKE_INSTALL_FULL_LIBDIR})
 endif()
+clusterd_cluster_test(install 120 ${CMAKE_BINARY_DIR} ${CMAKE_COMMAND})
 
 add_executable(topic_client topic_client.c)
 target_link_libraries(topic_client PRIVATE clusterd_client)
