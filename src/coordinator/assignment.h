@@ -18,14 +18,14 @@ enum task_outcome {
 /* What the group has decided. Everything that the node needs is in it: agents have no catalog. Kept in the allocation's directory
  * (file `order`, JSON), so that it is known after a restart. Borrowed during the call. */
 struct allocation_order {
-	uint64_t id;               /* of the allocation, never given twice */
+	uint64_t id; /* of the allocation, never given twice */
 	uint64_t job;
 	struct slice job_name;
 	uint32_t version;
-	uint32_t task;             /* index, from 0 */
-	uint32_t count;            /* tasks of the job */
-	uint32_t attempt;          /* from 1 on */
-	bool begun;                /* the group knows that it has begun: if it is not known here, it is lost */
+	uint32_t task;    /* index, from 0 */
+	uint32_t count;   /* tasks of the job */
+	uint32_t attempt; /* from 1 on */
+	bool begun;       /* the group knows that it has begun: if it is not known here, it is lost */
 	const struct slice *argv;
 	uint32_t argv_count;
 	const struct process_variable *env;
@@ -39,15 +39,15 @@ struct allocation_order {
 	uint32_t port_count;
 	uint32_t cpu;
 	uint64_t memory;
-	uint64_t processes;        /* with their threads; 0: as the node says */
-	uint64_t disk;             /* bytes in work/; 0: as the node says */
+	uint64_t processes; /* with their threads; 0: as the node says */
+	uint64_t disk;      /* bytes in work/; 0: as the node says */
 	int stop_signal;
 	msec stop_grace;
-	msec timeout;              /* 0: none */
+	msec timeout; /* 0: none */
 	struct job_check check;
 	uint32_t workers;
-	enum task_output output;   /* of a batch job: reported with the end, when the exit code is 0 */
-	uint64_t output_max;       /* bytes of it; what has printed more has failed */
+	enum task_output output; /* of a batch job: reported with the end, when the exit code is 0 */
+	uint64_t output_max;     /* bytes of it; what has printed more has failed */
 };
 
 enum allocation_state {
@@ -62,14 +62,15 @@ struct allocation_report {
 	uint64_t job;
 	uint32_t task;
 	enum allocation_state state;
-	bool checked;              /* RUNNING: it has a health check that has answered */
+	bool checked; /* RUNNING: it has a health check that has answered */
 	bool healthy;
-	bool lost;                 /* ENDED: nobody knows how */
-	int exit_code;             /* ENDED; −1: by a signal, or not started */
+	bool lost;     /* ENDED: nobody knows how */
+	int exit_code; /* ENDED; −1: by a signal, or not started */
 	int exit_signal;
-	bool told;                 /* ENDED: it was told to before it did */
-	struct slice text;         /* ENDED: why, for a person ("there is no file ./run", "out of memory", "unwell: …"); may be empty */
-	msec started_ms;           /* since 1970; 0: it has not */
+	bool told; /* ENDED: it was told to before it did */
+	struct slice
+		text; /* ENDED: why, for a person ("there is no file ./run", "out of memory", "unwell: …"); may be empty */
+	msec started_ms; /* since 1970; 0: it has not */
 	msec ended_ms;
 	enum task_outcome outcome; /* ENDED with exit code 0, when the order asked for its output */
 	struct slice output;

@@ -112,7 +112,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	ctl process register "$here/flows/paper.flow" >/dev/null || fail "the workflows are refused"
 	same "before the disk is full" "$(ctl workflow start Countdown 1 --wait)" '"done"'
 	head -c 60M /dev/zero >"$data/filler"
-	ctl workflow start Countdown 1 --wait >/dev/null
+	ctl --timeout 2s workflow start Countdown 1 --wait >/dev/null # refused if the node has noticed already
 	full() { "$CLUSTERCTL" --data-dir "$data" --timeout 300ms workflow start Countdown 1 2>&1 | grep -q "nearly full"; }
 	until_true "nearly full: nothing new is begun" full
 	ctl sql "SELECT count(*) FROM pi_instance" >/dev/null || fail "nothing can be read on a full disk"
@@ -140,7 +140,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	for i in $(seq 12); do ctl kv delete "large/$i" >/dev/null || fail "nothing can be deleted on a full disk"; done
 	until_true "what was deleted makes room" has_room
 	rm "$data/filler"
-	mount -o remount,size=90m "$data"
+	mount -o remount,size="$(($(df --output=used "$data" | tail -n 1) + 80 * 1024))k" "$data"
 
 	# A task that fills the disk, also while no node runs, keeps none from starting.
 	cat >"$work/filler.flow" <<-'END'
