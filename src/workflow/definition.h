@@ -93,6 +93,13 @@ struct definition {
 	uint32_t signal_count;
 };
 
+/* How the output of a process becomes its result. A process that returns () needs to print nothing. */
+static inline enum stdout_form process_output_form(const struct definition *process)
+{
+	bool unit = process->result != NULL && process->result->kind == TYPE_UNIT;
+	return unit ? STDOUT_NONE : process->settings.stdout_form;
+}
+
 /* Checks arguments and appends them as the one JSON object keyed by parameter in the order of declaration, defaults
  * filled in, that an instance or call carries. `json` is an object; an unknown or missing parameter is ERR_TYPE. */
 int definition_accept_args(const struct definition *definition, struct slice json, struct buffer *out,

@@ -101,7 +101,7 @@ static int no_files(void *context, struct slice hash, struct buffer *ret_content
 	return error_set(error, ERR_UNSUPPORTED, "a worker cannot fetch files; its command must provide them");
 }
 
-static const struct executor_handler handler = {call_finished, call_heartbeat, no_files};
+static const struct executor_handler handler = {call_finished, call_heartbeat, no_files, NULL};
 
 /* --- what the cluster wants ---------------------------------------------------------------------------------------- */
 

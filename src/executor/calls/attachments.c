@@ -1,6 +1,7 @@
 #include "executor/calls/attachments.h"
 
 #include "base/memory.h"
+#include "executor/files/file_io.h"
 #include "process/launch.h"
 
 #include <errno.h>
@@ -84,25 +85,13 @@ static bool is_hash(struct slice hash)
 	return true;
 }
 
-static int write_all(int file, struct slice content)
-{
-	while (content.size > 0) {
-		ssize_t written = write(file, content.data, content.size);
-		if (written < 0 && errno != EINTR)
-			return -1;
-		if (written > 0)
-			content = (struct slice){content.data + written, content.size - (size_t)written};
-	}
-	return 0;
-}
-
 static int keep(struct attachments *attachments, struct attachment *attachment, struct slice content,
                 struct error *error)
 {
 	int file = openat(attachments->directory, attachment->hash, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
 	if (file < 0)
 		return io_error(error, "make", attachment->hash);
-	int result = write_all(file, content);
+	int result = file_write_all(file, content);
 	if (result != 0)
 		result = io_error(error, "write", attachment->hash);
 	close(file);
@@ -183,18 +172,6 @@ static bool is_plain_path(struct slice path)
 	return true;
 }
 
-static int make_parents(int directory, char *path)
-{
-	for (char *slash = strchr(path, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-		*slash = '\0';
-		int made = mkdirat(directory, path, 0755);
-		*slash = '/';
-		if (made != 0 && errno != EEXIST)
-			return -1;
-	}
-	return 0;
-}
-
 /* Shares the blocks where the file system can (a change of either then copies), else copies the bytes. */
 static int copy(int from, int to, uint64_t size)
 {
@@ -225,8 +202,7 @@ static int place(struct attachments *attachments, const struct process_file *fil
 	int result = open_kept(attachments, file->hash, &attachment, &kept, error);
 	if (result != 0)
 		return result;
-	int made = make_parents(directory, path) != 0 ? -1
-	         : openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0755);
+	int made = file_create_below(directory, path, 0755);
 	if (made < 0 || copy(kept, made, attachment->size) != 0 || fchmod(made, 0755) != 0)
 		result = io_error(error, "make", path);
 	if (made >= 0)

@@ -2,9 +2,11 @@
 #ifndef CLUSTERD_EXECUTOR_CALLS_CALL_H
 #define CLUSTERD_EXECUTOR_CALLS_CALL_H
 
+#include "base/heap.h"
 #include "executor/calls/attachments.h"
 #include "executor/calls/complaints.h"
 #include "executor/calls/executor.h"
+#include "executor/calls/piped.h"
 #include "executor/calls/workdir.h"
 #include "process/child.h"
 
@@ -25,6 +27,15 @@ struct call {
 	char *failure;           /* not NULL: in the executor's `failed`, to be told of by the loop */
 	msec kill_at;            /* abandoned: the end of the grace */
 	msec refused;            /* since when the machine cannot give what it takes to run it; 0: it could */
+	struct piped *running_in; /* NULL: no child has the call, so its timeouts do not run */
+	struct {
+		msec timeout;
+		msec heartbeat; /* 0: none */
+		msec started;
+		msec heard;
+		msec due;     /* of the next check */
+		size_t index; /* in the executor's `clocks` */
+	} clock;
 	TAILQ_ENTRY(call) waiting; /* in the exec queue, a pool's queue, or `failed` */
 	TAILQ_ENTRY(call) grace;   /* in `dying` */
 	UT_hash_handle hh;         /* by key */
@@ -50,6 +61,7 @@ struct executor {
 	struct loop_timer *turn;    /* soon: failures to tell, starts that had to wait */
 	struct loop_timer *wake;    /* the earliest deadline */
 	msec wake_at;
+	struct heap clocks;         /* calls that have time limits, by `clock.due` */
 	/* exec */
 	struct call_queue exec_waiting;
 	struct call_queue exec_running;
@@ -79,8 +91,18 @@ void call_fail_soon(struct call *call, const char *message);
 /* Nothing of it was executed, for a reason of the machine that may pass (launch_error). When to try it again; MSEC_NEVER: it has failed. */
 msec call_again(struct call *call);
 void call_start_grace(struct call *call); /* …_grace_over follows, unless it is forgotten before */
+struct call *call_find(const struct executor *executor, struct executor_key key); /* NULL: unknown or abandoned */
 void executor_wake_by(struct executor *executor, msec deadline);
 void executor_turn(struct executor *executor); /* wants executor's `turn` to run soon */
+
+/* ---- call_clock.c ---- */
+
+void call_clocks_init(struct executor *executor);
+/* A child has received the call; its timeouts start now. */
+void call_started(struct call *call, struct piped *child);
+void call_clock_stop(struct call *call);
+/* Fails the calls whose time has run out. Returns the time of the next check. */
+msec call_clocks_tick(struct executor *executor, msec now);
 
 /* ---- exec.c ---- */
 

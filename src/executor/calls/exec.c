@@ -14,8 +14,8 @@
 
 struct exec_call {
 	struct call call;
-	const struct definition *process; /* while it waits */
-	enum stdout_form stdout_form;
+	const struct definition *process;
+	enum stdout_form stdout_form; /* STDOUT_NONE: stdout is not the result */
 	struct piped *child; /* NULL: waits */
 	char *directory;
 	struct buffer printed;
@@ -42,16 +42,29 @@ static void describe_failure(const struct exec_call *call, const struct child_ex
 	output_exit(message, how, piped_complaints(call->child));
 }
 
+static int read_value(const struct exec_call *call, struct buffer *scratch, struct slice *ret_value, struct error *error)
+{
+	struct slice path = call->process->settings.result_path;
+	if (path.size == 0)
+		return output_value(call->stdout_form, buffer_slice(&call->printed), scratch, ret_value, error);
+	char *name = mem_format("%.*s", SLICE_ARGS(path));
+	int code = output_file_value(process_output_form(call->process), call->directory, name,
+	                             call->call.executor->options.output_max, scratch, error);
+	*ret_value = buffer_slice(scratch);
+	mem_free(name);
+	return code;
+}
+
 static void tell_result(struct exec_call *call, const struct child_exit *how)
 {
 	struct buffer scratch = BUFFER_EMPTY;
 	struct error error;
 	struct slice value;
 	if (call->too_much || how->code != 0) {
+		bool fatal = !how->not_started && process_exit_is_fatal(&call->process->settings, how->code);
 		describe_failure(call, how, &scratch);
-		call_fail(&call->call, false, buffer_slice(&scratch));
-	} else if (output_value(call->stdout_form, buffer_slice(&call->printed), &scratch, &value,
-	                        &error) != 0) {
+		call_fail(&call->call, fatal, buffer_slice(&scratch));
+	} else if (read_value(call, &scratch, &value, &error) != 0) {
 		call_fail(&call->call, false, slice_of(error.text));
 	} else {
 		call_succeed(&call->call, value, SLICE(""));
@@ -70,6 +83,7 @@ static void stop_running(struct exec_call *call)
 	buffer_finish(&call->complaint);
 	mem_free(call->name);
 	call->child = NULL;
+	call->call.running_in = NULL;
 	call->directory = NULL;
 	call->name = NULL;
 }
@@ -176,6 +190,7 @@ static void start(struct exec_call *call)
 	if (code == 0) {
 		TAILQ_INSERT_TAIL(&executor->exec_running, &call->call, waiting);
 		executor->exec_running_count++;
+		call_started(&call->call, call->child);
 		return;
 	}
 	workdirs_remove(executor->workdirs, call->directory);
@@ -209,7 +224,7 @@ void exec_submit(struct executor *executor, struct executor_key key, const struc
 {
 	struct exec_call *call = mem_zero(sizeof *call);
 	call->process = process;
-	call->stdout_form = process->settings.stdout_form;
+	call->stdout_form = process->settings.result_path.size == 0 ? process_output_form(process) : STDOUT_NONE;
 	call_init(&call->call, executor, CALL_EXEC, key, args);
 	TAILQ_INSERT_TAIL(&executor->exec_waiting, &call->call, waiting);
 	executor->exec_waiting_count++;

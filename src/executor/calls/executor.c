@@ -24,12 +24,14 @@ void call_init(struct call *call, struct executor *executor, enum call_kind kind
 	call->key.ref = key.ref;
 	call->key.attempt = key.attempt;
 	call->args = text_hold(args);
+	call->clock.index = HEAP_OUT;
 	HASH_ADD(hh, executor->by_key, key, sizeof call->key, call);
 }
 
 void call_forget(struct call *call)
 {
 	struct executor *executor = call->executor;
+	call_clock_stop(call);
 	if (!call->abandoned)
 		HASH_DELETE(hh, executor->by_key, call);
 	if (call->dying)
@@ -120,6 +122,7 @@ static void on_wake(void *context)
 		else
 			pool_grace_over(call);
 	}
+	executor_wake_by(executor, call_clocks_tick(executor, now));
 	exec_pump(executor);
 	executor_wake_by(executor, pool_tick(executor, now));
 	if ((call = TAILQ_FIRST(&executor->dying)) != NULL)
@@ -190,6 +193,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	executor->workdirs = workdirs;
 	executor->children = children;
 	executor->attachments = attachments_create(workdirs_cache(workdirs), handler->fetch, context);
+	call_clocks_init(executor);
 	TAILQ_INIT(&executor->failed);
 	TAILQ_INIT(&executor->dying);
 	TAILQ_INIT(&executor->exec_waiting);
@@ -219,6 +223,7 @@ void executor_destroy(struct executor *executor)
 	children_destroy(executor->children);
 	workdirs_destroy(executor->workdirs);
 	buffer_finish(&executor->scratch);
+	heap_finish(&executor->clocks);
 	mem_free(executor->node_name);
 	mem_free(executor->pool_directory);
 	mem_free(executor);
@@ -248,7 +253,7 @@ void executor_start(struct executor *executor, struct executor_key key, const st
 		exec_submit(executor, key, process, args);
 }
 
-void executor_abandon(struct executor *executor, struct executor_key key)
+struct call *call_find(const struct executor *executor, struct executor_key key)
 {
 	struct executor_key bytes;
 	struct call *call;
@@ -257,8 +262,15 @@ void executor_abandon(struct executor *executor, struct executor_key key)
 	bytes.ref = key.ref;
 	bytes.attempt = key.attempt;
 	HASH_FIND(hh, executor->by_key, &bytes, sizeof bytes, call);
+	return call;
+}
+
+void executor_abandon(struct executor *executor, struct executor_key key)
+{
+	struct call *call = call_find(executor, key);
 	if (call == NULL)
 		return;
+	call_clock_stop(call);
 	if (call->failure != NULL) {
 		call_forget(call);
 		mem_free(call);

@@ -22,6 +22,7 @@ struct executor_result {
 	struct executor_key key;
 	bool failed;
 	bool final;            /* failed: another attempt is of no use ("retry": false) */
+	bool timed_out;        /* failed: because of a limit given to executor_limit */
 	struct slice value;    /* the raw output, not yet checked against the type (stdout as stdout_form says, already turned
 	                          into JSON); failed: the message, plain UTF-8 */
 	struct slice metadata; /* JSON object, or empty */
@@ -32,6 +33,8 @@ struct executor_handler {
 	void (*heartbeat)(void *context, struct executor_key key);
 	/* Content of an attachment; 0 or ERR_. */
 	int (*fetch)(void *context, struct slice hash, struct buffer *ret_content, struct error *error);
+	/* The executor still has a call that was given to executor_limit. Called three times within its shorter limit. */
+	void (*renew)(void *context, struct executor_key key);
 };
 
 #define POOL_DEPTH_DEFAULT 1 /* a child answers one call before it reads the next, unless it is said to take more */
@@ -62,6 +65,9 @@ uint32_t executor_room(const struct executor *executor, const struct definition 
 /* Starts a call; `args` is held. Errors come by `finished`, never from inside this call. The definition must live on. */
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
                     struct text *args);
+/* Makes the executor enforce the time limits of a call that was started. They count only while a child has the call.
+ * `heartbeat` may be 0. */
+void executor_limit(struct executor *executor, struct executor_key key, msec timeout, msec heartbeat);
 /* Cancelled or timed out: SIGTERM, after the grace SIGKILL (exec); a pool child gets {"call":…,"cancel":true} and, if it has
  * not answered within the grace, is killed when nothing else runs in it, otherwise the answer is ignored. `finished` is not
  * called for it. Unknown keys are ignored. */

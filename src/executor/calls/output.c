@@ -2,18 +2,23 @@
 
 #include "base/json.h"
 #include "base/utf8.h"
+#include "executor/files/file_io.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #define EXCERPT_SIZE 60
+#define MESSAGE_MAX 4096 /* bytes of a failure's message that the leader keeps */
 
-static int check_text(struct slice text, struct error *error)
+static int check_text(const char *source, struct slice text, struct error *error)
 {
 	const char *end = text.data + text.size;
 	for (const char *at = text.data; at < end;) {
 		size_t length = *at != '\0' ? utf8_length(at, end) : 0;
 		if (length == 0)
-			return error_set(error, ERR_INVALID, "stdout is not text: byte %zu is 0x%02x, which is not UTF-8%s",
+			return error_set(error, ERR_INVALID, "%s is not text: byte %zu is 0x%02x, which is not UTF-8%s", source,
 			                 (size_t)(at - text.data), (unsigned char)*at, *at == '\0' ? " text" : "");
 		at += length;
 	}
@@ -23,7 +28,14 @@ static int check_text(struct slice text, struct error *error)
 static struct slice without_last_newline(struct slice text)
 {
 	text.size -= text.size > 0 && text.data[text.size - 1] == '\n';
+	text.size -= text.size > 0 && text.data[text.size - 1] == '\r';
 	return text;
+}
+
+struct slice output_without_mark(struct slice text)
+{
+	bool marked = text.size >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0;
+	return marked ? (struct slice){text.data + 3, text.size - 3} : text;
 }
 
 static void quote_lines(struct slice text, struct buffer *out)
@@ -36,14 +48,15 @@ static void quote_lines(struct slice text, struct buffer *out)
 		const char *line_end = newline != NULL ? newline : end;
 		if (at != text.data)
 			buffer_append_char(out, ',');
-		json_quote(out, (struct slice){at, (size_t)(line_end - at)});
+		/* Files that were concatenated each have their byte order mark. */
+		json_quote(out, output_without_mark(without_last_newline((struct slice){at, (size_t)(line_end - at)})));
 		at = newline != NULL ? newline + 1 : end;
 	}
 	buffer_append_char(out, ']');
 }
 
 /* Says what is wrong with it, what it is, and what to do with a plain text. */
-static int refuse_json(int result, struct slice printed, struct error *error)
+static int refuse_json(const char *source, int result, struct slice printed, struct error *error)
 {
 	const struct error cause = *error;
 	struct buffer excerpt = BUFFER_EMPTY;
@@ -55,35 +68,36 @@ static int refuse_json(int result, struct slice printed, struct error *error)
 			text.size--;
 	}
 	output_plain(&excerpt, text);
-	error_set(error, result, "stdout is not a single JSON value: %s. Output: %s%s%s", cause.text, buffer_string(&excerpt),
-	          cut ? "…" : "", plain ? " (for plain text, set stdout = text)" : "");
+	error_set(error, result, "%s is not a single JSON value: %s. Output: %s%s%s", source, cause.text,
+	          buffer_string(&excerpt), cut ? "…" : "", plain ? " (for plain text, set stdout = text)" : "");
 	buffer_finish(&excerpt);
 	return result;
 }
 
-static int json_value(struct slice printed, struct slice *ret_value, struct error *error)
+static int json_value(const char *source, struct slice printed, struct slice *ret_value, struct error *error)
 {
 	int result;
 	if (printed.size == 0)
-		return error_set(error, ERR_INVALID, "stdout is empty; expected one JSON value");
+		return error_set(error, ERR_INVALID, "%s is empty; expected one JSON value", source);
 	result = json_check(printed, error);
 	if (result != 0)
-		return refuse_json(result, printed, error);
+		return refuse_json(source, result, printed, error);
 	*ret_value = json_trim(printed);
 	return 0;
 }
 
-int output_value(enum stdout_form form, struct slice printed, struct buffer *scratch, struct slice *ret_value,
-                 struct error *error)
+static int convert(const char *source, enum stdout_form form, struct slice printed, struct buffer *scratch,
+                   struct slice *ret_value, struct error *error)
 {
 	int result;
+	printed = output_without_mark(printed);
 	if (form == STDOUT_JSON)
-		return json_value(printed, ret_value, error);
+		return json_value(source, printed, ret_value, error);
 	if (form == STDOUT_NONE) {
 		*ret_value = SLICE("null");
 		return 0;
 	}
-	result = check_text(printed, error);
+	result = check_text(source, printed, error);
 	if (result != 0)
 		return result;
 	buffer_clear(scratch);
@@ -93,6 +107,48 @@ int output_value(enum stdout_form form, struct slice printed, struct buffer *scr
 		quote_lines(printed, scratch);
 	*ret_value = buffer_slice(scratch);
 	return 0;
+}
+
+int output_value(enum stdout_form form, struct slice printed, struct buffer *scratch, struct slice *ret_value,
+                 struct error *error)
+{
+	return convert("stdout", form, printed, scratch, ret_value, error);
+}
+
+static int read_result(const char *directory, const char *path, uint64_t limit, struct buffer *out, struct error *error)
+{
+	struct opened_file file;
+	int code = file_open_inside(directory, NULL, path, &file, error);
+	if (code != 0)
+		return error_prefix(error, "cannot read the result");
+	if (file.size > limit) {
+		code = error_set(error, ERR_LIMIT, "the result file %s has %" PRIu64 " bytes; the limit is %" PRIu64, path,
+		                 file.size, limit);
+	} else {
+		ssize_t got = file_read_all(file.descriptor, buffer_reserve(out, file.size + 1), file.size);
+		if (got < 0)
+			code = error_set(error, ERR_IO, "cannot read the result file %s: %s", path, strerror(errno));
+		else
+			out->size = (size_t)got;
+	}
+	close(file.descriptor);
+	return code;
+}
+
+int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct buffer *out,
+                      struct error *error)
+{
+	struct buffer content = BUFFER_EMPTY;
+	struct buffer scratch = BUFFER_EMPTY;
+	struct slice value = SLICE("");
+	int code = form != STDOUT_NONE ? read_result(directory, path, limit, &content, error) : 0;
+	if (code == 0)
+		code = convert(path, form, buffer_slice(&content), &scratch, &value, error);
+	if (code == 0)
+		buffer_append_slice(out, value);
+	buffer_finish(&content);
+	buffer_finish(&scratch);
+	return code;
 }
 
 void output_plain(struct buffer *out, struct slice bytes)
@@ -132,9 +188,23 @@ static struct slice tidy(struct slice text)
 	return text;
 }
 
+void output_stderr(struct buffer *out, struct slice complaints)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	output_plain(&plain, tidy(complaints));
+	struct slice text = buffer_slice(&plain);
+	size_t room = out->size + 2 < MESSAGE_MAX ? MESSAGE_MAX - out->size - 2 : 0;
+	if (text.size > room)
+		text = tidy((struct slice){text.data + text.size - room, room});
+	if (text.size > 0) {
+		buffer_append_string(out, ": ");
+		buffer_append_slice(out, text);
+	}
+	buffer_finish(&plain);
+}
+
 void output_exit(struct buffer *out, const struct child_exit *how, struct slice complaints)
 {
-	complaints = tidy(complaints);
 	if (how->not_started) {
 		output_plain(out, slice_of(how->text));
 		return;
@@ -145,8 +215,5 @@ void output_exit(struct buffer *out, const struct child_exit *how, struct slice 
 		buffer_format(out, "exit code %d", how->code);
 	if (how->text[0] != '\0')
 		buffer_format(out, " (%s)", how->text);
-	if (complaints.size > 0) {
-		buffer_append_string(out, ": ");
-		output_plain(out, complaints);
-	}
+	output_stderr(out, complaints);
 }

@@ -11,6 +11,14 @@
  * ERR_LIMIT. */
 int output_value(enum stdout_form form, struct slice printed, struct buffer *scratch, struct slice *ret_value,
                  struct error *error);
+/* The same for the file `path` in a step's working directory, which may have `limit` bytes. The value is appended to
+ * `out`. */
+int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct buffer *out,
+                      struct error *error);
+/* Without a UTF-8 byte order mark at its start. */
+struct slice output_without_mark(struct slice text);
+/* Appends ": " and the end of stderr, if there is any. */
+void output_stderr(struct buffer *out, struct slice complaints);
 /* Appends bytes as text that is UTF-8 and without NUL. */
 void output_plain(struct buffer *out, struct slice bytes);
 /* "1 MiB", "4 KiB", "100 bytes". */

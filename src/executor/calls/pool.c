@@ -163,7 +163,7 @@ void pool_pump(struct pool *pool)
 			struct pool_child *started = start_child(pool);
 			child = started != NULL ? started : child;
 		}
-		if (child == NULL)
+		if (child == NULL || (pool_call_of(TAILQ_FIRST(&pool->waiting))->suspect && pool_child_load(child) > 0))
 			break;
 		pool_child_send(child, take_waiting(pool));
 	}
@@ -185,19 +185,24 @@ static void describe_end(const struct pool_child *child, const struct child_exit
 	}
 }
 
-/* It has read none of them: they wait again. */
-static void take_calls_back(struct pool_child *child)
+/* Its calls wait again, in their order and before all others. */
+static void take_calls_back(struct pool_child *child, bool suspect)
 {
 	struct pool *pool = child->pool;
+	struct call_queue back = TAILQ_HEAD_INITIALIZER(back);
 	struct pool_call *call, *next;
 	HASH_ITER(by_id, child->calls, call, next) {
 		if (call->call.abandoned)
 			continue;
 		HASH_DELETE(by_id, child->calls, call);
 		call->child = NULL;
-		TAILQ_INSERT_TAIL(&pool->waiting, &call->call, waiting);
+		call->call.running_in = NULL;
+		call->suspect = call->suspect || suspect;
+		TAILQ_INSERT_TAIL(&back, &call->call, waiting);
 		pool->waiting_count++;
 	}
+	TAILQ_CONCAT(&back, &pool->waiting, waiting);
+	TAILQ_CONCAT(&pool->waiting, &back, waiting);
 }
 
 static void fail_calls(struct pool_child *child, struct slice message)
@@ -224,8 +229,9 @@ void pool_child_gone(struct pool_child *child, const struct child_exit *how)
 		log_write(LOG_WARNING, pool->name, "%s", buffer_string(&message));
 		back_off(pool);
 	}
-	if (how->refused)
-		take_calls_back(child);
+	/* Any of several calls may have crashed the child. Each is repeated alone, so that only that one fails. */
+	if (how->refused || (!how->not_started && pool_child_load(child) > 1))
+		take_calls_back(child, !how->refused);
 	if (how->not_started)
 		fail_waiting(pool, how->refused, buffer_string(&message));
 	fail_calls(child, buffer_slice(&message));

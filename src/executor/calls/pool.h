@@ -12,6 +12,7 @@ struct pool_call {
 	struct pool *pool;
 	struct pool_child *child;  /* NULL: waits */
 	bool overdue;              /* abandoned, and the grace is over */
+	bool suspect;              /* a child exited while it had this call and others: it now gets a child to itself */
 	UT_hash_handle by_id;
 };
 

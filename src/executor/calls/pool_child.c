@@ -26,7 +26,7 @@ uint32_t pool_child_load(const struct pool_child *child)
 
 bool pool_child_takes_calls(const struct pool_child *child)
 {
-	return !child->ending && child->overdue_count == 0
+	return !child->ending && child->overdue_count == 0 && (child->calls == NULL || !child->calls->suspect)
 	       && pool_child_load(child) < executor_of(child)->options.pool_depth
 	       && piped_queued(child->piped) < STREAM_HIGH_MARK;
 }
@@ -55,6 +55,7 @@ void pool_child_send(struct pool_child *child, struct pool_call *call)
 	int size = snprintf(start, sizeof start, "{\"call\":%llu", (unsigned long long)call->id);
 	struct slice parts[] = {{start, (size_t)size}, child->pool->head, text_slice(call->call.args), SLICE("}\n")};
 	call->child = child;
+	call_started(&call->call, child->piped);
 	HASH_ADD(by_id, child->calls, id, sizeof call->id, call);
 	write_on_one_line(child, parts, 4, &parts[2]);
 }
@@ -122,15 +123,17 @@ void pool_child_overdue(struct pool_child *child, struct pool_call *call)
 
 struct answer {
 	long long id;      /* −1: none */
+	bool named;        /* it has a member "call", valid or not */
 	struct slice output;
 	struct slice error;
 	struct slice retry;
 	struct slice heartbeat;
 	struct slice metadata;
+	struct slice input; /* only a call has it, which the child may have printed for debugging */
 };
 
-/* Members that the protocol does not know are left alone. False: it is no answer. */
-static bool read_answer(struct slice line, struct answer *ret_answer)
+/* Takes valid JSON. Members that the protocol does not know are left alone. */
+static struct answer read_answer(struct slice line)
 {
 	struct json_iterator iterator;
 	struct slice key, value, id = {0};
@@ -141,10 +144,11 @@ static bool read_answer(struct slice line, struct answer *ret_answer)
 	} members[] = {
 		{SLICE("call"), &id},           {SLICE("output"), &answer.output},       {SLICE("error"), &answer.error},
 		{SLICE("retry"), &answer.retry}, {SLICE("heartbeat"), &answer.heartbeat}, {SLICE("metadata"), &answer.metadata},
+		{SLICE("input"), &answer.input},
 	};
 	line = json_trim(line);
 	if (json_kind(line) != JSON_OBJECT)
-		return false;
+		return answer;
 	json_iterate(&iterator, line);
 	while (json_next(&iterator, &key, &value)) {
 		for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
@@ -152,10 +156,15 @@ static bool read_answer(struct slice line, struct answer *ret_answer)
 				*members[i].place = value;
 		}
 	}
+	answer.named = id.data != NULL;
 	if (id.data == NULL || json_integer(id, 0, ID_MAX, &answer.id) != 0)
-		return false;
-	*ret_answer = answer;
-	return true;
+		answer.id = -1;
+	return answer;
+}
+
+static bool has_content(const struct answer *answer)
+{
+	return answer->output.data != NULL || answer->error.data != NULL || answer->heartbeat.data != NULL;
 }
 
 /* The call that an answer is for; NULL: nobody waits for it. */
@@ -221,6 +230,7 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 		return;
 	bool ends = answer->output.data != NULL || answer->error.data != NULL;
 	if (!ends && answer->heartbeat.data != NULL) {
+		call->call.clock.heard = loop_now(executor->loop);
 		if (!call->call.abandoned && executor->handler.heartbeat != NULL)
 			executor->handler.heartbeat(executor->context, call->call.key);
 		return;
@@ -238,22 +248,54 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 	mem_free(call);
 }
 
+static void on_complained(void *context, struct slice bytes);
+
+static void log_stray(struct pool_child *child, struct slice text)
+{
+	on_complained(child, text);
+	on_complained(child, SLICE("\n"));
+}
+
+/* Text that was printed without a newline stands in front of the next response. */
+static void take_stray(struct pool_child *child, struct slice line)
+{
+	const char *start = memmem(line.data, line.size, "{\"call\"", 7);
+	struct slice rest = {start, start != NULL ? (size_t)(line.data + line.size - start) : 0};
+	struct answer answer = {.id = -1};
+	if (start != NULL && json_check(rest, NULL) == 0)
+		answer = read_answer(rest);
+	bool responds = answer.id >= 0 && has_content(&answer);
+	log_stray(child, (struct slice){line.data, line.size - (responds ? rest.size : 0)});
+	if (responds)
+		take_answer(child, &answer);
+}
+
+/* A line that is not a response is logged. One that was clearly meant as a response is a protocol error, since its call
+ * would otherwise wait until its timeout. */
 static void take_line(struct pool_child *child, struct slice line)
 {
 	struct error error;
-	struct answer answer;
 	struct buffer excerpt = BUFFER_EMPTY;
+	line = output_without_mark(line);
 	if (line.size > 0 && line.data[line.size - 1] == '\r')
 		line.size--;
 	if (line.size == 0)
 		return;
-	int result = json_check(line, &error);
-	if (result == 0 && read_answer(line, &answer)) {
-		take_answer(child, &answer);
+	if (json_check(line, &error) == 0) {
+		struct answer answer = read_answer(line);
+		if (answer.id >= 0 && (has_content(&answer) || answer.input.data == NULL)) {
+			take_answer(child, &answer);
+			return;
+		}
+		if (answer.output.data == NULL && !(answer.named && answer.error.data != NULL)) {
+			log_stray(child, line);
+			return;
+		}
+		error_set(&error, ERR_INVALID, "expected an object with an integer \"call\"");
+	} else if (line.data[0] != '{' || memmem(line.data, line.size, "\"call\"", 6) == NULL) {
+		take_stray(child, line);
 		return;
 	}
-	if (result == 0)
-		error_set(&error, ERR_INVALID, "expected an object with an integer \"call\"");
 	output_plain(&excerpt, (struct slice){line.data, line.size < EXCERPT_SIZE ? line.size : EXCERPT_SIZE});
 	offend(child, mem_format("printed a line that is not a valid response (%s): %s", error.text, buffer_string(&excerpt)));
 	buffer_finish(&excerpt);

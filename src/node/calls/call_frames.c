@@ -68,6 +68,7 @@ void frames_send_result(struct node *node, uint64_t member, const struct call_re
 	message.attempt = result->call.attempt;
 	message.failed = result->failed;
 	message.final = result->final;
+	message.timed_out = result->timed_out;
 	message.refused = result->refused;
 	if (result->metadata != NULL) {
 		message.metadata.data = (uint8_t *)result->metadata->data;
@@ -81,9 +82,10 @@ void frames_send_result(struct node *node, uint64_t member, const struct call_re
 	send(node, member, FRAME_RESULT, &message.base, value);
 }
 
-void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id call)
+void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id call, bool renew)
 {
 	Clusterd__Wire__Heartbeat message = CLUSTERD__WIRE__HEARTBEAT__INIT;
+	message.renew = renew;
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
@@ -205,6 +207,7 @@ static void take_result(struct node *node, uint64_t member, const Clusterd__Wire
 		.call = {message->instance, message->ref, message->attempt},
 		.failed = message->failed != 0,
 		.final = message->final != 0,
+		.timed_out = message->timed_out != 0,
 		.refused = message->refused != 0,
 		.value = value,
 		.metadata = metadata,
@@ -262,7 +265,11 @@ void frames_take(struct node *node, uint64_t member, int frame_type, const Proto
 	}
 	case FRAME_HEARTBEAT: {
 		const Clusterd__Wire__Heartbeat *heartbeat = (const Clusterd__Wire__Heartbeat *)message;
-		node_calls_heartbeat(node, (struct call_id){heartbeat->instance, heartbeat->ref, heartbeat->attempt});
+		struct call_id call = {heartbeat->instance, heartbeat->ref, heartbeat->attempt};
+		if (heartbeat->renew)
+			dispatch_renew(node->calls->dispatch, node->host->clock.now(node->context), call);
+		else
+			node_calls_heartbeat(node, call);
 		break;
 	}
 	default:

@@ -98,6 +98,7 @@ static void tell_run(struct node *node, struct run *run)
 		.call = run->call,
 		.failed = run->failed,
 		.final = run->final,
+		.timed_out = run->timed_out,
 		.value = run->value,
 		.metadata = run->metadata,
 	});
@@ -301,6 +302,8 @@ static void begin_here(struct node *node, const struct call_order *order, const 
 	}
 	run_create(&node->calls->runner, order->call, NULL);
 	node->host->calls.start(node->context, order->call, definition, order->args);
+	if (node->host->calls.limit != NULL)
+		node->host->calls.limit(node->context, order->call, (msec)order->timeout_ms, (msec)order->heartbeat_ms);
 }
 
 static void wait_for_definition(struct node *node, const struct call_order *order)
@@ -311,6 +314,8 @@ static void wait_for_definition(struct node *node, const struct call_order *orde
 	run->process = mem_zero(order->process.size + 1);
 	memcpy(run->process, order->process.data, order->process.size);
 	run->version = order->version;
+	run->timeout_ms = order->timeout_ms;
+	run->heartbeat_ms = order->heartbeat_ms;
 	run->args = text_hold(order->args);
 	run->until = node->host->clock.now(node->context) + (node->agent ? SUPPLY_WAIT_MS : DEFINITION_WAIT_MS);
 	TAILQ_INSERT_TAIL(&runner->waiting, run, link);
@@ -382,13 +387,30 @@ void node_call_finished(struct node *node, struct call_id call, bool failed, boo
 		run_done(node, run, failed, final, value, metadata);
 }
 
+void node_call_timed_out(struct node *node, struct call_id call, struct slice message)
+{
+	struct run *run = run_find(&node->calls->runner, call);
+	if (run != NULL && run->state == RUN_RUNS)
+		run->timed_out = true;
+	node_call_finished(node, call, true, false, message, SLICE(""));
+}
+
+void node_call_renew(struct node *node, struct call_id call)
+{
+	const struct runner *runner = &node->calls->runner;
+	if (runner->leader == node->id)
+		dispatch_renew(node->calls->dispatch, node->host->clock.now(node->context), call);
+	else if (runner->leader != 0)
+		frames_send_heartbeat(node, runner->leader, call, true);
+}
+
 void runner_heartbeat(struct node *node, struct call_id call)
 {
 	const struct runner *runner = &node->calls->runner;
 	if (runner->leader == node->id)
 		node_calls_heartbeat(node, call);
 	else if (runner->leader != 0)
-		frames_send_heartbeat(node, runner->leader, call);
+		frames_send_heartbeat(node, runner->leader, call, false);
 }
 
 void node_call_heartbeat(struct node *node, struct call_id call)
@@ -404,7 +426,10 @@ static void look_at_waiting(struct node *node, msec now)
 	struct run *next;
 	for (struct run *run = TAILQ_FIRST(&runner->waiting); run != NULL; run = next) {
 		next = TAILQ_NEXT(run, link);
-		struct call_order order = {.call = run->call, .args = text_hold(run->args)};
+		struct call_order order = {.call = run->call,
+		                           .timeout_ms = run->timeout_ms,
+		                           .heartbeat_ms = run->heartbeat_ms,
+		                           .args = text_hold(run->args)};
 		const struct definition *definition = definition_of(node, slice_of(run->process), run->version);
 		bool late = run->until <= now;
 		bool here = definition != NULL && supply_is_complete(node, definition, &missing);

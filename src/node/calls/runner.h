@@ -35,6 +35,7 @@ struct run {
 	enum run_state state;
 	bool failed;           /* DONE */
 	bool final;
+	bool timed_out;
 	bool told;             /* DONE: to the leader of now */
 	bool news;             /* it came with a worker, and the leader does not know */
 	bool held;             /* while an offer is looked through: the worker has it */
@@ -47,6 +48,8 @@ struct run {
 	char *process;
 	uint32_t version;
 	struct text *args;
+	uint64_t timeout_ms;
+	uint64_t heartbeat_ms;
 	msec until;
 	UT_hash_handle hh;
 };

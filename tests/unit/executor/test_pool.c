@@ -116,17 +116,19 @@ static void death_of_a_pool_child_fails_its_calls_and_another_follows(void **sta
 	(void)state;
 	open_executor();
 	init_shell_pool(&pool, "case $line in *die*) echo 'out of luck' >&2; exit 9;; "
-	                       "*wait*) ;; *) echo \"{\\\"call\\\":$id,\\\"output\\\":true}\";; esac");
+	                       "*wait*) sleep 0.1; echo \"{\\\"call\\\":$id,\\\"output\\\":2}\";; *) echo \"{\\\"call\\\":$id,\\\"output\\\":true}\";; esac");
 	start(1, &pool);
-	start_with(2, &pool, "{\"text\":\"wait\"}");
 	start_with(3, &pool, "{\"text\":\"die\"}");
+	start_with(2, &pool, "{\"text\":\"wait\"}");
 	wait_for(3);
 	assert_value(1, "true");
-	assert_failure(2, "the pool child exited: exit code 9: out of luck");
+	assert_value(2, "2"); /* it was in the child that exited, and was repeated */
 	assert_failure(3, "the pool child exited: exit code 9: out of luck");
+	start_with(5, &pool, "{\"text\":\"die\"}");
+	wait_for(4);
 	msec before = loop_now(fixture.loop);
 	start(4, &pool);
-	wait_for(4);
+	wait_for(5);
 	assert_value(4, "true");
 	assert_true(loop_now(fixture.loop) >= before + 50); /* not at once */
 }
@@ -175,12 +177,12 @@ static void calls_wait_until_the_machine_has_what_a_child_takes(void **state)
 	assert_value(2, "2");
 }
 
-static void line_that_is_no_answer_kills_that_child_only(void **state)
+static void malformed_response_kills_that_child_only(void **state)
 {
 	struct process pool, other;
 	(void)state;
 	open_executor();
-	init_shell_pool(&pool, "echo debugging; sleep 1000");
+	init_shell_pool(&pool, "echo '{\"call\":1,\"output\":NaN}'; sleep 1000");
 	start(1, &pool);
 	init_process(&other, "Other");
 	other.definition.settings.pool = other.words;
@@ -189,7 +191,7 @@ static void line_that_is_no_answer_kills_that_child_only(void **state)
 	start(2, &other);
 	wait_for(2);
 	assert_failure_with(1, "the pool child was killed because it printed a line that is not a valid response (");
-	assert_failure_with(1, "): debugging");
+	assert_failure_with(1, "): {\"call\":1,\"output\":NaN}");
 	assert_value(2, "2");
 }
 
@@ -427,7 +429,7 @@ int main(int argc, char **argv)
 		FACT(backoff_of_a_pool_doubles),
 		FACT(pool_that_cannot_be_executed_fails_all_calls),
 		FACT(calls_wait_until_the_machine_has_what_a_child_takes),
-		FACT(line_that_is_no_answer_kills_that_child_only),
+		FACT(malformed_response_kills_that_child_only),
 		FACT(line_without_end_kills_the_child),
 		FACT(output_of_a_pool_child_past_the_limit_fails_that_call_only),
 		FACT(answers_nobody_waits_for_are_logged_and_dropped),

@@ -38,6 +38,7 @@ struct outcome {
 	bool told;
 	bool failed;
 	bool final;
+	bool timed_out;
 	uint32_t order; /* 1: the first to be told */
 	char *value;
 	char *metadata;
@@ -52,6 +53,7 @@ struct fixture {
 	struct outcome outcomes[CALLS_MAX]; /* by ref */
 	uint32_t told_count;
 	uint32_t heartbeats;
+	uint32_t renewals;
 	uint32_t fetches;
 	bool inside_start;
 	bool (*enough)(const struct fixture *fixture);
@@ -81,6 +83,7 @@ static inline void note_finished(void *context, const struct executor_result *re
 	outcome->told = true;
 	outcome->failed = result->failed;
 	outcome->final = result->final;
+	outcome->timed_out = result->timed_out;
 	outcome->value = copy_of(result->value);
 	outcome->metadata = copy_of(result->metadata);
 	outcome->order = ++fixture.told_count;
@@ -92,6 +95,12 @@ static inline void note_heartbeat(void *context, struct executor_key key)
 {
 	(void)context, (void)key;
 	fixture.heartbeats++;
+}
+
+static inline void note_renewal(void *context, struct executor_key key)
+{
+	(void)context, (void)key;
+	fixture.renewals++;
 }
 
 static const char script[] = "#!/bin/sh\ncat >/dev/null\necho '\"from the script\"'\necho changed >run.sh\n";
@@ -132,7 +141,7 @@ static inline int set_up(void **state)
 
 static inline void open_executor(void)
 {
-	static const struct executor_handler handler = {note_finished, note_heartbeat, fetch};
+	static const struct executor_handler handler = {note_finished, note_heartbeat, fetch, note_renewal};
 	struct error error = {0};
 	if (executor_create(fixture.loop, &fixture.options, &handler, NULL, &fixture.executor, &error) != 0)
 		fail_msg("%s", error.text);

@@ -1,0 +1,84 @@
+/* File operations for the files that steps receive and return. */
+#include "executor/files/file_io.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* `resolved` contains no symbolic links. */
+static bool is_inside(const char *directory, const char *resolved)
+{
+	char root[PATH_MAX];
+	if (directory == NULL || realpath(directory, root) == NULL)
+		return false;
+	size_t length = strcmp(root, "/") == 0 ? 0 : strlen(root);
+	return strncmp(resolved, root, length) == 0 && (resolved[length] == '/' || resolved[length] == '\0');
+}
+
+int file_open_inside(const char *directory, const char *other, const char *path, struct opened_file *ret_file,
+                     struct error *error)
+{
+	char joined[PATH_MAX];
+	char resolved[PATH_MAX];
+	struct stat status;
+	if (path[0] == '\0')
+		return error_set(error, ERR_INVALID, "the path is empty");
+	if (snprintf(joined, sizeof joined, "%s/%s", path[0] == '/' ? "" : directory, path) >= (int)sizeof joined)
+		return error_set(error, ERR_INVALID, "the path %.100s... is too long", path);
+	if (realpath(joined, resolved) == NULL)
+		return error_set(error, ERR_NOT_FOUND, "cannot find %.200s: %s", path, strerror(errno));
+	if (!is_inside(directory, resolved) && !is_inside(other, resolved))
+		return error_set(error, ERR_DENIED, "%.200s leads outside the working directory", path);
+	/* Opening a FIFO must not block. */
+	int descriptor = open(resolved, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	if (descriptor < 0)
+		return error_set(error, ERR_NOT_FOUND, "cannot open %.200s: %s", path, strerror(errno));
+	if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) {
+		close(descriptor);
+		return error_set(error, ERR_INVALID, "%.200s is not a regular file", path);
+	}
+	*ret_file = (struct opened_file){descriptor, (uint64_t)status.st_size, status.st_nlink > 1};
+	return 0;
+}
+
+ssize_t file_read_all(int descriptor, char *ret_bytes, size_t size)
+{
+	size_t done = 0;
+	while (done < size) {
+		ssize_t got = read(descriptor, ret_bytes + done, size - done);
+		if (got < 0 && errno != EINTR)
+			return -1;
+		if (got == 0)
+			break;
+		done += got > 0 ? (size_t)got : 0;
+	}
+	return (ssize_t)done;
+}
+
+int file_write_all(int descriptor, struct slice bytes)
+{
+	while (bytes.size > 0) {
+		ssize_t written = write(descriptor, bytes.data, bytes.size);
+		if (written < 0 && errno != EINTR)
+			return -1;
+		if (written > 0)
+			bytes = (struct slice){bytes.data + written, bytes.size - (size_t)written};
+	}
+	return 0;
+}
+
+int file_create_below(int directory, const char *path, mode_t mode)
+{
+	char parent[PATH_MAX];
+	for (const char *slash = strchr(path, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+		snprintf(parent, sizeof parent, "%.*s", (int)(slash - path), path);
+		if (mkdirat(directory, parent, 0755) != 0 && errno != EEXIST)
+			return -1;
+	}
+	return openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
+}
