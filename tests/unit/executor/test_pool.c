@@ -116,7 +116,8 @@ static void death_of_a_pool_child_fails_its_calls_and_another_follows(void **sta
 	(void)state;
 	open_executor();
 	init_shell_pool(&pool, "case $line in *die*) echo 'out of luck' >&2; exit 9;; "
-	                       "*wait*) sleep 0.1; echo \"{\\\"call\\\":$id,\\\"output\\\":2}\";; *) echo \"{\\\"call\\\":$id,\\\"output\\\":true}\";; esac");
+	                       "*wait*) sleep 0.1; echo \"{\\\"call\\\":$id,\\\"output\\\":2}\";; "
+	                       "*) echo \"{\\\"call\\\":$id,\\\"output\\\":true}\";; esac");
 	start(1, &pool);
 	start_with(3, &pool, "{\"text\":\"die\"}");
 	start_with(2, &pool, "{\"text\":\"wait\"}");
