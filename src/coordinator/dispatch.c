@@ -543,6 +543,13 @@ void dispatch_heartbeat(struct dispatch *dispatch, msec now, struct call_id call
 	work_set_deadline(dispatch, work, deadline, expiry);
 }
 
+void dispatch_renew(struct dispatch *dispatch, msec now, struct call_id call)
+{
+	struct work *work = work_find(dispatch, call.instance, call.ref);
+	if (work != NULL && work->attempt == call.attempt && work->place != NULL && work->deadline != MSEC_NEVER)
+		watch_over(dispatch, work, now, 0);
+}
+
 void dispatch_reported(struct dispatch *dispatch, struct call_id call, bool failed)
 {
 	struct work *work = work_find(dispatch, call.instance, call.ref);

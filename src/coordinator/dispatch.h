@@ -86,6 +86,8 @@ void dispatch_withdraw(struct dispatch *dispatch, uint64_t instance, uint32_t re
 /* Where the attempt runs; NULL: it does not. */
 struct place *dispatch_where(const struct dispatch *dispatch, struct call_id call);
 void dispatch_heartbeat(struct dispatch *dispatch, msec now, struct call_id call);
+/* The node that runs the call enforces its timeouts and still has it: the deadlines here start again. */
+void dispatch_renew(struct dispatch *dispatch, msec now, struct call_id call);
 /* It has reported: its deadlines no longer count. */
 void dispatch_reported(struct dispatch *dispatch, struct call_id call, bool failed);
 

@@ -169,6 +169,12 @@ static void host_call_abandon(void *context, struct call_id call)
 	executor_abandon(host->executor, (struct executor_key){call.instance, call.ref, call.attempt});
 }
 
+static void host_call_limit(void *context, struct call_id call, msec timeout, msec heartbeat)
+{
+	struct host *host = context;
+	executor_limit(host->executor, (struct executor_key){call.instance, call.ref, call.attempt}, timeout, heartbeat);
+}
+
 static void host_task_start(void *context, const struct allocation_order *order)
 {
 	allocations_start(((struct host *)context)->allocations, order);
@@ -333,6 +339,7 @@ const struct node_host host_wishes = {
 	.clients.cancelled = host_cancelled,
 	.calls.start = host_call_start,
 	.calls.abandon = host_call_abandon,
+	.calls.limit = host_call_limit,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
 	.tasks.taken = host_task_taken,

@@ -108,8 +108,16 @@ static struct call_id call_of(struct executor_key key)
 
 static void call_finished(void *context, const struct executor_result *result)
 {
-	node_call_finished(((struct host *)context)->node, call_of(result->key), result->failed, result->final, result->value,
-	                   result->metadata);
+	struct node *node = ((struct host *)context)->node;
+	if (result->timed_out)
+		node_call_timed_out(node, call_of(result->key), result->value);
+	else
+		node_call_finished(node, call_of(result->key), result->failed, result->final, result->value, result->metadata);
+}
+
+static void call_renew(void *context, struct executor_key key)
+{
+	node_call_renew(((struct host *)context)->node, call_of(key));
 }
 
 static void call_heartbeat(void *context, struct executor_key key)
@@ -122,7 +130,7 @@ static int call_fetch(void *context, struct slice hash, struct buffer *ret_conte
 	return node_file(((struct host *)context)->node, hash, ret_content, error);
 }
 
-const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch};
+const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch, call_renew};
 
 /* The node only notes it: it may have asked for it just now. */
 static void task_report(void *context, const struct allocation_report *report)

@@ -134,6 +134,8 @@ struct node_host {
 	struct {
 		void (*start)(void *context, struct call_id call, const struct definition *process, struct text *args);
 		void (*abandon)(void *context, struct call_id call);
+		/* After `start`: enforce these limits (node_call_renew, node_call_timed_out). NULL: the leader does. */
+		void (*limit)(void *context, struct call_id call, msec timeout, msec heartbeat);
 	} calls;
 
 	/* Tasks of jobs on this machine (allocations.h). What is known of each is reported, at once or later: node_task_report. */
@@ -268,6 +270,8 @@ bool node_workers_wait(const struct node *node);
 void node_call_finished(struct node *node, struct call_id call, bool failed, bool final, struct slice value,
                         struct slice metadata);
 void node_call_heartbeat(struct node *node, struct call_id call);
+void node_call_renew(struct node *node, struct call_id call);
+void node_call_timed_out(struct node *node, struct call_id call, struct slice message);
 /* A task of a job on this machine: it has begun, was checked, has ended. */
 void node_task_report(struct node *node, const struct allocation_report *report);
 

@@ -93,6 +93,8 @@ static const struct request_type types[] = {
 
 	/* Tasks and programs on one node */
 	[BODY(READ_OUTPUT)]      = {"read_output",    REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
+	[BODY(READ_LOGS)]        = {"read_logs",      REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
+	[BODY(FIND_FILE)]        = {"find_file",      REQUEST_READ,    ROUTE_THIS_NODE,  never,          PERMISSION_READ},
 	[BODY(BEGIN_EXEC)]       = {"begin_exec",     REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(CONTINUE_EXEC)]    = {"continue_exec",  REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(UPLOAD_PROGRAM)]   = {"upload_program", REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_WRITE},

@@ -61,6 +61,8 @@ static const struct request_handler handlers[] = {
 
 	/* Tasks and programs on one node */
 	[BODY(READ_OUTPUT)] = {.handle = request_local},
+	[BODY(READ_LOGS)] = {.handle = request_local},
+	[BODY(FIND_FILE)] = {.handle = request_local},
 	[BODY(BEGIN_EXEC)] = {.handle = request_local},
 	[BODY(CONTINUE_EXEC)] = {.handle = request_local},
 	[BODY(UPLOAD_PROGRAM)] = {.handle = request_local},

@@ -24,6 +24,7 @@ struct call_result {
 	struct call_id call;
 	bool failed;
 	bool final;              /* failed: another attempt is of no use */
+	bool timed_out;          /* failed: the node has enforced its timeout or heartbeat setting */
 	bool refused;            /* it was not begun: it is to go elsewhere */
 	struct text *value;      /* failed: the message, in whatever bytes. NULL: refused */
 	struct text *metadata;   /* NULL: none */

@@ -427,7 +427,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.attempt = id.attempt,
 		.outcome = OUTCOME_FAILED,
 		.retryable = !result->final,
-		.cause = CAUSE_ERROR,
+		.cause = result->timed_out ? CAUSE_TIMEOUT : CAUSE_ERROR,
 		.value = message_text(text_slice(result->value)),
 	};
 	sequencer_add(calls->sequencer, id.instance, &returned);

@@ -41,7 +41,7 @@ void frames_send_abandon(struct node *node, uint64_t member, struct call_id call
 void frames_send_taken(struct node *node, uint64_t member, struct call_id call);
 void frames_send_report(struct node *node, uint64_t member, const struct node_report *report);
 void frames_send_result(struct node *node, uint64_t member, const struct call_result *result);
-void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id call);
+void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id call, bool renew);
 
 /* calls.c */
 void node_calls_finish(struct node *node);
