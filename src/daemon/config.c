@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "executor/calls/executor.h"
+#include "executor/tasks/allocations.h"
 #include "lang/parser.h"
 #include "discovery/discovery.h"
 #include "net/address.h"
@@ -37,6 +38,8 @@ static const struct option options[] = {
          "address to listen on for clients, workers and other nodes; port 0 picks a free port (default 127.0.0.1:9189)"},
 	{"advertise", OPTION_TEXT, offsetof(struct config, advertise), 0, 0, "HOST:PORT",
          "address that others use to reach this node (default: the listen address; detected if that is 0.0.0.0 or [::])"},
+	{"dns", OPTION_TEXT, offsetof(struct config, dns), 0, 0, "HOST:PORT",
+         "answer DNS queries for JOB.service.clusterd on this UDP address; port 0 picks a free port (default: no DNS server)"},
 	{"join", OPTION_JOIN, 0, 0, 0, "WHERE",
          "where to find the cluster: HOST:PORT, dns:NAME:PORT (all addresses of NAME), file:PATH (one IP:PORT per line) or "
          "k8s:SERVICE[.NAMESPACE][:PORT]; may be repeated"},
@@ -52,9 +55,9 @@ static const struct option options[] = {
 	{"datacenter", OPTION_TEXT, offsetof(struct config, datacenter), 0, 0, "NAME", "data centre of this node (default dc1)"},
 	{"tag", OPTION_TAG, 0, 0, 0, "KEY=VALUE", "add a tag to this node; may be repeated"},
 	{"exec-slots", OPTION_NUMBER, offsetof(struct config, exec_slots), 1, 10000, "N",
-         "maximum number of concurrent `exec` calls (default: twice the number of CPUs)"},
+         "maximum number of concurrent `exec` calls (default: twice the number of CPUs, or twice the cgroup's CPU quota)"},
 	{"pool-children", OPTION_NUMBER, offsetof(struct config, pool_children), 1, 1000, "N",
-         "maximum number of child processes in each `pool` (default: the number of CPUs)"},
+         "maximum number of child processes in each `pool` (default: the number of CPUs, or the cgroup's CPU quota)"},
 	{"pool-depth", OPTION_NUMBER, offsetof(struct config, pool_depth), 1, 10000, "N",
          "number of concurrent calls sent to each child of a pool (default 1)"},
 	{"task-ports", OPTION_PORTS, 0, 0, 0, "LOW-HIGH", "range of ports to assign to tasks (default 20000-29999)"},
@@ -537,6 +540,8 @@ static int check(const struct config *config, struct error *error)
 	int code = address_check(config->listen, error);
 	if (code == 0 && config->advertise != NULL)
 		code = address_check(config->advertise, error);
+	if (code == 0 && config->dns != NULL)
+		code = address_check(config->dns, error);
 	if (code != 0)
 		return code;
 	if (strlen(config->listen) > CONFIG_ADDRESS_MAX ||
@@ -552,7 +557,9 @@ static int check(const struct config *config, struct error *error)
 static void config_defaults(struct config *config)
 {
 	char host[256] = "node";
-	long processors = sysconf(_SC_NPROCESSORS_ONLN);
+	uint32_t cpu; /* thousandths */
+	uint64_t memory;
+	allocations_capacity(&cpu, &memory);
 	gethostname(host, sizeof host - 1);
 	*config = (struct config){
 		.data_dir = mem_string("clusterd-data"),
@@ -561,8 +568,8 @@ static void config_defaults(struct config *config)
 		.datacenter = mem_string("dc1"),
 		.tags = mem_string("{}"),
 		.log_level = LOG_INFO,
-		.exec_slots = 2 * processors,
-		.pool_children = processors,
+		.exec_slots = (2 * cpu + 999) / 1000,
+		.pool_children = (cpu + 999) / 1000,
 		.pool_depth = POOL_DEPTH_DEFAULT,
 		.port_low = 20000,
 		.port_high = 29999,
@@ -632,6 +639,7 @@ void config_finish(struct config *config)
 	mem_free(config->name);
 	mem_free(config->listen);
 	mem_free(config->advertise);
+	mem_free(config->dns);
 	mem_free(config->datacenter);
 	mem_free(config->tags);
 	mem_free(config->salvage);

@@ -20,6 +20,7 @@ struct config {
 	char *name;
 	char *listen;      /* HOST:PORT */
 	char *advertise;   /* NULL: as it listens */
+	char *dns;         /* HOST:PORT of the DNS server; NULL: none */
 	bool agent;        /* only runs work */
 	char **join;       /* where nodes of the cluster are, as discovery.h has it */
 	size_t join_count;
@@ -42,6 +43,7 @@ struct config {
 	long long task_processes;
 	long long task_disk; /* bytes */
 	long long log_tail;
+	bool cgroup_limits; /* not an option: main found that cgroups can enforce memory limits */
 	size_t join_capacity;
 	bool help;
 	bool man;

@@ -3,14 +3,18 @@
 #include "daemon/config.h"
 #include "daemon/host.h"
 #include "daemon/storage/salvage.h"
+#include "process/cgroup.h"
 #include "process/child.h"
+#include "process/init.h"
 #include "process/launch.h"
 #include "process/supervisor.h"
 
 #include <openssl/crypto.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define LAST_WORDS_MS 1000
 
@@ -24,6 +28,15 @@ static int failed(const struct error *error)
 static int run(struct config *config)
 {
 	struct error error = {0};
+	struct error reason = {0};
+	if (init_if_first_process() != 0) {
+		error_set(&error, ERR_IO, "cannot create a process: %s", strerror(errno));
+		return failed(&error);
+	}
+	config->cgroup_limits = cgroup_enable_limits(&reason) == 0;
+	if (!config->cgroup_limits)
+		log_write(reason.code == ERR_NOT_FOUND ? LOG_DEBUG : LOG_INFO, "jobs", "memory limits are enforced by polling: %s",
+		          reason.text);
 	launch_raise_files();
 	return host_run(config, &error) != 0 ? failed(&error) : 0;
 }

@@ -226,3 +226,25 @@ bool address_is_own_echo(int descriptor)
 	       getpeername(descriptor, &peer.any, &peer.size) == 0 && own.any.sa_family != AF_UNIX &&
 	       own.size == peer.size && memcmp(&own.any, &peer.any, own.size) == 0;
 }
+
+void address_set_port(struct address *address, uint16_t port)
+{
+	if (address->any.sa_family == AF_INET)
+		((struct sockaddr_in *)&address->storage)->sin_port = htons(port);
+	else
+		((struct sockaddr_in6 *)&address->storage)->sin6_port = htons(port);
+}
+
+int address_try_bind(const struct address *address, uint16_t port, int type)
+{
+	struct address local = *address;
+	const int reuse = type == SOCK_STREAM; /* connections in TIME_WAIT do not hold a port */
+	int descriptor = socket(local.any.sa_family, type | SOCK_CLOEXEC, 0);
+	if (descriptor < 0)
+		return errno;
+	address_set_port(&local, port);
+	setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse);
+	int failure = bind(descriptor, &local.any, local.size) == 0 ? 0 : errno;
+	close(descriptor);
+	return failure;
+}

@@ -50,6 +50,9 @@ int address_of_file(const char *path, struct address_file *ret_file, struct addr
 /* "127.0.0.1:4711", "[::1]:4711", "unix". */
 void address_format(const struct address *address, char ret_text[ADDRESS_TEXT_SIZE]);
 uint16_t address_port(const struct address *address);
+void address_set_port(struct address *address, uint16_t port);
+/* Whether a server could bind a socket of this type to the IP address and `port` now. Returns 0 or errno's value. */
+int address_try_bind(const struct address *address, uint16_t port, int type);
 
 /* A connection to a free port of this host can, when the system picks that very port for its own end, reach itself. */
 bool address_is_own_echo(int descriptor);

@@ -25,17 +25,25 @@ static const char *hierarchy(void)
 	return NULL;
 }
 
-/* The group of this process, from the line "0::/…". Without stdio, whose memory a supervisor would keep for all its life. */
+/* Without stdio, whose memory a supervisor would keep for all its life. */
+bool cgroup_read(const char *path, const char *name, char *ret_text, size_t size)
+{
+	char file_name[CGROUP_PATH_SIZE + 32];
+	snprintf(file_name, sizeof file_name, "%s/%s", path, name);
+	int file = open(file_name, O_RDONLY | O_CLOEXEC);
+	ssize_t length = file >= 0 ? read(file, ret_text, size - 1) : -1;
+	if (file >= 0)
+		close(file);
+	ret_text[length > 0 ? length : 0] = '\0';
+	return length > 0;
+}
+
+/* The group of this process, from the line "0::/…". */
 static int own_group(char *ret_path, size_t size)
 {
 	char text[4096];
-	int file = open("/proc/self/cgroup", O_RDONLY | O_CLOEXEC);
-	ssize_t length = file >= 0 ? read(file, text, sizeof text - 1) : -1;
-	if (file >= 0)
-		close(file);
-	if (length <= 0)
+	if (!cgroup_read("/proc/self", "cgroup", text, sizeof text))
 		return -1;
-	text[length] = '\0';
 	for (char *line = text, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
 		*end = '\0';
 		if (strncmp(line, "0::/", 4) == 0)
@@ -44,15 +52,23 @@ static int own_group(char *ret_path, size_t size)
 	return -1;
 }
 
-int cgroup_find_named(const char *name, char ret_path[CGROUP_PATH_SIZE])
+int cgroup_base(char ret_path[CGROUP_PATH_SIZE])
 {
 	char group[512];
 	const char *top = hierarchy();
-	ret_path[0] = '\0';
 	if (top == NULL || own_group(group, sizeof group) != 0)
 		return -1;
-	const char *slash = strcmp(group, "/") == 0 ? "" : "/";
-	if (snprintf(ret_path, CGROUP_PATH_SIZE, "%s%s%sclusterd-%s", top, group, slash, name) < CGROUP_PATH_SIZE)
+	char *last = strrchr(group, '/');
+	if (last[1] == '\0' || strcmp(last + 1, CGROUP_LEAF) == 0)
+		*last = '\0';
+	snprintf(ret_path, CGROUP_PATH_SIZE, "%s%s", top, group);
+	return 0;
+}
+
+int cgroup_find_named(const char *name, char ret_path[CGROUP_PATH_SIZE])
+{
+	char base[CGROUP_PATH_SIZE];
+	if (cgroup_base(base) == 0 && snprintf(ret_path, CGROUP_PATH_SIZE, "%s/clusterd-%s", base, name) < CGROUP_PATH_SIZE)
 		return 0;
 	ret_path[0] = '\0';
 	return -1;
@@ -92,38 +108,36 @@ static int open_file(const char *path, const char *name)
 	return open(file, O_WRONLY | O_CLOEXEC);
 }
 
-static bool put(const char *path, const char *name, uint64_t value)
+bool cgroup_write(const char *path, const char *name, const char *text)
 {
-	char text[24];
 	int file = path[0] != '\0' ? open_file(path, name) : -1;
 	if (file < 0)
 		return false;
-	int size = snprintf(text, sizeof text, "%" PRIu64, value);
-	bool done = write(file, text, (size_t)size) == size;
+	bool done = write(file, text, strlen(text)) == (ssize_t)strlen(text);
 	close(file);
 	return done;
 }
 
-/* When one of its processes is killed for want of memory, all are: what is left of a program is of no use. */
-bool cgroup_limit_memory(const char *path, uint64_t bytes)
+static bool put(const char *path, const char *name, uint64_t value)
 {
-	if (!put(path, "memory.max", bytes))
+	char text[24];
+	snprintf(text, sizeof text, "%" PRIu64, value);
+	return cgroup_write(path, name, text);
+}
+
+bool cgroup_limit(const char *path, const struct cgroup_limits *limits)
+{
+	uint64_t weight = limits->cpu < 10 ? 1 : limits->cpu / 10;
+	if (limits->cpu > 0)
+		put(path, "cpu.weight", weight < 10000 ? weight : 10000);
+	if (limits->processes > 0)
+		put(path, "pids.max", limits->processes);
+	if (limits->memory == 0)
 		return false;
+	/* If the kernel kills one process it kills all, because the rest of a program is of no use. Swap would be a way around the limit. */
 	put(path, "memory.oom.group", 1);
-	return true;
-}
-
-bool cgroup_limit_processes(const char *path, uint64_t count)
-{
-	return put(path, "pids.max", count);
-}
-
-bool cgroup_weigh(const char *path, uint32_t cpu)
-{
-	uint64_t weight = cpu / 10;
-	if (weight < 1)
-		weight = 1;
-	return put(path, "cpu.weight", weight < 10000 ? weight : 10000);
+	put(path, "memory.swap.max", 0);
+	return put(path, "memory.max", limits->memory);
 }
 
 bool cgroup_was_out_of_memory(const char *path)

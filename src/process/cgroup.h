@@ -3,11 +3,30 @@
 #ifndef CLUSTERD_PROCESS_CGROUP_H
 #define CLUSTERD_PROCESS_CGROUP_H
 
+#include "base/error.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 #define CGROUP_PATH_SIZE 600
+#define CGROUP_LEAF "clusterd-daemon"
+
+/* 0 means no limit. */
+struct cgroup_limits {
+	uint32_t cpu;       /* a weight, in thousandths of a CPU; cgroups without one have 1000 */
+	uint64_t memory;    /* bytes */
+	uint64_t processes; /* including their threads */
+};
+
+/* Moves the daemon into CGROUP_LEAF and enables the controllers that limits need (cgroup_setup.c). Call it before any child is started.
+ * If it fails, `error` says why, and cgroups may still be available without limits. */
+int cgroup_enable_limits(struct error *error);
+/* The directory in which cgroups are created: the cgroup of this process, or its parent if that is CGROUP_LEAF. Returns 0 or −1. */
+int cgroup_base(char ret_path[CGROUP_PATH_SIZE]);
+/* Read and write the file `name` of a cgroup. They return false on failure, and cgroup_read also for an empty file. */
+bool cgroup_read(const char *path, const char *name, char *ret_text, size_t size);
+bool cgroup_write(const char *path, const char *name, const char *text);
 
 /* Where the group of the shim `pid` is, or would be. 0, or −1: there is no such thing here, `ret_path` is "". */
 int cgroup_find(pid_t pid, char ret_path[CGROUP_PATH_SIZE]);
@@ -16,10 +35,8 @@ int cgroup_create(pid_t pid, char ret_path[CGROUP_PATH_SIZE]);
 /* The same by a name that does not begin with a digit. One of that name that is empty is made anew. */
 int cgroup_find_named(const char *name, char ret_path[CGROUP_PATH_SIZE]);
 int cgroup_create_named(const char *name, char ret_path[CGROUP_PATH_SIZE]);
-/* Each: true when it holds from now on, for all in the group together. */
-bool cgroup_limit_memory(const char *path, uint64_t bytes);
-bool cgroup_limit_processes(const char *path, uint64_t count);
-bool cgroup_weigh(const char *path, uint32_t cpu); /* thousandths of a processor: 1000 is the weight of groups without one */
+/* Sets the limits whose controllers are enabled. Returns true if the kernel now enforces a memory limit. */
+bool cgroup_limit(const char *path, const struct cgroup_limits *limits);
 bool cgroup_was_out_of_memory(const char *path);   /* the kernel has killed something in it for that */
 /* A descriptor (close on exec): who writes "0" to it joins the group. −1: not allowed. */
 int cgroup_entrance(const char *path);

@@ -76,6 +76,7 @@ static bool parse(const char *text, struct supervised_exit *ret_how)
 	how.not_started = not_started != 0;
 	how.out_of_memory = out_of_memory != 0;
 	snprintf(how.text, sizeof how.text, "%.*s", (int)(end - line), line);
+	how.lost = strcmp(how.text, EXIT_RECORD_FENCED) == 0;
 	*ret_how = how;
 	return true;
 }

@@ -155,7 +155,6 @@ static int become_command(const struct launch *launch, pid_t parent)
 			return errno;
 	}
 	set_limit(RLIMIT_AS, launch->address_space);
-	set_limit(RLIMIT_DATA, launch->data);
 	set_limit(RLIMIT_NOFILE, launch->open_files);
 	set_limit(RLIMIT_NPROC, launch->processes);
 	sigemptyset(&none);

@@ -18,7 +18,6 @@ struct launch {
 	int cgroup_entrance;    /* −1: none */
 	int standard[3];        /* what becomes descriptors 0, 1, 2, all above 2; −1: as it is */
 	uint64_t address_space; /* bytes; 0: as inherited, likewise the others */
-	uint64_t data;          /* bytes of memory of its own; what is only mapped and not used does not count */
 	uint64_t open_files;
 	uint64_t processes;
 };

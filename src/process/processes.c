@@ -10,13 +10,15 @@
 #include <string.h>
 #include <unistd.h>
 
-/* "<pid> (<name>) <state> <parent> …"; the name may hold anything, so the last ")" counts. Field 20 is the number of threads. */
+/* "<pid> (<name>) <state> <parent> …"; the name may hold anything, so the last ")" counts. Field 20 is the number of threads,
+ * field 24 the number of resident pages. */
 static bool read_process(pid_t pid, struct process *ret_process)
 {
 	char path[64];
 	char text[1024];
 	int parent;
 	long threads;
+	unsigned long pages;
 	snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
 	int file = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t size = file >= 0 ? read(file, text, sizeof text - 1) : -1;
@@ -24,10 +26,11 @@ static bool read_process(pid_t pid, struct process *ret_process)
 		close(file);
 	text[size > 0 ? size : 0] = '\0';
 	const char *end = strrchr(text, ')');
-	if (end == NULL || sscanf(end + 1, " %*c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %ld", &parent,
-	                          &threads) != 2)
+	if (end == NULL || sscanf(end + 1, " %*c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %ld %*d %*u %*u %lu",
+	                          &parent, &threads, &pages) != 3)
 		return false;
 	*ret_process = (struct process){.pid = pid, .parent = parent, .threads = threads > 0 ? (uint32_t)threads : 1};
+	ret_process->resident = (uint64_t)pages * (uint64_t)getpagesize();
 	return true;
 }
 

@@ -11,6 +11,7 @@ struct process {
 	pid_t pid;
 	pid_t parent;
 	uint32_t threads;
+	uint64_t resident; /* bytes, including the pages of files and pages that other processes share */
 	int mark; /* the caller's, 0 at first */
 };
 

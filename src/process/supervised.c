@@ -47,6 +47,7 @@ struct supervised {
 	bool running; /* told as started */
 	bool stopped;
 	bool killed;
+	msec deadline;     /* the latest extension; 0: none */
 	struct lost *lost; /* being cleaned up after */
 	TAILQ_ENTRY(supervised) link;
 };
@@ -169,6 +170,13 @@ static void order(const struct supervised *supervised, const char *what)
 		send(supervised->connection, what, strlen(what), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
+static void send_deadline(const struct supervised *supervised)
+{
+	char text[40];
+	snprintf(text, sizeof text, SUPERVISOR_EXTEND "%lld", (long long)supervised->deadline);
+	order(supervised, text);
+}
+
 static void take_running(struct supervised *supervised, const char *text)
 {
 	int pid;
@@ -215,6 +223,8 @@ static void attach(struct supervised *supervised, int take_connection)
 	supervised->watch = loop_watch_create(supervised->supervisors->loop, take_connection, on_connection,
 	                                      supervised);
 	loop_watch_set(supervised->watch, true, false);
+	if (supervised->deadline != 0)
+		send_deadline(supervised);
 	if (supervised->stopped)
 		order(supervised, SUPERVISOR_STOP);
 	if (supervised->killed)
@@ -483,9 +493,8 @@ static int write_order(const struct supervised_options *options)
 	struct supervisor_order head = {
 		.stop_signal = options->stop_signal,
 		.stop_grace = options->stop_grace,
-		.cpu = options->cpu,
-		.memory = options->memory,
-		.processes = options->processes,
+		.deadline = options->deadline,
+		.limits = options->limits,
 		.log_size = options->log_size,
 		.log_files = options->log_files,
 	};
@@ -643,6 +652,22 @@ void supervised_kill(struct supervised *supervised)
 		return;
 	supervised->killed = true;
 	order(supervised, SUPERVISOR_KILL);
+}
+
+void supervised_extend(struct supervised *supervised, msec deadline)
+{
+	if (deadline <= supervised->deadline)
+		return;
+	supervised->deadline = deadline;
+	send_deadline(supervised);
+}
+
+bool supervised_limit(const struct supervised *supervised, const struct cgroup_limits *limits)
+{
+	char name[SUPERVISOR_GROUP_SIZE];
+	char path[CGROUP_PATH_SIZE];
+	return supervisor_group(supervised->directory, name) == 0 && cgroup_find_named(name, path) == 0 &&
+	       cgroup_limit(path, limits);
 }
 
 void supervised_release(struct supervised *supervised)

@@ -19,6 +19,7 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/timerfd.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -48,6 +49,8 @@ struct supervisor {
 	bool haunted; /* something below it could not be killed */
 	int refused;  /* errno's value, when the machine could not give what the command takes to start */
 	msec kill_at; /* MSEC_NEVER: not, or done */
+	msec deadline; /* on CLOCK_BOOTTIME; 0: none */
+	int deadline_timer; /* a timerfd, because the timeout of poll does not count the time in suspend; −1: none */
 	struct output outputs[OUTPUTS];
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
 	struct supervised_exit exit;
@@ -167,10 +170,36 @@ static void stop(struct supervisor *supervisor)
 		kill(-supervisor->pid, supervisor->stop_signal);
 }
 
+static bool is_past_deadline(const struct supervisor *supervisor)
+{
+	return supervisor->deadline != 0 && clock_ms(CLOCK_BOOTTIME) >= supervisor->deadline;
+}
+
+static void set_deadline(struct supervisor *supervisor, msec deadline)
+{
+	const struct itimerspec when = {.it_value = {.tv_sec = deadline / 1000, .tv_nsec = deadline % 1000 * 1000000}};
+	supervisor->deadline = deadline;
+	timerfd_settime(supervisor->deadline_timer, TFD_TIMER_ABSTIME, &when, NULL);
+}
+
+static void extend(struct supervisor *supervisor, msec deadline)
+{
+	if (supervisor->deadline != 0 && deadline > supervisor->deadline && !is_past_deadline(supervisor))
+		set_deadline(supervisor, deadline);
+}
+
+/* There is no grace period: the cluster is about to start a replacement. */
+static void fence(struct supervisor *supervisor)
+{
+	end_all(supervisor);
+	supervisor->deadline = 0;
+	snprintf(supervisor->exit.text, sizeof supervisor->exit.text, EXIT_RECORD_FENCED);
+}
+
 /* One order. False: there is none. */
 static bool take_order(struct supervisor *supervisor)
 {
-	char text[16];
+	char text[40];
 	ssize_t size = supervisor->connection >= 0 ? recv(supervisor->connection, text, sizeof text - 1, MSG_DONTWAIT)
 	                                           : -1;
 	if (size < 0 && (errno == EINTR || errno == EAGAIN))
@@ -184,6 +213,8 @@ static bool take_order(struct supervisor *supervisor)
 		stop(supervisor);
 	else if (strcmp(text, SUPERVISOR_KILL) == 0)
 		end_all(supervisor);
+	else if (strncmp(text, SUPERVISOR_EXTEND, strlen(SUPERVISOR_EXTEND)) == 0)
+		extend(supervisor, strtoll(text + strlen(SUPERVISOR_EXTEND), NULL, 10));
 	return true;
 }
 
@@ -201,7 +232,7 @@ static void take_signals(struct supervisor *supervisor)
 
 /* ---- While it runs ---- */
 
-enum { SIGNALS, CONNECTION, LISTENER, PIPES, WATCHED = PIPES + OUTPUTS };
+enum { SIGNALS, CONNECTION, LISTENER, DEADLINE, PIPES, WATCHED = PIPES + OUTPUTS };
 
 static int time_left(const struct supervisor *supervisor)
 {
@@ -218,6 +249,7 @@ static void watch_over(struct supervisor *supervisor)
 			[SIGNALS] = {.fd = supervisor->signals, .events = POLLIN},
 			[CONNECTION] = {.fd = supervisor->connection, .events = POLLIN},
 			[LISTENER] = {.fd = supervisor->listener, .events = POLLIN},
+			[DEADLINE] = {.fd = supervisor->deadline != 0 ? supervisor->deadline_timer : -1, .events = POLLIN},
 		};
 		for (int i = 0; i < OUTPUTS; i++)
 			ready[PIPES + i] = (struct pollfd){.fd = supervisor->outputs[i].pipe, .events = POLLIN};
@@ -225,6 +257,8 @@ static void watch_over(struct supervisor *supervisor)
 			continue;
 		if (ready[SIGNALS].revents != 0)
 			take_signals(supervisor);
+		if (supervisor->pid > 0 && is_past_deadline(supervisor))
+			fence(supervisor);
 		for (int i = 0; i < OUTPUTS; i++) {
 			if (ready[PIPES + i].revents != 0)
 				output_take(&supervisor->outputs[i]);
@@ -298,13 +332,7 @@ static void set_limits(struct supervisor *supervisor, struct launch *launch)
 	char name[SUPERVISOR_GROUP_SIZE];
 	if (supervisor_group(".", name) == 0 && cgroup_create_named(name, supervisor->cgroup) == 0)
 		launch->cgroup_entrance = cgroup_entrance(supervisor->cgroup);
-	if (order->cpu > 0)
-		cgroup_weigh(supervisor->cgroup, order->cpu);
-	if (order->memory > 0 && !cgroup_limit_memory(supervisor->cgroup, order->memory))
-		launch->data = order->memory;
-	/* RLIMIT_NPROC would count all that the user has, in whatever task. */
-	if (order->processes > 0)
-		cgroup_limit_processes(supervisor->cgroup, order->processes);
+	cgroup_limit(supervisor->cgroup, &order->limits);
 }
 
 static void not_started(struct supervisor *supervisor, int failure, const char *text)
@@ -354,8 +382,20 @@ static void start_command(struct supervisor *supervisor)
 
 static void run(struct supervisor *supervisor)
 {
+	if (supervisor->order->deadline != 0) {
+		supervisor->deadline_timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+		if (supervisor->deadline_timer < 0) {
+			not_started(supervisor, errno, "could not be executed: cannot create a timer");
+			return;
+		}
+		set_deadline(supervisor, supervisor->order->deadline);
+	}
 	while (take_order(supervisor))
 		; /* those that came before it was started */
+	if (is_past_deadline(supervisor)) {
+		not_started(supervisor, 0, EXIT_RECORD_FENCED);
+		return;
+	}
 	if (supervisor->stopping || supervisor->killed) {
 		not_started(supervisor, 0, "stopped before it started");
 		return;
@@ -442,6 +482,8 @@ static void close_files(struct supervisor *supervisor)
 {
 	close(supervisor->record);
 	close(supervisor->listener);
+	if (supervisor->deadline_timer >= 0)
+		close(supervisor->deadline_timer);
 	for (int i = 0; i < OUTPUTS; i++) {
 		if (supervisor->outputs[i].pipe >= 0)
 			close(supervisor->outputs[i].pipe);
@@ -533,6 +575,7 @@ static _Noreturn void supervise(int order_file, int connection, char *room)
 		supervisor = (struct supervisor){.connection = connection,
 		                                 .signals = signals,
 		                                 .listener = -1,
+		                                 .deadline_timer = -1,
 		                                 .kill_at = MSEC_NEVER,
 		                                 .outputs = {{.pipe = -1, .file = -1}, {.pipe = -1, .file = -1}}};
 		if (!carry_out(&supervisor, order_file, room))

@@ -24,6 +24,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "net/loop.h"
+#include "process/cgroup.h"
 
 #include <stdint.h>
 
@@ -47,10 +48,9 @@ struct supervised_options {
 	const char *const *env;
 	int stop_signal;
 	msec stop_grace;
-	uint32_t cpu; /* thousandths of a processor, as weight; 0: none. cgroup v2 where it is allowed */
-	uint64_t
-		memory; /* bytes; 0: none. cgroup v2 memory.max where it is allowed, else RLIMIT_DATA of each process */
-	uint64_t processes; /* at most so many below it, with their threads: pids.max where that is allowed, else nothing; 0: none */
+	struct cgroup_limits limits; /* they apply only where cgroup_enable_limits has succeeded */
+	/* On loop_now's clock; 0: none. At that time the supervisor kills the task, with or without a daemon, and the task is lost. */
+	msec deadline;
 	uint64_t log_size;  /* bytes of one file, above 0 */
 	uint32_t log_files; /* above 0 */
 };
@@ -61,7 +61,7 @@ struct supervised_exit {
 	bool not_started;   /* `text` says why */
 	bool refused;       /* not started, and no record says so: the machine could not give what that takes (ERR_BUSY of launch_error) */
 	bool out_of_memory; /* the kernel ended one of its processes for that (memory.events) */
-	bool lost; /* the supervisor is gone without having written anything down (the machine was restarted, it was killed) */
+	bool lost; /* the supervisor is gone without having written anything down (the machine was restarted, it was killed), or the deadline passed */
 	msec started_ms;  /* since 1970; 0: it was not, or not known */
 	msec ended_ms;    /* since 1970; 0: not known */
 	uint64_t dropped; /* bytes of output that the disk did not take */
@@ -86,6 +86,10 @@ struct supervised *supervised_adopt(struct supervisors *supervisors, const char 
  * begun goes on without the daemon. Again: nothing. */
 void supervised_stop(struct supervised *supervised);
 void supervised_kill(struct supervised *supervised); /* SIGKILL at once to all below it */
+/* Moves the deadline later. The supervisor ignores this if the task has no deadline, or if the deadline has passed. */
+void supervised_extend(struct supervised *supervised, msec deadline);
+/* Sets the limits of a running task again. Returns true if the kernel enforces its memory limit. */
+bool supervised_limit(const struct supervised *supervised, const struct cgroup_limits *limits);
 /* Runs on without a handle. NULL is fine. */
 void supervised_release(struct supervised *supervised);
 

@@ -23,11 +23,10 @@ struct supervisor_order {
 	uint32_t argc;
 	uint32_t envc;
 	int stop_signal;
-	uint32_t cpu;
 	uint32_t log_files;
 	msec stop_grace;
-	uint64_t memory;
-	uint64_t processes;
+	msec deadline;
+	struct cgroup_limits limits;
 	uint64_t log_size;
 	char *pointers[]; /* argc + 1 + envc + 1 */
 };
@@ -40,6 +39,7 @@ struct supervisor_order {
 #define SUPERVISOR_CONTROL "control"
 #define SUPERVISOR_STOP "stop"
 #define SUPERVISOR_KILL "kill"
+#define SUPERVISOR_EXTEND "extend " /* and the new deadline, in milliseconds of CLOCK_BOOTTIME */
 #define SUPERVISOR_RUNNING "running" /* "running PID STARTED_MS RAN_MS", at first; older ones do not say the last */
 #define SUPERVISOR_FREE "free"
 #define SUPERVISOR_NEXT "next"
@@ -63,6 +63,8 @@ int idle_supervisors_take(struct idle_supervisors *idle, int order);
 #define EXIT_RECORD_SIZE 512
 #define EXIT_RECORD_FRESH "exit.new"
 #define EXIT_RECORD "exit"
+/* The text in the record of a task that reached its deadline. It marks the task as lost. */
+#define EXIT_RECORD_FENCED "fenced: its node lost contact with the leader"
 
 /* Makes exit.new in `place` (a directory's descriptor, or AT_FDCWD), with its room on the disk, so that a full one does not matter later.
  * Its descriptor, or −1. */

@@ -27,6 +27,7 @@
 #define KEPT_BYTES ((uint64_t)1 << 30)
 #define COMPLAINT_SIZE 200      /* of stderr, with the report of a failure */
 #define CALL_COMPLAINT_SIZE 900 /* the same for a call */
+#define QUICK_PORT_CONFLICTS 64
 #define REPORT_AGAIN_MS 5000 /* of an end that nobody has acknowledged */
 
 /* ---- Reports ---- */
@@ -274,14 +275,6 @@ static void on_exceeded(void *context, uint64_t id, const char *what, const char
 	supervised_kill(task->supervised);
 }
 
-static void look_after(struct task *task)
-{
-	char *work = mem_format("%s/work", task->directory);
-	const struct task_limit limit = {task->id, task->pid, work, task->facts.processes, task->facts.disk};
-	task_limits_add(task->allocations->limits, &limit);
-	mem_free(work);
-}
-
 static void on_started(void *context, int pid, msec started_ms, msec ran)
 {
 	static const struct health_handler handler = {on_health, on_unwell};
@@ -293,11 +286,11 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	task->hold = NULL;
 	task->pid = pid;
 	task->started_ms = started_ms;
-	look_after(task);
+	task_enforce_limits(task);
 	if (!task->stopping) {
 		task->state = ALLOCATION_RUNNING;
-		task->health = health_create(allocations->loop, allocations->children, &task->facts, task->directory,
-		                             since, &handler, task);
+		task->health = health_create(allocations->loop, allocations->children, &allocations->hosts, &task->facts,
+		                             task->directory, since, &handler, task);
 		if (task->facts.timeout > 0) {
 			task->timeout = loop_timer_create(allocations->loop, on_timeout, task);
 			loop_timer_set(task->timeout, since + task->facts.timeout);
@@ -367,9 +360,8 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 			.env = task_environment(options, order, work, &arena),
 			.stop_signal = order->stop_signal,
 			.stop_grace = order->stop_grace,
-			.cpu = order->cpu,
-			.memory = order->memory,
-			.processes = 2 * task->facts.processes, /* where it is found to have more than these, it is ended */
+			.limits = task_cgroup_limits(&task->facts),
+			.deadline = order->deadline,
 			.log_size = options->log_size,
 			.log_files = options->log_files,
 		};
@@ -424,6 +416,26 @@ static bool report_kept(struct allocations *allocations, uint64_t id)
 	return true;
 }
 
+/* The leader does not know about other programs. A task that is reported as lost is placed again, with the next free ports, and uses up
+ * no retry. If the whole range seems to be in use, each attempt is delayed once. */
+static bool give_back_ports(struct task *task)
+{
+	struct allocations *allocations = task->allocations;
+	struct supervised_exit how = {.code = -1, .lost = true};
+	uint16_t port = task_port_in_use(&task->hold->order);
+	if (port == 0) {
+		allocations->port_conflicts = 0;
+		return false;
+	}
+	if (++allocations->port_conflicts > QUICK_PORT_CONFLICTS && task->refused == 0 && wait_for_machine(task))
+		return true;
+	snprintf(how.text, sizeof how.text, ALLOCATION_PORT_IN_USE "%u", port);
+	task->put_by = true;
+	take_exit(task, &how);
+	note(task);
+	return true;
+}
+
 /* Its turn has come. */
 static void begin(void *context, struct task_start *start)
 {
@@ -434,6 +446,8 @@ static void begin(void *context, struct task_start *start)
 		task_starts_done(allocations->starts, start);
 		return;
 	}
+	if (task->hold->order.assigned_ports != 0 && give_back_ports(task))
+		return;
 	int code = execute(task, &task->hold->order, task->program, &error);
 	if (code == ERR_BUSY && wait_for_machine(task))
 		return;
@@ -499,6 +513,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 	if (task_facts_read(task->directory, &task->arena, &task->facts, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "%s", error.text);
 	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
+	task->adopted = true;
 	task->supervised = supervised_adopt(allocations->supervisors, task->directory, &supervised_handler, task);
 	if (task->stopping) {
 		task->state = ALLOCATION_STOPPING;
@@ -587,6 +602,7 @@ int allocations_create(struct loop *loop, const struct allocations_options *opti
 	allocations->soon = loop_timer_create(loop, on_soon, allocations);
 	allocations->again = loop_timer_create(loop, on_again, allocations);
 	fill_options(allocations, options);
+	health_find_hosts(allocations->options.address, &allocations->hosts);
 	allocations->starts = task_starts_create(loop, allocations->options.starts, begin, allocations);
 	int code = open_parts(allocations, error);
 	if (code != 0) {

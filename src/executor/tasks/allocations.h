@@ -52,6 +52,8 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 /* The program that tasks wait for is in the file `path`, whole, with its executable bit; NULL: it cannot be had, and `why`. */
 void allocations_supply(struct allocations *allocations, struct slice hash, const char *path, const char *why);
 void allocations_stop(struct allocations *allocations, uint64_t id);  /* it is reported as ended, later; unknown: as lost, at once */
+/* Moves the deadline of a fenced task later, unless it has passed. Unknown, finished and unfenced tasks are ignored. */
+void allocations_extend(struct allocations *allocations, uint64_t id, msec deadline);
 /* The end of it is written down by the group: it is not reported any more. */
 void allocations_acknowledge(struct allocations *allocations, uint64_t id);
 /* All that are known, ended ones that were not acknowledged too, are reported now: what was reported may be lost. */

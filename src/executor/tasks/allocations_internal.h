@@ -4,6 +4,8 @@
 
 #include "base/arena.h"
 #include "executor/tasks/allocations.h"
+#include "net/address.h"
+#include "process/cgroup.h"
 #include "process/child.h"
 
 #include <sys/queue.h>
@@ -24,6 +26,8 @@ struct task_facts {
 	const char **check_env; /* of a check that is a command: the same as the task's; NULL at the end */
 	enum task_output output;
 	uint64_t output_max;
+	uint32_t cpu;
+	uint64_t memory;    /* 0: no limit */
 	uint64_t processes; /* 0: no limit */
 	uint64_t disk;
 };
@@ -84,6 +88,7 @@ struct task_limit {
 	char *directory;    /* where it works */
 	uint64_t processes; /* with their threads, of all that is below its supervisor; 0: no limit */
 	uint64_t disk;      /* bytes; 0: no limit */
+	uint64_t memory;    /* resident bytes of all its processes; 0: no limit */
 };
 
 struct task_limits;
@@ -95,6 +100,15 @@ void task_limits_destroy(struct task_limits *limits); /* NULL is fine */
 void task_limits_add(struct task_limits *limits, const struct task_limit *limit); /* copied */
 void task_limits_remove(struct task_limits *limits, uint64_t id); /* NULL, and one that is not there, are fine */
 
+/* ---- task_resources.c ---- */
+
+struct task;
+struct cgroup_limits task_cgroup_limits(const struct task_facts *facts);
+/* Starts to monitor the limits of a running task that the kernel does not enforce. */
+void task_enforce_limits(const struct task *task);
+/* A port that the scheduler chose for the task but another program holds; 0: there is none. */
+uint16_t task_port_in_use(const struct allocation_order *order);
+
 /* ---- health.c ---- */
 
 struct health;
@@ -103,9 +117,17 @@ struct health_handler {
 	/* It has failed too often; `why`: "GET http://127.0.0.1:4711/up: connection refused". Not called again. */
 	void (*unwell)(void *context, const char *why);
 };
-/* `facts` and `directory` are held. `since`: when it started, on the loop's clock. */
-struct health *health_create(struct loop *loop, struct children *children, const struct task_facts *facts,
-                             const char *directory, msec since, const struct health_handler *handler, void *context);
+/* The addresses on which a task may listen, in the order in which checks try them. Their ports have no meaning. */
+struct health_hosts {
+	struct address all[2 + ADDRESS_CHOICES];
+	size_t count;
+};
+/* 127.0.0.1, ::1, and the node's own address (HOST:PORT). Blocks if that is a host name. */
+void health_find_hosts(const char *node_address, struct health_hosts *ret_hosts);
+/* `hosts`, `facts` and `directory` are held. `since`: when it started, on the loop's clock. */
+struct health *health_create(struct loop *loop, struct children *children, const struct health_hosts *hosts,
+                             const struct task_facts *facts, const char *directory, msec since,
+                             const struct health_handler *handler, void *context);
 void health_destroy(struct health *health); /* also from inside; NULL is fine */
 
 /* ---- retention.c: directories of tasks that have ended and are acknowledged ---- */
@@ -148,6 +170,7 @@ struct task {
 	struct loop_timer *again; /* the machine could not give what its start takes; NULL: it always could */
 	msec refused;             /* since when; 0: it could */
 	bool stopping;  /* wanted, for whatever reason */
+	bool adopted;   /* an earlier daemon started it */
 	bool forgotten; /* the group does not want to hear of it */
 	bool put_by;    /* its directory is in the retention's hands already */
 	bool lost;
@@ -181,7 +204,9 @@ struct allocations {
 	struct retention *retention;
 	struct task_starts *starts;
 	struct task_limits *limits;
+	struct health_hosts hosts;
 	struct task *tasks;
+	uint32_t port_conflicts; /* consecutive starts that found a port in use */
 	uint32_t leaving; /* forgotten ones that have not ended: what is new waits for them */
 	struct task_queue dirty; /* to be reported */
 	struct loop_timer *soon;

@@ -21,6 +21,9 @@ struct health {
 	struct loop *loop;
 	struct children *children;
 	const struct task_facts *facts;
+	const struct health_hosts *hosts;
+	size_t host;  /* the one that is tried now, and first in the next check */
+	size_t tried; /* how many this check has tried */
 	const char *directory;
 	struct health_handler handler;
 	void *context;
@@ -35,6 +38,7 @@ struct health {
 	bool late;      /* the command was killed for it */
 	int connection; /* −1: none */
 	struct loop_watch *watch;
+	int first_failure;
 	bool connected;
 	size_t answer_size;
 	char answer[ANSWER_SIZE + 1];
@@ -51,15 +55,29 @@ static void clean_up(struct health *health)
 	health->command = NULL;
 }
 
+static struct address target(const struct health *health)
+{
+	struct address address = health->hosts->all[health->host];
+	address_set_port(&address, health->facts->check_port);
+	return address;
+}
+
+static void format_target(const struct health *health, char ret_text[ADDRESS_TEXT_SIZE])
+{
+	const struct address address = target(health);
+	address_format(&address, ret_text);
+}
+
 /* What was looked at, for people. */
 static void describe(const struct health *health, struct buffer *out)
 {
 	const struct job_check *check = &health->facts->check;
+	char address[ADDRESS_TEXT_SIZE];
+	format_target(health, address);
 	if (check->kind == JOB_CHECK_HTTP)
-		buffer_format(out, "GET http://127.0.0.1:%d%.*s", (int)health->facts->check_port,
-		              SLICE_ARGS(check->path));
+		buffer_format(out, "GET http://%s%.*s", address, SLICE_ARGS(check->path));
 	else if (check->kind == JOB_CHECK_TCP)
-		buffer_format(out, "connecting to 127.0.0.1:%d", (int)health->facts->check_port);
+		buffer_format(out, "connecting to %s", address);
 	else
 		buffer_format(out, "%.*s", SLICE_ARGS(check->exec[0].literal));
 }
@@ -194,9 +212,11 @@ static void take_answer(struct health *health)
 static void ask(struct health *health)
 {
 	struct buffer request = BUFFER_EMPTY;
+	char address[ADDRESS_TEXT_SIZE];
+	format_target(health, address);
 	buffer_format(&request,
-	              "GET %.*s HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nUser-Agent: clusterd\r\nConnection: close\r\n\r\n",
-	              SLICE_ARGS(health->facts->check.path), (int)health->facts->check_port);
+	              "GET %.*s HTTP/1.1\r\nHost: %s\r\nUser-Agent: clusterd\r\nConnection: close\r\n\r\n",
+	              SLICE_ARGS(health->facts->check.path), address);
 	ssize_t size = send(health->connection, request.data, request.size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	bool sent = size == (ssize_t)request.size;
 	buffer_finish(&request);
@@ -204,6 +224,21 @@ static void ask(struct health *health)
 		fail(health, size < 0 ? strerror(errno) : "cannot send the whole request");
 	else
 		loop_watch_set(health->watch, true, false);
+}
+
+static void look_by_connection(struct health *health);
+
+/* The task may listen on another address. If it listens on none, the failure of the first one is reported. */
+static void try_next_host(struct health *health, int failure)
+{
+	if (health->tried == 0)
+		health->first_failure = failure;
+	clean_up(health);
+	health->host = (health->host + 1) % health->hosts->count;
+	if (++health->tried < health->hosts->count)
+		look_by_connection(health);
+	else
+		fail(health, strerror(health->first_failure));
 }
 
 static void on_connection(void *context, bool readable, bool writable)
@@ -220,7 +255,7 @@ static void on_connection(void *context, bool readable, bool writable)
 	health->connected = true;
 	getsockopt(health->connection, SOL_SOCKET, SO_ERROR, &failure, &size);
 	if (failure != 0)
-		fail(health, strerror(failure));
+		try_next_host(health, failure);
 	else if (health->facts->check.kind == JOB_CHECK_TCP)
 		succeed(health);
 	else
@@ -229,17 +264,16 @@ static void on_connection(void *context, bool readable, bool writable)
 
 static void look_by_connection(struct health *health)
 {
-	struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(health->facts->check_port)};
-	address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	const struct address address = target(health);
 	health->connected = false;
 	health->answer_size = 0;
-	health->connection = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	health->connection = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (health->connection < 0 ||
-	    (connect(health->connection, (struct sockaddr *)&address, sizeof address) != 0 && errno != EINPROGRESS)) {
+	    (connect(health->connection, &address.any, address.size) != 0 && errno != EINPROGRESS)) {
 		if (launch_error(errno) == ERR_BUSY)
 			end_look(health);
 		else
-			fail(health, strerror(errno));
+			try_next_host(health, errno);
 		return;
 	}
 	health->watch = loop_watch_create(health->loop, health->connection, on_connection, health);
@@ -254,6 +288,7 @@ static void on_timer(void *context)
 	char text[64];
 	if (!health->looking) {
 		health->looking = true;
+		health->tried = 0;
 		loop_timer_set(health->timer, loop_now(health->loop) + health->facts->check.timeout);
 		if (health->facts->check.kind == JOB_CHECK_EXEC)
 			look_by_command(health);
@@ -268,8 +303,25 @@ static void on_timer(void *context)
 	}
 }
 
-struct health *health_create(struct loop *loop, struct children *children, const struct task_facts *facts,
-                             const char *directory, msec since, const struct health_handler *handler, void *context)
+void health_find_hosts(const char *node_address, struct health_hosts *ret_hosts)
+{
+	struct address own[ADDRESS_CHOICES];
+	struct error error;
+	size_t count = 0;
+	address_parse("127.0.0.1:1", &ret_hosts->all[0]);
+	address_parse("[::1]:1", &ret_hosts->all[1]);
+	ret_hosts->count = 2;
+	if (address_resolve(node_address, false, own, &count, &error) != 0)
+		return;
+	for (size_t i = 0; i < count; i++) {
+		if (address_try_bind(&own[i], 0, SOCK_STREAM) == 0) /* an advertised address may belong to a router */
+			ret_hosts->all[ret_hosts->count++] = own[i];
+	}
+}
+
+struct health *health_create(struct loop *loop, struct children *children, const struct health_hosts *hosts,
+                             const struct task_facts *facts, const char *directory, msec since,
+                             const struct health_handler *handler, void *context)
 {
 	if (facts->check.kind == JOB_CHECK_NONE ||
 	    (facts->check.kind == JOB_CHECK_EXEC && facts->check.exec_count == 0))
@@ -277,6 +329,7 @@ struct health *health_create(struct loop *loop, struct children *children, const
 	struct health *health = mem_zero(sizeof *health);
 	health->loop = loop;
 	health->children = children;
+	health->hosts = hosts;
 	health->facts = facts;
 	health->directory = directory;
 	health->handler = *handler;

@@ -23,7 +23,7 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 {
 	struct task_facts facts = {
 		.job = order->job, .task = order->task, .timeout = order->timeout, .check = order->check,
-		.output = order->output, .output_max = order->output_max,
+		.output = order->output, .output_max = order->output_max, .cpu = order->cpu, .memory = order->memory,
 		.processes = order->processes > 0 ? order->processes : options->processes,
 		.disk = order->disk > 0 ? order->disk : options->disk};
 	struct job_check *check = &facts.check;
@@ -104,6 +104,7 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 		              (unsigned long long)facts->output_max);
 	buffer_format(&text, ",\"processes\":%llu,\"disk\":%llu", (unsigned long long)facts->processes,
 	              (unsigned long long)facts->disk);
+	buffer_format(&text, ",\"cpu\":%u,\"memory\":%llu", facts->cpu, (unsigned long long)facts->memory);
 	print_check(&text, facts);
 	buffer_append_string(&text, "}\n");
 	int code = write_file(directory, buffer_slice(&text), error);
@@ -191,6 +192,8 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 			.timeout = number(object, "timeout_ms"),
 			.output = (enum task_output)number(object, "output"),
 			.output_max = (uint64_t)number(object, "output_max"),
+			.cpu = (uint32_t)number(object, "cpu"),
+			.memory = (uint64_t)number(object, "memory"),
 			.processes = (uint64_t)number(object, "processes"),
 			.disk = (uint64_t)number(object, "disk"),
 		};

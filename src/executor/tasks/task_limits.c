@@ -1,6 +1,6 @@
-/* What a task may have on this machine, where the kernel does not see to it: processes with their threads, and bytes in its working
- * directory. RLIMIT_NPROC counts all that a user has, in whatever task, and not what root has; a disk has no limit for a directory. So the
- * node looks: at two numbers of the whole machine ten times a second, and closely, on a thread, when these have grown by so much that
+/* What a task may have on this machine, where the kernel does not see to it: processes with their threads, resident memory, and bytes in
+ * its working directory. RLIMIT_NPROC counts all that a user has, in whatever task, and not what root has; a disk has no limit for a directory. So the
+ * node looks: at three numbers of the whole machine ten times a second, and closely, on a thread, when these have grown by so much that
  * one task may be over its limit, and now and then. */
 #include "executor/tasks/allocations_internal.h"
 
@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "net/jobs.h"
 #include "process/processes.h"
+#include "process/resident.h"
 #include "process/strays.h"
 #include "store/room.h"
 
@@ -24,6 +25,7 @@
 
 #define LOOK_MS 100
 #define LOOK_CLOSELY_MS 10000 /* also when nothing has grown */
+#define MEMORY_MS 2000        /* the same while a memory limit is enforced: memory that others free hides a task's growth */
 #define PARTS 8               /* grown by such a part of the smallest limit: a close look */
 #define START_ROOM (32u << 20)  /* bytes that a node needs to start, and to get so far that it ends what nobody wants */
 #define LITTLE (1u << 20)       /* ending a task that has no more makes no room */
@@ -36,6 +38,8 @@ struct subject {
 	pid_t supervisor;        /* of a close look; 0: not known */
 	uint64_t count;          /* found */
 	uint64_t bytes;
+	uint64_t resident_bound; /* the sum of its resident set sizes, which is quick to read but too high */
+	uint64_t resident;       /* measured only if the bound exceeds the limit */
 	UT_hash_handle hh;
 };
 
@@ -50,7 +54,8 @@ struct task_limits {
 	struct close_look *looking; /* NULL: none is under way */
 	uint64_t threads;           /* of the machine, at the last close look */
 	uint64_t used;              /* bytes of the file system */
-	msec closely_at;
+	uint64_t resident;          /* bytes of the machine */
+	msec looked_at;
 	msec rest_until;
 	void (*exceeded)(void *context, uint64_t id, const char *what, const char *why);
 	void *context;
@@ -99,8 +104,19 @@ static void count_processes(struct close_look *look)
 	qsort(look->subjects, look->count, sizeof *look->subjects, order_by_supervisor);
 	for (size_t i = 0; i < look->processes.count; i++) {
 		struct subject *owner = owner_of(look, &look->processes.all[i]);
-		if (owner != NULL)
-			owner->count += look->processes.all[i].threads;
+		if (owner == NULL)
+			continue;
+		owner->count += look->processes.all[i].threads;
+		owner->resident_bound += look->processes.all[i].resident;
+	}
+}
+
+static void measure_memory(struct close_look *look)
+{
+	for (size_t i = 0; i < look->processes.count; i++) {
+		struct subject *owner = owner_of(look, &look->processes.all[i]);
+		if (owner != NULL && owner->limit.memory > 0 && owner->resident_bound > owner->limit.memory)
+			owner->resident += resident_of_process(&look->processes.all[i]);
 	}
 }
 
@@ -126,14 +142,18 @@ static void look_closely(struct job *job)
 {
 	struct close_look *look = (struct close_look *)job;
 	bool count = false;
+	bool measure = false;
 	for (size_t i = 0; i < look->count; i++) {
 		const struct task_limit *limit = &look->subjects[i].limit;
 		count = count || limit->processes > 0;
+		measure = measure || limit->memory > 0;
 		if (limit->disk > 0)
 			look->subjects[i].bytes = directory_takes(limit->directory, false, limit->disk);
 	}
-	if (count)
+	if (count || measure)
 		count_processes(look);
+	if (measure)
+		measure_memory(look);
 }
 
 /* ---- What came of it ---- */
@@ -149,6 +169,9 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64, seen->count,
 		         seen->limit.processes);
 		limits->exceeded(limits->context, seen->limit.id, "too many processes", text);
+	} else if (seen->resident > seen->limit.memory) {
+		snprintf(text, sizeof text, "it used %" PRIu64 " bytes; the limit is %" PRIu64, seen->resident, seen->limit.memory);
+		limits->exceeded(limits->context, seen->limit.id, "out of memory", text);
 	} else if (seen->limit.disk > 0 && seen->bytes > seen->limit.disk) {
 		snprintf(text, sizeof text, "its working directory used %" PRIu64 " bytes; the limit is %" PRIu64, seen->bytes,
 		         seen->limit.disk);
@@ -162,7 +185,7 @@ static void look_done(struct job *job)
 	struct task_limits *limits = look->limits;
 	msec now = loop_now(limits->loop);
 	limits->looking = NULL;
-	limits->closely_at = now + LOOK_CLOSELY_MS;
+	limits->looked_at = now;
 	limits->rest_until = now + REST * (now - look->since);
 	for (size_t i = 0; i < look->count; i++) {
 		judge(limits, &look->subjects[i]);
@@ -296,12 +319,15 @@ static void on_time(void *context)
 	struct task_limits *limits = context;
 	uint64_t processes = UINT64_MAX;
 	uint64_t disk = UINT64_MAX;
+	uint64_t memory = UINT64_MAX;
 	msec now = loop_now(limits->loop);
 	for (const struct subject *subject = limits->subjects; subject != NULL; subject = subject->hh.next) {
 		if (subject->limit.processes > 0 && subject->limit.processes < processes)
 			processes = subject->limit.processes;
 		if (subject->limit.disk > 0 && subject->limit.disk < disk)
 			disk = subject->limit.disk;
+		if (subject->limit.memory > 0 && subject->limit.memory < memory)
+			memory = subject->limit.memory;
 	}
 	if (limits->subjects == NULL)
 		return;
@@ -310,12 +336,16 @@ static void on_time(void *context)
 		return;
 	uint64_t threads = processes != UINT64_MAX ? read_threads(limits) : 0;
 	uint64_t used = disk != UINT64_MAX ? read_used(limits) : 0;
+	uint64_t resident = memory != UINT64_MAX ? resident_of_machine() : 0;
 	bool more_threads = has_grown(&limits->threads, threads, processes);
 	bool more_used = has_grown(&limits->used, used, disk);
-	if (!more_threads && !more_used && now < limits->closely_at)
+	bool more_resident = has_grown(&limits->resident, resident, memory);
+	msec interval = memory != UINT64_MAX ? MEMORY_MS : LOOK_CLOSELY_MS;
+	if (!more_threads && !more_used && !more_resident && now < limits->looked_at + interval)
 		return;
 	limits->threads = threads;
 	limits->used = used;
+	limits->resident = resident;
 	begin_look(limits);
 }
 
@@ -368,7 +398,7 @@ void task_limits_destroy(struct task_limits *limits)
 
 void task_limits_add(struct task_limits *limits, const struct task_limit *limit)
 {
-	if (limit->processes == 0 && limit->disk == 0)
+	if (limit->processes == 0 && limit->disk == 0 && limit->memory == 0)
 		return;
 	task_limits_remove(limits, limit->id);
 	if (limits->subjects == NULL)

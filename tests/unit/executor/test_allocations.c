@@ -41,7 +41,7 @@ static void environment_is_the_documented_one(void **state)
 		"CLUSTERD_TASK=1\n",        "CLUSTERD_TASKS=4\n",
 		"CLUSTERD_ATTEMPT=3\n",     "CLUSTERD_WORKERS=5\n",
 		"CLUSTERD_HOSTS=a:1,b:2\n", "CLUSTERD_PORT_HTTP=4711\n",
-		"CLUSTERD_NODE=node-1\n",   "CLUSTERD_ADDRESS=10.0.0.1:9189\n",
+		"CLUSTERD_NODE=node-1\n",   "CLUSTERD_ADDRESS=127.0.0.77:9189\n",
 		"CLUSTERD_SOCKET=/run/s\n", "MINE=x y\n",
 	};
 	const struct slice argv[] = {SLICE("env")};

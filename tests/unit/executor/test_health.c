@@ -1,6 +1,8 @@
 /* Health checks of tasks that run: by a port, by HTTP, by a command. */
 #include "allocations_fixture.h"
 
+#include "net/address.h"
+
 #include <arpa/inet.h>
 #include <sys/socket.h>
 
@@ -58,6 +60,30 @@ static void port_that_is_open_is_well_and_a_closed_one_ends_it(void **state)
 	snprintf(expected, sizeof expected, "unwell: connecting to 127.0.0.1:%d: Connection refused", (int)port.number);
 	assert_string_equal(fixture.told[1].text, expected);
 	assert_int_equal(fixture.told[1].signal, SIGTERM);
+}
+
+static void service_on_the_nodes_address_or_on_ipv6_loopback_is_healthy(void **state)
+{
+	static const char *const hosts[] = {"127.0.0.77:1", "[::1]:1"};
+	(void)state;
+	for (uint64_t id = 1; id <= 2; id++) {
+		struct address address;
+		assert_true(address_parse(hosts[id - 1], &address));
+		if (id == 2 && address_try_bind(&address, 0, SOCK_STREAM) != 0)
+			skip(); /* no IPv6 here */
+		address_set_port(&address, 0);
+		int listener = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		assert_int_equal(bind(listener, &address.any, address.size), 0);
+		assert_int_equal(listen(listener, 1000), 0);
+		assert_int_equal(getsockname(listener, &address.any, &address.size), 0);
+		port.number = address_port(&address);
+		struct allocation_order order = checked_order(id, JOB_CHECK_TCP);
+		allocations_start(fixture.allocations, &order);
+		wait_until(is_healthy, id);
+		close(listener);
+		wait_until(has_ended, id);
+		assert_non_null(strstr(fixture.told[id].text, "Connection refused"));
+	}
 }
 
 static int answering;
@@ -172,6 +198,7 @@ int main(int argc, char **argv)
 	supervisor_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(port_that_is_open_is_well_and_a_closed_one_ends_it),
+		FACT(service_on_the_nodes_address_or_on_ipv6_loopback_is_healthy),
 		FACT(status_of_http_says_how_it_is),
 		FACT(command_says_how_it_is_with_the_environment_of_the_task),
 		FACT(task_is_as_well_as_before_while_the_node_cannot_look),

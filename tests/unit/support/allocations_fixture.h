@@ -111,7 +111,7 @@ static inline void open_allocations(void)
 	const struct allocations_options options = {
 		.directory = fixture.directory,
 		.node_name = "node-1",
-		.address = "10.0.0.1:9189",
+		.address = "127.0.0.77:9189",
 		.socket = "/run/s",
 		.log_size = 1000,
 		.log_files = 3,

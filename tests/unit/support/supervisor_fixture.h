@@ -47,7 +47,6 @@ static struct {
 	int pid;
 	int told;
 	msec grace;
-	uint64_t memory;
 } run;
 
 static inline int commands(void)
@@ -140,7 +139,6 @@ static inline void try_start(const char *const *argv, struct error *error, int e
 		.env = env,
 		.stop_signal = SIGTERM,
 		.stop_grace = run.grace,
-		.memory = run.memory,
 		.log_size = LOG_SIZE,
 		.log_files = LOG_FILES,
 	};

@@ -1,0 +1,67 @@
+/* Decides how a task's limits are enforced: by its cgroup where possible, otherwise by the measurements of task_limits.c. Also checks
+ * that its ports are free, and passes on the deadline of a fenced task, which its supervisor enforces. */
+#include "executor/tasks/allocations_internal.h"
+
+#include "base/memory.h"
+#include "process/supervisor.h"
+
+#include <errno.h>
+
+struct cgroup_limits task_cgroup_limits(const struct task_facts *facts)
+{
+	/* pids.max only makes fork fail. It is set higher, so that the task exceeds its own limit and is killed with a clear message. */
+	return (struct cgroup_limits){.cpu = facts->cpu, .memory = facts->memory, .processes = 2 * facts->processes};
+}
+
+/* A restart of the service resets the cgroups of running tasks. Their limits can be restored, but the kernel then counts only memory
+ * that is allocated afterwards, so adopted tasks are measured as well. */
+void task_enforce_limits(const struct task *task)
+{
+	const struct cgroup_limits limits = task_cgroup_limits(&task->facts);
+	bool by_kernel = (task->adopted || limits.memory > 0) && supervised_limit(task->supervised, &limits);
+	const struct task_limit limit = {
+		.id = task->id,
+		.pid = task->pid,
+		.directory = mem_format("%s/work", task->directory),
+		.processes = task->facts.processes,
+		.disk = task->facts.disk,
+		.memory = by_kernel && !task->adopted ? 0 : limits.memory,
+	};
+	task_limits_add(task->allocations->limits, &limit);
+	mem_free(limit.directory);
+}
+
+static bool is_in_use(uint16_t port)
+{
+	static const char *const wildcards[] = {"0.0.0.0:1", "[::]:1"};
+	struct address any;
+	for (size_t i = 0; i < sizeof wildcards / sizeof *wildcards; i++) {
+		address_parse(wildcards[i], &any);
+		if (address_try_bind(&any, port, SOCK_STREAM) == EADDRINUSE ||
+		    address_try_bind(&any, port, SOCK_DGRAM) == EADDRINUSE)
+			return true;
+	}
+	return false;
+}
+
+uint16_t task_port_in_use(const struct allocation_order *order)
+{
+	for (uint32_t i = 0; i < order->port_count; i++) {
+		if ((order->assigned_ports >> i & 1) != 0 && is_in_use(order->ports[i].number))
+			return order->ports[i].number;
+	}
+	return 0;
+}
+
+void allocations_extend(struct allocations *allocations, uint64_t id, msec deadline)
+{
+	struct task *task;
+	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
+	if (task == NULL)
+		return;
+	msec *held = task->hold != NULL ? &task->hold->order.deadline : NULL;
+	if (held != NULL && *held > loop_now(allocations->loop) && *held < deadline)
+		*held = deadline;
+	if (task->supervised != NULL)
+		supervised_extend(task->supervised, deadline);
+}

@@ -1,0 +1,37 @@
+#!/bin/bash
+# The daemon as process 1 of a PID namespace, as in a container. container.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154 # variables of the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2
+isolated=(unshare --pid --fork --kill-child --mount-proc)
+[ "$(id -u)" -eq 0 ] || isolated+=(--user --map-root-user)
+"${isolated[@]}" true 2>/dev/null || exit 77
+. "$(dirname "$0")/node.sh"
+. "$here/nodes.sh"
+. "$here/job_words.sh"
+
+children() { cat "/proc/$1"/task/*/children; }
+launch() { exec "${isolated[@]}" "${@:2}"; }
+start a
+until_true "the node offers resources" capacity_is_known a 1
+first=$(children "${pid_of[a]}" | xargs)
+
+# A task's supervisor is orphaned when the fork server dies.
+job_file waits "job waits { exec = [\"sh\", \"-c\", \"until [ -e $work/go ]; do sleep 0.05; done\"] }"
+id=$(run_job a waits)
+until_true "a task runs" running_are a "$id" 1
+for pid in $(children "$first") $(for child in $(children "$first"); do children "$child"; done); do
+	[ "$(cat "/proc/$pid/comm")" != clusterd-start ] || starter=$pid
+done
+orphan=$(children "$starter" | xargs)
+kill -9 "$starter"
+touch "$work/go"
+of a job wait "$id" >/dev/null || fail "the task does not complete"
+kill "$orphan" 2>/dev/null
+until_true "an orphan is reaped" [ ! -e "/proc/$orphan" ]
+
+kill -TERM "$first"
+wait "${pid_of[a]}"
+same "SIGTERM to process 1 stops the node cleanly" $? 0
+"${isolated[@]}" "$CLUSTERD" --data-dir /dev/null/none --listen 127.0.0.1:0 2>/dev/null
+same "process 1 exits with the daemon's code" $? 1
+finish

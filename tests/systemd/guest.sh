@@ -1,0 +1,87 @@
+#!/bin/bash
+# Runs inside the virtual machine of tools/checks/systemd.sh. It installs the package and checks that the service gives its tasks
+# working cgroup limits, also after a restart and after a crash. It continues after a failed check, because booting takes long.
+set -u
+export HOME=/root
+service=/sys/fs/cgroup/system.slice/clusterd.service
+passed=0 failed=0
+
+ctl() { clusterctl --data-dir /var/lib/clusterd --timeout 120s "$@"; }
+value() { ctl sql "$1" 2>/dev/null | tail -n +2 | xargs; }
+# check WHAT EXPECTED COMMAND...: waits until the command's output matches the pattern EXPECTED.
+check() {
+	local got deadline=$((SECONDS + 45))
+	# shellcheck disable=SC2053 # a pattern
+	until got=$("${@:3}" 2>&1) && [[ $got == $2 ]]; do
+		if [ $SECONDS -ge $deadline ]; then
+			echo "FAILED: $1: expected $2, got: $got"
+			failed=$((failed + 1))
+			return
+		fi
+		sleep 0.5
+	done
+	echo "ok - $1"
+	passed=$((passed + 1))
+}
+run() { # NAME SETTINGS SCRIPT
+	printf '%s\n' "$3" >"$1.sh"
+	echo "job $1 { retries = 0 $2 files = [\"$1.sh\"] exec = [\"sh\", \"$1.sh\"] }" >"$1.flow"
+	ctl job run "$1.flow" >/dev/null
+}
+outcome() { value "SELECT a.state, a.error FROM allocation a JOIN job j ON j.id = a.job WHERE j.name = '$1'"; }
+pid_of() { pgrep -u clusterd -of "^sh $1.sh"; }
+cgroup_of() { echo "/sys/fs/cgroup$(cut -d: -f3 "/proc/$1/cgroup")"; }
+limits_of() { (cd "$(cgroup_of "$(pid_of "$1")")" && cat memory.max pids.max cpu.weight | xargs); }
+daemon_cgroup() { cgroup_of "$(systemctl show -P MainPID clusterd)"; }
+# Shell code for a task: N processes that keep 40 MiB each.
+hogs() { echo "for i in \$(seq $1); do perl -e 'vec(\$x, 40 << 20, 8) = 1; sleep 1000' & done"; }
+on_signal() { echo "trap : USR1; sleep 1000 & wait; $1; wait"; }
+
+cd /tmp || exit 1
+echo "Linux $(uname -r), $(systemctl --version | head -n 1)"
+dpkg -i /root/clusterd.deb >/dev/null && systemctl start clusterd && ctl status --wait >/dev/null || exit 1
+check "node status shows the method" "*cgroup*" ctl node status
+check "the daemon is in a leaf" "$service/clusterd-daemon" daemon_cgroup
+check "the controllers are enabled" "cpu memory pids" cat "$service/cgroup.subtree_control"
+
+# shellcheck disable=SC2016 # Perl code
+run reserves 'memory = "64MiB"' 'perl -e "syscall(9, 0, 1 << 30, 3, 0x4022, -1, 0) > 0 or die"'
+check "memory that is only reserved does not count" "completed" outcome reserves
+run together 'memory = "128MiB"' "$(hogs 4); wait"
+check "the kernel kills processes that exceed the limit together" "failed out of memory" outcome together
+
+settings='memory = "128MiB" processes = 50 cpu = 0.2'
+run grows "$settings" "$(on_signal "$(hogs 4)")"
+run adds "$settings" "$(hogs 2); until [ -e /tmp/more ]; do sleep 1; done; $(hogs 2); wait"
+check "a task's cgroup has its limits" "134217728 100 20" limits_of grows
+check "the other task holds 80 MiB" "[89]???????" sh -c "sleep 1; cat $(cgroup_of "$(pid_of adds)")/memory.current"
+task=$(pid_of grows)
+
+systemctl restart clusterd
+check "the service restarts while tasks run" active systemctl is-active clusterd
+check "the limits hold after a restart" "134217728 100 20" limits_of grows
+systemctl kill --kill-whom=main --signal=KILL clusterd
+check "systemd restarts the service after a crash" 1 systemctl show -P NRestarts clusterd
+check "the new daemon is in the leaf" "$service/clusterd-daemon" daemon_cgroup
+check "the limits hold after a crash" "134217728 100 20" limits_of grows
+systemctl daemon-reload
+check "the limits hold after systemd reloads its units" "134217728 100 20" limits_of grows
+check "the task has survived" "$task" pid_of grows
+check "the cluster knows that" running outcome grows
+kill -USR1 "$task"
+check "an adopted task is killed at its limit" "failed out of memory*" outcome grows
+touch /tmp/more
+check "memory from before the restart counts" "failed out of memory*" outcome adds
+check "no cgroup of a task is left" "" find "$service" -name 'clusterd-a*'
+
+mkdir /etc/systemd/system/clusterd.service.d
+printf '[Service]\nDelegate=no\nCPUQuota=50%%\n' >/etc/systemd/system/clusterd.service.d/test.conf
+systemctl stop clusterd && systemctl daemon-reload && systemctl start clusterd
+check "without delegation, node status shows the fallback" "*polling*" ctl node status
+check "the node's capacity is its CPU quota" 500 value "SELECT cpu FROM node"
+check "so is the number of exec slots" '*"exec_slots":1,*' ctl status -o json
+run polled 'memory = "128MiB"' "$(hogs 4); wait"
+check "the fallback enforces the limit" "failed out of memory: it used*" outcome polled
+
+[ "$failed" -eq 0 ] || journalctl -u clusterd --no-pager -n 60
+echo "$passed passed, $failed failed"

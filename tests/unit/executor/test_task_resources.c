@@ -1,0 +1,186 @@
+/* Memory limits, assigned ports and the deadline of fenced tasks, with real processes. The tasks that use memory are this program. */
+#include "allocations_fixture.h"
+
+#include "net/address.h"
+
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#define MIB ((size_t)1 << 20)
+#define FENCED "fenced: its node lost contact with the leader"
+
+static char self[4096];
+
+static void *map(size_t size)
+{
+	void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	if (memory == MAP_FAILED)
+		_exit(3);
+	return memory;
+}
+
+/* Four processes use 48 MiB each ("own") or the same 48 MiB ("shared"). All of them reserve much more than they use. */
+static _Noreturn void use_memory(bool shared)
+{
+	char *memory = map(1024 * MIB);
+	if (shared)
+		memset(memory, 1, 48 * MIB);
+	fork();
+	fork();
+	if (!shared)
+		memset(memory, 1, 48 * MIB);
+	dprintf(STDOUT_FILENO, "ready\n");
+	for (;;)
+		pause();
+}
+
+static void start_memory_user(uint64_t id, const char *mode, uint64_t limit)
+{
+	const struct slice argv[] = {slice_of(self), slice_of(mode)};
+	struct allocation_order order = order_of(id, argv, 2);
+	order.memory = limit;
+	allocations_start(fixture.allocations, &order);
+}
+
+static void memory_limit_counts_what_all_processes_use_together(void **state)
+{
+	(void)state;
+	start_memory_user(1, "shared", 128 * MIB);
+	wait_until(has_printed, 1);
+	start_memory_user(2, "own", 128 * MIB);
+	wait_until(has_ended, 2);
+	assert_non_null(strstr(fixture.told[2].text, "out of memory"));
+	assert_int_equal(fixture.told[2].code, -1);
+	run_for(200); /* both were measured in the same pass */
+	assert_true(runs(1));
+}
+
+static void memory_limit_survives_a_restart_of_the_daemon(void **state)
+{
+	(void)state;
+	const struct slice argv[] = {SLICE("sh"), SLICE("-c"),
+	                             SLICE("trap 'exec \"$0\" own' USR1; echo; sleep 1000 & wait"), slice_of(self)};
+	struct allocation_order order = order_of(1, argv, 4);
+	char path[200];
+	int pid;
+	order.memory = 128 * MIB;
+	allocations_start(fixture.allocations, &order);
+	wait_until(has_printed, 1);
+	restart();
+	wait_until(runs, 1);
+	assert_int_equal(allocations_find_process(fixture.allocations, 1, path, sizeof path, &pid, NULL), 0);
+	kill(pid, SIGUSR1);
+	wait_until(has_ended, 1);
+	assert_non_null(strstr(fixture.told[1].text, "out of memory"));
+}
+
+static void start_with_port(uint64_t id, uint16_t number, bool assigned)
+{
+	const struct slice argv[] = {SLICE("true")};
+	const struct job_port port = {SLICE("http"), number};
+	struct allocation_order order = order_of(id, argv, 1);
+	order.ports = &port;
+	order.port_count = 1;
+	order.assigned_ports = assigned;
+	allocations_start(fixture.allocations, &order);
+	wait_until(has_ended, id);
+}
+
+static void assigned_port_that_another_program_holds_is_given_back(void **state)
+{
+	(void)state;
+	for (uint64_t id = 10; id <= 20; id += 10) {
+		struct address address;
+		assert_true(address_parse("127.0.0.77:1", &address));
+		address_set_port(&address, 0);
+		int holder = socket(AF_INET, (id == 10 ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
+		assert_int_equal(bind(holder, &address.any, address.size), 0);
+		assert_int_equal(getsockname(holder, &address.any, &address.size), 0);
+		start_with_port(id, address_port(&address), true);
+		assert_true(fixture.told[id].lost);
+		assert_int_equal(fixture.told[id].started_ms, 0);
+		assert_non_null(strstr(fixture.told[id].text, "another program uses port"));
+		start_with_port(id + 1, address_port(&address), false); /* the job asked for this number */
+		assert_int_equal(fixture.told[id + 1].code, 0);
+		close(holder);
+	}
+}
+
+static void start_fenced(uint64_t id, msec deadline)
+{
+	const struct slice argv[] = {SLICE("sh"), SLICE("-c"),
+	                             SLICE("trap '' TERM; setsid sleep 1000 & echo up; sleep 1000")};
+	struct allocation_order order = order_of(id, argv, 3);
+	order.deadline = deadline;
+	allocations_start(fixture.allocations, &order);
+}
+
+static void assert_fenced(uint64_t id)
+{
+	wait_until(has_ended, id);
+	assert_true(fixture.told[id].lost);
+	assert_string_equal(fixture.told[id].text, FENCED);
+}
+
+static void fenced_task_is_killed_at_its_deadline_without_a_daemon(void **state)
+{
+	(void)state;
+	start_fenced(1, loop_now(fixture.loop) + 2000);
+	wait_until(has_printed, 1);
+	close_allocations();
+	for (int i = 0; processes_left() > 0; i++) {
+		assert_true(i < DEADLINE_MS / 5);
+		usleep(5000);
+	}
+	open_allocations();
+	allocations_extend(fixture.allocations, 1, loop_now(fixture.loop) + DEADLINE_MS);
+	assert_fenced(1);
+}
+
+static void deadline_is_extended_before_the_start_and_after_a_restart(void **state)
+{
+	(void)state;
+	msec start = loop_now(fixture.loop);
+	start_fenced(1, start + 200);
+	allocations_extend(fixture.allocations, 1, start + 2000);
+	start_shell(2, "exec sleep 1000");
+	wait_until(runs, 1);
+	wait_until(runs, 2);
+	restart();
+	allocations_extend(fixture.allocations, 1, start + 3000);
+	allocations_extend(fixture.allocations, 1, start + 1);   /* never earlier */
+	allocations_extend(fixture.allocations, 2, start + 100); /* not fenced */
+	wait_until(runs, 1);
+	allocations_stop(fixture.allocations, 1); /* the grace period does not delay the deadline */
+	assert_fenced(1);
+	assert_true(loop_now(fixture.loop) >= start + 3000);
+	assert_true(runs(2));
+}
+
+static void task_whose_deadline_has_passed_is_not_started(void **state)
+{
+	(void)state;
+	start_fenced(1, loop_now(fixture.loop) - 1);
+	allocations_extend(fixture.allocations, 1, loop_now(fixture.loop) + DEADLINE_MS);
+	assert_fenced(1);
+	assert_int_equal(fixture.told[1].started_ms, 0);
+}
+
+int main(int argc, char **argv)
+{
+	child_shim_main(argc, argv);
+	supervisor_main(argc, argv);
+	if (argc == 2)
+		use_memory(strcmp(argv[1], "shared") == 0);
+	if (readlink("/proc/self/exe", self, sizeof self - 1) < 0)
+		return 1;
+	const struct CMUnitTest tests[] = {
+		FACT(memory_limit_counts_what_all_processes_use_together),
+		FACT(memory_limit_survives_a_restart_of_the_daemon),
+		FACT(assigned_port_that_another_program_holds_is_given_back),
+		FACT(fenced_task_is_killed_at_its_deadline_without_a_daemon),
+		FACT(deadline_is_extended_before_the_start_and_after_a_restart),
+		FACT(task_whose_deadline_has_passed_is_not_started),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

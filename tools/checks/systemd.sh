@@ -1,0 +1,57 @@
+#!/bin/bash
+# The Debian package under systemd and cgroup v2, in a virtual machine with Debian's kernel (needs root).
+#
+# The guest is a minimal Debian of this machine's release, kept in build/systemd/root; remove that directory to get a new one. QEMU
+# emulates the CPU, so no virtualization support is needed. The guest has no network. It installs the package, runs
+# tests/systemd/guest.sh and powers off. CLUSTERD_PACKAGE names a package to test instead of building one.
+. "$(dirname "$0")/../build_lib.sh"
+
+work=build/systemd
+root=$work/root
+
+in_root() { chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$@"; }
+
+# The kernel is only unpacked: Debian's cloud kernel has NVMe and ext4 built in, so the guest needs neither modules nor an initramfs.
+prepare_root() {
+	local kernel
+	# shellcheck source=/dev/null
+	[ -d "$root" ] || debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" || return
+	in_root apt-get update || return
+	in_root apt-get install -y --no-install-recommends systemd procps libevent-2.1-7 libevent-core-2.1-7 libevent-extra-2.1-7 \
+		libevent-openssl-2.1-7 libssl3 libprotobuf-c1 libsqlite3-0 libxxhash0 || return
+	kernel=$(in_root apt-cache depends linux-image-cloud-amd64 | sed -n 's/^ *Depends: //p')
+	in_root sh -c "cd /tmp && apt-get download $kernel && apt-get clean" || return
+	dpkg-deb --fsys-tarfile "$root"/tmp/linux-image-*.deb | tar -xO --wildcards './boot/vmlinuz-*' >"$work/kernel.new" || return
+	rm "$root"/tmp/linux-image-*.deb
+	mv "$work/kernel.new" "$work/kernel"
+}
+
+if [ "$(id -u)" -ne 0 ] || [ "$(dpkg --print-architecture)" != amd64 ]; then
+	echo "systemd: this step needs root (for debootstrap) on an amd64 machine" >&2
+	exit 1
+fi
+mkdir -p "$work"
+if [ tools/checks/systemd.sh -nt "$work/kernel" ] || [ ! -d "$root" ]; then
+	echo "Preparing the guest"
+	quietly "$work/prepare.log" prepare_root
+fi
+
+package=${CLUSTERD_PACKAGE:-}
+if [ -z "$package" ]; then
+	rm -f build/release/clusterd_*.deb
+	build release package
+	package=$(echo build/release/clusterd_*.deb)
+fi
+cp "$package" "$root/root/clusterd.deb"
+cp tests/systemd/guest.sh "$root/root/"
+cp tests/systemd/guest.service "$root/etc/systemd/system/"
+trap 'rm -f "$work/disk"' EXIT
+quietly "$work/disk.log" mke2fs -F -t ext4 -d "$root" "$work/disk" 1G
+
+echo "Booting the guest (console: $work/console.log)"
+timeout 1200 qemu-system-x86_64 -accel tcg -m 1024 -nodefaults -nic none -display none -no-reboot \
+	-serial "file:$work/console.log" -serial "file:$work/test.log" -kernel "$work/kernel" \
+	-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,drive=disk,serial=root \
+	-append "root=/dev/nvme0n1 rootwait rw console=ttyS0 panic=-1 init=/lib/systemd/systemd systemd.unit=guest.service" </dev/null
+tr -d '\r' <"$work/test.log"
+grep -q '^[0-9]* passed, 0 failed' "$work/test.log"
