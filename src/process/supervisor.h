@@ -61,7 +61,7 @@ struct supervised_exit {
 	bool not_started;   /* `text` says why */
 	bool refused;       /* not started, and no record says so: the machine could not give what that takes (ERR_BUSY of launch_error) */
 	bool out_of_memory; /* the kernel ended one of its processes for that (memory.events) */
-	bool lost; /* the supervisor is gone without having written anything down (the machine was restarted, it was killed), or the deadline passed */
+	bool lost; /* the supervisor is gone without a record (the machine was restarted, it was killed), or the deadline passed */
 	msec started_ms;  /* since 1970; 0: it was not, or not known */
 	msec ended_ms;    /* since 1970; 0: not known */
 	uint64_t dropped; /* bytes of output that the disk did not take */

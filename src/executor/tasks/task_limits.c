@@ -1,7 +1,7 @@
 /* What a task may have on this machine, where the kernel does not see to it: processes with their threads, resident memory, and bytes in
- * its working directory. RLIMIT_NPROC counts all that a user has, in whatever task, and not what root has; a disk has no limit for a directory. So the
- * node looks: at three numbers of the whole machine ten times a second, and closely, on a thread, when these have grown by so much that
- * one task may be over its limit, and now and then. */
+ * its working directory. RLIMIT_NPROC counts all that a user has, in whatever task, and not what root has; a disk has no limit for a
+ * directory. So the node looks: at three numbers of the whole machine ten times a second, and closely, on a thread, when these have grown
+ * by so much that one task may be over its limit, and now and then. */
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/log.h"
