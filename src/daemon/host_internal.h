@@ -9,6 +9,7 @@
 #include "executor/tasks/allocations.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/desk.h"
+#include "daemon/dns/dns.h"
 #include "executor/calls/executor.h"
 #include "daemon/guests.h"
 #include "daemon/host.h"
@@ -37,6 +38,7 @@ struct host {
 	struct snapshots *snapshots;
 	struct network *network;
 	struct discovery *discovery;
+	struct dns *dns; /* NULL without --dns */
 	struct zones *zones;
 	struct node *node;
 	struct loop_timer *node_timer;

@@ -97,6 +97,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	if (code == 0)
 		code = guests_create(host->loop, host->allocations, host_answer, host, &host->guests, error);
 	allocations_capacity(&node->cpu, &node->memory);
+	node->memory_limits = host->config->cgroup_limits ? "cgroup" : "polling";
 	node->port_low = host->config->port_low;
 	node->port_high = host->config->port_high;
 	return code;
@@ -124,6 +125,15 @@ static int open_discovery(struct host *host, const struct node_config *node, str
 		.seed = node->seed + 2,
 	};
 	return discovery_create(host->loop, &options, host_found, host, &host->discovery, error);
+}
+
+static int open_dns(struct host *host, const struct node_config *node, struct error *error)
+{
+	const char *address = host->config->dns;
+	int code = address != NULL ? dns_create(host->loop, host->node, address, node->seed + 4, &host->dns, error) : 0;
+	if (code != 0)
+		return code;
+	return network_write_file(host->network, "dns-endpoint", address != NULL ? dns_address(host->dns) : NULL, 0666, error);
 }
 
 static int draw_seed(uint64_t *ret_seed, struct error *error)
@@ -174,11 +184,13 @@ int host_open(struct host *host, struct error *error)
 		return code;
 	service_set_node(network_service(host->network), host->node);
 	host->upkeep = (struct upkeep){.disk = host->disk, .catalog = host->catalog, .node = host->node};
-	return 0;
+	return open_dns(host, &node, error);
 }
 
 void host_close(struct host *host)
 {
+	dns_destroy(host->dns);
+	host->dns = NULL;
 	discovery_destroy(host->discovery);
 	executor_destroy(host->executor);
 	guests_destroy(host->guests);

@@ -60,6 +60,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 	struct host *host = context;
 	if (connection == NODE_HOST_CONNECTION)
 		programs_answered(host->programs, stream, response, payload);
+	else if (connection == DNS_CONNECTION)
+		dns_answered(host->dns, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
 		peers_send(network_peers(host->network), connection & ~NODE_PEER_CONNECTION, FRAME_FORWARDED, stream,
 		           &response->base, &payload, payload.size != 0 ? 1 : 0);
@@ -185,6 +187,11 @@ static void host_task_stop(void *context, uint64_t allocation)
 	allocations_stop(((struct host *)context)->allocations, allocation);
 }
 
+static void host_task_extend(void *context, uint64_t allocation, msec deadline)
+{
+	allocations_extend(((struct host *)context)->allocations, allocation, deadline);
+}
+
 static void host_task_taken(void *context, uint64_t allocation)
 {
 	allocations_acknowledge(((struct host *)context)->allocations, allocation);
@@ -263,7 +270,7 @@ static void host_status(void *context, struct buffer *out)
 	              disk_checkpoints(host->disk));
 	network_status(host->network, out);
 	discovery_status(host->discovery, out);
-	buffer_format(out, ",\"tasks\":%u", allocations_running(host->allocations));
+	buffer_format(out, ",\"exec_slots\":%lld,\"tasks\":%u", host->config->exec_slots, allocations_running(host->allocations));
 	buffer_format(out, ",\"children\":%u,\"loop_longest_stall_us\":%lld,\"resident_bytes\":%" PRIu64 ",\"pid\":%d",
 	              executor_running(host->executor), host->longest_stall_us, resident_bytes(), (int)getpid());
 }
@@ -342,6 +349,7 @@ const struct node_host host_wishes = {
 	.calls.limit = host_call_limit,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
+	.tasks.extend = host_task_extend,
 	.tasks.taken = host_task_taken,
 	.tasks.keep_only = host_tasks_keep_only,
 	.tasks.report_all = host_tasks_report_all,

@@ -142,6 +142,7 @@ struct node_host {
 	struct {
 		void (*start)(void *context, const struct allocation_order *order);
 		void (*stop)(void *context, uint64_t allocation);
+		void (*extend)(void *context, uint64_t allocation, msec deadline); /* moves a fenced task's deadline later */
 		void (*taken)(void *context, uint64_t allocation); /* its end is written down: it may be forgotten */
 		/* Those of `known`, in ascending order, and no others are to be here. */
 		void (*keep_only)(void *context, const uint64_t *known, size_t count);
@@ -199,6 +200,7 @@ struct node_config {
 	size_t seed_count;
 	uint32_t cpu;             /* what tasks of jobs may have: thousandths of a processor */
 	uint64_t memory;          /* bytes */
+	const char *memory_limits; /* how they are enforced: "cgroup" or "polling"; NULL: unknown */
 	uint16_t port_low, port_high; /* ports, both included; 0: none */
 	uint32_t machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;          /* who has failed or left is forgotten after it; 0: an hour */

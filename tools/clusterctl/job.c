@@ -1,4 +1,5 @@
 #include "command.h"
+#include "memory_limits.h"
 #include "interrupt.h"
 
 #include "base/json.h"
@@ -466,14 +467,20 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 
 int run_node_status(struct context *context, const struct arguments *arguments)
 {
-	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : ""};
+	struct buffer methods = BUFFER_EMPTY;
 	struct reply reply;
-	int code = ask_query(context,
+	int code = memory_limits_of_nodes(context, &methods);
+	if (code != 0)
+		return code;
+	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : "", buffer_string(&methods)};
+	code = ask_query(context,
 	                   "SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms,"
 	                   " cpu / 1000.0 AS cpu, memory,"
-	                   " (SELECT count(*) FROM allocation WHERE node = node.id AND finished_ms IS NULL) AS tasks"
+	                   " (SELECT count(*) FROM allocation WHERE node = node.id AND finished_ms IS NULL) AS tasks,"
+	                   " coalesce(json_extract(?2, '$.' || id), '') AS memory_limits"
 	                   " FROM node WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id",
-	                   parameters, 1, &reply);
+	                   parameters, 2, &reply);
+	buffer_finish(&methods);
 	if (code != 0)
 		return code;
 	if (json_count(reply.payload) > 0 || arguments->value_count == 0) {

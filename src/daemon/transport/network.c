@@ -82,10 +82,14 @@ static int read_secret(struct network *network, struct error *error)
 
 /* --- files that others read ---------------------------------------------------------------------------------------- */
 
-/* Replaced as a whole. */
-static int write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error)
+int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error)
 {
 	char *path = mem_format("%s/%s", network->config->data_dir, name);
+	if (line == NULL) {
+		unlink(path);
+		mem_free(path);
+		return 0;
+	}
 	char *temporary = mem_format("%s.new", path);
 	int code = 0;
 	unlink(temporary); /* whatever mode it had */
@@ -106,8 +110,8 @@ static int write_file(const struct network *network, const char *name, const cha
 /* Who finds the endpoint finds the token that goes with it. */
 static int write_files(const struct network *network, struct error *error)
 {
-	int code = write_file(network, "token", network->token, 0600, error);
-	return code != 0 ? code : write_file(network, "endpoint", network->listening, 0666, error);
+	int code = network_write_file(network, "token", network->token, 0600, error);
+	return code != 0 ? code : network_write_file(network, "endpoint", network->listening, 0666, error);
 }
 
 /* --- addresses ----------------------------------------------------------------------------------------------------- */

@@ -33,6 +33,8 @@ void network_close(struct network *network); /* NULL is fine */
 struct service *network_service(const struct network *network);
 struct peers *network_peers(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
+/* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */
+int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error);
 /* The node belongs to this cluster now. */
 void network_set_cluster(struct network *network, const char *cluster_id);
 /* Sends a message of up to SEAL_MESSAGE_MAX bytes, or loses it, as when the name is not known yet. */

@@ -9,6 +9,7 @@
 #define KEY_PLEDGE "pledge"   /* gossip: the cluster that it has promised to be of */
 #define KEY_FULL "full"       /* gossip: "1": it begins nothing new, for want of room */
 #define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
+#define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this server knows */
 #define KEY_TABLES "tables"   /* gossip: what its tables were when they were compared last */
 

@@ -135,7 +135,8 @@ static void print_unknown(const struct node *node, uint64_t leader, const char *
 		json_quote(out, slice_of(use != NULL ? use->datacenter : ""));
 		buffer_format(out, ",\"state\":\"unknown\",\"seat\":\"%s\",\"leader\":%s,\"generation\":0,\"tags\":{},",
 		              seat(node, id), id == leader ? "true" : "false");
-		buffer_format(out, "\"drain\":\"%s\"}", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		buffer_format(out, "\"drain\":\"%s\",\"memory_limits\":\"\"}",
+		              drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
 		comma = ",";
 	}
 }
@@ -160,7 +161,10 @@ void cluster_print_members(struct node *node, uint64_t leader, struct buffer *ou
 		              member.id == leader ? "true" : "false", member.generation);
 		cluster_print_tags(out, &member);
 		const struct node_use *use = machine_node(node->machine, member.id);
-		buffer_format(out, ",\"drain\":\"%s\"}", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		buffer_format(out, ",\"drain\":\"%s\",\"memory_limits\":",
+		              drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		print_value(out, &member, KEY_LIMITS);
+		buffer_append_char(out, '}');
 		comma = ",";
 	}
 	print_unknown(node, leader, comma, out);

@@ -85,6 +85,7 @@ static void pack_lists(const struct allocation *allocation, Clusterd__Wire__Task
 		clusterd__wire__task_port__init(order->ports[i] = arena_alloc(arena, sizeof *order->ports[i]));
 		order->ports[i]->name = to_bytes(settings->ports[i].name);
 		order->ports[i]->number = allocation->ports[i];
+		order->assigned_ports |= (uint32_t)(settings->ports[i].number == 0) << i;
 	}
 }
 
@@ -280,6 +281,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.host_count = (uint32_t)packed->n_hosts,
 		.ports = ports,
 		.port_count = (uint32_t)packed->n_ports,
+		.assigned_ports = packed->assigned_ports,
 		.cpu = packed->cpu,
 		.memory = packed->memory,
 		.processes = packed->processes,
