@@ -7,6 +7,7 @@
 #include "executor/calls/complaints.h"
 #include "executor/calls/executor.h"
 #include "executor/calls/piped.h"
+#include "executor/calls/step_logs.h"
 #include "executor/calls/workdir.h"
 #include "process/child.h"
 
@@ -27,6 +28,7 @@ struct call {
 	char *failure;           /* not NULL: in the executor's `failed`, to be told of by the loop */
 	msec kill_at;            /* abandoned: the end of the grace */
 	msec refused;            /* since when the machine cannot give what it takes to run it; 0: it could */
+	struct step_log *log;     /* NULL: it has logged nothing */
 	struct piped *running_in; /* NULL: no child has the call, so its timeouts do not run */
 	struct {
 		msec timeout;
@@ -55,6 +57,7 @@ struct executor {
 	void *context;
 	struct workdirs *workdirs;
 	struct attachments *attachments;
+	struct step_logs *logs;     /* NULL: none are kept */
 	struct call *by_key;        /* those whose end is to be told */
 	struct call_queue failed;   /* ended before they began */
 	struct call_queue dying;    /* abandoned and running, in the order of kill_at */
@@ -91,6 +94,8 @@ void call_fail_soon(struct call *call, const char *message);
 /* Nothing of it was executed, for a reason of the machine that may pass (launch_error). When to try it again; MSEC_NEVER: it has failed. */
 msec call_again(struct call *call);
 void call_start_grace(struct call *call); /* …_grace_over follows, unless it is forgotten before */
+/* Appends to the step log of the call. */
+void call_log(struct call *call, struct slice process, struct slice bytes);
 struct call *call_find(const struct executor *executor, struct executor_key key); /* NULL: unknown or abandoned */
 void executor_wake_by(struct executor *executor, msec deadline);
 void executor_turn(struct executor *executor); /* wants executor's `turn` to run soon */

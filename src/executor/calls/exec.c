@@ -127,7 +127,9 @@ static void on_ended(void *context, const struct child_exit *how)
 static void on_printed(void *context, struct buffer *input)
 {
 	struct exec_call *call = context;
-	if (call->stdout_form != STDOUT_NONE && !call->too_much)
+	if (call->stdout_form == STDOUT_NONE)
+		call_log(&call->call, call->process->name, buffer_slice(input));
+	else if (!call->too_much)
 		buffer_append_slice(&call->printed, buffer_slice(input));
 	buffer_consume(input, input->size);
 	if (call->too_much || call->printed.size <= call->call.executor->options.output_max)
@@ -141,6 +143,7 @@ static void on_complained(void *context, struct slice bytes)
 {
 	struct exec_call *call = context;
 	struct executor *executor = call->call.executor;
+	call_log(&call->call, call->process->name, bytes);
 	complaints_take(&call->complaint, bytes, call->name, &executor->exec_complaints, loop_now(executor->loop));
 }
 

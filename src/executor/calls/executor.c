@@ -32,6 +32,8 @@ void call_forget(struct call *call)
 {
 	struct executor *executor = call->executor;
 	call_clock_stop(call);
+	step_log_close(call->log);
+	call->log = NULL;
 	if (!call->abandoned)
 		HASH_DELETE(hh, executor->by_key, call);
 	if (call->dying)
@@ -44,6 +46,23 @@ void call_forget(struct call *call)
 	call->abandoned = true;
 	text_release(call->args);
 	call->args = NULL;
+}
+
+void call_log(struct call *call, struct slice process, struct slice bytes)
+{
+	if (call->executor->logs == NULL || bytes.size == 0)
+		return;
+	if (call->log == NULL) {
+		struct step_log_entry entry = {
+			.instance = call->key.instance,
+			.ref = call->key.ref,
+			.attempt = (uint32_t)(call->key.attempt & EXECUTOR_ATTEMPT_MASK),
+			.process = mem_format("%.*s", SLICE_ARGS(process)),
+		};
+		call->log = step_log_open(call->executor->logs, &entry);
+		mem_free(entry.process);
+	}
+	step_log_write(call->log, bytes);
 }
 
 static void tell(struct call *call, const struct executor_result *result)
@@ -171,14 +190,18 @@ static void fill_defaults(struct executor_options *options)
 int executor_create(struct loop *loop, const struct executor_options *options, const struct executor_handler *handler,
                     void *context, struct executor **ret_executor, struct error *error)
 {
-	struct workdirs *workdirs;
+	struct workdirs *workdirs = NULL;
+	struct step_logs *logs = NULL;
 	struct children *children;
 	assert(handler->finished != NULL && handler->fetch != NULL);
 	int result = children_create(loop, &children, error);
 	if (result != 0)
 		return result;
 	result = workdirs_create(loop, options->directory, &workdirs, error);
+	if (result == 0 && options->log_directory != NULL)
+		result = step_logs_create(loop, options->log_directory, workdirs, &logs, error);
 	if (result != 0) {
+		workdirs_destroy(workdirs);
 		children_destroy(children);
 		return result;
 	}
@@ -192,6 +215,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	executor->context = context;
 	executor->workdirs = workdirs;
 	executor->children = children;
+	executor->logs = logs;
 	executor->attachments = attachments_create(workdirs_cache(workdirs), handler->fetch, context);
 	call_clocks_init(executor);
 	TAILQ_INIT(&executor->failed);
@@ -221,6 +245,7 @@ void executor_destroy(struct executor *executor)
 	loop_timer_destroy(executor->wake);
 	attachments_destroy(executor->attachments);
 	children_destroy(executor->children);
+	step_logs_destroy(executor->logs);
 	workdirs_destroy(executor->workdirs);
 	buffer_finish(&executor->scratch);
 	heap_finish(&executor->clocks);
@@ -282,6 +307,11 @@ void executor_abandon(struct executor *executor, struct executor_key key)
 		exec_abandon(call);
 	else
 		pool_abandon(call);
+}
+
+struct step_logs *executor_logs(const struct executor *executor)
+{
+	return executor->logs;
 }
 
 uint32_t executor_running(const struct executor *executor)

@@ -9,6 +9,7 @@
 #include "workflow/definition.h"
 
 struct executor;
+struct step_logs;
 
 /* Names one attempt of a call. */
 struct executor_key {
@@ -42,6 +43,7 @@ struct executor_handler {
 struct executor_options {
 	const char *directory;     /* for working directories and cached attachments; made when absent; emptied at start */
 	const char *node_name;     /* CLUSTERD_NODE */
+	const char *log_directory; /* for step logs, on the file system of `directory`; NULL: none are kept */
 	const char *pool_directory; /* where children of pools run; NULL: each in a working directory of its own */
 	uint32_t exec_slots;       /* exec children at once */
 	uint32_t pool_children;    /* children of one pool at most */
@@ -72,6 +74,7 @@ void executor_limit(struct executor *executor, struct executor_key key, msec tim
  * not answered within the grace, is killed when nothing else runs in it, otherwise the answer is ignored. `finished` is not
  * called for it. Unknown keys are ignored. */
 void executor_abandon(struct executor *executor, struct executor_key key);
+struct step_logs *executor_logs(const struct executor *executor); /* NULL without `log_directory` */
 uint32_t executor_running(const struct executor *executor);
 
 #endif

@@ -4,6 +4,10 @@
 #include "base/memory.h"
 #include "net/stream.h"
 
+#include <unistd.h>
+
+#define PIPE_CAPACITY (64 << 10)
+
 /* All that could hold the pipes has been killed when the end is told; but a descriptor can be handed to a stranger. */
 #define PIPES_PATIENCE_MS 1000
 
@@ -13,6 +17,7 @@ struct piped {
 	struct stream *input; /* NULL: closed */
 	struct stream *output;
 	struct stream *complaints;
+	int complaints_descriptor; /* of that stream */
 	struct loop_timer *patience;
 	struct buffer complaints_end;
 	uint32_t complaints_max;
@@ -46,17 +51,31 @@ static void on_printed(void *context, struct stream *stream, struct buffer *inpu
 	piped->handler->printed(piped->context, input);
 }
 
-static void on_complained(void *context, struct stream *stream, struct buffer *input)
+static void take_complaints(struct piped *piped, struct slice bytes)
 {
-	struct piped *piped = context;
 	struct buffer *end = &piped->complaints_end;
-	(void)stream;
 	if (piped->handler->complained != NULL)
-		piped->handler->complained(piped->context, buffer_slice(input));
-	buffer_append_slice(end, buffer_slice(input));
+		piped->handler->complained(piped->context, bytes);
+	buffer_append_slice(end, bytes);
 	if (end->size > piped->complaints_max)
 		buffer_consume(end, end->size - piped->complaints_max);
+}
+
+static void on_complained(void *context, struct stream *stream, struct buffer *input)
+{
+	(void)stream;
+	take_complaints(context, buffer_slice(input));
 	buffer_consume(input, input->size);
+}
+
+void piped_read_complaints(struct piped *piped)
+{
+	char bytes[PIPE_CAPACITY];
+	if (piped->complaints == NULL || piped->complaints_end.size == 0)
+		return;
+	ssize_t size = read(piped->complaints_descriptor, bytes, sizeof bytes);
+	if (size > 0)
+		take_complaints(piped, (struct slice){bytes, (size_t)size});
 }
 
 static void tell_broken(struct piped *piped)
@@ -152,6 +171,7 @@ int piped_start(struct loop *loop, struct children *children, const struct child
 	piped->input = stream_create(loop, descriptors[0], &input_handler, piped);
 	piped->output = stream_create(loop, descriptors[1], &output_handler, piped);
 	piped->complaints = stream_create(loop, descriptors[2], &complaints_handler, piped);
+	piped->complaints_descriptor = descriptors[2];
 	*ret_piped = piped;
 	return 0;
 }

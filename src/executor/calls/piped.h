@@ -31,6 +31,9 @@ void piped_finish(struct piped *piped); /* closes its stdin when all is written 
 size_t piped_queued(const struct piped *piped);
 void piped_terminate(struct piped *piped);
 void piped_kill(struct piped *piped);
+/* Takes what is waiting on stderr now, so that it comes before what was printed on stdout afterwards. It does nothing for a
+ * child that has never written to stderr. */
+void piped_read_complaints(struct piped *piped);
 struct slice piped_complaints(const struct piped *piped); /* the last bytes of stderr */
 
 #endif

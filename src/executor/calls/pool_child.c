@@ -307,6 +307,7 @@ static void on_printed(void *context, struct buffer *input)
 	size_t line_max = (size_t)executor_of(child)->options.output_max + ENVELOPE_MAX;
 	size_t start = 0;
 	const char *newline;
+	piped_read_complaints(child->piped);
 	while (child->breach == NULL && start < input->size
 	       && (newline = memchr(input->data + start, '\n', input->size - start)) != NULL) {
 		struct slice line = {input->data + start, (size_t)(newline - input->data) - start};
@@ -324,6 +325,8 @@ static void on_printed(void *context, struct buffer *input)
 static void on_complained(void *context, struct slice bytes)
 {
 	struct pool_child *child = context;
+	if (child->calls != NULL) /* of several, the oldest is most likely in progress */
+		call_log(&child->calls->call, slice_of(child->pool->name), bytes);
 	complaints_take(&child->complaint, bytes, child->pool->name, &child->complaints, loop_now(executor_of(child)->loop));
 }
 

@@ -80,6 +80,15 @@ size_t node_others(const struct node *node, const struct slice *names, size_t na
 	return count;
 }
 
+void node_visit_members(const struct node *node, void (*each)(void *context, uint64_t id, const char *name, bool live), void *context)
+{
+	struct gossip_member member;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (member.state != GOSSIP_LEFT)
+			each(context, member.id, member.name, member.state != GOSSIP_FAILED);
+	}
+}
+
 void node_programs(const struct node *node, void (*each)(void *context, const struct job_program *program), void *context)
 {
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {

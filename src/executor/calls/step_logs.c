@@ -1,0 +1,263 @@
+/* The logs of the workflow steps that ran on this node. Each is a directory named after its id. It holds the output, and
+ * a file "call" that identifies the attempt, from which the index is rebuilt after a restart. */
+#include "executor/calls/step_logs.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+#include "executor/tasks/retention.h"
+#include "process/output_log.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PRUNE_MS 60000
+#define COMPACT_EVERY 1024 /* new entries, after which the expired ones are removed from the index */
+#define CALL_FILE_MAX 4096
+
+struct step_logs {
+	struct loop *loop;
+	char *directory;
+	struct retention *retention;
+	struct loop_timer *prune;
+	struct step_log_entry *entries;
+	size_t count;
+	size_t capacity;
+	size_t compact_at;
+	uint64_t last_id;
+	bool failing; /* the last log could not be created, which was reported */
+};
+
+struct step_log {
+	struct step_logs *logs;
+	uint64_t id;
+	char *directory; /* NULL: it could not be created */
+	char *name;
+	struct output output;
+};
+
+char *step_logs_path(const struct step_logs *logs, uint64_t id)
+{
+	return mem_format("%s/%" PRIu64, logs->directory, id);
+}
+
+const struct step_log_entry *step_logs_list(const struct step_logs *logs, size_t *ret_count)
+{
+	*ret_count = logs->count;
+	return logs->entries;
+}
+
+static int compare_ids(const void *left, const void *right)
+{
+	const struct step_log_entry *a = left;
+	const struct step_log_entry *b = right;
+	return (a->id > b->id) - (a->id < b->id);
+}
+
+static void compact(struct step_logs *logs)
+{
+	char path[PATH_MAX];
+	size_t kept = 0;
+	for (size_t i = 0; i < logs->count; i++) {
+		if (logs->entries[i].open || retention_has(logs->retention, logs->entries[i].id, path, sizeof path))
+			logs->entries[kept++] = logs->entries[i];
+		else
+			mem_free(logs->entries[i].process);
+	}
+	logs->count = kept;
+	logs->compact_at = kept + COMPACT_EVERY;
+}
+
+static void add_entry(struct step_logs *logs, const struct step_log_entry *entry)
+{
+	mem_grow(logs->entries, logs->capacity, logs->count + 1);
+	logs->entries[logs->count] = *entry;
+	logs->entries[logs->count++].process = mem_string(entry->process);
+	logs->last_id = entry->id > logs->last_id ? entry->id : logs->last_id;
+}
+
+static bool write_call_file(const char *directory, const struct step_log_entry *entry)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	char *path = mem_format("%s/call", directory);
+	json_begin_object(&json, NULL);
+	json_write_uint(&json, "instance", entry->instance);
+	json_write_uint(&json, "ref", entry->ref);
+	json_write_uint(&json, "attempt", entry->attempt);
+	json_write_uint(&json, "allocation", entry->allocation);
+	json_write_uint(&json, "stdout", entry->standard_output);
+	json_write_string(&json, "process", entry->process);
+	json_end_object(&json);
+	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	bool written = file >= 0 && file_write_all(file, buffer_slice(&text)) == 0;
+	if (file >= 0)
+		close(file);
+	mem_free(path);
+	buffer_finish(&text);
+	return written;
+}
+
+static uint64_t number_in(struct slice object, const char *name)
+{
+	struct slice value;
+	long long number = 0;
+	if (json_member(object, slice_of(name), &value))
+		json_integer(value, 0, INT64_MAX, &number);
+	return (uint64_t)number;
+}
+
+static void read_call_file(struct step_logs *logs, uint64_t id)
+{
+	char text[CALL_FILE_MAX];
+	struct slice name;
+	struct buffer process = BUFFER_EMPTY;
+	char *path = mem_format("%s/%" PRIu64 "/call", logs->directory, id);
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t size = file >= 0 ? file_read_all(file, text, sizeof text) : -1;
+	struct slice object = {text, size > 0 ? (size_t)size : 0};
+	if (file >= 0)
+		close(file);
+	mem_free(path);
+	if (json_check(object, NULL) != 0 || json_kind(object) != JSON_OBJECT ||
+	    !json_member(object, SLICE("process"), &name) || json_kind(name) != JSON_STRING)
+		return;
+	json_unquote(&process, name);
+	const struct step_log_entry entry = {
+		.id = id,
+		.instance = number_in(object, "instance"),
+		.ref = (uint32_t)number_in(object, "ref"),
+		.attempt = (uint32_t)number_in(object, "attempt"),
+		.allocation = number_in(object, "allocation"),
+		.standard_output = number_in(object, "stdout") != 0,
+		.process = (char *)(uintptr_t)buffer_string(&process),
+	};
+	add_entry(logs, &entry);
+	buffer_finish(&process);
+}
+
+struct step_log *step_log_open(struct step_logs *logs, const struct step_log_entry *entry)
+{
+	struct step_log *log = mem_zero(sizeof *log);
+	struct step_log_entry added = *entry;
+	uint64_t now = (uint64_t)loop_wall(logs->loop) * 1000;
+	added.id = now > logs->last_id ? now : logs->last_id + 1;
+	added.open = true;
+	log->logs = logs;
+	log->id = added.id;
+	log->directory = step_logs_path(logs, added.id);
+	if (mkdir(log->directory, 0700) != 0) {
+		if (!logs->failing)
+			log_write(LOG_WARNING, "executor", "cannot create the step log %s: %s", log->directory,
+			          strerror(errno));
+		logs->failing = true;
+		mem_free(log->directory);
+		log->directory = NULL;
+		return log;
+	}
+	logs->failing = !write_call_file(log->directory, &added);
+	if (logs->count >= logs->compact_at)
+		compact(logs);
+	add_entry(logs, &added);
+	log->name = mem_format("%s/" STEP_LOG_NAME, log->directory);
+	log->output = (struct output){
+		.name = log->name, .pipe = -1, .file = -1, .log_size = LOG_SIZE, .log_files = LOG_FILES};
+	return log;
+}
+
+void step_log_write(struct step_log *log, struct slice bytes)
+{
+	if (log->directory != NULL)
+		output_keep(&log->output, bytes.data, bytes.size);
+}
+
+void step_log_close(struct step_log *log)
+{
+	if (log == NULL)
+		return;
+	struct step_logs *logs = log->logs;
+	if (log->directory != NULL) {
+		const struct step_log_entry key = {.id = log->id};
+		struct step_log_entry *entry = bsearch(&key, logs->entries, logs->count, sizeof key, compare_ids);
+		entry->open = false;
+		if (log->output.file >= 0)
+			close(log->output.file);
+		retention_add(logs->retention, log->id, log->directory, loop_now(logs->loop));
+	}
+	mem_free(log->directory);
+	mem_free(log->name);
+	mem_free(log);
+}
+
+void step_logs_add_task(struct step_logs *logs, const struct step_log_entry *entry)
+{
+	for (size_t i = 0; i < logs->count; i++) {
+		const struct step_log_entry *known = &logs->entries[i];
+		if (known->allocation == entry->allocation && known->standard_output == entry->standard_output)
+			return;
+	}
+	step_log_close(step_log_open(logs, entry));
+}
+
+static void on_prune(void *context)
+{
+	struct step_logs *logs = context;
+	retention_prune(logs->retention, loop_now(logs->loop));
+	loop_timer_set(logs->prune, loop_now(logs->loop) + PRUNE_MS);
+}
+
+static void load_index(struct step_logs *logs)
+{
+	struct dirent *found;
+	DIR *directory = opendir(logs->directory);
+	if (directory == NULL)
+		return;
+	while ((found = readdir(directory)) != NULL) {
+		uint64_t id = strtoull(found->d_name, NULL, 10);
+		if (id != 0)
+			read_call_file(logs, id);
+	}
+	closedir(directory);
+	if (logs->count > 0)
+		qsort(logs->entries, logs->count, sizeof *logs->entries, compare_ids);
+}
+
+int step_logs_create(struct loop *loop, const char *directory, struct workdirs *workdirs, struct step_logs **ret_logs,
+                     struct error *error)
+{
+	struct retention *retention;
+	int code = retention_create(directory, workdirs, KEPT_MS, KEPT_BYTES, loop_now(loop), loop_wall(loop),
+	                            &retention, error);
+	if (code != 0)
+		return code;
+	struct step_logs *logs = mem_zero(sizeof *logs);
+	logs->loop = loop;
+	logs->directory = mem_string(directory);
+	logs->retention = retention;
+	logs->prune = loop_timer_create(loop, on_prune, logs);
+	loop_timer_set(logs->prune, loop_now(loop) + PRUNE_MS);
+	load_index(logs);
+	*ret_logs = logs;
+	return 0;
+}
+
+void step_logs_destroy(struct step_logs *logs)
+{
+	if (logs == NULL)
+		return;
+	for (size_t i = 0; i < logs->count; i++)
+		mem_free(logs->entries[i].process);
+	loop_timer_destroy(logs->prune);
+	retention_destroy(logs->retention);
+	mem_free(logs->entries);
+	mem_free(logs->directory);
+	mem_free(logs);
+}

@@ -1,0 +1,45 @@
+/* The logs of the workflow steps that ran on this node. An attempt gets a directory when it first writes something, so a
+ * silent step costs nothing. The files, their rotation and their retention are those of task output. */
+#ifndef CLUSTERD_EXECUTOR_CALLS_STEP_LOGS_H
+#define CLUSTERD_EXECUTOR_CALLS_STEP_LOGS_H
+
+#include "base/error.h"
+#include "base/slice.h"
+#include "net/loop.h"
+
+#include <stdint.h>
+
+struct step_logs;
+struct step_log;
+struct workdirs;
+
+struct step_log_entry {
+	uint64_t id; /* increases with each log; about the time of its first line, in microseconds since 1970 */
+	uint64_t instance;
+	uint32_t ref;
+	uint32_t attempt;
+	uint64_t allocation;  /* not 0: a task ran the step, and the log is that task's output */
+	bool standard_output; /* of that task, instead of its stderr */
+	bool open;            /* the step may still write to it */
+	char *process;
+};
+
+#define STEP_LOG_NAME "output" /* of the files in a log's directory */
+
+/* Creates `directory` if needed and finds the logs of earlier runs in it. ERR_IO. */
+int step_logs_create(struct loop *loop, const char *directory, struct workdirs *workdirs, struct step_logs **ret_logs,
+                     struct error *error);
+void step_logs_destroy(struct step_logs *logs); /* all logs are closed; NULL is fine */
+
+/* Starts the log of an attempt. `id` and `open` of the entry are ignored, and `process` is copied. */
+struct step_log *step_log_open(struct step_logs *logs, const struct step_log_entry *entry);
+void step_log_write(struct step_log *log, struct slice bytes);
+void step_log_close(struct step_log *log); /* NULL is fine */
+/* Records that a task's output is the log of an attempt. Repeating it has no effect. */
+void step_logs_add_task(struct step_logs *logs, const struct step_log_entry *entry);
+
+/* All entries in the order of their ids, valid until the next change. The directories of some may have expired. */
+const struct step_log_entry *step_logs_list(const struct step_logs *logs, size_t *ret_count);
+char *step_logs_path(const struct step_logs *logs, uint64_t id); /* the caller frees it */
+
+#endif

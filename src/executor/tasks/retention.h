@@ -1,0 +1,29 @@
+/* Keeps directories with the output of finished tasks and workflow steps, for a limited time and up to a total size. */
+#ifndef CLUSTERD_EXECUTOR_TASKS_RETENTION_H
+#define CLUSTERD_EXECUTOR_TASKS_RETENTION_H
+
+#include "base/error.h"
+#include "base/time.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define LOG_SIZE ((uint64_t)10 << 20) /* of one file of output */
+#define LOG_FILES 3
+#define KEPT_MS ((msec)24 * 3600 * 1000)
+#define KEPT_BYTES ((uint64_t)1 << 30)
+
+struct retention;
+struct workdirs;
+
+/* `now` is on the loop's clock, here and below, so that a step of the wall clock removes nothing. */
+int retention_create(const char *directory, struct workdirs *workdirs, msec kept, uint64_t kept_bytes, msec now,
+                     msec wall, struct retention **ret_retention, struct error *error);
+void retention_destroy(struct retention *retention);
+/* Takes over a directory, which becomes ID in the retention's own. */
+void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now);
+void retention_prune(struct retention *retention, msec now);
+bool retention_has(const struct retention *retention, uint64_t id, char *ret_path, size_t size);
+
+#endif

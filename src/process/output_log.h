@@ -1,0 +1,24 @@
+/* The output of a command in a series of files of bounded size, each named after its offset: NAME.0, NAME.10485760 and
+ * so on. The oldest file is removed when there are too many. Tasks and workflow steps both keep their output this way. */
+#ifndef CLUSTERD_PROCESS_OUTPUT_LOG_H
+#define CLUSTERD_PROCESS_OUTPUT_LOG_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct output {
+	const char *name; /* the path of the files, before the dot */
+	int pipe;         /* -1: none, or at its end */
+	int file;         /* -1: none is open */
+	int failure;      /* errno's value of the last loss */
+	uint64_t size;    /* written so far, to all files */
+	uint64_t dropped; /* in all */
+	uint64_t unsaid;  /* dropped bytes that no file mentions yet */
+	uint64_t log_size;
+	uint32_t log_files;
+};
+
+/* Appends bytes. Those that cannot be written are dropped, and a later line of the output says how many. */
+void output_keep(struct output *output, const char *data, size_t size);
+
+#endif

@@ -1,0 +1,204 @@
+/* `workflow logs`: prints what the steps of a workflow have logged, on whichever nodes they ran. */
+#include "command.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#define POLL_MS 100
+#define POLL_MAX_MS 500
+
+struct printer {
+	struct context *context;
+	bool labelled;      /* each line starts with its call */
+	bool terminal;      /* control characters are replaced */
+	bool in_line;       /* the last line is incomplete */
+	bool printed;       /* by the last page */
+	size_t count;       /* items so far */
+	struct buffer last; /* identifies the log that was printed last */
+	struct buffer cursor;
+	struct buffer missing; /* the nodes that were last reported as unavailable */
+};
+
+static struct slice member(struct slice object, const char *name)
+{
+	struct slice value = SLICE("null");
+	json_member(object, slice_of(name), &value);
+	return value;
+}
+
+static struct slice unquoted(struct slice string)
+{
+	return json_kind(string) == JSON_STRING ? (struct slice){string.data + 1, string.size - 2} : string;
+}
+
+static void print_text(struct printer *printer, const char *label, struct slice text)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		unsigned char c = (unsigned char)text.data[i];
+		unsigned char following = i + 1 < text.size ? (unsigned char)text.data[i + 1] : 0;
+		bool c1 = c == 0xC2 && following >= 0x80 && following < 0xA0;
+		bool control = c1 || c == 0x7F || (c < 0x20 && c != '\n' && c != '\t');
+		if (!printer->in_line && printer->labelled)
+			fputs(label, stdout);
+		printer->in_line = c != '\n';
+		if (!printer->terminal || !control)
+			putchar(c);
+		else if (c != '\r' || following != '\n')
+			printf("\\x%02x", c1 ? (unsigned char)text.data[++i] : c);
+	}
+}
+
+static void print_item(struct printer *printer, struct slice item)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct slice attempt = member(item, "attempt");
+	struct slice node = member(item, "node");
+	struct slice skipped = member(item, "skipped");
+	bool first = slice_is(attempt, "1");
+	char *label = mem_format("%.*s#%.*s%s%.*s | ", SLICE_ARGS(unquoted(member(item, "process"))),
+	                         SLICE_ARGS(member(item, "ref")), first ? "" : " attempt ",
+	                         first ? 0 : (int)attempt.size, attempt.data);
+	char *identity = mem_format("%.*s%.*s", SLICE_ARGS(node), SLICE_ARGS(member(item, "log")));
+	bool same = slice_is(buffer_slice(&printer->last), identity);
+	if (printer->in_line && (!same || !slice_is(skipped, "0"))) {
+		putchar('\n');
+		printer->in_line = false;
+	}
+	fflush(stdout);
+	if (!same && !first && !printer->labelled)
+		fprintf(stderr, "clusterctl: attempt %.*s, on node %.*s\n", SLICE_ARGS(attempt), SLICE_ARGS(node));
+	if (!slice_is(skipped, "0"))
+		fprintf(stderr, "clusterctl: %.*s bytes of output are missing here: they are no longer retained\n",
+		        SLICE_ARGS(skipped));
+	buffer_clear(&printer->last);
+	buffer_append_string(&printer->last, identity);
+	json_unquote(&text, member(item, "text"));
+	print_text(printer, label, buffer_slice(&text));
+	buffer_finish(&text);
+	mem_free(identity);
+	mem_free(label);
+}
+
+static void print_page(struct printer *printer, struct slice page)
+{
+	struct json_iterator items;
+	struct slice key, item;
+	struct slice missing = member(page, "unavailable");
+	printer->printed = false;
+	json_iterate(&items, member(page, "items"));
+	for (; json_next(&items, &key, &item); printer->count++) {
+		printer->printed = true;
+		if (printer->context->form == OUTPUT_TABLE)
+			print_item(printer, item);
+		else if (printer->context->form == OUTPUT_JSONL)
+			output_json(item, stdout);
+		else
+			printf("%c%.*s", printer->count == 0 ? '[' : ',', SLICE_ARGS(item));
+	}
+	fflush(stdout);
+	if (json_count(missing) > 0 && !slice_equal(missing, buffer_slice(&printer->missing)))
+		fprintf(stderr, "clusterctl: the logs of these nodes are unavailable: %.*s\n", (int)missing.size - 2,
+		        missing.data + 1);
+	buffer_clear(&printer->missing);
+	buffer_append_slice(&printer->missing, missing);
+	buffer_clear(&printer->cursor);
+	json_unquote(&printer->cursor, member(page, "next"));
+}
+
+/* Prints everything that was logged since the last call. */
+static int print_new(struct printer *printer, Clusterd__Wire__ReadLogs *body)
+{
+	struct context *context = printer->context;
+	for (bool more = true; more && !ferror(stdout);) {
+		Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+		struct reply reply;
+		body->after = (char *)(uintptr_t)buffer_string(&printer->cursor);
+		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS;
+		request.read_logs = body;
+		if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+			return report(context);
+		int code = json_check(reply.payload, &context->error);
+		if (code == 0) {
+			print_page(printer, reply.payload);
+			more = json_kind(member(reply.payload, "more")) == JSON_TRUE;
+		}
+		reply_finish(&reply);
+		if (code != 0)
+			return report(context);
+	}
+	return EXIT_DONE;
+}
+
+/* Whether the workflow, or the call if one was chosen, can still log something. A call may not exist yet. */
+static int is_running(struct context *context, const Clusterd__Wire__ReadLogs *body, bool *ret_running)
+{
+	static const char sql[] =
+		"SELECT 1 FROM pi_instance WHERE id = CAST(?1 AS INTEGER) AND finished_ms IS NULL AND NOT "
+		"EXISTS (SELECT 1 FROM pi_call WHERE instance = id AND ref = CAST(?2 AS INTEGER) AND "
+		"returned_ms IS NOT NULL)";
+	char *parameters[] = {mem_format("%" PRIu64, body->instance), mem_format("%u", body->ref)};
+	struct reply reply;
+	int code = ask_query(context, sql, (const char *const *)parameters, 2, &reply);
+	mem_free(parameters[0]);
+	mem_free(parameters[1]);
+	if (code != 0)
+		return code;
+	*ret_running = json_count(reply.payload) > 0;
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+static int follow(struct printer *printer, Clusterd__Wire__ReadLogs *body)
+{
+	struct context *context = printer->context;
+	msec wait = POLL_MS;
+	bool running = true;
+	int code = EXIT_DONE;
+	client_end_with_reader(context->client);
+	if (!context->timeout_given)
+		client_set_timeout(context->client, MSEC_NEVER);
+	while (code == EXIT_DONE && running) {
+		code = is_running(context, body, &running);
+		if (code == EXIT_DONE)
+			code = print_new(printer, body);
+		wait = printer->printed ? POLL_MS : msec_earlier(2 * wait, POLL_MAX_MS);
+		if (code == EXIT_DONE && running)
+			client_idle(context->client, client_clock(context->client) + wait);
+	}
+	return code;
+}
+
+int run_workflow_logs(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__ReadLogs body = CLUSTERD__WIRE__READ_LOGS__INIT;
+	const char *call = flag_value(arguments, "--call");
+	bool following = flag_value(arguments, "--follow") != NULL;
+	struct printer printer = {.context = context, .labelled = call == NULL, .terminal = isatty(STDOUT_FILENO)};
+	long long ref = 0;
+	char id[24];
+	if (call != NULL && json_integer(slice_of(call), 1, UINT32_MAX, &ref) != 0) {
+		fprintf(stderr, "clusterctl: --call must be the number of a call, as listed by workflow show\n");
+		return EXIT_USAGE;
+	}
+	if (!parse_id(context, arguments->values[0], &body.instance))
+		return EXIT_USAGE;
+	body.ref = (uint32_t)ref;
+	snprintf(id, sizeof id, "%" PRIu64, body.instance);
+	int code = need_row(context, "workflow", "pi_instance", id);
+	if (code != 0)
+		return code;
+	if (following && context->form == OUTPUT_JSON)
+		context->form = OUTPUT_JSONL;
+	code = following ? follow(&printer, &body) : print_new(&printer, &body);
+	if (printer.in_line)
+		putchar('\n');
+	if (context->form == OUTPUT_JSON)
+		puts(printer.count == 0 ? "[]" : "]");
+	buffer_finish(&printer.last);
+	buffer_finish(&printer.cursor);
+	buffer_finish(&printer.missing);
+	return code;
+}
