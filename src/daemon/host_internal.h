@@ -12,6 +12,7 @@
 #include "daemon/dns/dns.h"
 #include "executor/calls/executor.h"
 #include "daemon/guests.h"
+#include "daemon/log_service.h"
 #include "daemon/host.h"
 #include "daemon/transport/network.h"
 #include "executor/programs/programs.h"
@@ -33,6 +34,7 @@ struct host {
 	struct allocations *allocations;
 	struct programs *programs;
 	struct desk *desk;
+	struct log_service *logs;
 	struct guests *guests;
 	struct reader *reader;
 	struct snapshots *snapshots;

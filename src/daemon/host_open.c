@@ -46,8 +46,10 @@ static int open_reader(struct host *host, struct error *error)
 static int open_executor(struct host *host, struct error *error)
 {
 	char *directory = mem_format("%s/work", host->config->data_dir);
+	char *logs = mem_format("%s/step-logs", host->config->data_dir);
 	struct executor_options options = {
 		.directory = directory,
+		.log_directory = logs,
 		.node_name = host->config->name,
 		.exec_slots = (uint32_t)host->config->exec_slots,
 		.pool_children = (uint32_t)host->config->pool_children,
@@ -56,7 +58,15 @@ static int open_executor(struct host *host, struct error *error)
 	};
 	int code = executor_create(host->loop, &options, &host_executor_handler, host, &host->executor, error);
 	mem_free(directory);
+	mem_free(logs);
 	return code;
+}
+
+static int open_step_services(struct host *host, struct error *error)
+{
+	const struct log_service_options options = {
+		host->node, host->config->name, executor_logs(host->executor), host->allocations, host_answer, host};
+	return log_service_create(host->loop, &options, &host->logs, error);
 }
 
 static int open_programs(struct host *host, const struct node_config *node, struct error *error)
@@ -180,6 +190,8 @@ int host_open(struct host *host, struct error *error)
 	node.pool_calls = (uint32_t)(config->pool_children * config->pool_depth);
 	host->zones = zones_create(NULL);
 	code = node_create(&node, host->catalog, &host_wishes, host, &host->node, error);
+	if (code == 0)
+		code = open_step_services(host, error);
 	if (code != 0)
 		return code;
 	service_set_node(network_service(host->network), host->node);
@@ -192,6 +204,8 @@ void host_close(struct host *host)
 	dns_destroy(host->dns);
 	host->dns = NULL;
 	discovery_destroy(host->discovery);
+	log_service_destroy(host->logs);
+	host->logs = NULL;
 	executor_destroy(host->executor);
 	guests_destroy(host->guests);
 	host->guests = NULL;

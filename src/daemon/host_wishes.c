@@ -62,6 +62,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 		programs_answered(host->programs, stream, response, payload);
 	else if (connection == DNS_CONNECTION)
 		dns_answered(host->dns, stream, response, payload);
+	else if (connection == LOG_SERVICE_CONNECTION)
+		log_service_answered(host->logs, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
 		peers_send(network_peers(host->network), connection & ~NODE_PEER_CONNECTION, FRAME_FORWARDED, stream,
 		           &response->base, &payload, payload.size != 0 ? 1 : 0);
@@ -216,6 +218,10 @@ static void host_local(void *context, uint64_t connection, uint32_t stream, cons
 	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM:
 	case CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM:
 		programs_request(host->programs, connection, stream, request, payload);
+		break;
+	case CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS:
+		if (log_service_request(host->logs, connection, stream, request->read_logs) != 0)
+			host_refuse_busy(host, connection, stream);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
 	case CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC:

@@ -319,6 +319,8 @@ bool node_behind(const struct node *node);
 uint64_t node_applied_index(const struct node *node);
 /* Ids of other members that are up, those of these names (or ids) first; how many were written. */
 size_t node_others(const struct node *node, const struct slice *names, size_t name_count, uint64_t *ret_ids, size_t most);
+/* Calls `each` for every member that has not left, this node included. */
+void node_visit_members(const struct node *node, void (*each)(void *context, uint64_t id, const char *name, bool live), void *context);
 /* `each` is called for the program of each job that has not ended and has one: an agent knows of none. */
 void node_programs(const struct node *node, void (*each)(void *context, const struct job_program *program), void *context);
 /* Content of an attachment. */

@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_PROCESS_SUPERVISOR_INTERNAL_H
 #define CLUSTERD_PROCESS_SUPERVISOR_INTERNAL_H
 
+#include "process/output_log.h"
 #include "process/supervisor.h"
 
 #include <stddef.h>
@@ -73,18 +74,6 @@ int exit_record_prepare(int place);
 int exit_record_write(int place, int file, const struct supervised_exit *how);
 
 /* ---- supervisor_output.c ---- */
-
-struct output {
-	const char *name; /* of the files, before the dot */
-	int pipe;         /* −1: at its end */
-	int file;         /* −1: none is open */
-	int failure;      /* errno's value of the last loss */
-	uint64_t size;    /* written so far, to all files */
-	uint64_t dropped; /* in all */
-	uint64_t unsaid;  /* of these, those that no file tells of yet */
-	uint64_t log_size;
-	uint32_t log_files;
-};
 
 /* Takes what is there, up to a buffer full. False: nothing, or the pipe is at its end. Files are of the current directory. */
 bool output_take(struct output *output);

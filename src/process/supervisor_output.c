@@ -5,12 +5,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #define NOTE_SIZE 160
-#define NAME_SIZE 40
+#define NAME_SIZE PATH_MAX
 
 static char chunk[32 << 10]; /* of all outputs: there is one thread */
 
@@ -60,7 +61,7 @@ static size_t write_some(struct output *output, const char *data, size_t size)
 	return kept;
 }
 
-static void keep(struct output *output, const char *data, size_t size)
+void output_keep(struct output *output, const char *data, size_t size)
 {
 	if (output->unsaid > 0) {
 		char note[NOTE_SIZE];
@@ -89,6 +90,6 @@ bool output_take(struct output *output)
 		output->pipe = -1;
 		return false;
 	}
-	keep(output, chunk, (size_t)size);
+	output_keep(output, chunk, (size_t)size);
 	return true;
 }

@@ -111,6 +111,20 @@ static const struct command_line commands[] = {
 		.run = run_history,
 	},
 	{
+		.words = "workflow logs",
+		.usage = "ID",
+		.summary = "print what the steps of a workflow have logged",
+		.example = "clusterctl workflow logs 12 --call 3",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--call", NULL, "REF", "print only this call's output, without labels"},
+				{"--follow", "-f", NULL, "print new output until the workflow or the call finishes"},
+			},
+		.run = run_workflow_logs,
+	},
+	{
 		.words = "workflow wait",
 		.usage = "ID",
 		.summary = "wait for a workflow to finish and print its result",

@@ -21,10 +21,6 @@
 #include <unistd.h>
 #include <uthash.h>
 
-#define LOG_SIZE ((uint64_t)10 << 20)
-#define LOG_FILES 3
-#define KEPT_MS ((msec)24 * 3600 * 1000)
-#define KEPT_BYTES ((uint64_t)1 << 30)
 #define COMPLAINT_SIZE 200      /* of stderr, with the report of a failure */
 #define CALL_COMPLAINT_SIZE 900 /* the same for a call */
 #define QUICK_PORT_CONFLICTS 64

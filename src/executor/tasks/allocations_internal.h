@@ -6,6 +6,7 @@
 #include "executor/tasks/allocations.h"
 #include "net/address.h"
 #include "process/cgroup.h"
+#include "executor/tasks/retention.h"
 #include "process/child.h"
 
 #include <sys/queue.h>
@@ -129,19 +130,6 @@ struct health *health_create(struct loop *loop, struct children *children, const
                              const struct task_facts *facts, const char *directory, msec since,
                              const struct health_handler *handler, void *context);
 void health_destroy(struct health *health); /* also from inside; NULL is fine */
-
-/* ---- retention.c: directories of tasks that have ended and are acknowledged ---- */
-
-struct retention;
-struct workdirs;
-/* `now` is on the loop's clock, here and below, so that a step of the other one removes nothing; `wall` is since 1970. */
-int retention_create(const char *directory, struct workdirs *workdirs, msec kept, uint64_t kept_bytes, msec now, msec wall,
-                     struct retention **ret_retention, struct error *error);
-void retention_destroy(struct retention *retention);
-/* Takes over the directory of a task. */
-void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now);
-void retention_prune(struct retention *retention, msec now);
-bool retention_has(const struct retention *retention, uint64_t id, char *ret_path, size_t size);
 
 /* ---- task_output.c ---- */
 
