@@ -29,6 +29,7 @@ static Clusterd__Log__Place *encode_place(const struct command *command, struct 
 		to->node = from->node;
 		to->n_ports = from->port_count;
 		to->ports = (uint32_t *)(uintptr_t)from->ports;
+		to->replaces = from->replaces;
 	}
 	return place;
 }
@@ -109,6 +110,15 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		entry->job_due->version = command->job_due.version;
 		entry->job_due->due = (uint64_t)command->job_due.due;
 		entry->job_due->next = (uint64_t)command->job_due.next;
+		entry->job_due->problem = to_bytes(command->job_due.problem);
+		break;
+	case COMMAND_ROLLOUT:
+		clusterd__log__rollout__init(entry->rollout = arena_alloc(arena, sizeof *entry->rollout));
+		entry->rollout->job = command->rollout.job;
+		entry->rollout->action = (uint32_t)command->rollout.action;
+		entry->rollout->version = command->rollout.version;
+		entry->rollout->revision = command->rollout.revision;
+		entry->rollout->reason = to_bytes(command->rollout.reason);
 		break;
 	default:
 		assert(false);
@@ -130,7 +140,7 @@ static int decode_place(const Clusterd__Log__Place *place, struct arena *arena, 
 			return error_set(error, ERR_CORRUPT, "a log entry places a task with %zu ports (limit %d)",
 			                 from->n_ports, ALLOCATION_PORTS_MAX);
 		placements[i] = (struct command_placement){from->job, from->task, from->node, from->ports,
-		                                           from->n_ports};
+		                                           from->n_ports, from->replaces};
 	}
 	command->kind = COMMAND_PLACE;
 	command->place.placements = placements;
@@ -209,11 +219,27 @@ static int decode_job_due(const Clusterd__Log__JobDue *job_due, struct command *
 	command->job_due.version = job_due->version;
 	command->job_due.due = (msec)job_due->due;
 	command->job_due.next = (msec)job_due->next;
+	command->job_due.problem = to_slice(job_due->problem);
+	return 0;
+}
+
+static int decode_rollout(const Clusterd__Log__Rollout *rollout, struct command *command, struct error *error)
+{
+	if (rollout->action >= ROLLOUT_ACTION_END)
+		return error_set(error, ERR_VERSION, "a log entry has unknown rollout action %u", rollout->action);
+	command->kind = COMMAND_ROLLOUT;
+	command->rollout.job = rollout->job;
+	command->rollout.action = (enum rollout_action)rollout->action;
+	command->rollout.version = rollout->version;
+	command->rollout.revision = rollout->revision;
+	command->rollout.reason = to_slice(rollout->reason);
 	return 0;
 }
 
 bool command_jobs_has(const Clusterd__Log__Entry *entry)
 {
+	if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_ROLLOUT)
+		return true;
 	return entry->command_case >= CLUSTERD__LOG__ENTRY__COMMAND_DISPATCH_JOB &&
 	       entry->command_case <= CLUSTERD__LOG__ENTRY__COMMAND_DRAIN;
 }
@@ -253,6 +279,8 @@ int command_jobs_decode(const Clusterd__Log__Entry *entry, struct arena *arena, 
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_DRAIN:
 		return decode_drain(entry->drain, command, error);
+	case CLUSTERD__LOG__ENTRY__COMMAND_ROLLOUT:
+		return decode_rollout(entry->rollout, command, error);
 	default:
 		return decode_job_due(entry->job_due, command, error);
 	}

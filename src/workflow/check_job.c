@@ -178,6 +178,12 @@ const struct setting_rule job_rules[] = {
 	{"schedule", job_schedule, false, PERIODIC, "only a periodic job runs on a schedule"},
 	{"timezone", job_timezone, false, PERIODIC, "only a periodic job runs on a schedule"},
 	{"overlap", job_overlap, false, PERIODIC, "only a periodic job runs on a schedule"},
+	{"workflow", job_workflow, 3, PERIODIC, "only a periodic job starts a workflow"},
+	{"args", job_args, 3, PERIODIC, "only a periodic job starts a workflow"},
+	{"update", job_update_policy, 3, SERVICE, "only services and system jobs are updated while they run"},
+	{.name = "lost_after", .apply = job_lost_after, .since = 3},
+	{.name = "on_lost", .apply = job_on_lost, .since = 3},
+	{.name = "fence", .apply = job_fence, .since = 3},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 
@@ -197,6 +203,9 @@ static void fill_defaults(const struct setting_context *context)
 	job->stop_grace = 10 * 1000;
 	job->register_timeout = 30 * 1000;
 	job->workers = 1;
+	job->lost_after = JOB_LOST_AFTER_UNSET;
+	job->update = (struct job_update){.max_parallel = 1, .min_healthy = 10 * 1000, .deadline = 5 * 60 * 1000};
+	job->args = SLICE("{}");
 	if (job->type == JOB_PERIODIC)
 		job->timezone = SLICE("UTC");
 }
@@ -275,7 +284,7 @@ static void check_together(const struct setting_context *context)
 {
 	const struct syntax_setting *within = settings_get(context, "retries_within");
 	struct job_settings *job = context->definition->job;
-	if (settings_get(context, "exec") == NULL) {
+	if (settings_get(context, "exec") == NULL && settings_get(context, "workflow") == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics,
 		                                                  context->declared->syntax->name.span,
 		                                                  "a job needs `exec`, the command to run");
@@ -285,12 +294,15 @@ static void check_together(const struct setting_context *context)
 	need_setting(context, "register_timeout", "group");
 	need_setting(context, "timezone", "schedule");
 	need_setting(context, "overlap", "schedule");
+	need_setting(context, "args", "workflow");
 	if (within != NULL && settings_get(context, "retries") != NULL && job->retries == JOB_UNLIMITED)
 		diagnostics_error(context->checker->diagnostics, within->key.span,
 		                  "`retries_within` has no effect when `retries` is unlimited");
 	settings_order_backoff(context, job->backoff, &job->backoff_max);
 	check_placement(context);
 	check_periodic(context);
+	job_check_workflow(context);
+	job_hash_tasks(context);
 }
 
 bool check_job(struct checker *checker, struct declared *declared)

@@ -77,6 +77,46 @@ void job_stop_grace(struct setting_context *context, const struct syntax_setting
 	take_delay(context, setting, 0, &context->definition->job->stop_grace);
 }
 
+/* Lost tasks. */
+
+void job_lost_after(struct setting_context *context, const struct syntax_setting *setting)
+{
+	take_delay(context, setting, 0, &context->definition->job->lost_after);
+}
+
+void job_on_lost(struct setting_context *context, const struct syntax_setting *setting)
+{
+	static const char *const words[] = {"restart", "fail", NULL};
+	uint32_t index;
+	if (setting_choice(context, &setting->key, setting->value, words, &index))
+		context->definition->job->fail_lost = index == 1;
+}
+
+static void avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
+{
+	struct job_tag *on = arena_alloc(&context->checker->unit->arena, (job->on_count + 1) * sizeof *on);
+	for (uint32_t i = 0; i < job->on_count; i++)
+		on[i] = job->on[i];
+	on[job->on_count++] = (struct job_tag){SLICE(JOB_TAG_NO_FENCING), true};
+	job->on = on;
+}
+
+/* After job_on and job_lost_after. */
+void job_fence(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct job_settings *job = context->definition->job;
+	job->fence = setting->value->kind == SYNTAX_VALUE_TRUE;
+	if (!job->fence && setting->value->kind != SYNTAX_VALUE_FALSE)
+		setting_refuse(context, &setting->key, setting->value, "true or false");
+	if (job->fence)
+		avoid_old_nodes(context, job);
+	if (job->fence && job->lost_after == JOB_LOST_AFTER_UNSET)
+		job->lost_after = JOB_FENCE_DEFAULT_MS;
+	if (job->fence && job->lost_after < JOB_FENCE_MIN_MS)
+		diagnostics_error(context->checker->diagnostics, setting->key.span,
+		                  "`fence` needs a `lost_after` of at least 1s");
+}
+
 /* Groups. */
 
 void job_group(struct setting_context *context, const struct syntax_setting *setting)

@@ -54,6 +54,20 @@ enum job_group_policy {
 	JOB_GROUP_STOP,    /* all of the group are ended, and the job has failed */
 };
 
+/* How a new version replaces the tasks of a service or system job: `update = {…}`. */
+struct job_update {
+	uint32_t max_parallel; /* tasks that are replaced concurrently; default 1 */
+	msec min_healthy;      /* how long a new task must be healthy before it counts; default 10 s */
+	msec deadline;         /* the rollout fails after this long without progress; default 5 min */
+	bool auto_revert;      /* a failed update returns to the previous version */
+	uint32_t canary;       /* new tasks to start before waiting for `job promote`; default 0 */
+};
+
+#define JOB_LOST_AFTER_UNSET (-1)
+#define JOB_FENCE_DEFAULT_MS 20000
+#define JOB_FENCE_MIN_MS 1000
+#define JOB_TAG_NO_FENCING "clusterd.no-fencing" /* the leader gives it to nodes that are too old to fence tasks */
+
 enum job_check_kind { JOB_CHECK_NONE, JOB_CHECK_EXEC, JOB_CHECK_TCP, JOB_CHECK_HTTP };
 
 struct job_port {
@@ -133,7 +147,21 @@ struct job_settings {
 	struct slice schedule; /* PERIODIC: five fields, as cron(5) has them, or "@hourly" … */
 	struct slice timezone; /* "Europe/Vienna"; default "UTC" */
 	enum job_overlap overlap;
+	struct slice workflow; /* PERIODIC: the workflow that each run starts instead of tasks; empty: none */
+	struct slice args;     /* its arguments, a JSON object */
+
+	msec lost_after; /* how long a task outlives the failure of its node; JOB_LOST_AFTER_UNSET: the cluster setting */
+	bool fail_lost;  /* `on_lost = fail` */
+	/* A task is killed `lost_after` after its node last reached the leader, and is replaced only afterwards. Such a job
+	 * always has its own `lost_after`: node and leader must agree on it, and the cluster setting can change. */
+	bool fence;
+	struct job_update update;
+	uint64_t task_hash; /* equal for two versions whose tasks are interchangeable */
 };
 #define JOB_UNLIMITED UINT32_MAX
+
+/* Appends the arguments with which a periodic job starts `workflow` for the time `due`. ERR_TYPE: they do not fit. */
+int job_workflow_args(const struct job_settings *settings, const struct definition *workflow, msec due, struct buffer *out,
+                      struct error *error);
 
 #endif

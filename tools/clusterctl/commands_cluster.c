@@ -72,14 +72,14 @@ static const struct command_line commands[] = {
 	{
 		.words = "node drain",
 		.usage = "NAME",
-		.summary = "move services off a node and wait until its batch tasks have finished",
+		.summary = "empty a node, and wait until its services are healthy elsewhere and its batch tasks have finished",
 		.example = "clusterctl node drain node3 --deadline 10m",
 		.values_min = 1,
 		.values_max = 1,
 		.flags =
 			{
 				{"--deadline", NULL, "D",
-                                 "how long to let batch tasks finish before stopping them (default 1h)"},
+                                 "how long to wait before stopping the remaining tasks (default 1h)"},
 				{"--cancel", NULL, NULL, "cancel the drain and use the node again"},
 				{"--detach", NULL, NULL, "do not wait for the drain to finish"},
 			},

@@ -77,16 +77,16 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "job status",
-		.usage = "ID",
+		.usage = "NAME|ID",
 		.summary = "show a job and its latest allocations",
-		.example = "clusterctl job status 12",
+		.example = "clusterctl job status web",
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_job_status,
 	},
 	{
 		.words = "job history",
-		.usage = "ID",
+		.usage = "NAME|ID",
 		.summary = "list all allocations of a job",
 		.example = "clusterctl job history 12",
 		.values_min = 1,
@@ -95,7 +95,7 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "job logs",
-		.usage = "ID",
+		.usage = "NAME|ID",
 		.summary = "print the output of one of a job's tasks",
 		.example = "clusterctl job logs 12 --task 3 --follow",
 		.values_min = 1,
@@ -111,7 +111,7 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "job wait",
-		.usage = "ID",
+		.usage = "NAME|ID",
 		.summary = "wait for a job to finish",
 		.example = "clusterctl job wait 12",
 		.values_min = 1,
@@ -124,18 +124,79 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "job scale",
-		.usage = "ID COUNT",
+		.usage = "NAME|ID COUNT",
 		.summary = "change the number of tasks of a service job",
-		.example = "clusterctl job scale 12 5",
+		.example = "clusterctl job scale web 5",
 		.values_min = 2,
 		.values_max = 2,
 		.run = run_job_scale,
 	},
 	{
+		.words = "job endpoints",
+		.usage = "NAME|ID",
+		.summary = "list the addresses and ports of a job's healthy tasks",
+		.example = "clusterctl job endpoints web",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_job_endpoints,
+	},
+	{
+		.words = "job rollout",
+		.usage = "NAME|ID",
+		.summary = "show the progress of a rollout; exits 1 if it failed or was reverted",
+		.example = "clusterctl job rollout web --wait",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--wait", NULL, NULL, "follow the rollout until it ends or waits for promotion"},
+			},
+		.run = run_job_rollout,
+	},
+	{
+		.words = "job promote",
+		.usage = "NAME|ID",
+		.summary = "continue a rollout whose canaries are healthy",
+		.example = "clusterctl job promote web",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--wait", NULL, NULL, "follow the rollout until it ends or waits for promotion"},
+			},
+		.run = run_job_promote,
+	},
+	{
+		.words = "job revert",
+		.usage = "NAME|ID [VERSION]",
+		.summary = "roll a job back to its previous version, or to VERSION",
+		.example = "clusterctl job revert web",
+		.values_min = 1,
+		.values_max = 2,
+		.flags =
+			{
+				{"--wait", NULL, NULL, "follow the rollout until it ends or waits for promotion"},
+			},
+		.run = run_job_revert,
+	},
+	{
+		.words = "job restart",
+		.usage = "NAME|ID",
+		.summary = "replace all tasks of a job in a rollout; also retries a failed update",
+		.example = "clusterctl job restart web --wait",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--wait", NULL, NULL, "follow the rollout until it ends or waits for promotion"},
+			},
+		.run = run_job_restart,
+	},
+	{
 		.words = "job stop",
-		.usage = "ID",
+		.usage = "NAME|ID",
 		.summary = "stop a job",
-		.example = "clusterctl job stop 12",
+		.example = "clusterctl job stop web",
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_job_stop,
@@ -147,7 +208,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl allocation list --node node2",
 		.flags =
 			{
-				{"--job", NULL, "ID", "filter by job"},
+				{"--job", NULL, "JOB", "filter by job name or id"},
 				{"--node", NULL, "NAME", "filter by node"},
 				{"--all", NULL, NULL, "include finished allocations"},
 			},

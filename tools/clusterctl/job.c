@@ -1,27 +1,18 @@
 #include "command.h"
 #include "memory_limits.h"
 #include "interrupt.h"
+#include "job_query.h"
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "lang/parser.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Jobs: run, looked at, stopped. */
 
 #define EXPLAIN_MS 3000 /* the leader says why tasks wait within */
-
-static bool parse_job(const char *word, uint64_t *ret_id)
-{
-	if (parse_number(word, "the job id", ret_id))
-		return true;
-	fprintf(stderr, "See: clusterctl job list\n");
-	return false;
-}
 
 /* --- waiting ------------------------------------------------------------------------------------------------------- */
 
@@ -52,11 +43,11 @@ static int await_job(struct context *context, uint64_t id, bool running)
 
 int run_job_wait(struct context *context, const struct arguments *arguments)
 {
-	uint64_t id;
-	if (!parse_job(arguments->values[0], &id))
-		return EXIT_USAGE;
-	int code = need_client(context);
-	return code != 0 ? code : await_job(context, id, arguments->flags[0] != NULL);
+	struct job_ref job;
+	int code = find_job(context, arguments->values[0], &job);
+	if (code == 0)
+		code = need_client(context);
+	return code != 0 ? code : await_job(context, job.id, arguments->flags[0] != NULL);
 }
 
 /* --- running ------------------------------------------------------------------------------------------------------- */
@@ -154,8 +145,16 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__StopJob body = CLUSTERD__WIRE__STOP_JOB__INIT;
-	if (!parse_job(arguments->values[0], &body.job))
-		return EXIT_USAGE;
+	struct job_ref job;
+	int code = find_job(context, arguments->values[0], &job);
+	if (code != 0)
+		return code;
+	if (job.ambiguous) {
+		fprintf(stderr, "clusterctl: several active jobs are named %s; specify an id\nSee: clusterctl job list\n",
+		        arguments->values[0]);
+		return EXIT_FAILED;
+	}
+	body.job = job.id;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB;
 	request.stop_job = &body;
 	return ask_simple(context, &request, SLICE(""));
@@ -166,9 +165,13 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ScaleJob body = CLUSTERD__WIRE__SCALE_JOB__INIT;
 	uint64_t count;
-	if (!parse_job(arguments->values[0], &body.job) ||
-	    !parse_number(arguments->values[1], "the task count", &count))
+	struct job_ref job;
+	if (!parse_number(arguments->values[1], "the task count", &count))
 		return EXIT_USAGE;
+	int code = find_job(context, arguments->values[0], &job);
+	if (code != 0)
+		return code;
+	body.job = job.id;
 	body.count = count > UINT32_MAX ? UINT32_MAX : (uint32_t)count;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB;
 	request.scale_job = &body;
@@ -218,9 +221,9 @@ static int print_counts(struct context *context, const char *const *parameters)
 {
 	return print_part(context, "Tasks by their newest attempt",
 	                  "SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running,"
-	                  " sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unwell, sum(state = 'completed') AS completed,"
+	                  " sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS completed,"
 	                  " sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost,"
-	                  " coalesce((SELECT count(*) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER)), 0) AS waiting_again,"
+	                  " coalesce((SELECT count(*) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER)), 0) AS waiting,"
 	                  " (SELECT min(due_ms) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER) AND due_ms > 0) AS next_attempt_ms"
 	                  " FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " WITH_RUNS
 	                  " GROUP BY job, task) HAVING count(*) > 0",
@@ -254,6 +257,16 @@ static int print_events(struct context *context, const char *const *parameters)
 	                  parameters);
 }
 
+/* Runs that started a workflow have no allocations. */
+#define WORKFLOW_RUNS \
+	"SELECT id AS run, instance AS workflow, state, args, submitted_ms, finished_ms, error FROM job" \
+	" WHERE (id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER)) AND parent IS NOT NULL AND count = 0"
+
+static int print_workflow_runs(struct context *context, const char *const *parameters)
+{
+	return print_part(context, "Newest runs", WORKFLOW_RUNS " ORDER BY id DESC LIMIT 12", parameters);
+}
+
 /* Why tasks wait, when the leader says so soon; the rest can be read without. */
 static void explain(struct context *context, uint64_t id)
 {
@@ -267,11 +280,13 @@ static void explain(struct context *context, uint64_t id)
 	request.explain_job = &body;
 	client_set_timeout(context->client, msec_earlier(context->timeout, EXPLAIN_MS));
 	if (client_ask(context->client, &request, SLICE(""), &reply, &unheard) == 0) {
-		uint64_t waiting = member_number(reply.payload, "waiting");
+		uint64_t delayed = member_number(reply.payload, "in_backoff");
+		uint64_t waiting = member_number(reply.payload, "waiting") - delayed;
 		member_text(reply.payload, "why", &why);
+		if (delayed > 0)
+			printf("\n%" PRIu64 " task%s in backoff after a failure\n", delayed, delayed == 1 ? " is" : "s are");
 		if (waiting > 0)
-			printf("\n%" PRIu64 " task%s wait%s for a place\n%s", waiting, waiting == 1 ? "" : "s", waiting == 1 ? "s" : "",
-			       buffer_string(&why));
+			printf("\n%" PRIu64 " task%s waiting for a node\n%s", waiting, waiting == 1 ? " is" : "s are", buffer_string(&why));
 		reply_finish(&reply);
 	}
 	client_set_timeout(context->client, context->timeout);
@@ -280,11 +295,12 @@ static void explain(struct context *context, uint64_t id)
 
 int run_job_status(struct context *context, const struct arguments *arguments)
 {
-	const char *parameters[] = {arguments->values[0]};
-	uint64_t id;
-	if (!parse_job(arguments->values[0], &id))
-		return EXIT_USAGE;
-	int code = print_record(
+	struct job_ref job;
+	const char *parameters[] = {job.text};
+	int code = find_job(context, arguments->values[0], &job);
+	if (code != 0)
+		return code;
+	code = print_record(
 		context, "job", parameters[0],
 		"SELECT id, name, version, type, state, " EXIT_OF_JOB
 		" AS exit_code, priority, count, running, completed, failed,"
@@ -294,9 +310,12 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 		" FROM job WHERE id = CAST(?1 AS INTEGER)");
 	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
 		return code;
+	print_rollout_summary(context, &job);
 	code = print_counts(context, parameters);
 	if (code == EXIT_DONE)
-		explain(context, id);
+		explain(context, job.id);
+	if (code == EXIT_DONE)
+		code = print_workflow_runs(context, parameters);
 	if (code == EXIT_DONE)
 		code = print_tasks(context, parameters);
 	return code != EXIT_DONE ? code : print_events(context, parameters);
@@ -304,11 +323,12 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 
 int run_job_history(struct context *context, const struct arguments *arguments)
 {
-	const char *parameters[] = {arguments->values[0]};
-	uint64_t id;
-	if (!parse_job(arguments->values[0], &id))
-		return EXIT_USAGE;
-	int code = need_row(context, "job", "job", arguments->values[0]);
+	struct job_ref job;
+	const char *parameters[] = {job.text};
+	int code = find_job(context, arguments->values[0], &job);
+	if (code != 0)
+		return code;
+	code = need_row(context, "job", "job", job.text);
 	if (code != 0)
 		return code;
 	return print_query(
@@ -357,12 +377,12 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 
 int run_allocation_list(struct context *context, const struct arguments *arguments)
 {
-	const char *job = arguments->flags[0] != NULL ? arguments->flags[0] : "";
+	struct job_ref job = {0};
 	const char *node = arguments->flags[1] != NULL ? arguments->flags[1] : "";
-	const char *parameters[] = {job, node, arguments->flags[2] != NULL ? "1" : "0"};
-	uint64_t id;
-	if (job[0] != '\0' && !parse_job(job, &id))
-		return EXIT_USAGE;
+	const char *parameters[] = {job.text, node, arguments->flags[2] != NULL ? "1" : "0"};
+	int code = arguments->flags[0] != NULL && arguments->flags[0][0] != '\0' ? find_job(context, arguments->flags[0], &job) : 0;
+	if (code != 0)
+		return code;
 	return print_query(context,
 	                   ALLOCATIONS "(?1 = '' OR a.job = CAST(?1 AS INTEGER)) AND (?2 = '' OR n.name = ?2 OR a.node = ?2)"
 	                               " AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC",
@@ -393,76 +413,6 @@ int run_node_eligibility(struct context *context, const struct arguments *argume
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE;
 	request.set_eligible = &body;
 	return ask_simple(context, &request, SLICE(""));
-}
-
-#define DRAIN_WITHIN_MS (3600 * 1000)
-#define LOOK_AGAIN_US 200000
-
-/* Of the node with this name or id: 1: drained; 0: it is being drained; −1: neither, or the exit code was told. Of several that have had
- * the name it is the one that is there, as for who drains it; when none is, the one that was drained last. */
-static int drain_state(struct context *context, const char *name, int *ret_code)
-{
-	struct reply reply;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
-	const char *parameters[] = {name};
-	*ret_code = ask_query(context,
-	                      "SELECT coalesce(drain, '') FROM node WHERE name = ?1 OR CAST(id AS TEXT) = ?1"
-	                      " ORDER BY name = ?1 DESC, state = 'alive' DESC, drain_until_ms DESC LIMIT 1",
-	                      parameters, 1, &reply);
-	if (*ret_code != 0)
-		return -1;
-	json_iterate(&rows, reply.payload);
-	int state = -1;
-	if (json_next(&rows, &key, &row))
-		state = slice_is(row, "[\"drained\"]") ? 1 : slice_is(row, "[\"draining\"]") ? 0 : -1;
-	reply_finish(&reply);
-	return state;
-}
-
-static int await_drained(struct context *context, const char *name)
-{
-	int code = EXIT_DONE;
-	int state;
-	long long waited = 0;
-	interrupt_say("clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n", name);
-	while ((state = drain_state(context, name, &code)) == 0) {
-		if (context->timeout_given && waited >= context->timeout) {
-			fprintf(stderr,
-			        "clusterctl: %s is still draining; the drain continues in the background\nSee: "
-			        "clusterctl node status\n",
-			        name);
-			return EXIT_TIME;
-		}
-		usleep(LOOK_AGAIN_US);
-		waited += LOOK_AGAIN_US / 1000;
-	}
-	if (state < 0 && code == EXIT_DONE) {
-		fprintf(stderr, "clusterctl: the drain of %s was cancelled\n", name);
-		return EXIT_FAILED;
-	}
-	return code;
-}
-
-int run_node_drain(struct context *context, const struct arguments *arguments)
-{
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__DrainNode body = CLUSTERD__WIRE__DRAIN_NODE__INIT;
-	msec within = DRAIN_WITHIN_MS;
-	if (arguments->flags[0] != NULL && parser_duration(slice_of(arguments->flags[0]), &within) != 0) {
-		fprintf(stderr, "clusterctl: --deadline must be a duration such as 30s or 1h, not \"%s\"\n", arguments->flags[0]);
-		return EXIT_USAGE;
-	}
-	body.member = (char *)(uintptr_t)arguments->values[0];
-	body.within_ms = (uint64_t)within;
-	body.cancel = arguments->flags[1] != NULL;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DRAIN_NODE;
-	request.drain_node = &body;
-	int code = ask_simple(context, &request, SLICE(""));
-	if (code != EXIT_DONE || body.cancel || arguments->flags[2] != NULL)
-		return code;
-	return await_drained(context, arguments->values[0]);
 }
 
 int run_node_status(struct context *context, const struct arguments *arguments)

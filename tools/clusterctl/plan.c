@@ -75,7 +75,7 @@ static void print_places(struct slice job)
 			continue; /* told already */
 		printf("    %lld on %s", tasks, text(row, "node", &plain));
 		if (evicts > 0)
-			printf(", where %lld of lower priority would have to go first", evicts);
+			printf(", preempting %lld of lower priority", evicts);
 		putchar('\n');
 	}
 	buffer_finish(&plain);
@@ -86,7 +86,7 @@ static void print_why(struct slice job)
 	struct buffer plain = BUFFER_EMPTY;
 	const char *line = text(job, "why", &plain);
 	if (number(job, "unplaced") > 0)
-		printf("    %lld would have no place now\n", number(job, "unplaced"));
+		printf("    %lld cannot be placed now\n", number(job, "unplaced"));
 	while (number(job, "unplaced") > 0 && *line != '\0') {
 		size_t length = strcspn(line, "\n");
 		printf("      %.*s\n", (int)length, line);

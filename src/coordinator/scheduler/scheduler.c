@@ -246,6 +246,12 @@ uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t id)
 	return waiting < UINT32_MAX ? (uint32_t)waiting : UINT32_MAX;
 }
 
+uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t id)
+{
+	const struct job *job = scheduler_job_find(scheduler, id);
+	return job != NULL ? (uint32_t)job->delays.size : 0;
+}
+
 uint32_t scheduler_without_room(const struct scheduler *scheduler, uint64_t id)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);

@@ -131,6 +131,13 @@ size_t scheduler_plan_update(struct scheduler *scheduler, uint64_t job, const st
  * PINNED. */
 bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t tasks);
 
+/* Finds a node and ports for a replacement of this allocation that starts while the allocation still runs. Nothing is preempted, and
+ * nothing is reserved until scheduler_allocated. False: no node has the capacity. */
+bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation, struct scheduler_placement *ret_placement);
+
+/* How many waiting tasks are in backoff, and so do not wait for a node. */
+uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t job);
+
 /* Whether a new version of the job finds a place for this allocation's task once that has ended, though others may have to go for it. Of
  * a group: for so many tasks, once all that there is of it has ended. A system job may also go from a node that it is not for any more. */
 bool scheduler_can_replace(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings, uint32_t tasks);

@@ -231,6 +231,44 @@ static bool place_pinned(struct scheduler *scheduler, struct job *job)
 	return false;
 }
 
+/* --- replacements --------------------------------------------------------------------------------------------------- */
+
+static bool may_hold_replacement(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
+{
+	const struct job_settings *settings = job->settings;
+	if (settings->placement == JOB_PINNED && (task >= settings->node_count || job_pins(scheduler, job)[task] != slot))
+		return false;
+	return (settings->placement != JOB_RANDOM || tally(scheduler, job, slot) == 0) &&
+	       node_fits(scheduler, job_request(job), slot);
+}
+
+bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation, struct scheduler_placement *ret_placement)
+{
+	uint32_t old_slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);
+	const struct allocation *old = old_slot != NO_SLOT ? &scheduler->allocations[old_slot] : NULL;
+	struct job *job = old != NULL ? scheduler->jobs[old->job] : NULL;
+	if (job == NULL || job->settings == NULL)
+		return false;
+	const uint64_t *bits = job->shape->class->bits;
+	struct look look = {.job = job, .slot = NO_SLOT, .spread = job->settings->placement != JOB_PACK};
+	uint32_t end = scheduler->slot_count;
+	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
+		if (!may_hold_replacement(scheduler, job, old->task, slot))
+			continue;
+		/* The tasks should be spread evenly once the old allocation is gone, so it is not counted. */
+		if (slot == old->node)
+			table_add(&scheduler->tallies, pair_key(job->slot, slot), -1);
+		consider(scheduler, &look, slot);
+		if (slot == old->node)
+			table_add(&scheduler->tallies, pair_key(job->slot, slot), 1);
+	}
+	if (look.slot == NO_SLOT)
+		return false;
+	*ret_placement = (struct scheduler_placement){.job = job->id, .task = old->task, .node = scheduler->nodes[look.slot]->id};
+	ports_choose(scheduler->nodes[look.slot], job_request(job), ret_placement->ports);
+	return true;
+}
+
 /* --- whole or not at all -------------------------------------------------------------------------------------------- */
 
 /* Each task on a node that has none of the job. */

@@ -115,7 +115,33 @@ static bool may_place(const struct job *job, uint32_t task, const struct node_us
 		return false;
 	if (task < job->next_task ? task_waiting(job, task) == NULL : task - job->next_task > PLACEMENTS_MAX)
 		return false;
-	return job->definition->job->placement != JOB_RANDOM || !runs_on(job, use);
+	return job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use);
+}
+
+static bool may_replace(const struct allocation *old, const struct job *job, const struct node_use *use)
+{
+	return old != NULL && old->job == job && old->replacement == NULL && old->replaces == NULL &&
+	       !allocation_is_unwanted(old) && allocation_may_overlap(old) &&
+	       (job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use));
+}
+
+static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use,
+                                           const uint16_t *ports)
+{
+	const struct definition *definition = job_placed_definition(job);
+	struct allocation *allocation = allocation_add(machine, job, definition, use, machine->next_allocation++);
+	allocation->task = task;
+	allocation->attempt = 1;
+	allocation->phase = ALLOCATION_PLACED;
+	allocation->placed_ms = machine->now;
+	for (uint32_t i = 0; i < definition->job->port_count; i++)
+		allocation->ports[i] = ports[i];
+	job->live++;
+	node_use_take(use, allocation);
+	allocation_dirty(machine, allocation);
+	job_dirty(machine, job);
+	emit(machine, EFFECT_ALLOCATION_PLACED, allocation);
+	return allocation;
 }
 
 static int place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use, const uint16_t *ports)
@@ -124,13 +150,7 @@ static int place(struct machine *machine, struct job *job, uint32_t task, struct
 	struct job_task *waiting = task_waiting(job, task);
 	if (code != 0)
 		return code;
-	struct allocation *allocation = allocation_add(machine, job, job->definition, use, machine->next_allocation++);
-	allocation->task = task;
-	allocation->attempt = 1;
-	allocation->phase = ALLOCATION_PLACED;
-	allocation->placed_ms = machine->now;
-	for (uint32_t i = 0; i < job->definition->job->port_count; i++)
-		allocation->ports[i] = ports[i];
+	struct allocation *allocation = allocation_place(machine, job, task, use, ports);
 	if (waiting != NULL) {
 		allocation->attempt = waiting->attempts + 1;
 		allocation->failures = waiting->failures;
@@ -142,12 +162,17 @@ static int place(struct machine *machine, struct job *job, uint32_t task, struct
 		job->next_task = task + 1;
 	}
 	HASH_ADD(by_task, job->allocations, task, sizeof allocation->task, allocation);
-	job->live++;
-	node_use_take(use, allocation);
-	allocation_dirty(machine, allocation);
-	job_dirty(machine, job);
-	emit(machine, EFFECT_ALLOCATION_PLACED, allocation);
 	return code;
+}
+
+static void place_replacement(struct machine *machine, struct allocation *old, struct node_use *use, const uint16_t *ports)
+{
+	struct allocation *allocation = allocation_place(machine, old->job, old->task, use, ports);
+	allocation->attempt = old->attempt + 1;
+	allocation->failures = old->failures;
+	allocation->window_ms = old->window_ms;
+	allocation->replaces = old;
+	old->replacement = allocation;
 }
 
 static int try_to_place(struct machine *machine, const struct command_placement *placement)
@@ -155,13 +180,21 @@ static int try_to_place(struct machine *machine, const struct command_placement 
 	uint16_t ports[JOB_PORTS_MAX] = {0};
 	struct job *job = job_find(machine, placement->job);
 	struct node_use *use = node_use_find(machine, placement->node);
+	const struct job_settings *settings = job != NULL ? job_placed_definition(job)->job : NULL;
 	bool fits = job != NULL && use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
-	            placement->port_count == job->definition->job->port_count;
+	            placement->port_count == settings->port_count;
 	for (size_t i = 0; fits && i < placement->port_count; i++) {
 		fits = placement->ports[i] <= UINT16_MAX;
 		ports[i] = (uint16_t)placement->ports[i];
 	}
-	if (fits && may_place(job, placement->task, use) && node_use_has_room(use, job->definition->job, ports))
+	fits = fits && node_use_has_room(use, settings, ports);
+	if (placement->replaces != 0) { /* no refusal is reported: the scheduler has reserved nothing for it */
+		struct allocation *old = allocation_find(machine, placement->replaces);
+		if (fits && may_replace(old, job, use))
+			place_replacement(machine, old, use, ports);
+		return 0;
+	}
+	if (fits && may_place(job, placement->task, use))
 		return place(machine, job, placement->task, use, ports);
 	struct effect *effect = effect_add(machine, EFFECT_PLACEMENT_REFUSED, 0);
 	effect->job = placement->job;
@@ -200,18 +233,23 @@ static int task_again(struct machine *machine, struct job *job, const struct all
 	return wait_write(machine, job, waiting);
 }
 
+void allocation_print_exit(const struct allocation *ended, struct buffer *out)
+{
+	if (ended->exit.error != NULL)
+		buffer_append_slice(out, text_slice(ended->exit.error));
+	else if (ended->exit.signal != 0)
+		buffer_format(out, "signal %d", ended->exit.signal);
+	else
+		buffer_format(out, "exit code %d", ended->exit.code);
+}
+
 static struct text *failure_text(uint64_t version, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
 	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
 	        "task %u has failed %u time%s, most recently on %s: "), ended->task, ended->failures,
 	              ended->failures == 1 ? "" : "s", node);
-	if (ended->exit.error != NULL)
-		buffer_append_slice(&text, text_slice(ended->exit.error));
-	else if (ended->exit.signal != 0)
-		buffer_format(&text, "signal %d", ended->exit.signal);
-	else
-		buffer_format(&text, "exit code %d", ended->exit.code);
+	allocation_print_exit(ended, &text);
 	struct text *reason = text_create(buffer_slice(&text));
 	buffer_finish(&text);
 	return reason;
@@ -267,14 +305,29 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	return code == 0 ? task_again(machine, job, ended, backoff(settings, ended->failures)) : code;
 }
 
+static int fail_as_lost(struct machine *machine, const struct allocation *ended, const char *node)
+{
+	struct buffer text = BUFFER_EMPTY;
+	buffer_format(&text, "task %u was lost on %s and is not repeated (on_lost = fail): ", ended->task, node);
+	allocation_print_exit(ended, &text);
+	int code = job_stop(machine, ended->job, text_create(buffer_slice(&text)));
+	buffer_finish(&text);
+	return code;
+}
+
 static int task_ended(struct machine *machine, struct allocation *ended, const char *node,
                       const struct command_allocation *change)
 {
 	struct job *job = ended->job;
-	int code;
 	if (job->state == JOB_STOPPING)
 		return 0;
-	switch (ended->phase) {
+	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost &&
+	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
+		return fail_as_lost(machine, ended, node);
+	int code = ended->phase == ALLOCATION_FAILED ? rollout_allocation_failed(machine, ended, node) : 0;
+	if (code != 0 || ended->replaces != NULL || ended->replacement != NULL)
+		return code; /* the task still has its other allocation */
+	switch (ended->phase == ALLOCATION_FAILED && rollout_abandoned(ended) ? ALLOCATION_STOPPED : ended->phase) {
 	case ALLOCATION_COMPLETED:
 		job_call_output(job, change);
 		job->completed++;
@@ -305,6 +358,27 @@ static enum allocation_phase phase_of_end(const struct allocation *allocation, c
 	return allocation_is_unwanted(allocation) ? ALLOCATION_STOPPED : ALLOCATION_FAILED;
 }
 
+static int by_id(const struct allocation *left, const struct allocation *right)
+{
+	return (left->id > right->id) - (left->id < right->id);
+}
+
+/* The links of the ended allocation itself remain, for task_ended. A job's allocations stay in the order of their ids, which is
+ * the order in which they are loaded. */
+static void leave_task(struct job *job, struct allocation *ended)
+{
+	struct allocation *replacement = ended->replacement;
+	if (ended->replaces != NULL) {
+		ended->replaces->replacement = NULL;
+		return;
+	}
+	HASH_DELETE(by_task, job->allocations, ended);
+	if (replacement == NULL)
+		return;
+	replacement->replaces = NULL;
+	HASH_ADD_INORDER(by_task, job->allocations, task, sizeof replacement->task, replacement, by_id);
+}
+
 static int allocation_ends(struct machine *machine, struct allocation *allocation,
                            const struct command_allocation *change)
 {
@@ -320,7 +394,7 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	}
 	allocation->exit.at = machine->now;
 	node_use_give(allocation);
-	HASH_DELETE(by_task, job->allocations, allocation);
+	leave_task(job, allocation);
 	HASH_DELETE(hh, machine->allocations, allocation);
 	assert(job->live > 0);
 	job->live--;
@@ -377,6 +451,7 @@ static int apply_change(struct machine *machine, const struct command_allocation
 	case ALLOCATION_EVENT_CHECKED:
 		allocation->checked = true;
 		allocation->healthy = change->healthy;
+		allocation->checked_ms = machine->now;
 		break;
 	case ALLOCATION_EVENT_REGISTERED:
 		note_registered(machine, allocation);

@@ -13,7 +13,7 @@
  * What a call does to its job is done at once; what a job does to its call waits for the end of the command (job_calls_settle), since the
  * instance may have to be loaded and reduced for it. */
 
-enum news_kind { NEWS_BEGUN, NEWS_RETURNED, NEWS_FAILED };
+enum news_kind { NEWS_BEGUN, NEWS_RETURNED, NEWS_FAILED, NEWS_CANCEL };
 
 struct job_news {
 	struct call_key of;
@@ -153,9 +153,14 @@ void job_call_begun(struct machine *machine, const struct job *job)
 		news_add(machine, job, NEWS_BEGUN);
 }
 
+void job_workflow_cancel(struct machine *machine, const struct job *run)
+{
+	news_add(machine, run, NEWS_CANCEL);
+}
+
 void job_call_finished(struct machine *machine, const struct job *job)
 {
-	if (job->call.of.instance == 0)
+	if (job->call.of.ref == 0)
 		return;
 	bool good = job->state == JOB_COMPLETED && job->call.good;
 	struct job_news *news = news_add(machine, job, good ? NEWS_RETURNED : NEWS_FAILED);
@@ -164,10 +169,20 @@ void job_call_finished(struct machine *machine, const struct job *job)
 		news->cause = job->call.cause;
 	} else if (job->state == JOB_FAILED) {
 		news->value = text_hold(job->error);
+		news->final = job->lost > 0 && job->definition->job->fail_lost; /* a retry would repeat it */
 	} else {
 		news->value = text_create(SLICE("its job was stopped"));
 		news->final = true;
 	}
+}
+
+static int cancel_instance(struct machine *machine, uint64_t instance, struct error *error)
+{
+	const struct command command = {.kind = COMMAND_CANCEL, .cancel = {.instance = instance}};
+	struct answer ignored = {0};
+	int code = apply_cancel(machine, &command, &ignored, error);
+	text_release(ignored.text);
+	return code;
 }
 
 static int settle(struct machine *machine, const struct job_news *news, struct error *error)
@@ -202,7 +217,7 @@ int job_calls_settle(struct machine *machine, struct error *error)
 	struct job_news *news;
 	int code = 0;
 	while (code == 0 && (news = news_take(machine)) != NULL) {
-		code = settle(machine, news, error);
+		code = news->kind == NEWS_CANCEL ? cancel_instance(machine, news->of.instance, error) : settle(machine, news, error);
 		news_destroy(news);
 	}
 	return code;

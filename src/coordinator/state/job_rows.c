@@ -28,7 +28,7 @@ const char *job_type_name(enum job_type type)
 	return names[type];
 }
 
-static int name_index(const char *const *names, int count, struct slice name)
+int job_name_index(const char *const *names, int count, struct slice name)
 {
 	for (int i = 0; i < count; i++) {
 		if (slice_is(name, names[i]))
@@ -68,6 +68,7 @@ static void job_destroy(struct job *job)
 	}
 	text_release(job->args);
 	text_release(job->error);
+	text_release(job->rollout.reason);
 	text_release(job->call.output);
 	mem_free(job);
 }
@@ -80,6 +81,7 @@ struct allocation *allocation_add(struct machine *machine, struct job *job, cons
 	allocation->job = job;
 	allocation->definition = definition;
 	allocation->node = use->id;
+	allocation->checked_ms = stamp_ms(machine->last_stamp);
 	HASH_ADD(hh, machine->allocations, id, sizeof allocation->id, allocation);
 	return allocation;
 }
@@ -231,8 +233,8 @@ static int job_loaded(void *context, const struct catalog_job *row)
 {
 	struct machine *machine = context;
 	const struct definition *definition = registry_find(machine->registry, row->name, row->version);
-	int state = name_index(job_state_names, JOB_COMPLETED, row->state);
-	int form = row->instance != 0 ? name_index(stdout_form_names, STDOUT_NONE + 1, row->output) : 0;
+	int state = job_name_index(job_state_names, JOB_COMPLETED, row->state);
+	int form = row->ref != 0 ? job_name_index(stdout_form_names, STDOUT_NONE + 1, row->output) : 0;
 	if (definition == NULL || definition->kind != DEFINITION_JOB || state < 0 || form < 0)
 		return ERR_CORRUPT;
 	struct job *job = job_add(machine, row->id, definition, row->parent, (enum job_state)state);
@@ -252,7 +254,7 @@ static int job_loaded(void *context, const struct catalog_job *row)
 	job->call.of = (struct call_key){row->instance, row->ref};
 	job->call.attempt = row->attempt;
 	job->call.form = (enum stdout_form)form;
-	if (row->instance != 0 && job->state != JOB_STOPPING)
+	if (row->instance != 0 && (job->state != JOB_STOPPING || job_is_workflow_run(job)))
 		job_link(machine, job);
 	return 0;
 }
@@ -281,7 +283,7 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 {
 	struct machine *machine = context;
 	struct job *job = job_find(machine, row->job);
-	int phase = name_index(allocation_phase_names, ALLOCATION_COMPLETED, row->state);
+	int phase = job_name_index(allocation_phase_names, ALLOCATION_COMPLETED, row->state);
 	if (job == NULL || phase < 0)
 		return ERR_CORRUPT;
 	const struct definition *definition = registry_find(machine->registry, job->definition->name, row->version);
@@ -309,7 +311,13 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	if (!parse_ports(row->ports, definition->job->port_count, allocation->ports))
 		return ERR_CORRUPT;
 	node_use_take(use, allocation);
-	HASH_ADD(by_task, job->allocations, task, sizeof allocation->task, allocation);
+	HASH_FIND(by_task, job->allocations, &row->task, sizeof row->task, allocation->replaces); /* rows come by id */
+	if (allocation->replaces == NULL)
+		HASH_ADD(by_task, job->allocations, task, sizeof allocation->task, allocation);
+	else if (allocation->replaces->replacement == NULL)
+		allocation->replaces->replacement = allocation;
+	else
+		return ERR_CORRUPT;
 	job->live++;
 	return 0;
 }
@@ -332,7 +340,7 @@ static void node_loaded(void *context, const struct catalog_node *row)
 	struct machine *machine = context;
 	node_use_set(machine, row);
 	struct node_use *use = node_use_find(machine, row->id);
-	int drain = row->drain.data != NULL ? name_index(drain_state_names, DRAIN_END, row->drain) : DRAIN_NONE;
+	int drain = row->drain.data != NULL ? job_name_index(drain_state_names, DRAIN_END, row->drain) : DRAIN_NONE;
 	use->eligible = row->eligible;
 	use->drain = drain > 0 ? (enum drain_state)drain : DRAIN_NONE;
 	use->drain_until = row->drain_until_ms;
@@ -347,6 +355,8 @@ int jobs_load(struct machine *machine, struct error *error)
 		code = catalog_allocations_open(machine->catalog, allocation_loaded, machine);
 	if (code == 0)
 		code = catalog_tasks(machine->catalog, task_loaded, machine);
+	if (code == 0)
+		code = rollouts_load(machine);
 	if (code == ERR_CORRUPT)
 		return error_set(error, code,
 		                 "the jobs and allocations in the catalog are inconsistent; restore from a snapshot");

@@ -20,6 +20,11 @@ int job_run_ended(struct machine *machine, struct job *run)
 		return 0;
 	LIST_REMOVE(run, of_periodic);
 	run->periodic = NULL;
+	if (machine->version >= 3) {
+		periodic->completed += run->state == JOB_COMPLETED;
+		periodic->failed += run->state == JOB_FAILED;
+		job_changed(machine, periodic);
+	}
 	return job_end_if_done(machine, periodic);
 }
 
@@ -35,10 +40,60 @@ int job_runs_stop(struct machine *machine, struct job *periodic)
 	return code;
 }
 
+int job_workflow_finished(struct machine *machine, uint64_t instance, const char *state, struct text *error)
+{
+	const struct call_key key = {instance, 0};
+	struct job *run;
+	HASH_FIND(by_call, machine->jobs_by_call, &key, sizeof key, run);
+	if (run == NULL)
+		return 0;
+	if (strcmp(state, "failed") != 0)
+		return job_finish(machine, run, strcmp(state, "completed") == 0 ? JOB_COMPLETED : JOB_STOPPED);
+	text_release(run->error);
+	run->error = text_hold(error);
+	return job_finish(machine, run, JOB_FAILED);
+}
+
+/* The run and its instance are created by one command, so there is exactly one instance for each run. The run fails if
+ * the workflow has changed so that the arguments no longer fit. */
+static int start_workflow_run(struct machine *machine, struct job *periodic, const struct definition *definition, msec due,
+                              struct slice key, struct job **ret_run)
+{
+	struct slice name = definition->job->workflow;
+	const struct definition *workflow = registry_find(machine->registry, name, 0);
+	struct buffer args = BUFFER_EMPTY;
+	struct error error = {0};
+	struct answer answer = {0};
+	bool fits = workflow != NULL && workflow->kind == DEFINITION_WORKFLOW
+	                    ? job_workflow_args(definition->job, workflow, due, &args, &error) == 0
+	                    : error_set(&error, ERR_NOT_FOUND, "it is no longer a workflow") == 0;
+	struct job_origin origin = {.key = key, .parent = periodic->id};
+	if (fits) {
+		origin.args = buffer_slice(&args);
+		origin.call.instance = machine->next_instance;
+	}
+	int code = job_create(machine, definition, &origin, ret_run);
+	job_run_link(periodic, *ret_run);
+	if (code == 0 && fits) {
+		const struct command start = {.kind = COMMAND_START, .start = {.process = name, .args = origin.args}};
+		code = apply_start(machine, &start, &answer, &error);
+		assert(code != 0 || answer.number == origin.call.instance);
+	} else if (code == 0) {
+		error_prefix(&error, "cannot start workflow %.*s", SLICE_ARGS(name));
+		(*ret_run)->error = text_create(slice_of(error.text));
+		code = job_finish(machine, *ret_run, JOB_FAILED);
+	}
+	text_release(answer.text);
+	buffer_finish(&args);
+	return code;
+}
+
 int job_run_begin(struct machine *machine, struct job *periodic, const struct definition *definition, struct slice args,
                   struct slice key, struct job **ret_run)
 {
 	const struct job_origin origin = {.key = key, .args = args, .parent = periodic->id};
+	if (definition->job->workflow.size != 0)
+		return start_workflow_run(machine, periodic, definition, machine->now, key, ret_run);
 	int code = job_create(machine, definition, &origin, ret_run);
 	job_run_link(periodic, *ret_run);
 	return code;
@@ -54,6 +109,8 @@ static int begin_due(struct machine *machine, struct job *periodic)
 		return 0;
 	if (overlap == JOB_OVERLAP_REPLACE)
 		code = job_runs_stop(machine, periodic);
+	if (code == 0 && periodic->definition->job->workflow.size != 0)
+		return start_workflow_run(machine, periodic, periodic->definition, periodic->next_ms, SLICE(""), &run);
 	job_default_args(periodic->definition, &args, NULL); /* all of its parameters have one */
 	if (code == 0)
 		code = job_run_begin(machine, periodic, periodic->definition, buffer_slice(&args), SLICE(""), &run);
@@ -69,6 +126,10 @@ int apply_job_due(struct machine *machine, const struct command *command)
 		return 0; /* it was done, or is another one now */
 	int code = command->job_due.due != 0 ? begin_due(machine, periodic) : 0;
 	periodic->next_ms = command->job_due.next;
+	if (machine->version >= 3) {
+		text_release(periodic->error);
+		periodic->error = command->job_due.problem.size != 0 ? text_create(command->job_due.problem) : NULL;
+	}
 	job_changed(machine, periodic);
 	return code;
 }

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/job_rollouts.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -50,9 +51,9 @@ int job_create(struct machine *machine, const struct definition *definition, con
 	job->call.form = origin->form;
 	if (origin->call.instance != 0)
 		job_link(machine, job);
-	job->count = job_kind(job) == JOB_SYSTEM || job_kind(job) == JOB_PERIODIC ? 0 : settings->count;
+	job->count = job_kind(job) == JOB_SYSTEM || job_kind(job) == JOB_PERIODIC || job_is_workflow_run(job) ? 0 : settings->count;
 	job->submitted_ms = machine->now;
-	if (job_kind(job) == JOB_PERIODIC) {
+	if (job_kind(job) == JOB_PERIODIC || job_is_workflow_run(job)) {
 		job->state = JOB_RUNNING;
 		job->started_ms = machine->now;
 	}
@@ -63,7 +64,7 @@ int job_create(struct machine *machine, const struct definition *definition, con
 		.instance = origin->call.instance,
 		.ref = (uint32_t)origin->call.ref,
 		.attempt = origin->attempt,
-		.output = origin->call.instance != 0 ? slice_of(stdout_form_names[origin->form]) : (struct slice){0},
+		.output = origin->call.ref != 0 ? slice_of(stdout_form_names[origin->form]) : (struct slice){0},
 		.name = definition->name,
 		.version = definition->version,
 		.type = slice_of(job_type_name(job_kind(job))),
@@ -76,7 +77,10 @@ int job_create(struct machine *machine, const struct definition *definition, con
 	};
 	*ret_job = job;
 	job_changed(machine, job);
-	return catalog_job_insert(machine->catalog, &row);
+	int code = catalog_job_insert(machine->catalog, &row);
+	if (code == 0)
+		code = job_ports_record(machine, job, definition);
+	return code == 0 ? rollout_start(machine, job) : code;
 }
 
 /* Of those that wait for another attempt, from `from` on. */
@@ -99,7 +103,7 @@ static int forget_waiting(struct machine *machine, struct job *job, uint32_t fro
  * soon: their nodes have been told. */
 static int job_resize(struct machine *machine, struct job *job, uint32_t count)
 {
-	for (struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next) {
+	for (struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation_next(allocation)) {
 		if (allocation->task >= count)
 			allocation_stop(machine, allocation);
 	}
@@ -123,15 +127,31 @@ uint32_t job_next_count(const struct job *job, const struct definition *definiti
 	return scaled ? job->count : definition->job->count;
 }
 
+/* Allocations that the new version would start in the same way become allocations of that version. */
+static void adopt_allocations(struct machine *machine, const struct job *job)
+{
+	const struct definition *definition = job->definition;
+	for (struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation_next(allocation)) {
+		if (allocation->replaces != NULL && definition->job->group)
+			allocation_stop(machine, allocation); /* a group has no replacements */
+		if (allocation->definition == definition || allocation->definition->job->task_hash != definition->job->task_hash)
+			continue;
+		allocation->definition = definition;
+		allocation_dirty(machine, allocation);
+	}
+}
+
 /* Of a service or system job that runs: tasks of the old version are replaced one by one, which the leader sees to. A periodic job goes by
  * the new one from the next time on. What becomes a group has as many tasks as its text says; it begins anew when one of the old ones ends,
  * or now when there are none. */
-static int job_update(struct machine *machine, struct job *job, const struct definition *definition)
+int job_set_version(struct machine *machine, struct job *job, const struct definition *definition)
 {
 	uint32_t count = job_next_count(job, definition);
 	int code = 0;
 	job->definition = definition;
 	job->next_ms = 0; /* to be computed anew */
+	if (machine->version >= 3)
+		adopt_allocations(machine, job);
 	if (job_kind(job) != JOB_SERVICE)
 		job->count = 0;
 	else
@@ -139,7 +159,7 @@ static int job_update(struct machine *machine, struct job *job, const struct def
 	if (job_kind(job) == JOB_SERVICE && definition->job->group && job->state == JOB_RUNNING && !has_tasks(job))
 		job->state = JOB_PENDING;
 	job_changed(machine, job);
-	return code;
+	return code == 0 ? job_ports_record(machine, job, definition) : code;
 }
 
 static const char *const change_names[] = {"unchanged", "updated", "started"};
@@ -165,7 +185,7 @@ static int run_job(struct machine *machine, const struct definition *definition,
 	}
 	*ret_job = job;
 	*ret_change = job->definition == definition ? CHANGE_NONE : CHANGE_UPDATED;
-	return job->definition != definition ? job_update(machine, job, definition) : 0;
+	return job->definition != definition ? rollout_update(machine, job, definition) : 0;
 }
 
 static int run_registered(struct machine *machine, const struct registration *registration, struct slice diagnostics,
@@ -297,7 +317,7 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 
 /* --- ending -------------------------------------------------------------------------------------------------------- */
 
-static int job_finish(struct machine *machine, struct job *job, enum job_state state)
+int job_finish(struct machine *machine, struct job *job, enum job_state state)
 {
 	assert(job->live == 0 && job->allocations == NULL && job_is_over(state));
 	job->state = state;
@@ -306,12 +326,13 @@ static int job_finish(struct machine *machine, struct job *job, enum job_state s
 	job_unlink(machine, job);
 	job_changed(machine, job);
 	HASH_DELETE(hh, machine->jobs, job);
-	return job_run_ended(machine, job);
+	int code = job_has_endpoints(job, job->definition) ? catalog_job_details_delete(machine->catalog, job->id) : 0;
+	return code == 0 ? job_run_ended(machine, job) : code;
 }
 
 int job_end_if_done(struct machine *machine, struct job *job)
 {
-	if (job->live > 0 || !LIST_EMPTY(&job->runs))
+	if (job->live > 0 || !LIST_EMPTY(&job->runs) || job_is_workflow_run(job))
 		return 0;
 	if (job->state == JOB_STOPPING)
 		return job_finish(machine, job, job->error != NULL ? JOB_FAILED : JOB_STOPPED);
@@ -323,13 +344,20 @@ int job_end_if_done(struct machine *machine, struct job *job)
 int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 {
 	assert(!job_is_over(job->state));
+	if (job_kind(job) == JOB_PERIODIC && job->state != JOB_STOPPING) { /* a problem with its schedule is no failure */
+		text_release(job->error);
+		job->error = NULL;
+	}
 	if (job->error == NULL)
 		job->error = take_reason;
 	else
 		text_release(take_reason);
 	if (job->state != JOB_STOPPING && job_has_name(job))
 		HASH_DELETE(by_name, machine->jobs_by_name, job);
-	job_unlink(machine, job);
+	if (job_is_workflow_run(job))
+		job_workflow_cancel(machine, job);
+	else
+		job_unlink(machine, job);
 	job->state = JOB_STOPPING;
 	job->next_ms = 0;
 	job_changed(machine, job);
@@ -341,7 +369,7 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 }
 
 /* NULL: the answer says so. One that has ended is no error for who wants it to end. */
-static struct job *job_asked(struct machine *machine, uint64_t id, bool may_be_over, struct answer *ret_answer)
+struct job *job_asked(struct machine *machine, uint64_t id, bool may_be_over, struct answer *ret_answer)
 {
 	struct job *job = job_find(machine, id);
 	struct buffer state = BUFFER_EMPTY;

@@ -10,7 +10,8 @@
  *
  * Which node a task gets, the leader's scheduler decides; COMMAND_PLACE is refused for each task where it does not fit what is written
  * down, so that resources and ports are never given twice (INVARIANTS, 79). A task is given to a node only while no other allocation of
- * it has not ended (INVARIANTS, 79a): the end is reported by its node, or the node was declared dead.
+ * it has not ended (INVARIANTS, 79a): the end is reported by its node, or the node was declared dead. The exception is the replacement
+ * of a service's task, which starts next to the allocation that it replaces, and takes its place in `job->allocations` when that ends.
  *
  * A job costs what runs of it and what waits for another attempt, not what it has counted: tasks from `next_task` on were never placed. */
 #ifndef CLUSTERD_COORDINATOR_STATE_JOBS_H
@@ -65,6 +66,9 @@ struct allocation {
 	uint16_t ports[JOB_PORTS_MAX];
 	msec placed_ms;
 	msec started_ms; /* 0: not yet */
+	msec checked_ms; /* when `healthy` last changed, or when the row was loaded. Not stored, so apply must not read it */
+	struct allocation *replacement; /* the newer allocation of the same task; NULL: none */
+	struct allocation *replaces;    /* the reverse link; an allocation that has it is not in `job->allocations` */
 	bool dirty;
 	struct allocation *next_dirty;
 	struct node_use *use;
@@ -81,13 +85,46 @@ struct allocation {
 };
 TAILQ_HEAD(allocation_list, allocation);
 
+enum rollout_kind { ROLLOUT_KIND_START, ROLLOUT_KIND_UPDATE, ROLLOUT_KIND_RESTART, ROLLOUT_KIND_REVERT };
+
+/*   running → paused → running     its canaries are healthy, and are promoted
+ *   running → completed
+ *   running, paused → failed       a new task failed, or the deadline passed
+ *   running, paused → reverting    the same with auto_revert; then → reverted, or failed
+ *   failed → completed             only if there is no earlier version to fall back to, and all tasks recover */
+enum rollout_state {
+	ROLLOUT_NONE, /* not a service or system job, or not changed since before state machine version 3 */
+	ROLLOUT_RUNNING,
+	ROLLOUT_PAUSED,
+	ROLLOUT_COMPLETED,
+	ROLLOUT_FAILED,
+	ROLLOUT_REVERTING,
+	ROLLOUT_REVERTED,
+};
+
+/* The latest rollout of a job: a row of the table rollout. */
+struct rollout {
+	enum rollout_kind kind;
+	enum rollout_state state;
+	uint32_t version;                  /* that is rolled out */
+	const struct definition *previous; /* the last version not known to be broken; NULL: none */
+	struct text *reason;               /* why it failed */
+	msec started_ms;
+	msec finished_ms;
+	bool promoted;
+	bool restart;              /* allocations before `first_allocation` are outdated, whatever their version */
+	uint64_t first_allocation; /* the first id that was assigned after it started */
+	uint64_t revision;         /* the log index of its last change */
+};
+
 struct job {
 	uint64_t id;
 	uint64_t parent;                     /* the periodic job that it is a run of; 0: none */
 	const struct definition *definition; /* the version that is to run */
 	enum job_state state;
+	struct rollout rollout;
 	struct {            /* the call that it was begun by (job_calls.c) */
-		struct call_key of; /* instance 0: none */
+		struct call_key of; /* instance 0: none. ref 0: the job is a periodic run, and started this instance */
 		uint64_t attempt;
 		enum stdout_form form; /* how what it prints is read */
 		struct text *output; /* JSON, accepted; or why it is none */
@@ -126,6 +163,7 @@ struct node_use {
 	char *datacenter;
 	char *tags; /* a JSON object */
 	bool alive;
+	uint64_t failures; /* how often it stopped being alive. Not stored, so apply must not read it */
 	bool eligible;
 	enum drain_state drain; /* not NONE: it gets nothing */
 	msec drain_until;       /* so long batch tasks may go on */
@@ -134,6 +172,7 @@ struct node_use {
 	uint16_t port_low, port_high;
 	uint32_t cpu_taken;
 	uint64_t memory_taken;
+	uint32_t fenced; /* how many of its allocations are */
 	unsigned char *ports; /* a bit for each of 65,536; NULL: none is taken */
 	struct allocation_list allocations;
 	UT_hash_handle hh;
@@ -163,6 +202,46 @@ const struct node_use *machine_nodes(const struct machine *machine);
 static inline enum job_type job_kind(const struct job *job)
 {
 	return job->parent != 0 ? JOB_BATCH : job->definition->job->type;
+}
+
+/* A run of a periodic job that starts a workflow. It has no tasks, and ends with its instance. */
+static inline bool job_is_workflow_run(const struct job *job)
+{
+	return job->parent != 0 && job->definition->job->workflow.size != 0;
+}
+
+/* The version with which a task is started. While an update has failed or waits for promotion, this is the previous version, so
+ * that crashes and node failures do not spread the new one. The tasks of a group cannot mix versions. */
+static inline const struct definition *job_placed_definition(const struct job *job)
+{
+	const struct rollout *rollout = &job->rollout;
+	bool held = rollout->kind == ROLLOUT_KIND_UPDATE && (rollout->state == ROLLOUT_FAILED || rollout->state == ROLLOUT_PAUSED);
+	if (!held || rollout->previous == NULL || rollout->previous->job->group || job->definition->job->group)
+		return job->definition;
+	return rollout->previous;
+}
+
+/* Iterates from `job->allocations` over all unfinished allocations of a job, including replacements. */
+static inline struct allocation *allocation_next(const struct allocation *allocation)
+{
+	if (allocation->replacement != NULL)
+		return allocation->replacement;
+	return (allocation->replaces != NULL ? allocation->replaces : allocation)->by_task.next;
+}
+
+/* Whether a rollout has to replace it. */
+static inline bool allocation_is_outdated(const struct allocation *allocation)
+{
+	const struct job *job = allocation->job;
+	return allocation->definition != job->definition || (job->rollout.restart && allocation->id < job->rollout.first_allocation);
+}
+
+/* Whether a replacement may start while this allocation still runs. */
+static inline bool allocation_may_overlap(const struct allocation *allocation)
+{
+	const struct job_settings *old = allocation->definition->job;
+	const struct job_settings *new = job_placed_definition(allocation->job)->job;
+	return job_kind(allocation->job) == JOB_SERVICE && !old->group && !new->group && !old->fence && !new->fence;
 }
 
 static inline bool job_is_over(enum job_state state)

@@ -56,6 +56,7 @@ void node_use_set(struct machine *machine, const struct catalog_node *row)
 	use->name = mem_format("%.*s", SLICE_ARGS(row->name));
 	use->datacenter = mem_format("%.*s", SLICE_ARGS(row->datacenter));
 	use->tags = mem_format("%.*s", SLICE_ARGS(row->tags));
+	use->failures += use->alive && !slice_is(row->state, "alive");
 	use->alive = slice_is(row->state, "alive");
 	use->cpu = row->cpu;
 	use->memory = row->memory;
@@ -129,6 +130,7 @@ void node_use_take(struct node_use *use, struct allocation *allocation)
 	allocation->use = use;
 	use->cpu_taken += settings->cpu;
 	use->memory_taken += settings->memory;
+	use->fenced += settings->fence;
 	for (uint32_t i = 0; i < settings->port_count; i++)
 		port_mark(use, allocation->ports[i], true);
 	TAILQ_INSERT_TAIL(&use->allocations, allocation, of_node);
@@ -141,6 +143,7 @@ void node_use_give(struct allocation *allocation)
 	assert(use->cpu_taken >= settings->cpu && use->memory_taken >= settings->memory);
 	use->cpu_taken -= settings->cpu;
 	use->memory_taken -= settings->memory;
+	use->fenced -= settings->fence;
 	for (uint32_t i = 0; i < settings->port_count; i++)
 		port_mark(use, allocation->ports[i], false);
 	TAILQ_REMOVE(&use->allocations, allocation, of_node);

@@ -92,6 +92,20 @@ void request_scale_job(const struct request *request)
 		request_propose(request, &command);
 }
 
+void request_rollout_job(const struct request *request)
+{
+	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
+	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = body->job, .version = body->version}};
+	if (versions_current(request->node) < 3) {
+		request_refuse(request, ERR_UNSUPPORTED, "rollouts need state machine version 3; upgrade all servers first");
+	} else if (body->action > ROLLOUT_RESTART) {
+		request_refuse(request, ERR_INVALID, "unknown rollout action %u", body->action);
+	} else {
+		command.rollout.action = (enum rollout_action)body->action;
+		request_propose(request, &command);
+	}
+}
+
 void request_task_ready(const struct request *request)
 {
 	uint64_t id = request->message->task_ready->allocation;

@@ -66,11 +66,11 @@ void decisions_turn(struct node *node)
 			passed++;
 			continue;
 		}
-		uint32_t port_count = job->definition->job->port_count;
+		uint32_t port_count = job_placed_definition(job)->job->port_count;
 		for (uint32_t i = 0; i < port_count; i++)
 			ports[count][i] = found.ports[i];
 		placements[count] = (struct command_placement){found.job, found.task, found.node, ports[count],
-		                                               port_count};
+		                                               port_count, 0};
 		count++;
 		placing->placed++;
 	}

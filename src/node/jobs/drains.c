@@ -7,19 +7,12 @@
 
 #define LOOK_AGAIN_MS 1000 /* whether there is room elsewhere */
 
-static bool is_well(const struct placing *placing, const struct allocation *allocation)
-{
-	return placing_stays(placing, allocation) &&
-	       (allocation->definition->job->check.kind == JOB_CHECK_NONE || (allocation->checked && allocation->healthy));
-}
-
 static bool gets_tasks(const struct node_use *use)
 {
 	return use->alive && use->eligible && use->drain == DRAIN_NONE;
 }
 
-/* One task of a service is moved at a time, while all others of it run and are well, and when there is room for it. A group is moved as a
- * whole: those that are on other nodes have room there again. */
+/* A group is moved as a whole, when all of it is healthy and there is capacity: its tasks on other nodes fit there again. */
 static bool may_move(struct placing *placing, const struct job *job)
 {
 	const struct allocation *allocation;
@@ -27,11 +20,11 @@ static bool may_move(struct placing *placing, const struct job *job)
 	if (job->waiting != NULL || job->next_task < job->count)
 		return false;
 	for (allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next) {
-		if (!is_well(placing, allocation))
+		if (!updates_is_healthy(placing, allocation))
 			return false;
 		homeless += !gets_tasks(allocation->use);
 	}
-	return scheduler_can_move(placing->scheduler, job->id, job->definition->job, job->definition->job->group ? homeless : 1);
+	return scheduler_can_move(placing->scheduler, job->id, job->definition->job, homeless);
 }
 
 static void stop_group(struct ids *stopping, const struct job *job)
@@ -61,7 +54,8 @@ static bool is_moved(struct placing *placing, const struct allocation *allocatio
 	case JOB_SYSTEM:
 		return last;
 	case JOB_SERVICE:
-		return may_move(placing, job);
+		updates_wake(placing, job->id); /* which moves the tasks of other services */
+		return job->definition->job->group && may_move(placing, job);
 	default:
 		return false;
 	}
@@ -85,7 +79,7 @@ static void drain(struct node *node, const struct node_use *use)
 		if (job_kind(allocation->job) == JOB_SERVICE && !late)
 			break; /* the next one when this one has been moved */
 	}
-	placing_propose_stop(node, &stopping, SLICE("its node is drained"));
+	placing_propose_stop(node, &stopping, SLICE(STOPPED_BY_DRAIN));
 	ids_finish(&stopping);
 }
 

@@ -44,6 +44,7 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 void tasks_peer_up(struct node *node, uint64_t member);
 /* What the host has reported in this turn goes to the leader. */
 void tasks_turn(struct node *node);
+msec tasks_deadline(const struct node *node);
 struct tasks *tasks_create(void);
 void tasks_destroy(struct node *node);
 

@@ -4,9 +4,11 @@
 #include "cron/timetable.h"
 
 /* Periodic jobs: the leader computes when each is due next, and proposes a run when that time has come. What was missed while nobody led is
- * made up for by one run. The state machine takes each time once (coordinator/state/job_runs.c). */
+ * made up for by one run; a job that starts a workflow gets a run for each missed time, up to CATCH_UP_MAX.
+ * The state machine takes each time once (coordinator/state/job_runs.c). */
 
 #define LOOK_AT_LEAST_MS 20000 /* the wall's clock may be set */
+#define CATCH_UP_MAX 100
 
 /* What was proposed for a job, until it is applied. */
 struct proposed_run {
@@ -53,30 +55,54 @@ static void forget(struct placing *placing, uint64_t id)
 	mem_free(run);
 }
 
-/* false: the zone is not known here (it was where the job was registered): looked at again some time later. */
-static bool time_after(const struct node *node, const struct job_settings *settings, msec after, msec *ret_next)
+/* The time that follows a missed one, unless too many were missed; then, and for other jobs, the first one after `after`. */
+static msec next_time(const struct job *job, const struct timetable *timetable, const struct timetable_zone *zone, msec after)
 {
-	struct timetable timetable;
-	struct timetable_fault fault;
-	struct timetable_zone zone;
-	if (!timetable_parse(settings->schedule, &timetable, &fault) ||
-	    node_zone(node, settings->timezone, &zone, NULL) != 0)
-		return false;
-	*ret_next = timetable_next(&timetable, &zone, after);
-	return true;
+	msec time = job->next_ms;
+	bool catches_up = job->definition->job->workflow.size != 0 && time != 0;
+	for (int missed = 0; catches_up && time <= after && missed < CATCH_UP_MAX; missed++)
+		time = timetable_next(timetable, zone, time);
+	return timetable_next(timetable, zone, catches_up && time > after ? job->next_ms : after);
+}
+
+/* A run that started late has not overlapped the times that were missed before it, so these wait for it to finish. */
+static bool waits_for_late_run(const struct job *job)
+{
+	const struct job_settings *settings = job->definition->job;
+	const struct job *run = LIST_FIRST(&job->runs);
+	while (run != NULL && run->submitted_ms < job->next_ms)
+		run = LIST_NEXT(run, of_periodic);
+	return run != NULL && job->next_ms != 0 && settings->workflow.size != 0 && settings->overlap != JOB_OVERLAP_ALLOW;
 }
 
 /* The next time lies behind all that was run for, also when this machine's clock is behind the one by which that was: behind the last one;
- * a job that is new or was changed does not know that, but stamps only grow. */
+ * a job that is new or was changed does not know that, but stamps only grow.
+ *
+ * A leader that lacks the job's time zone still starts the run that is due, and records why there is no next one. */
 static void propose(struct node *node, const struct job *job, msec wall)
 {
+	const struct job_settings *settings = job->definition->job;
 	struct command command = {.kind = COMMAND_JOB_DUE};
+	struct timetable timetable;
+	struct timetable_fault fault;
+	struct timetable_zone zone;
+	struct error problem = {0};
 	msec last = job->next_ms != 0 ? job->next_ms : stamp_ms(machine_last_stamp(node->machine));
-	msec after = wall > last ? wall : last;
 	command.job_due.job = job->id;
 	command.job_due.version = job->definition->version;
 	command.job_due.due = job->next_ms;
-	if (time_after(node, job->definition->job, after, &command.job_due.next) && note_proposed(node->placing, job))
+	if (waits_for_late_run(job) || !timetable_parse(settings->schedule, &timetable, &fault))
+		return;
+	if (node_zone(node, settings->timezone, &zone, &problem) == 0) {
+		command.job_due.next = next_time(job, &timetable, &zone, wall > last ? wall : last);
+	} else {
+		error_prefix(&problem, "the schedule is suspended until the leader, %s, has its time zone", node->name);
+		command.job_due.problem = slice_of(problem.text);
+		bool recorded = job->error != NULL && slice_is(text_slice(job->error), problem.text);
+		if (job->next_ms == 0 && (recorded || versions_current(node) < 3))
+			return;
+	}
+	if (note_proposed(node->placing, job))
 		node_propose(node, &command, true);
 }
 
@@ -87,6 +113,8 @@ void periodic_effect(struct node *node, const struct effect *effect)
 		forget(node->placing, effect->job);
 	else if (job_kind(job) == JOB_PERIODIC)
 		node->placing->periodic_at = 0;
+	if (job != NULL && job_kind(job) == JOB_PERIODIC && job->error != NULL)
+		forget(node->placing, job->id); /* the same time is proposed again when the zone is available */
 }
 
 void periodic_turn(struct node *node)

@@ -1,12 +1,9 @@
 #include "node/jobs/placing_internal.h"
 
-#include "base/json.h"
 #include "base/memory.h"
-#include "coordinator/assignment.h"
 
 #include <assert.h>
 
-#define LOOK_AGAIN_MS 100 /* after something that could not be done */
 #define CHANGES_BYTES (4u << 20) /* of output: of one command, no more changes once they have so many */
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
@@ -34,13 +31,18 @@ static void clear(struct placing *placing)
 		HASH_DELETE(hh, placing->jobs, job);
 		mem_free(job);
 	}
-	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
+	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
 		tenant_clear(tenant);
+		tenant->absent = false;
+		tenant->asked = tenant->confirmed = tenant->granted = (struct fence_request){0};
+	}
+	placing->fences_asked = false;
+	placing->fence_entry = placing->last_update = 0;
 	placing->change_count = placing->stopping.count = placing->placed = 0;
 	arena_reset(&placing->texts);
 	periodic_clear(placing);
 	placing->groups.count = 0;
-	placing->periodic_at = placing->groups_at = placing->drains_at = 0;
+	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
 	placing->leading = false;
 }
 
@@ -74,8 +76,14 @@ static void tell_node(struct node *node, const struct node_use *use)
 	char *words;
 	struct slice *tags;
 	struct gossip_member member;
-	bool full = gossip_find(node->gossip, use->id, &member) && !cluster_has_room(&member);
+	bool seen = gossip_find(node->gossip, use->id, &member);
+	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
+	if (seen && versions_of_member(&member) < 3) {
+		size_t capacity = tag_count;
+		mem_grow(tags, capacity, tag_count + 1);
+		tags[tag_count++] = SLICE(JOB_TAG_NO_FENCING);
+	}
 	struct scheduler_node known = {
 		.id = use->id,
 		.name = slice_of(use->name),
@@ -127,7 +135,7 @@ static bool waits_for_itself(const struct job *job)
  * and larger again. Their turn comes with their end (task_effect). */
 static void tell_tasks(struct placing *placing, const struct job *job, uint32_t from)
 {
-	const struct job_settings *settings = job->definition->job;
+	const struct job_settings *settings = job_placed_definition(job)->job;
 	const struct allocation *allocation = job->allocations;
 	while (allocation != NULL && allocation->task < from)
 		allocation = allocation->by_task.next;
@@ -144,7 +152,8 @@ static void tell_tasks(struct placing *placing, const struct job *job, uint32_t 
 
 uint32_t job_missing(const struct job *job)
 {
-	return job->count > job->live ? job->count - job->live : 0;
+	uint32_t placed = HASH_CNT(by_task, job->allocations);
+	return job->count > placed ? job->count - placed : 0;
 }
 
 /* `anew`: it has another version now, which is not to wait for what the last one has failed at. */
@@ -154,9 +163,10 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	const struct job_task *waiting;
 	struct known_job *known = mem_zero(sizeof *known);
 	known->id = job->id;
-	known->definition = job->definition;
+	known->definition = job_placed_definition(job);
 	known->count = job->count;
 	known->missing = job_missing(job);
+	known->awaited = placing->last_update;
 	known->updating = placing->updating = true;
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
 	if (job->definition->job->group && job->live > 0)
@@ -194,7 +204,7 @@ static void tell_allocation(struct node *node, const struct allocation *allocati
 
 static bool is_wanted(const struct job *job)
 {
-	return job != NULL && job->state != JOB_STOPPING && job_kind(job) != JOB_PERIODIC;
+	return job != NULL && job->state != JOB_STOPPING && job_kind(job) != JOB_PERIODIC && !job_is_workflow_run(job);
 }
 
 void placing_lead(struct node *node)
@@ -202,6 +212,7 @@ void placing_lead(struct node *node)
 	struct placing *placing = node->placing;
 	clear(placing);
 	placing->leading = true;
+	placing->leading_since = node->host->clock.now(node->context);
 	placing->scheduler = scheduler_create(placing->seed ^ raft_term(node->raft));
 	tenant_of(placing, node->id)->up = true;
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
@@ -220,7 +231,6 @@ void placing_lead(struct node *node)
 	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
 		tenant->whole = tenant->up;
-	placing->lost_due = true;
 }
 
 void placing_unlead(struct node *node)
@@ -257,16 +267,6 @@ void placing_peer_down(struct node *node, uint64_t member)
 
 /* --- what was applied ---------------------------------------------------------------------------------------------- */
 
-static void pending_forget(struct placing *placing, uint64_t id)
-{
-	struct pending *pending;
-	HASH_FIND(hh, placing->pending, &id, sizeof id, pending);
-	if (pending == NULL)
-		return;
-	HASH_DELETE(hh, placing->pending, pending);
-	mem_free(pending);
-}
-
 static void order_all(struct placing *placing, const struct job *job)
 {
 	const struct allocation *allocation;
@@ -291,13 +291,14 @@ static void job_effect(struct node *node, uint64_t id)
 	const struct job *job = machine_job(node->machine, id);
 	struct known_job *known = job_known(placing, id);
 	const struct allocation *allocation;
-	bool anew = known != NULL && job != NULL && job->definition != known->definition;
+	bool anew = known != NULL && job != NULL && job_placed_definition(job) != known->definition;
 	if (known != NULL && (job == NULL || job->state == JOB_STOPPING || anew || job->count < known->count)) {
 		forget_job(placing, known);
 		known = NULL;
 		for (allocation = job != NULL ? job->allocations : NULL; allocation != NULL;
-		     allocation = allocation->by_task.next)
+		     allocation = allocation_next(allocation))
 			stop_if_unwanted(placing, allocation);
+		placing->losses_at = 0;
 		if (is_wanted(job) && waits_for_itself(job))
 			regroup(placing, job);
 		else if (is_wanted(job) && !job->definition->job->group)
@@ -312,6 +313,8 @@ static void job_effect(struct node *node, uint64_t id)
 		tell_tasks(placing, job, known->count);
 		known->count = job->count;
 	}
+	if (job_kind(job) != JOB_BATCH)
+		updates_wake(placing, id);
 }
 
 /* Its task waits again, if it does. */
@@ -320,6 +323,7 @@ static void task_effect(struct node *node, const struct effect *effect)
 	const struct job *job = machine_job(node->machine, effect->job);
 	struct known_job *known = job_known(node->placing, effect->job);
 	struct job_task *waiting = NULL;
+	const struct allocation *other;
 	uint32_t task = effect->task;
 	if (is_wanted(job) && job->definition->job->group) {
 		if (job->live > 0)
@@ -330,6 +334,11 @@ static void task_effect(struct node *node, const struct effect *effect)
 		return;
 	}
 	if (!is_wanted(job) || known == NULL)
+		return;
+	if (slice_is(slice_of(effect->state), allocation_phase_names[ALLOCATION_FAILED]))
+		known->retry_at = node->host->clock.now(node->context) + job->definition->job->backoff;
+	HASH_FIND(by_task, job->allocations, &task, sizeof task, other);
+	if (other != NULL)
 		return;
 	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
 	if (waiting != NULL)
@@ -388,18 +397,21 @@ void placing_effect(struct node *node, const struct effect *effect)
 			break; /* it has ended in the same transaction */
 		tell_allocation(node, allocation);
 		groups_note(placing, allocation->job);
+		fences_placed(node, allocation);
 		order(placing, allocation);
 		break;
 	case EFFECT_ALLOCATION_CHANGED:
 		placing->drains_at = 0;
-		pending_forget(placing, effect->allocation);
+		placing_forget_pending(placing, effect->allocation, false);
 		allocation = machine_allocation(node->machine, effect->allocation);
 		if (allocation != NULL)
 			stop_if_unwanted(placing, allocation);
+		if (allocation != NULL && !allocation->use->alive)
+			placing->losses_at = 0;
 		break;
 	case EFFECT_ALLOCATION_ENDED:
 		placing->drains_at = 0;
-		pending_forget(placing, effect->allocation);
+		placing_forget_pending(placing, effect->allocation, true);
 		scheduler_released(placing->scheduler, effect->allocation);
 		allocation_effect(placing, effect);
 		task_effect(node, effect);
@@ -410,199 +422,14 @@ void placing_effect(struct node *node, const struct effect *effect)
 		break;
 	case EFFECT_NODE_CHANGED:
 		placing_member_changed(node, effect->node);
-		placing->drains_at = 0;
-		placing->lost_due = true;
+		placing->drains_at = placing->losses_at = 0;
 		break;
 	default:
 		break;
-	}
-}
-
-/* --- what nodes report --------------------------------------------------------------------------------------------- */
-
-/* false: what is proposed already says it. */
-static bool pending_note(struct placing *placing, uint64_t id, bool ended)
-{
-	struct pending *pending;
-	HASH_FIND(hh, placing->pending, &id, sizeof id, pending);
-	if (pending != NULL && (pending->ended || !ended))
-		return !pending->ended && !ended;
-	if (pending == NULL) {
-		pending = mem_zero(sizeof *pending);
-		pending->id = id;
-		HASH_ADD(hh, placing->pending, id, sizeof pending->id, pending);
-	}
-	pending->ended = pending->ended || ended;
-	return true;
-}
-
-bool placing_note_stop(struct placing *placing, uint64_t id)
-{
-	return pending_note(placing, id, false);
-}
-
-bool placing_stays(const struct placing *placing, const struct allocation *allocation)
-{
-	const struct pending *pending;
-	HASH_FIND(hh, placing->pending, &allocation->id, sizeof allocation->id, pending);
-	return allocation->phase == ALLOCATION_RUNS && !allocation->stopping && pending == NULL;
-}
-
-static void change(struct placing *placing, const struct command_allocation *what)
-{
-	bool ended = what->event == ALLOCATION_EVENT_ENDED || what->event == ALLOCATION_EVENT_LOST;
-	if (!pending_note(placing, what->id, ended))
-		return;
-	mem_grow(placing->changes, placing->change_capacity, placing->change_count + 1);
-	struct command_allocation *kept = &placing->changes[placing->change_count++];
-	*kept = *what;
-	kept->text = slice_of(arena_string(&placing->texts, what->text));
-	kept->value = (struct slice){arena_string(&placing->texts, what->value), what->value.size};
-}
-
-void placing_cannot_order(struct placing *placing, uint64_t id)
-{
-	const struct slice text = SLICE("what a node has to be told of it is too much for one message");
-	change(placing, &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1, .text = text});
-}
-
-/* What a node has said, as text of a bounded size; in the arena. */
-static struct slice plain(struct placing *placing, const void *data, size_t size)
-{
-	struct buffer quoted = BUFFER_EMPTY;
-	struct buffer text = BUFFER_EMPTY;
-	json_quote(&quoted, (struct slice){data, size < ALLOCATION_TEXT_MAX ? size : ALLOCATION_TEXT_MAX});
-	json_unquote(&text, buffer_slice(&quoted)); /* what is no text was replaced, and may have grown */
-	if (text.size > ALLOCATION_TEXT_MAX) {
-		text.size = ALLOCATION_TEXT_MAX;
-		while (text.size > 0 && ((unsigned char)text.data[text.size] & 0xC0) == 0x80)
-			text.size--; /* whole characters */
-	}
-	struct slice result = slice_of(arena_string(&placing->texts, buffer_slice(&text)));
-	buffer_finish(&quoted);
-	buffer_finish(&text);
-	return result;
-}
-
-static struct slice report_text(struct placing *placing, const Clusterd__Wire__TaskReport *report)
-{
-	return report->text.len != 0 ? plain(placing, report->text.data, report->text.len) : SLICE("");
-}
-
-/* What a call's job has printed is looked at as any other output of a call. */
-static void take_output(struct node *node, const struct allocation *allocation, uint32_t outcome, struct slice output,
-                        struct command_allocation *what)
-{
-	const struct job *job = allocation->job;
-	const struct call *call;
-	struct error error = {0};
-	if (job->call.of.instance == 0 || what->exit_code != 0 || outcome == TASK_OUTCOME_NONE)
-		return;
-	what->output = OUTPUT_FAULT;
-	if (outcome != TASK_OUTCOME_VALUE) {
-		what->value = plain(node->placing, output.data, output.size);
-		return;
-	}
-	call = node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref);
-	if (call == NULL)
-		return; /* nobody waits for it */
-	if (node_calls_accept(node, call, output, &error) == 0) {
-		what->output = OUTPUT_VALUE;
-		what->value = buffer_slice(&node->scratch);
-	} else {
-		what->cause = error.code == ERR_LIMIT ? CAUSE_LIMIT : CAUSE_TYPE;
-		what->value = slice_of(arena_string(&node->placing->texts, slice_of(error.text)));
-	}
-}
-
-static void take_report(struct node *node, uint64_t member, const Clusterd__Wire__TaskReport *report,
-                        struct slice output)
-{
-	struct placing *placing = node->placing;
-	const struct allocation *allocation = machine_allocation(node->machine, report->id);
-	struct command_allocation what = {.id = report->id, .exit_code = -1};
-	if (allocation == NULL || allocation->node != member) {
-		if (report->state == TASK_ENDED || report->state == TASK_LOST)
-			ids_add(&tenant_of(placing, member)->taken, report->id);
-		else
-			ids_add(&tenant_of(placing, member)->stops, report->id);
-		return;
-	}
-	switch (report->state) {
-	case TASK_RUNNING:
-		if (allocation->phase == ALLOCATION_PLACED) {
-			what.event = ALLOCATION_EVENT_STARTED;
-			change(placing, &what);
-		}
-		if (report->checked && (!allocation->checked || allocation->healthy != (report->healthy != 0))) {
-			what.event = ALLOCATION_EVENT_CHECKED;
-			what.healthy = report->healthy != 0;
-			change(placing, &what);
-		}
-		stop_if_unwanted(placing, allocation);
-		break;
-	case TASK_ENDED:
-		what.event = ALLOCATION_EVENT_ENDED;
-		/* What was to run to its end has not done so, however politely it went. */
-		what.exit_code = report->told && report->exit_code == 0 && job_kind(allocation->job) == JOB_BATCH ? -1 : report->exit_code;
-		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
-		what.text = report_text(placing, report);
-		take_output(node, allocation, report->output, output, &what);
-		change(placing, &what);
-		break;
-	case TASK_LOST:
-		what.event = ALLOCATION_EVENT_LOST;
-		what.text = report_text(placing, report);
-		change(placing, &what);
-		break;
-	default:
-		stop_if_unwanted(placing, allocation);
-		break;
-	}
-}
-
-void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports,
-                     struct slice payload)
-{
-	if (!node->placing->leading || !node->ready || reports->term != raft_term(node->raft))
-		return;
-	for (size_t i = 0; i < reports->n_reports && !node->failed; i++) {
-		uint64_t size = reports->reports[i]->output_size;
-		if (size > payload.size) {
-			node->counts.messages_refused++;
-			return;
-		}
-		take_report(node, member, reports->reports[i], (struct slice){payload.data, (size_t)size});
-		payload.data += size;
-		payload.size -= (size_t)size;
 	}
 }
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
-
-/* Of nodes that were declared dead, or have left. */
-static void find_lost(struct node *node)
-{
-	struct placing *placing = node->placing;
-	if (!placing->lost_due)
-		return;
-	placing->lost_due = false;
-	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
-		const struct allocation *allocation;
-		if (use->alive)
-			continue;
-		TAILQ_FOREACH (allocation, &use->allocations, of_node) {
-			struct command_allocation what = {
-				.id = allocation->id, .event = ALLOCATION_EVENT_LOST, .exit_code = -1};
-			if (placing->change_count >= PLACEMENTS_MAX) {
-				placing->lost_due = true;
-				return;
-			}
-			what.text = SLICE("its node is gone");
-			change(placing, &what);
-		}
-	}
-}
 
 /* How many of these changes one command takes. */
 static size_t command_share(const struct command_allocation *changes, size_t count)
@@ -647,7 +474,8 @@ void placing_turn(struct node *node)
 	struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return;
-	find_lost(node);
+	fences_turn(node);
+	losses_turn(node);
 	periodic_turn(node);
 	groups_turn(node);
 	drains_turn(node);
@@ -663,9 +491,8 @@ msec placing_deadline(const struct node *node)
 	const struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return MSEC_NEVER;
-	if (placing->lost_due)
-		return node->host->clock.now(node->context) + LOOK_AGAIN_MS;
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
 	known = msec_earlier(known, placing->updates_at);
+	known = msec_earlier(known, msec_earlier(placing->losses_at, fences_deadline(placing)));
 	return msec_earlier(known, decisions_deadline(placing));
 }

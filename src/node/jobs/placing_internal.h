@@ -9,12 +9,15 @@
  *   an end is applied               → its node may forget it
  *
  * What the files of this part share:
- *   placing.c   what the scheduler knows, what nodes report
+ *   placing.c   what the scheduler knows
+ *   reports.c   what nodes report
  *   decisions.c what the scheduler decides
  *   tenants.c   what each node is told
  *   periodic.c  periodic jobs that are due
  *   drains.c    nodes that are emptied
- *   updates.c   jobs of which a new version takes over
+ *   updates.c   replacing tasks, in rollouts and drains
+ *   losses.c    tasks whose node is absent
+ *   fences.c    deadlines of fenced tasks
  *   groups.c    groups of which not all have registered */
 #ifndef CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
 #define CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
@@ -34,6 +37,13 @@ struct ids {
 	size_t capacity;
 };
 
+/* A node's request to renew the deadlines of its fenced tasks. */
+struct fence_request {
+	bool present;
+	uint64_t generation; /* of the node */
+	msec clock;          /* the node's clock when it asked */
+};
+
 /* A node, as far as it runs tasks. */
 struct tenant {
 	uint64_t member;
@@ -43,6 +53,13 @@ struct tenant {
 	struct ids orders;
 	struct ids stops;
 	struct ids taken;
+	bool absent;        /* the catalog does not list it as alive */
+	msec absent_since;  /* when this leader first saw that */
+	uint64_t failures;  /* node_use.failures at that time */
+	msec fences_from;   /* no deadline of its fenced tasks counts from later than this */
+	struct fence_request asked;     /* received */
+	struct fence_request confirmed; /* received before the entry `placing.fence_entry` was proposed */
+	struct fence_request granted;   /* answered in this turn */
 	UT_hash_handle hh;
 };
 
@@ -60,9 +77,16 @@ struct known_job {
 	uint32_t count;
 	uint32_t missing; /* tasks that nodes did not have when it was told */
 	uint32_t reached; /* tasks before this one were placed once all is applied that is proposed */
-	bool updating; /* tasks of an older version may run */
-	msec update_at;  /* when to look at the next one of them */
-	uint64_t passed; /* the allocation of the last one that the new version had no place for */
+	bool updating;    /* it may have a rollout, or tasks to replace */
+	msec update_at;   /* when to examine it next */
+	uint64_t passed;  /* the last allocation for whose replacement there was no capacity */
+	uint64_t awaited; /* the stamp of the last command proposed for it by updates.c */
+	msec retry_at;    /* a task failed: no replacement starts before this */
+	struct {
+		uint64_t revision; /* of the rollout */
+		uint32_t proven;   /* the highest number of new tasks that were healthy for min_healthy */
+		msec at;           /* when one of these last changed */
+	} progress;
 	UT_hash_handle hh;
 };
 
@@ -75,6 +99,7 @@ struct placing {
 	struct known_job *jobs;
 	bool updating; /* one of them may be */
 	msec updates_at; /* when to look at those that had no place */
+	uint64_t last_update; /* the stamp of the last command that updates.c proposed for any job */
 	uint32_t placed; /* proposed, and not applied so far */
 	struct command_allocation *changes;
 	size_t change_count;
@@ -85,7 +110,11 @@ struct placing {
 	struct ids groups;   /* jobs of which not all may have registered */
 	msec groups_at;      /* when one of them may be late */
 	msec drains_at;      /* when to look at nodes that are drained */
-	bool lost_due;       /* nodes that are not alive may have allocations */
+	msec losses_at;      /* when an allocation may be lost */
+	msec leading_since;
+	bool fences_asked;    /* a tenant has a request that is not confirmed */
+	uint64_t fence_entry; /* the stamp of the entry that confirms requests; 0: none is in progress */
+	msec fences_at;       /* no such entry is proposed before this */
 	struct arena texts;  /* of the changes */
 };
 
@@ -96,6 +125,7 @@ struct tenant *tenant_of(struct placing *placing, uint64_t member); /* made when
 void tenant_clear(struct tenant *tenant);
 /* Sends what is to be said. */
 void tenant_serve(struct node *node, struct tenant *tenant);
+void tenant_send(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message);
 /* periodic.c */
 void periodic_clear(struct placing *placing);
 void periodic_effect(struct node *node, const struct effect *effect);
@@ -110,15 +140,39 @@ void drains_turn(struct node *node);
 
 /* updates.c */
 void updates_turn(struct node *node);
+void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
+/* It runs on a reachable node, is not about to stop, and passes its health check if it has one. */
+bool updates_is_healthy(struct placing *placing, const struct allocation *allocation);
+#define STOPPED_BY_DRAIN "its node is drained"
+
+/* losses.c */
+void losses_turn(struct node *node);
+
+/* fences.c */
+void fences_placed(struct node *node, const struct allocation *allocation);
+void fences_request(struct node *node, uint64_t member, const Clusterd__Wire__FenceStamp *stamp);
+void fences_turn(struct node *node);
+msec fences_deadline(const struct placing *placing);
+/* The time from which a fenced allocation is certain to have been killed, unless it is renewed. */
+msec fences_expiry(const struct placing *placing, const struct tenant *tenant, const struct allocation *allocation);
+/* Sends the renewal that was granted to the node in this turn. */
+void fences_renew(struct node *node, struct tenant *tenant);
+/* Adds a renewal to a message, without ids: the granted one, or else a demand to ask for one. In the node's arena. */
+void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message);
 
 /* placing.c */
 struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
-bool placing_note_stop(struct placing *placing, uint64_t id); /* false: it is proposed already that it ends */
 uint32_t job_missing(const struct job *job); /* so many of its tasks no node has */
+void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);
+
+/* reports.c */
+bool placing_note_stop(struct placing *placing, uint64_t id); /* false: it is proposed already that it ends */
 /* It runs, and nothing is proposed that changes this: who looks before what was proposed is applied does not end a second one. */
 bool placing_stays(const struct placing *placing, const struct allocation *allocation);
+bool placing_is_ending(const struct placing *placing, uint64_t id); /* its end is proposed, and not applied yet */
+void placing_forget_pending(struct placing *placing, uint64_t id, bool ended); /* a change of it was applied */
 void placing_cannot_order(struct placing *placing, uint64_t id); /* it has failed */
-void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);
+void placing_lose(struct placing *placing, uint64_t id, struct slice reason);
 
 /* groups.c */
 void groups_note(struct placing *placing, const struct job *job); /* it has changed */

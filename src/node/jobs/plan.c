@@ -100,6 +100,8 @@ static void print_places(const struct node *node, const struct job *job, const s
 	struct buffer why = BUFFER_EMPTY;
 	struct scheduler *scheduler = node->placing->scheduler;
 	uint32_t count = job != NULL && job_kind(job) == JOB_SERVICE ? job_next_count(job, definition) : settings->count;
+	if (settings->workflow.size != 0)
+		count = 0;
 	uint32_t tasks = count < TASKS_PLANNED_MAX ? count : TASKS_PLANNED_MAX;
 	size_t placed = scheduler != NULL ? scheduler_plan_update(scheduler, job != NULL ? job->id : 0, settings, tasks, placements,
 	                                                          TASKS_PLANNED_MAX, &why)
@@ -165,11 +167,13 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 	struct buffer why = BUFFER_EMPTY;
 	const struct scheduler *scheduler = node->placing->scheduler;
 	uint32_t waiting = 0;
+	uint32_t delayed = 0;
 	if (scheduler != NULL && machine_job(node->machine, id) != NULL) {
 		waiting = scheduler_waiting(scheduler, id);
+		delayed = scheduler_delayed(scheduler, id);
 		scheduler_explain(scheduler, id, &why);
 	}
-	buffer_format(out, "{\"waiting\":%u,\"why\":", waiting);
+	buffer_format(out, "{\"waiting\":%u,\"in_backoff\":%u,\"why\":", waiting, delayed < waiting ? delayed : waiting);
 	json_quote(out, buffer_slice(&why));
 	buffer_append_char(out, '}');
 	buffer_finish(&why);

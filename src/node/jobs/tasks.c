@@ -9,6 +9,7 @@
  * a new connection of it, names all that should be here, and hears of each; and all is told once more when the connection to it is new. */
 
 #define REPORTS_AT_ONCE 500 /* in one frame */
+#define LEASE_NONE (-1)
 #define OUTPUTS_AT_ONCE (4u << 20) /* bytes; no more reports once they have so many */
 
 struct task_report {
@@ -33,6 +34,8 @@ struct tasks {
 	uint64_t *known; /* the list that is being received in parts */
 	size_t known_count;
 	size_t known_capacity;
+	msec renew_every; /* how often to ask for a renewal of fenced tasks (fences.c); 0: there are none */
+	msec renew_at;
 };
 
 struct tasks *tasks_create(void)
@@ -119,6 +122,37 @@ static void take_part(struct node *node, const Clusterd__Wire__Tasks *message)
 	node->tasks->list = message->list;
 }
 
+/* Returns the time from which the renewal counts, or LEASE_NONE. */
+static msec take_renewal(struct node *node, const Clusterd__Wire__FenceRenewal *renewal)
+{
+	const Clusterd__Wire__FenceStamp *stamp = renewal->stamp;
+	msec now = node->host->clock.now(node->context);
+	node->tasks->renew_every = renewal->interval_ms < JOB_DELAY_MAX ? (msec)renewal->interval_ms : JOB_DELAY_MAX;
+	node->tasks->renew_at = msec_earlier(node->tasks->renew_at, stamp == NULL ? now : now + node->tasks->renew_every);
+	/* The clock of an earlier run of this daemon may be that of an earlier boot. */
+	if (stamp == NULL || stamp->generation != node->generation || stamp->clock_ms < 0 || stamp->clock_ms > now)
+		return LEASE_NONE;
+	for (size_t i = 0; i < renewal->n_ids && i < renewal->n_fence_ms; i++) {
+		if (renewal->fence_ms[i] <= JOB_DELAY_MAX)
+			node->host->tasks.extend(node->context, renewal->ids[i], stamp->clock_ms + (msec)renewal->fence_ms[i]);
+	}
+	return stamp->clock_ms;
+}
+
+static void take_order(struct node *node, const Clusterd__Wire__TaskOrder *packed, msec lease_from, struct arena *arena)
+{
+	struct allocation_order order;
+	if (task_order_unpack(packed, arena, &order) != 0) {
+		node->counts.messages_refused++;
+		return;
+	}
+	if (packed->fence_ms != 0 && lease_from == LEASE_NONE && !order.begun)
+		return; /* it comes again with the next renewal */
+	if (packed->fence_ms != 0) /* one that has begun is only reported, so its deadline is not used */
+		order.deadline = lease_from != LEASE_NONE ? lease_from + (msec)packed->fence_ms : 1;
+	node->host->tasks.start(node->context, &order);
+}
+
 void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks *message)
 {
 	struct arena arena = {0};
@@ -136,12 +170,9 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 	}
 	/* Said before this node was started again, or the list was lost with a connection: what is to end may have the ports. */
 	bool follows = message->list == 0 || message->list == node->tasks->list;
+	msec lease_from = message->renewal != NULL ? take_renewal(node, message->renewal) : LEASE_NONE;
 	for (size_t i = 0; i < message->n_orders && follows; i++) {
-		struct allocation_order order;
-		if (task_order_unpack(message->orders[i], &arena, &order) == 0)
-			node->host->tasks.start(node->context, &order);
-		else
-			node->counts.messages_refused++;
+		take_order(node, message->orders[i], lease_from, &arena);
 		arena_reset(&arena);
 	}
 	for (size_t i = 0; i < message->n_stop; i++)
@@ -180,13 +211,41 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	return packed;
 }
 
+static void send_reports(struct node *node, Clusterd__Wire__TaskReports *message, struct slice payload)
+{
+	message->term = node->tasks->term;
+	if (node->tasks->leader == node->id)
+		placing_reports(node, node->id, message, payload);
+	else
+		node->host->peers.send(node->context, node->tasks->leader, FRAME_TASK_REPORTS, 0, &message->base, &payload, 1);
+}
+
+static void ask_for_renewal(struct node *node)
+{
+	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
+	Clusterd__Wire__FenceStamp stamp = CLUSTERD__WIRE__FENCE_STAMP__INIT;
+	stamp.generation = node->generation;
+	stamp.clock_ms = node->host->clock.now(node->context);
+	if (stamp.clock_ms < node->tasks->renew_at)
+		return;
+	node->tasks->renew_at = stamp.clock_ms + node->tasks->renew_every;
+	message.renew = &stamp;
+	send_reports(node, &message, SLICE(""));
+}
+
+msec tasks_deadline(const struct node *node)
+{
+	return node->tasks->renew_every != 0 ? node->tasks->renew_at : MSEC_NEVER;
+}
+
 void tasks_turn(struct node *node)
 {
 	struct arena arena = {0};
 	struct buffer outputs = BUFFER_EMPTY;
+	if (node->tasks->renew_every != 0)
+		ask_for_renewal(node);
 	for (size_t i = 0; i < node->tasks->count;) {
 		Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
-		message.term = node->tasks->term;
 		message.reports = arena_alloc(&arena, REPORTS_AT_ONCE * sizeof *message.reports);
 		buffer_clear(&outputs);
 		for (; i < node->tasks->count && message.n_reports < REPORTS_AT_ONCE && outputs.size < OUTPUTS_AT_ONCE; i++) {
@@ -195,12 +254,7 @@ void tasks_turn(struct node *node)
 			if (report->output != NULL)
 				buffer_append_slice(&outputs, text_slice(report->output));
 		}
-		const struct slice payload = buffer_slice(&outputs);
-		if (node->tasks->leader == node->id)
-			placing_reports(node, node->id, &message, payload);
-		else
-			node->host->peers.send(node->context, node->tasks->leader, FRAME_TASK_REPORTS, 0, &message.base,
-			                       &payload, 1);
+		send_reports(node, &message, buffer_slice(&outputs));
 		arena_reset(&arena);
 	}
 	reports_clear(node);

@@ -53,7 +53,7 @@ void stop_if_unwanted(struct placing *placing, const struct allocation *allocati
 		ids_add(&tenant_of(placing, allocation->node)->stops, allocation->id);
 }
 
-static void send(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message)
+void tenant_send(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message)
 {
 	message->term = raft_term(node->raft);
 	message->list = tenant->list;
@@ -75,6 +75,13 @@ static void send_some_orders(struct node *node, const struct tenant *tenant, siz
 		const struct allocation *allocation = machine_allocation(node->machine, tenant->orders.list[(*at)++]);
 		if (allocation == NULL || allocation->node != tenant->member)
 			continue;
+		if (allocation->definition->job->fence) {
+			if (message.renewal == NULL)
+				fences_attach(node, tenant, &message);
+			if (placing_is_ending(node->placing, allocation->id) ||
+			    (allocation->phase == ALLOCATION_PLACED && !tenant->granted.present))
+				continue; /* it may start only with a lease */
+		}
 		Clusterd__Wire__TaskOrder *order = task_order_pack(allocation, node->machine, &node->arena);
 		size_t order_elements = task_order_elements(order);
 		size_t order_size = clusterd__wire__task_order__get_packed_size(order);
@@ -86,8 +93,8 @@ static void send_some_orders(struct node *node, const struct tenant *tenant, siz
 		elements += order_elements;
 		bytes += order_size;
 	}
-	if (message.n_orders > 0)
-		send(node, tenant, &message);
+	if (message.n_orders > 0 || message.renewal != NULL)
+		tenant_send(node, tenant, &message);
 	arena_reset(&node->arena);
 }
 
@@ -117,7 +124,7 @@ static void send_known(struct node *node, const struct tenant *tenant, const str
 		message.known_after = at > 0 ? known->list[at - 1] : 0;
 		at += message.n_known;
 		message.known_end = !message.whole && at == known->count;
-		send(node, tenant, &message);
+		tenant_send(node, tenant, &message);
 	} while (at < known->count);
 }
 
@@ -150,12 +157,15 @@ void tenant_serve(struct node *node, struct tenant *tenant)
 	}
 	if (tenant->whole)
 		send_whole(node, tenant);
+	if (tenant->granted.present)
+		fences_renew(node, tenant);
 	send_orders(node, tenant);
+	tenant->granted.present = false;
 	for (size_t at = 0; at < tenant->stops.count || at < tenant->taken.count; at += IDS_AT_ONCE) {
 		Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
 		message.n_stop = ids_part(&tenant->stops, at, &message.stop);
 		message.n_taken = ids_part(&tenant->taken, at, &message.taken);
-		send(node, tenant, &message);
+		tenant_send(node, tenant, &message);
 	}
 	tenant->stops.count = tenant->taken.count = 0;
 }

@@ -1,9 +1,152 @@
+/* The leader replaces the tasks of services and system jobs: outdated ones in a rollout, and those of a service on a
+ * draining node. Both share the job's `max_parallel`.
+ *
+ * Where there is capacity, the replacement starts first, and the old allocation is stopped when the new one has been
+ * healthy for `min_healthy` ("proven"). Otherwise, and for groups, system jobs and fenced jobs, the old one is stopped
+ * first, but only if its replacement will then fit.
+ *
+ * Each decision is derived from the catalog, so a new leader simply continues. A job is not examined again until the
+ * last decision about it has been applied. */
 #include "node/jobs/placing_internal.h"
 
-/* A new version of a job takes the place of the old one task by task: the next one is ended when all others run, and are well, and when the
- * new version has a place for it. */
+#include <stdio.h>
 
-#define LOOK_AGAIN_MS 100 /* whether there is a place */
+#define POLL_MS 100       /* for capacity, health and time */
+#define SLOW_POLL_MS 1000 /* when no rollout is making progress */
+
+/* One pass over the tasks of a job. */
+struct review {
+	struct node *node;
+	struct placing *placing;
+	struct known_job *known;
+	const struct job *job;
+	const struct job_update *policy;
+	msec now;
+	msec time;         /* of stamps */
+	bool rolling;      /* outdated tasks may be replaced */
+	bool canary_phase; /* the rollout has to be promoted before it goes beyond its canaries */
+
+	uint32_t outdated;   /* tasks whose allocation is outdated */
+	uint32_t stranded;   /* of those: tasks of a system job on a node that gets no new ones */
+	uint32_t busy;       /* tasks that are being replaced, or are unavailable */
+	uint32_t warming;    /* first attempts that are healthy, but not proven */
+	uint32_t fresh;      /* tasks that have an allocation of the new version */
+	uint32_t leaving;    /* outdated ones that were told to stop, and have no replacement yet */
+	uint32_t proven;     /* of the fresh ones */
+	bool shutting_down;  /* an outdated allocation is within its stop_grace */
+	bool in_flux;        /* a task has two allocations, or one on a draining node */
+	bool any_candidate[2];                 /* to be replaced: unhealthy, healthy */
+	const struct allocation *candidate[2]; /* the first of each after known->passed */
+};
+
+bool updates_is_healthy(struct placing *placing, const struct allocation *allocation)
+{
+	bool passes = allocation->definition->job->check.kind == JOB_CHECK_NONE || (allocation->checked && allocation->healthy);
+	return passes && placing_stays(placing, allocation) && allocation->use->alive &&
+	       tenant_of(placing, allocation->node)->up;
+}
+
+static bool is_proven(const struct review *review, const struct allocation *allocation)
+{
+	msec since = allocation->checked ? allocation->checked_ms : allocation->started_ms;
+	bool joined = !allocation->definition->job->group || allocation->registered;
+	return joined && updates_is_healthy(review->placing, allocation) &&
+	       (review->policy->min_healthy == 0 || review->time - since >= review->policy->min_healthy);
+}
+
+static bool is_draining(const struct allocation *allocation)
+{
+	const struct job *job = allocation->job;
+	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE && !job->definition->job->group;
+}
+
+static void propose(const struct review *review, struct command *command)
+{
+	node_propose(review->node, command, true);
+	review->known->awaited = review->placing->last_update = command->stamp;
+}
+
+static void stop(const struct review *review, const struct allocation *allocation, const char *reason)
+{
+	struct command command = {.kind = COMMAND_STOP_ALLOCATIONS};
+	command.stop_allocations.ids = &allocation->id;
+	command.stop_allocations.count = 1;
+	command.stop_allocations.reason = slice_of(reason);
+	placing_note_stop(review->placing, allocation->id);
+	propose(review, &command);
+}
+
+static void stop_old(const struct review *review, const struct allocation *old)
+{
+	stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : "");
+}
+
+static void decide(const struct review *review, enum rollout_action action, const char *reason)
+{
+	struct command command = {.kind = COMMAND_ROLLOUT};
+	command.rollout.job = review->job->id;
+	command.rollout.action = action;
+	command.rollout.revision = review->job->rollout.revision;
+	command.rollout.reason = slice_of(reason);
+	propose(review, &command);
+}
+
+static bool is_needed(const struct review *review, const struct allocation *old, const struct allocation *new)
+{
+	const struct job *job = review->job;
+	if (new->use->drain != DRAIN_NONE)
+		return false;
+	if (is_draining(old) && new->definition == job_placed_definition(job))
+		return true;
+	return allocation_is_outdated(old) && !allocation_is_outdated(new) && job->rollout.state != ROLLOUT_FAILED;
+}
+
+/* A task with two allocations: stops one of them when it is time. A proven canary stays next to the old allocation. */
+static void review_pair(struct review *review, const struct allocation *old, const struct allocation *new)
+{
+	bool fresh = !allocation_is_outdated(new) && !new->stopping;
+	bool proven = is_proven(review, new);
+	review->in_flux = true;
+	review->fresh += fresh;
+	review->proven += fresh && proven;
+	review->busy++;
+	if (old->stopping || new->stopping)
+		return;
+	if (!is_needed(review, old, new))
+		stop(review, new, "this replacement is no longer needed");
+	else if (proven && review->canary_phase && !is_draining(old))
+		review->busy--;
+	else if (proven)
+		stop_old(review, old);
+}
+
+static void note_candidate(struct review *review, const struct allocation *allocation, bool healthy)
+{
+	review->any_candidate[healthy] = true;
+	if (review->candidate[healthy] == NULL && allocation->id > review->known->passed)
+		review->candidate[healthy] = allocation;
+}
+
+static void review_single(struct review *review, const struct allocation *allocation)
+{
+	const struct node_use *use = allocation->use;
+	bool outdated = allocation_is_outdated(allocation);
+	bool healthy = updates_is_healthy(review->placing, allocation);
+	bool proven = !outdated && is_proven(review, allocation);
+	review->fresh += !outdated;
+	review->proven += proven;
+	review->leaving += outdated && allocation->stopping;
+	review->stranded += outdated && job_kind(review->job) == JOB_SYSTEM && (!use->eligible || use->drain != DRAIN_NONE);
+	review->in_flux = review->in_flux || is_draining(allocation);
+	if (!placing_stays(review->placing, allocation) || !use->alive)
+		review->busy++;
+	else if ((outdated && review->rolling) || is_draining(allocation))
+		note_candidate(review, allocation, healthy);
+	else if (!outdated && !proven && healthy && allocation->attempt == 1)
+		review->warming++;
+	else if (outdated ? !healthy : !proven)
+		review->busy++;
+}
 
 /* What waits of a system job may be for nodes that are gone. Tasks of a service that had no place before the update do not hold it up while
  * they have none: it may be the old version that has their room. When there are more of them, others have taken what has come free, and
@@ -19,54 +162,146 @@ static bool lacks_tasks(const struct placing *placing, const struct known_job *k
 	return missing > known->missing || missing > scheduler_without_room(placing->scheduler, job->id);
 }
 
-/* Where one has no place, others may have: each has its turn. */
-static void replace(struct placing *placing, struct known_job *known, const struct job *job, const struct allocation *outdated, msec now)
+static bool start_replacement(const struct review *review, const struct allocation *old)
 {
-	const struct job_settings *settings = job->definition->job;
-	if (outdated != NULL &&
-	    scheduler_can_replace(placing->scheduler, outdated->id, settings, settings->group ? job->count : 1)) {
-		placing_note_stop(placing, outdated->id);
-		ids_add(&placing->stopping, outdated->id);
+	struct scheduler_placement found;
+	uint32_t ports[JOB_PORTS_MAX];
+	if (!scheduler_place_replacement(review->placing->scheduler, old->id, &found))
+		return false;
+	for (uint32_t i = 0; i < JOB_PORTS_MAX; i++)
+		ports[i] = found.ports[i];
+	const struct command_placement placement = {
+		.job = found.job,
+		.task = found.task,
+		.node = found.node,
+		.ports = ports,
+		.port_count = job_placed_definition(review->job)->job->port_count,
+		.replaces = old->id,
+	};
+	propose(review, &(struct command){.kind = COMMAND_PLACE, .place = {&placement, 1}});
+	return true;
+}
+
+/* False: there is no capacity for its replacement. */
+static bool replace(const struct review *review, const struct allocation *old)
+{
+	const struct job *job = review->job;
+	const struct job_settings *settings = job_placed_definition(job)->job;
+	struct scheduler *scheduler = review->placing->scheduler;
+	if (versions_current(review->node) >= 3 && allocation_may_overlap(old) && start_replacement(review, old))
+		return true;
+	if (is_draining(old) ? !scheduler_can_move(scheduler, job->id, settings, 1)
+	                     : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1))
+		return false;
+	stop_old(review, old);
+	return true;
+}
+
+/* Unhealthy tasks go first, and no healthy one goes while there are any: it may be all that serves. If the replacement
+ * of one does not fit, the next one is tried in the next pass. */
+static void replace_next(const struct review *review)
+{
+	const struct allocation *next = review->candidate[!review->any_candidate[false]];
+	bool trial = review->rolling && review->outdated > 0; /* the new version still has to prove itself */
+	uint32_t limit = review->job->definition->job->group ? 1 : review->policy->max_parallel;
+	if (review->busy + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)
 		return;
-	}
-	known->passed = outdated != NULL ? outdated->id : 0;
-	known->update_at = now + LOOK_AGAIN_MS;
+	if (trial && review->canary_phase && review->fresh + review->leaving >= review->policy->canary)
+		return;
+	review->known->passed = next == NULL || replace(review, next) ? 0 : next->id;
 }
 
-static bool is_well(const struct allocation *allocation)
+static bool is_complete(const struct review *review)
 {
-	return allocation->definition->job->check.kind == JOB_CHECK_NONE || (allocation->checked && allocation->healthy);
+	const struct job *job = review->job;
+	bool enough = job_missing(job) == 0 || (job->rollout.kind != ROLLOUT_KIND_START && review->proven > 0);
+	return enough && review->outdated == review->stranded && review->proven == review->fresh &&
+	       !lacks_tasks(review->placing, review->known, job);
 }
 
-/* While one of the old version is not well, none that is goes: it may be all that serves. */
-static const struct allocation *next_to_go(const struct job *job, uint64_t passed)
+static bool canaries_are_ready(const struct review *review)
 {
-	const struct allocation *next[2] = {NULL, NULL}; /* not well, well */
-	bool all_well = true;
-	for (const struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next) {
-		bool well = is_well(allocation);
-		if (allocation->definition == job->definition)
-			continue;
-		all_well = all_well && well;
-		if (next[well] == NULL && allocation->id > passed)
-			next[well] = allocation;
-	}
-	return next[all_well];
+	uint32_t replaceable = HASH_CNT(by_task, review->job->allocations) - review->stranded;
+	uint32_t wanted = review->policy->canary < replaceable ? review->policy->canary : replaceable;
+	return review->canary_phase && review->proven > 0 && review->proven >= wanted &&
+	       !lacks_tasks(review->placing, review->known, review->job);
 }
 
-static void update_job(struct placing *placing, struct known_job *known, const struct job *job, msec now)
+static bool is_late(const struct review *review)
 {
-	const struct allocation *allocation;
-	bool busy = lacks_tasks(placing, known, job);
-	bool any = false;
-	for (allocation = job->allocations; allocation != NULL && !busy; allocation = allocation->by_task.next) {
-		bool old = allocation->definition != job->definition;
-		busy = !placing_stays(placing, allocation) || (!old && !is_well(allocation));
-		any = any || old;
+	struct known_job *known = review->known;
+	if (known->progress.revision != review->job->rollout.revision || review->proven > known->progress.proven) {
+		known->progress.revision = review->job->rollout.revision;
+		known->progress.proven = review->proven;
+		known->progress.at = review->now;
 	}
-	known->updating = busy || any;
-	if (!busy && any)
-		replace(placing, known, job, next_to_go(job, known->passed), now);
+	if (review->shutting_down)
+		known->progress.at = review->now;
+	return review->now - known->progress.at >= review->policy->deadline;
+}
+
+/* Proposes the next state of the rollout, if it has reached one. Returns whether it still has to be watched. */
+static bool judge(const struct review *review)
+{
+	const struct job *job = review->job;
+	enum rollout_state state = job->rollout.state;
+	bool active = state == ROLLOUT_RUNNING || state == ROLLOUT_REVERTING;
+	bool may_recover = state == ROLLOUT_FAILED && job_placed_definition(job) == job->definition;
+	char reason[160];
+	if ((active || may_recover) && is_complete(review)) {
+		decide(review, ROLLOUT_COMPLETE, "");
+	} else if (state == ROLLOUT_RUNNING && canaries_are_ready(review)) {
+		decide(review, ROLLOUT_PAUSE, "");
+	} else if (active && is_late(review)) {
+		snprintf(reason, sizeof reason, "no new task of version %u %s within the deadline of %lld ms",
+		         job->definition->version, review->fresh > review->proven ? "became healthy" : "could be placed",
+		         (long long)review->policy->deadline);
+		decide(review, ROLLOUT_FAIL, reason);
+	}
+	return active || may_recover;
+}
+
+static void update_job(struct node *node, struct known_job *known, const struct job *job, msec now)
+{
+	const struct rollout *rollout = &job->rollout;
+	const struct job_update *policy = &job->definition->job->update;
+	bool undecided = rollout->state == ROLLOUT_RUNNING || rollout->state == ROLLOUT_PAUSED;
+	uint64_t awaited = known->awaited;
+	struct review review = {
+		.node = node,
+		.placing = node->placing,
+		.known = known,
+		.job = job,
+		.policy = policy,
+		.now = now,
+		.time = node_time(node),
+		.rolling = rollout->state != ROLLOUT_FAILED && rollout->state != ROLLOUT_PAUSED,
+		.canary_phase = undecided && rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL &&
+		                policy->canary > 0 && !rollout->promoted,
+	};
+	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
+		bool outdated = allocation_is_outdated(one);
+		review.outdated += outdated;
+		review.shutting_down = review.shutting_down || (outdated && one->stopping);
+		if (one->replacement != NULL)
+			review_pair(&review, one, one->replacement);
+		else
+			review_single(&review, one);
+	}
+	bool watched = judge(&review);
+	if (known->awaited == awaited && !lacks_tasks(review.placing, known, job))
+		replace_next(&review);
+	known->updating = watched || review.in_flux || (review.rolling && review.outdated > 0);
+	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
+}
+
+void updates_wake(struct placing *placing, uint64_t job)
+{
+	struct known_job *known = job_known(placing, job);
+	if (known == NULL)
+		return;
+	known->updating = placing->updating = true;
+	known->update_at = 0;
 }
 
 void updates_turn(struct node *node)
@@ -81,8 +316,8 @@ void updates_turn(struct node *node)
 		const struct job *job = known->updating ? machine_job(node->machine, known->id) : NULL;
 		if (job == NULL || job_kind(job) == JOB_BATCH)
 			known->updating = false;
-		else if (known->update_at <= now)
-			update_job(placing, known, job, now);
+		else if (known->update_at <= now && machine_last_stamp(node->machine) >= known->awaited)
+			update_job(node, known, job, now);
 		placing->updating = placing->updating || known->updating;
 		if (known->updating && known->update_at > now)
 			placing->updates_at = msec_earlier(placing->updates_at, known->update_at);

@@ -1,0 +1,46 @@
+/* Functions that the job files of the state machine share for rollouts, endpoints and scheduled workflows. Private to
+ * this directory. Those that return an int fail only if the catalog does. */
+#ifndef CLUSTERD_COORDINATOR_STATE_JOB_INTERNAL_H
+#define CLUSTERD_COORDINATOR_STATE_JOB_INTERNAL_H
+
+#include "coordinator/state/jobs.h"
+
+/* jobs.c */
+/* Makes `definition` the job's version. Tasks that it does not change keep running. */
+int job_set_version(struct machine *machine, struct job *job, const struct definition *definition);
+int job_finish(struct machine *machine, struct job *job, enum job_state state);
+/* The unfinished job with this id. If it returns NULL, the answer is an error, unless the job has ended and
+ * `may_be_over` is set. */
+struct job *job_asked(struct machine *machine, uint64_t id, bool may_be_over, struct answer *ret_answer);
+
+/* allocations.c */
+/* Describes how an allocation ended: its error, signal or exit code. */
+void allocation_print_exit(const struct allocation *ended, struct buffer *out);
+
+/* job_rows.c */
+/* The position of `name` among the first `count` names, or -1. */
+int job_name_index(const char *const *names, int count, struct slice name);
+
+/* job_ports.c */
+int job_ports_record(struct machine *machine, const struct job *job, const struct definition *definition);
+int job_ports_record_all(struct machine *machine); /* when the cluster reaches version 3 */
+bool job_has_endpoints(const struct job *job, const struct definition *definition);
+
+/* job_rollouts.c */
+int rollouts_load(struct machine *machine);
+int rollout_start(struct machine *machine, struct job *job);
+int rollout_update(struct machine *machine, struct job *job, const struct definition *definition);
+/* Fails the rollout if it started this allocation. */
+int rollout_allocation_failed(struct machine *machine, const struct allocation *ended, const char *node);
+/* Whether the allocation belongs to a version that was given up, so that its failure does not count against the job. */
+bool rollout_abandoned(const struct allocation *allocation);
+int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
+
+/* job_runs.c */
+/* Ends the periodic run that started this instance, if there is one. `error` may be NULL. */
+int job_workflow_finished(struct machine *machine, uint64_t instance, const char *state, struct text *error);
+
+/* job_calls.c */
+void job_workflow_cancel(struct machine *machine, const struct job *run); /* at the end of the command */
+
+#endif

@@ -1,0 +1,63 @@
+/* The leader decides when an allocation is lost. Gossip marks a node as failed within a second, which only stops new
+ * placements. Its allocations are lost when it has stayed away for `lost_after`. A fenced allocation is lost when its
+ * deadline has certainly passed (fences.c), whatever gossip says. All times count from no earlier than the start of
+ * this leader's term, so a change of leader can only delay the decision. */
+#include "node/jobs/placing_internal.h"
+
+#define RECHECK_MS 1000 /* the setting may change */
+#define CONTINUE_MS 100 /* after a full command */
+
+static void note_absence(struct tenant *tenant, const struct node_use *use, msec now)
+{
+	if (!use->alive && (!tenant->absent || tenant->failures != use->failures))
+		tenant->absent_since = now;
+	tenant->absent = !use->alive;
+	tenant->failures = use->failures;
+}
+
+static msec lost_at(const struct node *node, const struct tenant *tenant, const struct allocation *allocation)
+{
+	const struct job_settings *settings = allocation->definition->job;
+	if (settings->fence)
+		return fences_expiry(node->placing, tenant, allocation);
+	if (!tenant->absent)
+		return MSEC_NEVER;
+	if (allocation_is_unwanted(allocation) && !settings->fail_lost)
+		return 0; /* there is nothing to keep, and the node stops it when it returns */
+	bool own = settings->lost_after != JOB_LOST_AFTER_UNSET;
+	return tenant->absent_since + (own ? settings->lost_after : machine_settings(node->machine)->lost_after);
+}
+
+static void check_node(struct node *node, const struct node_use *use, msec now)
+{
+	struct placing *placing = node->placing;
+	struct tenant *tenant = tenant_of(placing, use->id);
+	const struct allocation *allocation;
+	note_absence(tenant, use, now);
+	if (use->alive && use->fenced == 0)
+		return;
+	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		msec at = lost_at(node, tenant, allocation);
+		if (at > now) {
+			placing->losses_at = msec_earlier(placing->losses_at, msec_earlier(at, now + RECHECK_MS));
+		} else if (placing->change_count >= PLACEMENTS_MAX) {
+			placing->losses_at = msec_earlier(placing->losses_at, now + CONTINUE_MS);
+			return;
+		} else {
+			placing_lose(placing, allocation->id,
+			             allocation->definition->job->fence ? SLICE("fenced: its node lost contact with the leader")
+			                                                : SLICE("its node is gone"));
+		}
+	}
+}
+
+void losses_turn(struct node *node)
+{
+	struct placing *placing = node->placing;
+	msec now = node->host->clock.now(node->context);
+	if (now < placing->losses_at)
+		return;
+	placing->losses_at = MSEC_NEVER;
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next)
+		check_node(node, use, now);
+}

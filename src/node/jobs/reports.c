@@ -1,0 +1,190 @@
+/* The leader turns the task reports of nodes into changes of allocations, and remembers which changes it has proposed,
+ * so that none is proposed twice. placing.c proposes them at the end of each turn. */
+#include "node/jobs/placing_internal.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "coordinator/assignment.h"
+
+/* A proposed end stays pending until the allocation has `ended`, whatever else is applied first. */
+void placing_forget_pending(struct placing *placing, uint64_t id, bool ended)
+{
+	struct pending *pending;
+	HASH_FIND(hh, placing->pending, &id, sizeof id, pending);
+	if (pending == NULL || (pending->ended && !ended))
+		return;
+	HASH_DELETE(hh, placing->pending, pending);
+	mem_free(pending);
+}
+
+/* false: what is proposed already says it. */
+static bool pending_note(struct placing *placing, uint64_t id, bool ended)
+{
+	struct pending *pending;
+	HASH_FIND(hh, placing->pending, &id, sizeof id, pending);
+	if (pending != NULL && (pending->ended || !ended))
+		return !pending->ended && !ended;
+	if (pending == NULL) {
+		pending = mem_zero(sizeof *pending);
+		pending->id = id;
+		HASH_ADD(hh, placing->pending, id, sizeof pending->id, pending);
+	}
+	pending->ended = pending->ended || ended;
+	return true;
+}
+
+bool placing_note_stop(struct placing *placing, uint64_t id)
+{
+	return pending_note(placing, id, false);
+}
+
+bool placing_stays(const struct placing *placing, const struct allocation *allocation)
+{
+	const struct pending *pending;
+	HASH_FIND(hh, placing->pending, &allocation->id, sizeof allocation->id, pending);
+	return allocation->phase == ALLOCATION_RUNS && !allocation->stopping && pending == NULL;
+}
+
+bool placing_is_ending(const struct placing *placing, uint64_t id)
+{
+	const struct pending *pending;
+	HASH_FIND(hh, placing->pending, &id, sizeof id, pending);
+	return pending != NULL && pending->ended;
+}
+
+static void change(struct placing *placing, const struct command_allocation *what)
+{
+	bool ended = what->event == ALLOCATION_EVENT_ENDED || what->event == ALLOCATION_EVENT_LOST;
+	if (!pending_note(placing, what->id, ended))
+		return;
+	mem_grow(placing->changes, placing->change_capacity, placing->change_count + 1);
+	struct command_allocation *kept = &placing->changes[placing->change_count++];
+	*kept = *what;
+	kept->text = slice_of(arena_string(&placing->texts, what->text));
+	kept->value = (struct slice){arena_string(&placing->texts, what->value), what->value.size};
+}
+
+void placing_lose(struct placing *placing, uint64_t id, struct slice reason)
+{
+	change(placing, &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_LOST, .exit_code = -1, .text = reason});
+}
+
+void placing_cannot_order(struct placing *placing, uint64_t id)
+{
+	const struct slice text = SLICE("what a node has to be told of it is too much for one message");
+	change(placing, &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1, .text = text});
+}
+
+/* What a node has said, as text of a bounded size; in the arena. */
+static struct slice plain(struct placing *placing, const void *data, size_t size)
+{
+	struct buffer quoted = BUFFER_EMPTY;
+	struct buffer text = BUFFER_EMPTY;
+	json_quote(&quoted, (struct slice){data, size < ALLOCATION_TEXT_MAX ? size : ALLOCATION_TEXT_MAX});
+	json_unquote(&text, buffer_slice(&quoted)); /* what is no text was replaced, and may have grown */
+	if (text.size > ALLOCATION_TEXT_MAX) {
+		text.size = ALLOCATION_TEXT_MAX;
+		while (text.size > 0 && ((unsigned char)text.data[text.size] & 0xC0) == 0x80)
+			text.size--; /* whole characters */
+	}
+	struct slice result = slice_of(arena_string(&placing->texts, buffer_slice(&text)));
+	buffer_finish(&quoted);
+	buffer_finish(&text);
+	return result;
+}
+
+static struct slice report_text(struct placing *placing, const Clusterd__Wire__TaskReport *report)
+{
+	return report->text.len != 0 ? plain(placing, report->text.data, report->text.len) : SLICE("");
+}
+
+/* What a call's job has printed is looked at as any other output of a call. */
+static void take_output(struct node *node, const struct allocation *allocation, uint32_t outcome, struct slice output,
+                        struct command_allocation *what)
+{
+	const struct job *job = allocation->job;
+	const struct call *call;
+	struct error error = {0};
+	if (job->call.of.instance == 0 || what->exit_code != 0 || outcome == TASK_OUTCOME_NONE)
+		return;
+	what->output = OUTPUT_FAULT;
+	if (outcome != TASK_OUTCOME_VALUE) {
+		what->value = plain(node->placing, output.data, output.size);
+		return;
+	}
+	call = node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref);
+	if (call == NULL)
+		return; /* nobody waits for it */
+	if (node_calls_accept(node, call, output, &error) == 0) {
+		what->output = OUTPUT_VALUE;
+		what->value = buffer_slice(&node->scratch);
+	} else {
+		what->cause = error.code == ERR_LIMIT ? CAUSE_LIMIT : CAUSE_TYPE;
+		what->value = slice_of(arena_string(&node->placing->texts, slice_of(error.text)));
+	}
+}
+
+static void take_report(struct node *node, uint64_t member, const Clusterd__Wire__TaskReport *report,
+                        struct slice output)
+{
+	struct placing *placing = node->placing;
+	const struct allocation *allocation = machine_allocation(node->machine, report->id);
+	struct command_allocation what = {.id = report->id, .exit_code = -1};
+	if (allocation == NULL || allocation->node != member) {
+		if (report->state == TASK_ENDED || report->state == TASK_LOST)
+			ids_add(&tenant_of(placing, member)->taken, report->id);
+		else
+			ids_add(&tenant_of(placing, member)->stops, report->id);
+		return;
+	}
+	switch (report->state) {
+	case TASK_RUNNING:
+		if (allocation->phase == ALLOCATION_PLACED) {
+			what.event = ALLOCATION_EVENT_STARTED;
+			change(placing, &what);
+		}
+		if (report->checked && (!allocation->checked || allocation->healthy != (report->healthy != 0))) {
+			what.event = ALLOCATION_EVENT_CHECKED;
+			what.healthy = report->healthy != 0;
+			change(placing, &what);
+		}
+		stop_if_unwanted(placing, allocation);
+		break;
+	case TASK_ENDED:
+		what.event = ALLOCATION_EVENT_ENDED;
+		/* What was to run to its end has not done so, however politely it went. */
+		what.exit_code = report->told && report->exit_code == 0 && job_kind(allocation->job) == JOB_BATCH ? -1 : report->exit_code;
+		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
+		what.text = report_text(placing, report);
+		take_output(node, allocation, report->output, output, &what);
+		change(placing, &what);
+		break;
+	case TASK_LOST:
+		what.event = ALLOCATION_EVENT_LOST;
+		what.text = report_text(placing, report);
+		change(placing, &what);
+		break;
+	default:
+		stop_if_unwanted(placing, allocation);
+		break;
+	}
+}
+
+void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports,
+                     struct slice payload)
+{
+	if (!node->placing->leading || !node->ready || reports->term != raft_term(node->raft))
+		return;
+	if (reports->renew != NULL)
+		fences_request(node, member, reports->renew);
+	for (size_t i = 0; i < reports->n_reports && !node->failed; i++) {
+		uint64_t size = reports->reports[i]->output_size;
+		if (size > payload.size) {
+			node->counts.messages_refused++;
+			return;
+		}
+		take_report(node, member, reports->reports[i], (struct slice){payload.data, (size_t)size});
+		payload.data += size;
+		payload.size -= (size_t)size;
+	}
+}

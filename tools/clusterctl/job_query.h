@@ -1,0 +1,28 @@
+/* Catalog queries that the job and drain commands share. */
+#ifndef CLUSTERCTL_JOB_QUERY_H
+#define CLUSTERCTL_JOB_QUERY_H
+
+#include "command.h"
+
+struct job_ref {
+	uint64_t id;
+	char text[24]; /* the id as a query parameter */
+	bool ambiguous; /* several active jobs have the name */
+};
+
+/* Resolves an id or a name. A name means the newest active job of that name, or else the newest one; runs of a periodic
+ * job do not count. Returns 0, or an exit code after printing the error. An id is not looked up. */
+int find_job(struct context *context, const char *word, struct job_ref *ret_job);
+
+/* Runs a query and stores its first row, a JSON array, in `ret_row`, which is empty if there is none. Returns an ERR_
+ * code with the message in the context, and prints nothing. */
+int query_row(struct context *context, const char *sql, const char *const *parameters, size_t count,
+              struct buffer *ret_row);
+/* A column of such a row. NULL is 0, or the empty string. */
+long long row_number(const struct buffer *row, size_t column);
+const char *row_text(const struct buffer *row, size_t column, struct buffer *ret_text);
+
+/* job_rollout.c: prints the rollout for `job status`, if the job has one. */
+void print_rollout_summary(struct context *context, const struct job_ref *job);
+
+#endif

@@ -1,0 +1,221 @@
+/* The commands that show and control the rollout of a service or system job, and `job endpoints`. */
+#include "interrupt.h"
+#include "job_query.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define POLL_MS 200
+
+enum action { ACTION_PROMOTE, ACTION_REVERT, ACTION_RESTART }; /* of RolloutJob */
+
+/* Allocations of the job's current version that the rollout does not have to replace. */
+#define CURRENT "a.version = j.version AND NOT (r.restart AND a.id < r.first_allocation)"
+#define UNFINISHED "FROM allocation AS a WHERE a.job = j.id AND a.finished_ms IS NULL"
+
+static const char rollout_sql[] =
+	"SELECT j.id AS job, j.name, r.kind, r.state, r.version, r.previous_version,"
+	" CASE j.type WHEN 'system' THEN j.running ELSE j.count END AS desired,"
+	" (SELECT count(DISTINCT a.task) " UNFINISHED " AND NOT a.stopping AND " CURRENT ") AS updated,"
+	" (SELECT count(DISTINCT e.task) FROM endpoint AS e JOIN allocation AS a ON a.id = e.allocation"
+	"  WHERE e.job_id = j.id AND " CURRENT ") AS healthy,"
+	" (SELECT count(*) " UNFINISHED " AND NOT (" CURRENT ")) AS outdated,"
+	" r.started_ms, r.finished_ms, r.reason"
+	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)";
+
+enum column { ID, NAME, KIND, STATE, VERSION, PREVIOUS, DESIRED, UPDATED, HEALTHY, OUTDATED, STARTED, FINISHED, REASON };
+
+static bool row_is(const struct buffer *row, enum column column, const char *value)
+{
+	struct buffer text = BUFFER_EMPTY;
+	bool equal = strcmp(row_text(row, column, &text), value) == 0;
+	buffer_finish(&text);
+	return equal;
+}
+
+static void describe_state(const struct buffer *row, struct buffer *out)
+{
+	struct buffer text = BUFFER_EMPTY;
+	const char *verb = row_is(row, KIND, "restart") ? "restart of" : row_is(row, KIND, "revert") ? "return to" : "rollout of";
+	buffer_format(out, "%s: %s version %lld ", row_text(row, NAME, &text), verb, row_number(row, VERSION));
+	if (row_is(row, STATE, "reverting") || row_is(row, STATE, "reverted"))
+		buffer_format(out, "failed and %s reverted to version %lld", row_is(row, STATE, "reverted") ? "was" : "is being",
+		              row_number(row, PREVIOUS));
+	else if (row_is(row, STATE, "running"))
+		buffer_append_string(out, "is in progress");
+	else if (row_is(row, STATE, "paused"))
+		buffer_append_string(out, "is paused, its canaries are healthy");
+	else
+		buffer_append_string(out, row_text(row, STATE, &text));
+	buffer_format(out, " (%lld of %lld tasks updated, %lld healthy, %lld outdated)\n", row_number(row, UPDATED),
+	              row_number(row, DESIRED), row_number(row, HEALTHY), row_number(row, OUTDATED));
+	buffer_finish(&text);
+}
+
+/* The reason for a failure, and what the user can do next. */
+static void describe_outcome(const struct buffer *row, struct buffer *out)
+{
+	struct buffer text = BUFFER_EMPTY;
+	if (*row_text(row, REASON, &text) != '\0') {
+		buffer_append_string(out, "Reason: ");
+		output_word(out, buffer_slice(&text), ' ');
+		buffer_append_char(out, '\n');
+	}
+	const char *name = row_text(row, NAME, &text);
+	if (row_is(row, STATE, "paused"))
+		buffer_format(out, "Continue with `clusterctl job promote %s`, or undo it with `clusterctl job revert %s`.\n",
+		              name, name);
+	else if (row_is(row, STATE, "failed") && row_number(row, PREVIOUS) != 0)
+		buffer_format(out, "Run a corrected version, `clusterctl job revert %s`, or `clusterctl job restart %s` to retry.\n",
+		              name, name);
+	buffer_finish(&text);
+}
+
+static void print_described(const struct buffer *row)
+{
+	struct buffer text = BUFFER_EMPTY;
+	describe_state(row, &text);
+	describe_outcome(row, &text);
+	fputs(buffer_string(&text), stdout);
+	buffer_finish(&text);
+}
+
+/* A server of the previous release has no table rollout, so an error is not reported. */
+void print_rollout_summary(struct context *context, const struct job_ref *job)
+{
+	const char *parameters[] = {job->text};
+	struct buffer row = BUFFER_EMPTY;
+	if (query_row(context, rollout_sql, parameters, 1, &row) == 0 && row.size != 0) {
+		puts("\nRollout");
+		print_described(&row);
+	}
+	buffer_finish(&row);
+}
+
+static int read_rollout(struct context *context, const struct job_ref *job, struct buffer *ret_row)
+{
+	const char *parameters[] = {job->text};
+	if (query_row(context, rollout_sql, parameters, 1, ret_row) != 0)
+		return report(context);
+	if (ret_row->size != 0)
+		return 0;
+	fprintf(stderr, "clusterctl: job %s has no rollout; only active services and system jobs have one\n", job->text);
+	return EXIT_FAILED;
+}
+
+static bool is_in_progress(const struct buffer *row)
+{
+	return row_is(row, STATE, "running") || row_is(row, STATE, "reverting");
+}
+
+/* Reports progress on stderr until the rollout ends or pauses. `ret_undone`: a `job revert` replaced it meanwhile. */
+static int follow(struct context *context, const struct job_ref *job, struct buffer *row, bool *ret_undone)
+{
+	struct buffer line = BUFFER_EMPTY;
+	struct buffer shown = BUFFER_EMPTY;
+	long long started = row_number(row, STARTED);
+	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
+	int code = 0;
+	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n", job->text);
+	while (code == 0 && is_in_progress(row)) {
+		buffer_clear(&line);
+		describe_state(row, &line);
+		if (strcmp(buffer_string(&line), buffer_string(&shown)) != 0)
+			fputs(buffer_string(&line), stderr);
+		buffer_clear(&shown);
+		buffer_append_slice(&shown, buffer_slice(&line));
+		if (client_clock(context->client) >= deadline) {
+			fprintf(stderr, "clusterctl: timed out; the rollout continues in the background\n");
+			code = EXIT_TIME;
+			break;
+		}
+		client_idle(context->client, client_clock(context->client) + POLL_MS);
+		code = read_rollout(context, job, row);
+		*ret_undone = *ret_undone || (row_number(row, STARTED) != started && row_is(row, KIND, "revert"));
+	}
+	buffer_finish(&shown);
+	buffer_finish(&line);
+	return code;
+}
+
+static int show_rollout(struct context *context, const struct job_ref *job, bool wait)
+{
+	struct buffer row = BUFFER_EMPTY;
+	bool undone = false;
+	int code = need_row(context, "job", "job", job->text);
+	if (code == 0)
+		code = read_rollout(context, job, &row);
+	if (code == 0 && wait)
+		code = follow(context, job, &row, &undone);
+	if (code == 0 && context->form == OUTPUT_TABLE)
+		print_described(&row);
+	else if (code == 0)
+		code = print_record(context, "job", job->text, rollout_sql);
+	if (code == 0 && (undone || row_is(&row, STATE, "failed") || row_is(&row, STATE, "reverting") ||
+	                  row_is(&row, STATE, "reverted")))
+		code = EXIT_FAILED;
+	buffer_finish(&row);
+	return code;
+}
+
+int run_job_rollout(struct context *context, const struct arguments *arguments)
+{
+	struct job_ref job;
+	int code = find_job(context, arguments->values[0], &job);
+	return code != 0 ? code : show_rollout(context, &job, flag_value(arguments, "--wait") != NULL);
+}
+
+static int control(struct context *context, const struct arguments *arguments, enum action action, uint32_t version)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__RolloutJob body = CLUSTERD__WIRE__ROLLOUT_JOB__INIT;
+	struct job_ref job;
+	int code = find_job(context, arguments->values[0], &job);
+	if (code != 0)
+		return code;
+	body.job = job.id;
+	body.action = action;
+	body.version = version;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
+	request.rollout_job = &body;
+	code = ask_simple(context, &request, SLICE(""));
+	return code != 0 || flag_value(arguments, "--wait") == NULL ? code : show_rollout(context, &job, true);
+}
+
+int run_job_promote(struct context *context, const struct arguments *arguments)
+{
+	return control(context, arguments, ACTION_PROMOTE, 0);
+}
+
+int run_job_restart(struct context *context, const struct arguments *arguments)
+{
+	return control(context, arguments, ACTION_RESTART, 0);
+}
+
+int run_job_revert(struct context *context, const struct arguments *arguments)
+{
+	uint64_t version = 0;
+	if (arguments->value_count > 1 && !parse_number(arguments->values[1], "the version", &version))
+		return EXIT_USAGE;
+	if (arguments->value_count > 1 && (version == 0 || version > UINT32_MAX)) {
+		fprintf(stderr, "clusterctl: the version must be between 1 and %" PRIu32 "\n", UINT32_MAX);
+		return EXIT_USAGE;
+	}
+	return control(context, arguments, ACTION_REVERT, (uint32_t)version);
+}
+
+int run_job_endpoints(struct context *context, const struct arguments *arguments)
+{
+	struct job_ref job;
+	const char *parameters[] = {job.text};
+	int code = find_job(context, arguments->values[0], &job);
+	if (code == 0)
+		code = need_row(context, "job", "job", job.text);
+	if (code != 0)
+		return code;
+	return print_query(context,
+	                   "SELECT job, node, address, port_name, port, task, allocation, version FROM endpoint"
+	                   " WHERE job_id IN (SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER))"
+	                   " ORDER BY task, allocation, port_name",
+	                   parameters, 1);
+}
