@@ -23,8 +23,8 @@ static void take_entry(const struct setting_context *context, const struct synta
 			setting_refuse(context, key, value, "true or false");
 	} else {
 		struct diagnostics *diagnostics = context->checker->diagnostics;
-		struct diagnostic *diagnostic =
-			diagnostics_error(diagnostics, key->span, "`update` has no `%.*s`", SLICE_ARGS(key->text));
+		struct diagnostic *diagnostic = diagnostics_error(diagnostics, key->span, "`update` has no `%.*s`",
+		                                                  SLICE_ARGS(key->text));
 		diagnostics_hint(diagnostics, diagnostic,
 		                 "it has max_parallel, min_healthy, deadline, auto_revert and canary");
 	}

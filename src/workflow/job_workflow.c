@@ -103,8 +103,8 @@ static const struct definition *find_workflow(struct checker *checker, struct sl
 {
 	struct declared *declared;
 	HASH_FIND(hh, checker->by_name, name.data, name.size, declared);
-	const struct definition *found =
-		declared != NULL ? declared->definition : registry_find(checker->registry, name, 0);
+	const struct definition *found = declared != NULL ? declared->definition
+	                                                  : registry_find(checker->registry, name, 0);
 	if (found == NULL || found->kind != DEFINITION_WORKFLOW) {
 		diagnostics_error(checker->diagnostics, span, "there is no workflow `%.*s`", SLICE_ARGS(name));
 		return NULL;

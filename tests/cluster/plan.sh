@@ -34,7 +34,7 @@ has "and what is new" "$(cat "$work/plan")" 'env: (default) → {"A": "b"}'
 has "as JSON" "$(of b job plan "$work/web.flow" -o json)" '"change":"updated"'
 job 'job big { type = batch count = 2 memory = "900TiB" exec = ["true"] }'
 plan b 1
-has "what would have no place is told" "$(cat "$work/plan")" "2 would have no place now"
+has "what would have no place is told" "$(cat "$work/plan")" "2 cannot be placed now"
 has "and why" "$(cat "$work/plan")" "3 of 3 nodes"
 job 'job web { type = servce exec = ["true"] }'
 plan b 1
@@ -45,7 +45,7 @@ same "nothing was changed by all that" "$(rows)" "$before"
 
 job 'job big { type = batch count = 2 memory = "900TiB" exec = ["true"] }'
 big=$(of a job run "$work/web.flow" | awk '{ print $1 }')
-waits() { of c job status "$big" | grep -q "2 tasks wait for a place"; }
+waits() { of c job status "$big" | grep -q "2 tasks are waiting for a node"; }
 until_true "tasks that have no place are told" waits
 has "and why" "$(of c job status "$big")" "3 of 3 nodes: memory"
 of a job stop "$big"

@@ -9,7 +9,8 @@
 
 #define DEFAULT_DEADLINE_MS (3600 * 1000)
 #define POLL_MS 200
-#define STILL_DRAINING "clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n"
+#define STILL_DRAINING \
+	"clusterctl: %s is still draining; the drain continues in the background\nSee: clusterctl node status\n"
 
 /* Of several nodes that have had the name, this is the one that is alive, or else the one that was drained last. */
 static const char node_sql[] =
@@ -25,7 +26,8 @@ enum column { DRAIN, NODE, FIRST_ALLOCATION, SERVICES, BATCH, SYSTEM };
 /* Tasks of active services that ran on node ?1 as allocation ?2 or later, and have no healthy allocation now. */
 static const char unhealthy_sql[] =
 	"SELECT count(*) FROM (SELECT DISTINCT a.job, a.task FROM rollout AS r CROSS JOIN job AS j ON j.id = r.job"
-	" CROSS JOIN allocation AS a ON a.job = j.id WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < j.count"
+	" CROSS JOIN allocation AS a ON a.job = j.id WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < "
+        "j.count"
 	" AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER) EXCEPT SELECT job_id, task FROM endpoint)";
 
 struct drain {
@@ -93,11 +95,14 @@ static int await_replacements(struct drain *drain)
 		if (row_number(&row, 0) == 0)
 			break;
 		if (client_clock(drain->context->client) >= drain->deadline_at) {
-			fprintf(stderr, "clusterctl: warning: the deadline has passed; service tasks without a healthy replacement: %lld\n",
+			fprintf(stderr,
+			        "clusterctl: warning: the deadline has passed; service tasks without a healthy "
+			        "replacement: %lld\n",
 			        row_number(&row, 0));
 			break;
 		}
-		snprintf(progress, sizeof progress, "empty; replacements that are not healthy yet: %lld", row_number(&row, 0));
+		snprintf(progress, sizeof progress, "empty; replacements that are not healthy yet: %lld",
+		         row_number(&row, 0));
 		code = show_and_wait(drain, progress);
 	}
 	buffer_finish(&row);

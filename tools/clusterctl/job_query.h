@@ -6,7 +6,7 @@
 
 struct job_ref {
 	uint64_t id;
-	char text[24]; /* the id as a query parameter */
+	char text[24];  /* the id as a query parameter */
 	bool ambiguous; /* several active jobs have the name */
 };
 

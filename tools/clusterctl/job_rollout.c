@@ -23,7 +23,21 @@ static const char rollout_sql[] =
 	" r.started_ms, r.finished_ms, r.reason"
 	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)";
 
-enum column { ID, NAME, KIND, STATE, VERSION, PREVIOUS, DESIRED, UPDATED, HEALTHY, OUTDATED, STARTED, FINISHED, REASON };
+enum column {
+	ID,
+	NAME,
+	KIND,
+	STATE,
+	VERSION,
+	PREVIOUS,
+	DESIRED,
+	UPDATED,
+	HEALTHY,
+	OUTDATED,
+	STARTED,
+	FINISHED,
+	REASON
+};
 
 static bool row_is(const struct buffer *row, enum column column, const char *value)
 {
@@ -36,11 +50,13 @@ static bool row_is(const struct buffer *row, enum column column, const char *val
 static void describe_state(const struct buffer *row, struct buffer *out)
 {
 	struct buffer text = BUFFER_EMPTY;
-	const char *verb = row_is(row, KIND, "restart") ? "restart of" : row_is(row, KIND, "revert") ? "return to" : "rollout of";
+	const char *verb = row_is(row, KIND, "restart")  ? "restart of"
+	                   : row_is(row, KIND, "revert") ? "return to"
+	                                                 : "rollout of";
 	buffer_format(out, "%s: %s version %lld ", row_text(row, NAME, &text), verb, row_number(row, VERSION));
 	if (row_is(row, STATE, "reverting") || row_is(row, STATE, "reverted"))
-		buffer_format(out, "failed and %s reverted to version %lld", row_is(row, STATE, "reverted") ? "was" : "is being",
-		              row_number(row, PREVIOUS));
+		buffer_format(out, "failed and %s reverted to version %lld",
+		              row_is(row, STATE, "reverted") ? "was" : "is being", row_number(row, PREVIOUS));
 	else if (row_is(row, STATE, "running"))
 		buffer_append_string(out, "is in progress");
 	else if (row_is(row, STATE, "paused"))
@@ -63,10 +79,13 @@ static void describe_outcome(const struct buffer *row, struct buffer *out)
 	}
 	const char *name = row_text(row, NAME, &text);
 	if (row_is(row, STATE, "paused"))
-		buffer_format(out, "Continue with `clusterctl job promote %s`, or undo it with `clusterctl job revert %s`.\n",
-		              name, name);
+		buffer_format(
+			out, "Continue with `clusterctl job promote %s`, or undo it with `clusterctl job revert %s`.\n",
+			name, name);
 	else if (row_is(row, STATE, "failed") && row_number(row, PREVIOUS) != 0)
-		buffer_format(out, "Run a corrected version, `clusterctl job revert %s`, or `clusterctl job restart %s` to retry.\n",
+		buffer_format(out,
+		              "Run a corrected version, `clusterctl job revert %s`, or `clusterctl job restart %s` to "
+		              "retry.\n",
 		              name, name);
 	buffer_finish(&text);
 }
@@ -99,7 +118,8 @@ static int read_rollout(struct context *context, const struct job_ref *job, stru
 		return report(context);
 	if (ret_row->size != 0)
 		return 0;
-	fprintf(stderr, "clusterctl: job %s has no rollout; only active services and system jobs have one\n", job->text);
+	fprintf(stderr, "clusterctl: job %s has no rollout; only active services and system jobs have one\n",
+	        job->text);
 	return EXIT_FAILED;
 }
 
@@ -116,7 +136,8 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 	long long started = row_number(row, STARTED);
 	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	int code = 0;
-	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n", job->text);
+	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n",
+	              job->text);
 	while (code == 0 && is_in_progress(row)) {
 		buffer_clear(&line);
 		describe_state(row, &line);
@@ -213,9 +234,10 @@ int run_job_endpoints(struct context *context, const struct arguments *arguments
 		code = need_row(context, "job", "job", job.text);
 	if (code != 0)
 		return code;
-	return print_query(context,
-	                   "SELECT job, node, address, port_name, port, task, allocation, version FROM endpoint"
-	                   " WHERE job_id IN (SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER))"
-	                   " ORDER BY task, allocation, port_name",
-	                   parameters, 1);
+	return print_query(
+		context,
+		"SELECT job, node, address, port_name, port, task, allocation, version FROM endpoint"
+		" WHERE job_id IN (SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER))"
+		" ORDER BY task, allocation, port_name",
+		parameters, 1);
 }

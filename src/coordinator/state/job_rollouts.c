@@ -192,9 +192,10 @@ static int promote(struct machine *machine, struct job *job, struct answer *ret_
 	bool starting = rollout->state == ROLLOUT_RUNNING && is_unfinished_update(rollout) && !rollout->promoted &&
 	                job->definition->job->update.canary > 0;
 	if (rollout->state != ROLLOUT_PAUSED) {
-		*ret_answer = answer_error(ERR_CONFLICT, "cannot promote job %.*s: %s", SLICE_ARGS(job->definition->name),
-		                           starting ? "its canaries are not healthy yet; wait with `clusterctl job rollout --wait`"
-		                                    : "no rollout is waiting for promotion");
+		*ret_answer = answer_error(
+			ERR_CONFLICT, "cannot promote job %.*s: %s", SLICE_ARGS(job->definition->name),
+			starting ? "its canaries are not healthy yet; wait with `clusterctl job rollout --wait`"
+				 : "no rollout is waiting for promotion");
 		return 0;
 	}
 	rollout->promoted = true;
@@ -205,16 +206,17 @@ static int revert(struct machine *machine, struct job *job, uint32_t version, st
 {
 	struct slice name = job->definition->name;
 	const struct definition *previous = last_good_version(job);
-	const struct definition *target =
-		version != 0 ? registry_find(machine->registry, name, version) : job->rollout.previous;
+	const struct definition *target = version != 0 ? registry_find(machine->registry, name, version)
+	                                               : job->rollout.previous;
 	if (target == NULL && version == 0)
-		*ret_answer = answer_error(ERR_CONFLICT, "job %.*s has no previous version to revert to; specify a version",
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "job %.*s has no previous version to revert to; specify a version",
 		                           SLICE_ARGS(name));
 	else if (target == NULL)
 		*ret_answer = answer_error(ERR_NOT_FOUND, "job %.*s has no version %u", SLICE_ARGS(name), version);
 	else if (target->kind != DEFINITION_JOB || target->job->type != job_kind(job))
-		*ret_answer = answer_error(ERR_CONFLICT, "version %u of %.*s is not a %s job", version, SLICE_ARGS(name),
-		                           job_type_name(job_kind(job)));
+		*ret_answer = answer_error(ERR_CONFLICT, "version %u of %.*s is not a %s job", version,
+		                           SLICE_ARGS(name), job_type_name(job_kind(job)));
 	else if (target == job->definition)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %.*s is already at version %u", SLICE_ARGS(name),
 		                           target->version);

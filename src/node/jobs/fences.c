@@ -10,8 +10,8 @@
  * and pauses at any step only shorten the lease. No clock is compared with another; their rates may differ by 10 %. */
 #include "node/jobs/placing_internal.h"
 
-#define KILL_MS 1000          /* for the supervisor to kill the task */
-#define ENTRY_SPACING_MS 100  /* one entry confirms the requests of all nodes */
+#define KILL_MS 1000         /* for the supervisor to kill the task */
+#define ENTRY_SPACING_MS 100 /* one entry confirms the requests of all nodes */
 #define RENEWALS_PER_LEASE 8
 #define IDS_PER_MESSAGE 4000
 
@@ -101,7 +101,8 @@ void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wir
 }
 
 /* Renews the allocations from `allocation` on that fit into one message. Returns the next one. */
-static const struct allocation *renew_some(struct node *node, struct tenant *tenant, const struct allocation *allocation)
+static const struct allocation *renew_some(struct node *node, struct tenant *tenant,
+                                           const struct allocation *allocation)
 {
 	Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
 	fences_attach(node, tenant, &message);

@@ -45,8 +45,9 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 			return;
 		} else {
 			placing_lose(placing, allocation->id,
-			             allocation->definition->job->fence ? SLICE("fenced: its node lost contact with the leader")
-			                                                : SLICE("its node is gone"));
+			             allocation->definition->job->fence
+			                     ? SLICE("fenced: its node lost contact with the leader")
+			                     : SLICE("its node is gone"));
 		}
 	}
 }

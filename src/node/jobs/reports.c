@@ -66,13 +66,15 @@ static void change(struct placing *placing, const struct command_allocation *wha
 
 void placing_lose(struct placing *placing, uint64_t id, struct slice reason)
 {
-	change(placing, &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_LOST, .exit_code = -1, .text = reason});
+	change(placing,
+	       &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_LOST, .exit_code = -1, .text = reason});
 }
 
 void placing_cannot_order(struct placing *placing, uint64_t id)
 {
 	const struct slice text = SLICE("what a node has to be told of it is too much for one message");
-	change(placing, &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1, .text = text});
+	change(placing,
+	       &(struct command_allocation){.id = id, .event = ALLOCATION_EVENT_ENDED, .exit_code = -1, .text = text});
 }
 
 /* What a node has said, as text of a bounded size; in the arena. */
@@ -153,7 +155,9 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 	case TASK_ENDED:
 		what.event = ALLOCATION_EVENT_ENDED;
 		/* What was to run to its end has not done so, however politely it went. */
-		what.exit_code = report->told && report->exit_code == 0 && job_kind(allocation->job) == JOB_BATCH ? -1 : report->exit_code;
+		what.exit_code = report->told && report->exit_code == 0 && job_kind(allocation->job) == JOB_BATCH
+		                         ? -1
+		                         : report->exit_code;
 		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
 		what.text = report_text(placing, report);
 		take_output(node, allocation, report->output, output, &what);

@@ -26,22 +26,23 @@ struct review {
 	bool rolling;      /* outdated tasks may be replaced */
 	bool canary_phase; /* the rollout has to be promoted before it goes beyond its canaries */
 
-	uint32_t outdated;   /* tasks whose allocation is outdated */
-	uint32_t stranded;   /* of those: tasks of a system job on a node that gets no new ones */
-	uint32_t busy;       /* tasks that are being replaced, or are unavailable */
-	uint32_t warming;    /* first attempts that are healthy, but not proven */
-	uint32_t fresh;      /* tasks that have an allocation of the new version */
-	uint32_t leaving;    /* outdated ones that were told to stop, and have no replacement yet */
-	uint32_t proven;     /* of the fresh ones */
-	bool shutting_down;  /* an outdated allocation is within its stop_grace */
-	bool in_flux;        /* a task has two allocations, or one on a draining node */
+	uint32_t outdated;                     /* tasks whose allocation is outdated */
+	uint32_t stranded;                     /* of those: tasks of a system job on a node that gets no new ones */
+	uint32_t busy;                         /* tasks that are being replaced, or are unavailable */
+	uint32_t warming;                      /* first attempts that are healthy, but not proven */
+	uint32_t fresh;                        /* tasks that have an allocation of the new version */
+	uint32_t leaving;                      /* outdated ones that were told to stop, and have no replacement yet */
+	uint32_t proven;                       /* of the fresh ones */
+	bool shutting_down;                    /* an outdated allocation is within its stop_grace */
+	bool in_flux;                          /* a task has two allocations, or one on a draining node */
 	bool any_candidate[2];                 /* to be replaced: unhealthy, healthy */
 	const struct allocation *candidate[2]; /* the first of each after known->passed */
 };
 
 bool updates_is_healthy(struct placing *placing, const struct allocation *allocation)
 {
-	bool passes = allocation->definition->job->check.kind == JOB_CHECK_NONE || (allocation->checked && allocation->healthy);
+	bool passes = allocation->definition->job->check.kind == JOB_CHECK_NONE ||
+	              (allocation->checked && allocation->healthy);
 	return passes && placing_stays(placing, allocation) && allocation->use->alive &&
 	       tenant_of(placing, allocation->node)->up;
 }
@@ -57,7 +58,8 @@ static bool is_proven(const struct review *review, const struct allocation *allo
 static bool is_draining(const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
-	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE && !job->definition->job->group;
+	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE &&
+	       !job->definition->job->group;
 }
 
 static void propose(const struct review *review, struct command *command)
@@ -136,7 +138,8 @@ static void review_single(struct review *review, const struct allocation *alloca
 	review->fresh += !outdated;
 	review->proven += proven;
 	review->leaving += outdated && allocation->stopping;
-	review->stranded += outdated && job_kind(review->job) == JOB_SYSTEM && (!use->eligible || use->drain != DRAIN_NONE);
+	review->stranded += outdated && job_kind(review->job) == JOB_SYSTEM &&
+	                    (!use->eligible || use->drain != DRAIN_NONE);
 	review->in_flux = review->in_flux || is_draining(allocation);
 	if (!placing_stays(review->placing, allocation) || !use->alive)
 		review->busy++;
@@ -254,7 +257,8 @@ static bool judge(const struct review *review)
 		decide(review, ROLLOUT_PAUSE, "");
 	} else if (active && is_late(review)) {
 		snprintf(reason, sizeof reason, "no new task of version %u %s within the deadline of %lld ms",
-		         job->definition->version, review->fresh > review->proven ? "became healthy" : "could be placed",
+		         job->definition->version,
+		         review->fresh > review->proven ? "became healthy" : "could be placed",
 		         (long long)review->policy->deadline);
 		decide(review, ROLLOUT_FAIL, reason);
 	}
@@ -277,7 +281,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		.time = node_time(node),
 		.rolling = rollout->state != ROLLOUT_FAILED && rollout->state != ROLLOUT_PAUSED,
 		.canary_phase = undecided && rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL &&
-		                policy->canary > 0 && !rollout->promoted,
+	                        policy->canary > 0 && !rollout->promoted,
 	};
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
 		bool outdated = allocation_is_outdated(one);

@@ -326,6 +326,8 @@ static void group_that_becomes_a_service_is_replaced_one_by_one(void **state)
 		report(world, task, ALLOCATION_ENDED);
 		assert_int_not_equal(given(world, task)->id, before);
 		report(world, task, ALLOCATION_RUNNING);
+		assert_false(given(world, 1 - task)->stopping);
+		node_fixture_pass(&world->fixture, 10200); /* min_healthy */
 	}
 	assert_false(given(world, 0)->stopping || given(world, 1)->stopping);
 }

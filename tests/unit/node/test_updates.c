@@ -17,12 +17,12 @@ static const struct job *job_of(const struct placing_world *world)
 	return machine_job(world->fixture.node->machine, world->job);
 }
 
-/* Nodes do what they are told until there is nothing more; no two tasks of the job go at once, unless it is a group. */
+/* Nodes do what they are told until nothing has happened for longer than min_healthy; no two tasks of the job go at once, unless it is a group. */
 static void nodes_obey(struct placing_world *world)
 {
-	for (uint32_t idle = 0; idle < 5; idle++) {
+	for (uint32_t idle = 0; idle < 120; idle++) {
 		uint32_t gone = 0, done = 0;
-		for (const struct allocation *one = job_of(world)->allocations; one != NULL; one = one->by_task.next) {
+		for (const struct allocation *one = job_of(world)->allocations; one != NULL; one = allocation_next(one)) {
 			gone += one->stopping;
 			done += one->stopping || one->phase == ALLOCATION_PLACED;
 			report(world, one, one->stopping ? TASK_ENDED : TASK_RUNNING);
@@ -52,27 +52,29 @@ static uint32_t count_of_version(const struct placing_world *world, uint64_t ver
 
 static void checks_say(struct placing_world *world, uint64_t version, bool healthy)
 {
-	for (const struct allocation *one = job_of(world)->allocations; one != NULL; one = one->by_task.next) {
+	for (const struct allocation *one = job_of(world)->allocations; one != NULL; one = allocation_next(one)) {
 		if (one->definition->version == version)
 			report_checked(world, one, TASK_RUNNING, &healthy);
 	}
 	nodes_obey(world);
 }
 
+/* There is no capacity for a replacement next to an old task. */
 static void task_that_is_well_goes_after_those_that_are_not(void **state)
 {
 	struct placing_world *world = *state;
-	three_nodes_run(world, "job s { type = service exec = [\"good\"] count = 2 cpu = 10 ports = {web: 0} health = {tcp: \"web\"} }");
+	three_nodes_run(world, "job s { type = service exec = [\"good\"] count = 3 cpu = 60 ports = {web: 0} health = {tcp: \"web\"} }");
 	checks_say(world, 1, true);
-	run_job(world, "job s { type = service exec = [\"bad\"] count = 2 cpu = 10 ports = {web: 0} health = {tcp: \"web\"} }");
+	run_job(world, "job s { type = service exec = [\"bad\"] count = 3 cpu = 60 ports = {web: 0} health = {tcp: \"web\"} }");
 	nodes_obey(world);
 	checks_say(world, 2, false);
-	assert_int_equal(count_of_version(world, 1), 1);
-	run_job(world, "job s { type = service exec = [\"good\"] count = 2 cpu = 10 ports = {web: 0} health = {tcp: \"web\"} }");
+	assert_int_equal(count_of_version(world, 1), 2);
+	run_job(world, "job s { type = service exec = [\"good\"] count = 3 cpu = 60 ports = {web: 0} health = {tcp: \"web\"} }");
 	nodes_obey(world);
-	assert_int_equal(count_of_version(world, 1), 1);
+	assert_int_equal(count_of_version(world, 1), 2);
 	assert_int_equal(count_of_version(world, 3), 1);
 	checks_say(world, 3, true);
+	assert_int_equal(count_of_version(world, 1), 1);
 	assert_int_equal(count_of_version(world, 3), 2);
 }
 
@@ -96,6 +98,7 @@ static void system_job_is_replaced_while_a_node_that_had_it_is_gone(void **state
 	three_nodes_run(world, "job s { type = system exec = [\"old\"] cpu = 0.001 }");
 	assert_int_equal(count_of_version(world, 1), 3);
 	node_dies(world, BOB, "bob");
+	node_fixture_pass(&world->fixture, 20000); /* lost_after */
 	run_job(world, "job s { type = system exec = [\"new\"] cpu = 0.001 }");
 	nodes_obey(world);
 	assert_int_equal(count_of_version(world, 2), 2);
@@ -137,6 +140,7 @@ static void service_is_replaced_while_a_task_has_no_place(void **state)
 	struct placing_world *world = *state;
 	three_nodes_run(world, "job s { type = service exec = [\"old\"] count = 3 cpu = 10 ports = {http: 80} }");
 	node_dies(world, BOB, "bob");
+	node_fixture_pass(&world->fixture, 20000); /* lost_after */
 	nodes_obey(world);
 	run_job(world, "job s { type = service exec = [\"new\"] count = 3 cpu = 10 ports = {http: 80} }");
 	nodes_obey(world);

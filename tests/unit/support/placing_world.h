@@ -3,6 +3,7 @@
 #define CLUSTERD_UNIT_PLACING_WORLD_H
 
 #include "call_messages.h"
+#include "node/cluster/internal.h"
 #include "node/node_internal.h"
 #include "node/jobs/placing_internal.h"
 #include "node/replication/replication.h"
@@ -21,6 +22,7 @@ static inline int placing_world_setup(void **state)
 {
 	struct placing_world *world = mem_zero(sizeof *world);
 	node_fixture_init_group(&world->fixture);
+	world->fixture.node->cluster->autopilot.judge_at = MSEC_NEVER; /* gossip does not know the nodes that tests add */
 	world->session = node_fixture_open_session(&world->fixture, PLACING_CLIENT);
 	world->sequence = 1;
 	*state = world;
