@@ -24,11 +24,11 @@ static const char node_sql[] =
 enum column { DRAIN, NODE, FIRST_ALLOCATION, SERVICES, BATCH, SYSTEM };
 
 /* Tasks of active services that ran on node ?1 as allocation ?2 or later, and have no healthy allocation now. */
-static const char unhealthy_sql[] =
-	"SELECT count(*) FROM (SELECT DISTINCT a.job, a.task FROM rollout AS r CROSS JOIN job AS j ON j.id = r.job"
-	" CROSS JOIN allocation AS a ON a.job = j.id WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < "
-        "j.count"
-	" AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER) EXCEPT SELECT job_id, task FROM endpoint)";
+static const char unhealthy_sql[] = "SELECT count(*) FROM (SELECT DISTINCT a.job, a.task FROM rollout AS r"
+				    " CROSS JOIN job AS j ON j.id = r.job CROSS JOIN allocation AS a ON a.job = j.id"
+				    " WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < j.count"
+				    " AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER)"
+				    " EXCEPT SELECT job_id, task FROM endpoint)";
 
 struct drain {
 	struct context *context;

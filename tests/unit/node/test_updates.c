@@ -17,7 +17,8 @@ static const struct job *job_of(const struct placing_world *world)
 	return machine_job(world->fixture.node->machine, world->job);
 }
 
-/* Nodes do what they are told until nothing has happened for longer than min_healthy; no two tasks of the job go at once, unless it is a group. */
+/* Nodes do what they are told until nothing has happened for longer than min_healthy. No two tasks of the job stop
+ * concurrently, unless it is a group. */
 static void nodes_obey(struct placing_world *world)
 {
 	for (uint32_t idle = 0; idle < 120; idle++) {
