@@ -27,6 +27,8 @@ static const char *const tables[] = {
 	"SELECT * FROM job ORDER BY id",
 	"SELECT * FROM allocation ORDER BY id",
 	"SELECT * FROM job_task ORDER BY job, task",
+	"SELECT * FROM rollout ORDER BY job",
+	"SELECT * FROM job_port ORDER BY job, version, position",
 	"SELECT * FROM topic ORDER BY id",
 	"SELECT * FROM publication ORDER BY id",
 	"SELECT * FROM subscription ORDER BY id",

@@ -297,8 +297,41 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 4. Servers migrate at different log positions, so a new column keeps its default, and a new table stays empty,
 	 * until the cluster uses state machine version 3. */
-	/* Jobs. */
-	""
+	/* Jobs. Rows of rollout and job_port exist only while their job is active. */
+	"CREATE TABLE rollout ("
+	"  job INTEGER PRIMARY KEY,"
+	"  kind TEXT NOT NULL,"  /* start, update, restart, revert */
+	"  state TEXT NOT NULL," /* running, paused, completed, failed, reverting, reverted */
+	"  version INTEGER NOT NULL,"
+	"  previous_version INTEGER,"
+	"  reason TEXT,"
+	"  started_ms INTEGER NOT NULL,"
+	"  finished_ms INTEGER,"
+	"  promoted INTEGER NOT NULL,"
+	"  restart INTEGER NOT NULL,"          /* allocations before first_allocation are replaced whatever their version */
+	"  first_allocation INTEGER NOT NULL,"
+	"  revision INTEGER NOT NULL"          /* log index of the last change */
+	") STRICT;"
+
+	"CREATE TABLE job_port ("
+	"  job INTEGER NOT NULL,"
+	"  version INTEGER NOT NULL,"
+	"  position INTEGER NOT NULL," /* in allocation.ports */
+	"  name TEXT,"                 /* NULL: this version has no ports */
+	"  checked INTEGER NOT NULL,"  /* this version has a health check */
+	"  PRIMARY KEY (job, version, position)"
+	") STRICT, WITHOUT ROWID;"
+
+	"CREATE VIEW endpoint AS"
+	" SELECT j.name AS job, n.name AS node, trim(rtrim(rtrim(n.address, '0123456789'), ':'), '[]') AS address,"
+	"  p.name AS port_name, json_extract(a.ports, '$[' || p.position || ']') AS port,"
+	"  a.job AS job_id, a.task, a.id AS allocation, a.version"
+	" FROM job_port AS p"
+	" CROSS JOIN job AS j ON j.id = p.job"
+	" CROSS JOIN allocation AS a ON a.job = p.job AND a.finished_ms IS NULL AND a.version = p.version"
+	" CROSS JOIN node AS n ON n.id = a.node"
+	" WHERE a.state = 'running' AND NOT a.stopping AND (a.healthy OR NOT p.checked)"
+	"  AND j.state <> 'stopping' AND n.state = 'alive';"
 
 	/* Workflow instances. */
 	""

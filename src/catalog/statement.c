@@ -139,6 +139,11 @@ static const char *const texts[STATEMENT_COUNT] = {
 			       " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_TASK_DELETE] = "DELETE FROM job_task WHERE job = ?1 AND task = ?2",
 	[STATEMENT_TASKS_DELETE] = "DELETE FROM job_task WHERE job = ?1 AND task >= ?2",
+	[STATEMENT_ROLLOUT_PUT] = "INSERT OR REPLACE INTO rollout VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
+	[STATEMENT_ROLLOUT_DELETE] = "DELETE FROM rollout WHERE job = ?1",
+	[STATEMENT_ROLLOUTS] = "SELECT * FROM rollout ORDER BY job",
+	[STATEMENT_JOB_PORT_PUT] = "INSERT OR REPLACE INTO job_port VALUES (?1, ?2, ?3, ?4, ?5)",
+	[STATEMENT_JOB_PORTS_DELETE] = "DELETE FROM job_port WHERE job = ?1",
 	[STATEMENT_TASKS] = "SELECT job, task, attempts, failures, window_ms, due_ms FROM job_task ORDER BY job, task",
 	[STATEMENT_TOPIC_PUT] = "INSERT INTO topic (id, name, kind, schema, partitions, version, created_ms)"
 				" VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",

@@ -47,6 +47,7 @@ enum command_kind {
 	COMMAND_ELIGIBLE,      /* whether a node gets tasks */
 	COMMAND_DRAIN,         /* a node is to be emptied, is empty, or is used again */
 	COMMAND_JOB_DUE,       /* the time of a periodic job has come, or is known now */
+	COMMAND_ROLLOUT,       /* changes the rollout of a service or system job; since version 3 */
 	COMMAND_PUBLISH,
 	COMMAND_UNPUBLISH,
 	COMMAND_SUBSCRIBE,
@@ -141,6 +142,18 @@ struct command_placement {
 	uint64_t node;
 	const uint32_t *ports; /* one for each that the job declares */
 	size_t port_count;
+	uint64_t replaces; /* the allocation of this task that keeps running until the new one is healthy; 0: none */
+};
+
+/* Clients request the first three. The leader decides the others. */
+enum rollout_action {
+	ROLLOUT_PROMOTE,
+	ROLLOUT_REVERT,
+	ROLLOUT_RESTART,
+	ROLLOUT_PAUSE,
+	ROLLOUT_COMPLETE,
+	ROLLOUT_FAIL,
+	ROLLOUT_ACTION_END,
 };
 
 enum command_allocation_event {
@@ -306,7 +319,15 @@ struct command {
 			uint32_t version; /* of the schedule that was looked at */
 			msec due;         /* 0: only `next` is set */
 			msec next;
+			struct slice problem; /* why `next` could not be computed; may be empty */
 		} job_due;
+		struct {
+			uint64_t job;
+			enum rollout_action action;
+			uint32_t version;    /* REVERT: 0 means the previous one */
+			uint64_t revision;   /* the leader's actions: the revision of the rollout on which it decided */
+			struct slice reason; /* FAIL */
+		} rollout;
 		struct {
 			struct slice topic;
 			enum topic_kind kind;

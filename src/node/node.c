@@ -269,7 +269,7 @@ msec node_deadline(const struct node *node)
 		return now;
 	msec deadline = msec_earlier(raft_deadline(node->raft), reads_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));
-	deadline = msec_earlier(deadline, api_deadline(node));
+	deadline = msec_earlier(deadline, msec_earlier(api_deadline(node), tasks_deadline(node)));
 	if (apply_commit_deadline(node) > now) /* else node_applies */
 		deadline = msec_earlier(deadline, apply_commit_deadline(node));
 	if (!node->installing)

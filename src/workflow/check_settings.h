@@ -119,6 +119,18 @@ void job_workers(struct setting_context *context, const struct syntax_setting *s
 void job_schedule(struct setting_context *context, const struct syntax_setting *setting);
 void job_timezone(struct setting_context *context, const struct syntax_setting *setting);
 void job_overlap(struct setting_context *context, const struct syntax_setting *setting);
+void job_lost_after(struct setting_context *context, const struct syntax_setting *setting);
+void job_on_lost(struct setting_context *context, const struct syntax_setting *setting);
+void job_fence(struct setting_context *context, const struct syntax_setting *setting);
+
+/* job_update.c */
+void job_update_policy(struct setting_context *context, const struct syntax_setting *setting);
+void job_hash_tasks(const struct setting_context *context); /* after all settings */
+
+/* job_workflow.c */
+void job_workflow(struct setting_context *context, const struct syntax_setting *setting);
+void job_args(struct setting_context *context, const struct syntax_setting *setting);
+void job_check_workflow(const struct setting_context *context); /* after all settings */
 
 /* check_program.c */
 void job_program(struct setting_context *context, const struct syntax_setting *setting);

@@ -53,7 +53,7 @@ ok "so do the others"
 
 # --- words that are none
 
-says "a noun needs a verb" 2 "job scale ID COUNT" job
+says "a noun needs a verb" 2 "job scale NAME|ID COUNT" job
 says "a verb that is misspelt is named" 2 'did you mean "job list"?' job lst
 says "and a noun" 2 'did you mean "job"?' jobs
 says "what is like nothing gets no advice that is wrong" 2 "see clusterctl --help" help
@@ -76,7 +76,7 @@ says "more tasks than nodes to pin them to" 2 "--on has 1 node" submit "$work/pr
 # --- things that are not there
 
 start_node
-says "a job by its name" 2 "clusterctl job list" job status web
+says "a job name that is unknown" 1 "clusterctl job list" job status web
 says "a node that is none" 1 "there is no node mars" node status mars
 says "a duration that is none" 1 'milliseconds, or a duration such as 30d, not "xyz"' setting set retention xyz
 echo 'process Nw(x: Text) -> Text { exec = ["./nw.sh"] }' >"$work/nw.flow"

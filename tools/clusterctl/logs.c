@@ -1,4 +1,5 @@
 #include "command.h"
+#include "job_query.h"
 
 #include "base/json.h"
 
@@ -203,10 +204,12 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	uint64_t number;
 	struct source source = {.context = context, .standard_error = arguments->flags[1] != NULL};
 	const char *task = arguments->flags[0];
-	if (!parse_number(arguments->values[0], "the job id", &number) ||
-	    (task != NULL && !parse_number(task, "--task", &number)))
+	struct job_ref job;
+	if (task != NULL && !parse_number(task, "--task", &number))
 		return EXIT_USAGE;
-	int code = find_task(&source, arguments->values[0], task != NULL ? task : "");
+	int code = find_job(context, arguments->values[0], &job);
+	if (code == 0)
+		code = find_task(&source, job.text, task != NULL ? task : "");
 	return code != 0 ? code : print_output(&source, arguments->flags[2], arguments->flags[3]);
 }
 

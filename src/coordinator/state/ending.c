@@ -162,6 +162,8 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->result = take_result;
 	effect->error = take_error;
 	int code = cancel_calls(machine, running, true);
+	if (code == 0)
+		code = job_workflow_finished(machine, running->id, state, take_error);
 	/* One that has failed may be retried, and wait for what was said to it already. What is left goes with the instance. */
 	if (code == 0 && running->workflow->signal_count != 0 && !slice_is(row.state, "failed"))
 		code = catalog_signals_drop(machine->catalog, running->id, SIGNALS_AT_ONCE);

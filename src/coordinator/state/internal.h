@@ -22,6 +22,7 @@
 
 #include "base/buffer.h"
 #include "base/heap.h"
+#include "coordinator/state/job_internal.h"
 #include "coordinator/state/jobs.h"
 #include "coordinator/state/machine.h"
 #include "coordinator/state/topics.h"

@@ -26,6 +26,7 @@ static const struct machine_settings default_settings = {
 	.compare_every = 24 * 3600 * 1000ll,
 	.drift = 500,
 	.retention_count = 1000000,
+	.lost_after = 20000,
 };
 
 struct setting_rule {
@@ -51,6 +52,7 @@ static const struct setting_rule setting_rules[] = {
 	{"compare_every", 1000, 10ll * 365 * 24 * 3600 * 1000, true},
 	{"drift", 10, 24 * 3600 * 1000, true},
 	{"retention_count", 1, 1000000000, false},
+	{"lost_after", 0, 24 * 3600 * 1000, true},
 };
 
 static void setting_put(struct machine_settings *settings, size_t which, long long value)
@@ -95,8 +97,11 @@ static void setting_put(struct machine_settings *settings, size_t which, long lo
 	case 12:
 		settings->drift = value;
 		break;
-	default:
+	case 13:
 		settings->retention_count = (uint64_t)value;
+		break;
+	default:
+		settings->lost_after = value;
 		break;
 	}
 }
@@ -133,7 +138,7 @@ static int setting_apply(struct machine *machine, struct slice name, struct slic
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
 		const struct setting_rule *rule = &setting_rules[i];
 		long long number = 0;
-		if (!slice_is(name, rule->name))
+		if (!slice_is(name, rule->name) || (machine->version < 3 && slice_is(name, "lost_after")))
 			continue;
 		if (setting_number(value, &number) != 0 || number < rule->low || number > rule->high)
 			return error_set(error, ERR_INVALID, "setting %s must be between %lld and %lld%s, not \"%.*s\"", rule->name,
@@ -525,6 +530,8 @@ static int execute_job(struct machine *machine, const struct command *command, s
 		return apply_drain(machine, command, ret_answer);
 	case COMMAND_JOB_DUE:
 		return apply_job_due(machine, command);
+	case COMMAND_ROLLOUT:
+		return apply_rollout(machine, command, ret_answer);
 	default:
 		assert(false);
 		return ERR_INVALID;
@@ -593,6 +600,7 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_ELIGIBLE:
 	case COMMAND_DRAIN:
 	case COMMAND_JOB_DUE:
+	case COMMAND_ROLLOUT:
 		code = execute_job(machine, command, ret_answer);
 		break;
 	case COMMAND_PUBLISH:
@@ -635,10 +643,13 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->last_stamp = command->stamp;
 	machine->now = stamp_ms(command->stamp);
 	machine->signals_taken = 0;
+	bool reaches_3 = machine->version < 3 && command->machine_version >= 3;
 	if (command->machine_version > machine->version)
 		machine->version = command->machine_version;
 	catalog_recent_at(machine->catalog, index);
 	int noted = group_note_term(machine, index, term);
+	if (noted == 0 && reaches_3)
+		noted = job_ports_record_all(machine);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (command->kind == COMMAND_OPEN_SESSION) {

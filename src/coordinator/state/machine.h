@@ -36,6 +36,7 @@ struct machine_settings {
 	msec compare_every;      /* compare_every: servers compare their tables; default 1 d */
 	msec drift;              /* drift: a server's clock may be so far ahead of most others'; default 500 ms */
 	uint64_t retention_count; /* retention_count: finished instances that are kept; default 1,000,000 */
+	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
 };
 
 enum call_state { CALL_READY, CALL_RUNNING, CALL_BACKOFF, CALL_DONE, CALL_FAILED, CALL_CANCELLED };

@@ -55,6 +55,7 @@ static const struct request_handler handlers[] = {
 	[BODY(DISPATCH_JOB)] = {.handle = request_dispatch_job},
 	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true},
 	[BODY(SCALE_JOB)] = {.handle = request_scale_job},
+	[BODY(ROLLOUT_JOB)] = {.handle = request_rollout_job},
 	[BODY(AWAIT_JOB)] = {.handle = request_await_job},
 	[BODY(EXPLAIN_JOB)] = {.handle = request_explain_job},
 	[BODY(TASK_READY)] = {.handle = request_task_ready},

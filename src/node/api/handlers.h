@@ -53,6 +53,7 @@ void request_dispatch_job(const struct request *request);
 void request_set_eligible(const struct request *request);
 void request_drain_node(const struct request *request);
 void request_scale_job(const struct request *request);
+void request_rollout_job(const struct request *request);
 void request_task_ready(const struct request *request);
 void request_stop_job(const struct request *request);
 void request_explain_job(const struct request *request);

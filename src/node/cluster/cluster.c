@@ -507,11 +507,9 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_EXPECT), .value = slice_of(expect)};
 	if (config->identity.pledged_id[0] != '\0')
 		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_PLEDGE), .value = slice_of(config->identity.pledged_id)};
-	if (!config->agent) {
-		node->cluster->machine_known = config->machine_version != 0 ? config->machine_version : MACHINE_VERSION;
-		snprintf(machine, sizeof machine, "%u", node->cluster->machine_known);
-		pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
-	}
+	node->cluster->machine_known = config->machine_version != 0 ? config->machine_version : MACHINE_VERSION;
+	snprintf(machine, sizeof machine, "%u", node->cluster->machine_known);
+	pairs[count++] = (struct gossip_pair){.key = SLICE(KEY_MACHINE), .value = slice_of(machine)};
 	count += capacity_pairs(config, pairs + count, &arena);
 	size_t tags_max = GOSSIP_PAIRS_MAX - count;
 	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);

@@ -10,7 +10,7 @@
 #define KEY_FULL "full"       /* gossip: "1": it begins nothing new, for want of room */
 #define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
 #define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
-#define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this server knows */
+#define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this node knows */
 #define KEY_TABLES "tables"   /* gossip: what its tables were when they were compared last */
 
 /* Who has a vote in the group, and how many of them live. */
@@ -80,5 +80,9 @@ void roster_displace(struct node *node, uint64_t voter);
 /* tags.c */
 /* "gpu" and "gpu=a100" for each member of the object, and how many they are; both are to be freed. */
 size_t tags_of(struct slice object, char **ret_words, struct slice **ret_tags);
+
+/* versions.c */
+/* The highest state machine version that a member supports. Agents report it since version 3; 0: not reported. */
+uint32_t versions_of_member(const struct gossip_member *member);
 
 #endif

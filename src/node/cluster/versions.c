@@ -10,6 +10,11 @@ static uint32_t version_of(const struct gossip_member *member)
 	return (uint32_t)cluster_number(member, KEY_MACHINE, UINT32_MAX);
 }
 
+uint32_t versions_of_member(const struct gossip_member *member)
+{
+	return version_of(member);
+}
+
 /* Who is not heard of may be an old one, and comes back. */
 static uint32_t known_by_all(const struct node *node)
 {
