@@ -1,7 +1,12 @@
 #include "cron/timetable.h"
 
+#include "base/duration.h"
+
 #include <stdarg.h>
 #include <stdio.h>
+
+#define INTERVAL_MIN_MS 1000
+#define INTERVAL_MAX_MS (366 * INT64_C(86400000))
 
 struct field {
 	const char *name;
@@ -10,9 +15,9 @@ struct field {
 	const char *const *names; /* of low, low + 1, …; NULL at their end; NULL: has none */
 };
 
-static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun", "jul",
-                                          "aug", "sep", "oct", "nov", "dec", NULL};
-static const char *const weekday_names[] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat", NULL};
+static const char *const month_names[] = {"january", "february",  "march",   "april",    "may",      "june", "july",
+                                          "august",  "september", "october", "november", "december", NULL};
+static const char *const weekday_names[] = {"sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", NULL};
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELD_COUNT };
 
@@ -29,6 +34,7 @@ struct reading {
 	size_t at;
 	const struct field *field;
 	struct timetable_fault *fault;
+	bool extended;
 };
 
 static bool fault(const struct reading *reading, size_t from, size_t to, const char *format, ...)
@@ -87,12 +93,16 @@ static size_t field_end(const struct reading *reading)
 	return end;
 }
 
-static bool find_name(const struct reading *reading, struct slice word, uint32_t *ret_value)
+/* A name may be shortened to three letters. */
+static bool find_name(struct reading *reading, struct slice word, uint32_t *ret_value)
 {
 	const char *const *names = reading->field->names;
-	for (uint32_t i = 0; names != NULL && names[i] != NULL; i++) {
-		if (word.size == 3 && small(word.data[0]) == names[i][0] && small(word.data[1]) == names[i][1] &&
-		    small(word.data[2]) == names[i][2]) {
+	for (uint32_t i = 0; names != NULL && names[i] != NULL && word.size >= 3; i++) {
+		size_t same = 0;
+		while (same < word.size && small(word.data[same]) == names[i][same])
+			same++;
+		if (same == word.size) {
+			reading->extended = reading->extended || word.size > 3;
 			*ret_value = reading->field->low + i;
 			return true;
 		}
@@ -109,67 +119,80 @@ static bool read_value(struct reading *reading, uint32_t *ret_value)
 	uint32_t value = 0;
 	if (word.size == 0)
 		return fault(reading, reading->at, reading->at + (reading->at < reading->text.size),
-		             "the %s is expected here: a number%s or *", field->name,
+		             "expected the %s: a number%s or *", field->name,
 		             field->names != NULL ? ", a name" : "");
 	if (!find_name(reading, word, &value)) {
 		for (size_t i = 0; i < word.size; i++) {
 			if (!is_digit(word.data[i]))
-				return fault(reading, reading->at, end, "`%.*s` is not a %s",
+				return fault(reading, reading->at, end, "`%.*s` is not a valid %s",
 				             word.size < 40 ? (int)word.size : 40, word.data, field->name);
 			value = value > 1000 ? value : value * 10 + (uint32_t)(word.data[i] - '0');
 		}
 	}
 	if (value < field->low || value > field->high)
-		return fault(reading, reading->at, end, "the %s is from %u to %u", field->name, field->low,
+		return fault(reading, reading->at, end, "the %s must be from %u to %u", field->name, field->low,
 		             field->high);
 	reading->at = end;
 	*ret_value = value;
 	return true;
 }
 
+/* The number of different values of a field. Sunday is both 0 and 7. */
+static uint32_t cycle(const struct field *field)
+{
+	return field == &fields[WEEKDAY] ? 7 : field->high - field->low + 1;
+}
+
 static bool read_step(struct reading *reading, uint32_t *ret_step)
 {
 	size_t begin = reading->at + 1;
+	uint32_t most = cycle(reading->field);
 	uint32_t step = 0;
 	for (reading->at++; is_digit(peek(reading)); reading->at++)
 		step = step > 1000 ? step : step * 10 + (uint32_t)(peek(reading) - '0');
-	if (reading->at == begin || step == 0 || step > reading->field->high)
+	if (reading->at == begin || step == 0 || step > most)
 		return fault(reading, begin, reading->at > begin ? reading->at : begin + (begin < reading->text.size),
-		             "a step of the %s is from 1 to %u", reading->field->name, reading->field->high);
+		             "the step of the %s must be from 1 to %u%s", reading->field->name, most,
+		             step > most ? "; for a longer interval, write a schedule such as \"@every 90m\"" : "");
+	reading->extended = reading->extended || step > reading->field->high;
 	*ret_step = step;
 	return true;
 }
 
-/* `*`, a value or a range, with a step. */
+static bool is_star(const struct reading *reading)
+{
+	return peek(reading) == '*' || (peek(reading) == '?' && (reading->field == &fields[DAY] || reading->field == &fields[WEEKDAY]));
+}
+
+/* `*`, a value or a range, with a step. A range may wrap around, and a value with a step is a range up to the field's end. */
 static bool read_range(struct reading *reading, uint64_t *set)
 {
 	const struct field *field = reading->field;
-	size_t begin = reading->at;
+	uint32_t last = field->low + cycle(field) - 1;
 	uint32_t low = field->low;
-	uint32_t high = field == &fields[WEEKDAY] ? 6 : field->high;
+	uint32_t high = last;
 	uint32_t step = 1;
-	bool range = true;
-	if (peek(reading) == '*') {
+	if (is_star(reading)) {
+		reading->extended = reading->extended || peek(reading) == '?';
 		reading->at++;
 	} else {
 		if (!read_value(reading, &low))
 			return false;
-		high = low;
-		range = peek(reading) == '-';
+		bool range = peek(reading) == '-';
+		bool open = peek(reading) == '/';
+		high = open ? last : low;
 		reading->at += range;
 		if (range && !read_value(reading, &high))
 			return false;
 		if (field == &fields[WEEKDAY] && range && high == 0 && low > 0)
 			high = 7;
+		reading->extended = reading->extended || open || high < low;
+		high += high < low ? cycle(field) : 0;
 	}
-	if (high < low)
-		return fault(reading, begin, reading->at, "a range goes from the lower to the higher");
-	if (peek(reading) == '/' && !range)
-		return fault(reading, begin, field_end(reading), "a step needs a range: %u-%u/…", low, field->high);
 	if (peek(reading) == '/' && !read_step(reading, &step))
 		return false;
 	for (uint32_t value = low; value <= high; value += step)
-		*set |= UINT64_C(1) << (field == &fields[WEEKDAY] ? value % 7 : value);
+		*set |= UINT64_C(1) << (field->low + (value - field->low) % cycle(field));
 	return true;
 }
 
@@ -185,8 +208,7 @@ static bool read_field(struct reading *reading, uint64_t *ret_set)
 	}
 	if (reading->at < reading->text.size && !is_space(peek(reading)))
 		return fault(reading, reading->at, field_end(reading),
-		             "this is not expected in the %s: it is *, numbers, "
-		             "ranges and lists of them, with steps",
+		             "unexpected text in the %s: expected *, a number, a range or a list, with an optional step",
 		             reading->field->name);
 	return true;
 }
@@ -217,10 +239,10 @@ static bool read_fields(struct reading *reading, struct timetable *ret_timetable
 			return fault(
 				reading, 0, reading->text.size,
 				"a schedule has five fields: minute, hour, day of the month, month, day of the week; "
-				"here are %zu",
+				"found %zu",
 				i);
 		reading->field = &fields[i];
-		star[i] = peek(reading) == '*';
+		star[i] = is_star(reading);
 		if (!read_field(reading, &sets[i]))
 			return false;
 	}
@@ -228,11 +250,11 @@ static bool read_fields(struct reading *reading, struct timetable *ret_timetable
 	if (reading->at < reading->text.size)
 		return fault(
 			reading, reading->at, reading->text.size,
-			"a schedule has five fields, from the minute to the day of the week; there is none for seconds "
-			"or years");
+			"a schedule has five fields, from the minute to the day of the week; seconds and years "
+			"are not supported");
 	bool either = !star[DAY] && !star[WEEKDAY];
 	if (!either && !has_day(sets[DAY], sets[MONTH]))
-		return fault(reading, 0, reading->text.size, "this day never comes: no such month is so long");
+		return fault(reading, 0, reading->text.size, "this schedule never runs: none of its months has that day");
 	*ret_timetable = (struct timetable){
 		.minutes = sets[MINUTE],
 		.hours = (uint32_t)sets[HOUR],
@@ -240,6 +262,7 @@ static bool read_fields(struct reading *reading, struct timetable *ret_timetable
 		.months = (uint32_t)sets[MONTH],
 		.weekdays = (uint32_t)sets[WEEKDAY],
 		.either_day = either,
+		.extended = reading->extended,
 	};
 	return true;
 }
@@ -252,16 +275,31 @@ static const struct {
 	{"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"},
 };
 
+static bool read_interval(const struct reading *reading, struct timetable *ret_timetable)
+{
+	struct slice text = {reading->text.data + reading->at, reading->text.size - reading->at};
+	int64_t interval;
+	if (duration_parse(text, &interval) != 0 || interval < INTERVAL_MIN_MS || interval > INTERVAL_MAX_MS)
+		return fault(reading, 0, reading->text.size, "@every takes a duration from 1s to 366d, as in \"@every 5m\"");
+	*ret_timetable = (struct timetable){.interval = interval, .extended = true};
+	return true;
+}
+
 bool timetable_parse(struct slice text, struct timetable *ret_timetable, struct timetable_fault *ret_fault)
 {
 	struct reading reading = {.text = text, .fault = ret_fault};
 	if (text.size == 0 || text.data[0] != '@')
 		return read_fields(&reading, ret_timetable);
+	reading.at = field_end(&reading);
+	if (slice_is((struct slice){text.data, reading.at}, "@every")) {
+		skip_space(&reading);
+		return read_interval(&reading, ret_timetable);
+	}
 	for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
 		if (slice_is(text, words[i].name)) {
-			reading.text = slice_of(words[i].text);
+			reading = (struct reading){.text = slice_of(words[i].text), .fault = ret_fault};
 			return read_fields(&reading, ret_timetable);
 		}
 	}
-	return fault(&reading, 0, text.size, "there are @hourly, @daily, @weekly, @monthly and @yearly");
+	return fault(&reading, 0, text.size, "expected @hourly, @daily, @weekly, @monthly, @yearly or @every DURATION");
 }

@@ -1,7 +1,9 @@
 /* When a periodic job begins: the five fields of cron(5), and when they come next.
  *
  * Minute, hour, day of the month, month, day of the week: each is all (a star), a number, a range, or a list of those, with a
- * step behind a slash; months and days of the week also by the first three letters of their English names; Sunday is 0 and 7.
+ * step behind a slash; months and days of the week also by their English names, or at least three letters of them; Sunday is 0 and 7.
+ * A range may wrap around (22-2), a number with a step runs to the end (0/15), and ? is a star in the fields of days.
+ * "@every 5m" means the multiples of that duration since 1970 in UTC, whatever the zone.
  * @hourly, @daily (@midnight), @weekly, @monthly, @yearly (@annually) stand for all five. As with cron, a time comes on days
  * that fit either field of days when neither begins with a star, else on those that fit both.
  *
@@ -22,6 +24,8 @@ struct timetable {
 	uint32_t months;   /* bits 1 to 12 */
 	uint32_t weekdays; /* bits 0 (Sunday) to 6 */
 	bool either_day;   /* one of days and weekdays is enough */
+	msec interval;     /* of @every, which uses none of the fields above; else 0 */
+	bool extended;     /* state machine version 2 does not accept its text */
 };
 
 /* What is wrong with a text, and which of its bytes. */
@@ -45,7 +49,7 @@ extern const struct timetable_zone timetable_utc;
 
 /* The first time after `after` (both ms since 1970, UTC). MSEC_NEVER: none within a century. */
 msec timetable_next(const struct timetable *timetable, const struct timetable_zone *zone, msec after);
-/* Whether the minute that begins at `wall` is one of them. */
+/* Whether the minute that begins at `wall` is one of them. Not for @every. */
 bool timetable_fits(const struct timetable *timetable, int64_t wall);
 
 #endif

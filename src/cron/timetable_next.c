@@ -128,6 +128,8 @@ static int64_t next_reached(const struct timetable *timetable, const struct time
 
 msec timetable_next(const struct timetable *timetable, const struct timetable_zone *zone, msec after)
 {
+	if (timetable->interval != 0)
+		return (calendar_floor(after, timetable->interval) + 1) * timetable->interval;
 	int64_t second = calendar_floor(after, 1000);
 	int64_t found = timetable->hours == 0xffffff ? next_shown(timetable, zone, second + 1)
 	                                             : next_reached(timetable, zone, second);

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "daemon/config_quotes.h"
 #include "executor/calls/executor.h"
 #include "executor/tasks/allocations.h"
 #include "lang/parser.h"
@@ -19,7 +20,9 @@
 #include <string.h>
 #include <unistd.h>
 
-enum option_kind { OPTION_TEXT, OPTION_NUMBER, OPTION_DURATION, OPTION_LEVEL, OPTION_TAG, OPTION_ROLE, OPTION_JOIN, OPTION_PORTS };
+enum option_kind {
+	OPTION_TEXT, OPTION_NUMBER, OPTION_SIZE, OPTION_DURATION, OPTION_LEVEL, OPTION_TAG, OPTION_ROLE, OPTION_JOIN, OPTION_PORTS
+};
 
 struct option {
 	const char *name; /* "data-dir"; in the file data_dir, in the environment CLUSTERD_DATA_DIR */
@@ -67,13 +70,13 @@ static const struct option options[] = {
          "how long to wait for running calls at shutdown (default 10s)"},
 	{"kill-grace", OPTION_DURATION, offsetof(struct config, kill_grace), 0, 3600000, "DURATION",
          "time between SIGTERM and SIGKILL when stopping a child process (default 5s)"},
-	{"program-max", OPTION_NUMBER, offsetof(struct config, program_max), 1, 4294967295, "BYTES",
-         "maximum size of a submitted program (default 1073741824)"},
+	{"program-max", OPTION_SIZE, offsetof(struct config, program_max), 1, 4294967295, "SIZE",
+         "maximum size of a submitted program (default 1GiB)"},
 	{"program-kept", OPTION_DURATION, offsetof(struct config, program_kept), 100, 31536000000, "DURATION",
          "how long to keep a submitted program after its last use, once no job needs it (default 10m)"},
 	{"task-processes", OPTION_NUMBER, offsetof(struct config, task_processes), 0, 1000000, "N",
          "default limit on a task's processes and threads; 0 means unlimited (default 4096)"},
-	{"task-disk", OPTION_NUMBER, offsetof(struct config, task_disk), 0, 1LL << 50, "BYTES",
+	{"task-disk", OPTION_SIZE, offsetof(struct config, task_disk), 0, 1LL << 50, "SIZE",
          "default disk limit for a task's working directory; 0 means unlimited (default 0)"},
 	{"log-tail", OPTION_NUMBER, offsetof(struct config, log_tail), 0, 1000000000, "N",
          "number of Raft log entries to keep before the catalog's checkpoint (default 100000)"},
@@ -84,7 +87,7 @@ static const struct option options[] = {
 
 #define OPTION_COUNT (sizeof options / sizeof options[0])
 
-#define CONFIG_HELP "read options from FILE: one `name = value` per line, with _ instead of - in names"
+#define CONFIG_HELP "read options from FILE: one `name = value` per line, with _ instead of - in names; quotes are optional"
 #define ENVIRONMENT_HELP                                                                                      \
 	"Every option can also be set in the environment: --data-dir is CLUSTERD_DATA_DIR, and so on.\n"      \
 	"Separate multiple tags or addresses with commas.\n"                                                  \
@@ -170,6 +173,16 @@ static int put_number(const struct option *option, struct slice text, long long 
 	return 0;
 }
 
+static int put_size(const struct option *option, struct slice text, long long *ret, struct error *error)
+{
+	uint64_t bytes;
+	if (!quantity_bytes(text, (uint64_t)option->high, &bytes) || bytes < (uint64_t)option->low)
+		return error_set(error, ERR_INVALID, "%s must be a size such as 512M or 2GiB, from %lld to %lld bytes, not \"%.*s\"",
+		                 option->name, option->low, option->high, SLICE_ARGS(text));
+	*ret = (long long)bytes;
+	return 0;
+}
+
 static int put_duration(const struct option *option, struct slice text, msec *ret, struct error *error)
 {
 	int64_t duration;
@@ -224,7 +237,7 @@ static int put_join(struct config *config, struct slice text, struct error *erro
 			return error_set(error, ERR_LIMIT, "too many join addresses (the limit is %d)", CONFIG_JOIN_MAX);
 		if (size > CONFIG_JOIN_SIZE_MAX)
 			return error_set(error, ERR_LIMIT, "a join address is longer than %d bytes", CONFIG_JOIN_SIZE_MAX);
-		char *address = mem_format("%.*s", (int)size, at);
+		char *address = mem_format("%.*s", SLICE_ARGS(json_trim((struct slice){at, size})));
 		int code = discovery_check(address, error);
 		if (code != 0) {
 			mem_free(address);
@@ -262,6 +275,9 @@ static int option_put(struct config *config, const struct option *option, struct
 		break;
 	case OPTION_NUMBER:
 		code = put_number(option, text, (long long *)place, error);
+		break;
+	case OPTION_SIZE:
+		code = put_size(option, text, (long long *)place, error);
 		break;
 	case OPTION_DURATION:
 		code = put_duration(option, text, (msec *)place, error);
@@ -330,8 +346,7 @@ static void put_value(struct config *config, const struct option *option, const 
 	int code;
 	if (value->kind == SYNTAX_VALUE_STRING)
 		code = option_put(config, option, parser_unquote(value->text, &arena), &error);
-	else if (value->kind == SYNTAX_VALUE_NUMBER || value->kind == SYNTAX_VALUE_DURATION || value->kind == SYNTAX_VALUE_LOWER ||
-	         value->kind == SYNTAX_VALUE_UPPER)
+	else if (value->kind != SYNTAX_VALUE_LIST && value->kind != SYNTAX_VALUE_OBJECT && value->kind != SYNTAX_VALUE_NULL)
 		code = option_put(config, option, value->text, &error);
 	else
 		code = error_set(&error, ERR_INVALID, "%s takes a string, a number or a duration", option->name);
@@ -370,6 +385,23 @@ static void put_setting(struct config *config, const struct syntax_setting *sett
 	}
 }
 
+/* A file that is valid as it stands is not rewritten, so it cannot change its meaning. */
+static void add_missing_quotes(struct buffer *text)
+{
+	struct arena arena = {0};
+	struct diagnostics diagnostics = {0};
+	struct syntax_settings settings;
+	struct source source = {SLICE(""), buffer_slice(text), 0};
+	if (parser_parse_settings(&source, &arena, &settings, &diagnostics, NULL) == ERR_INVALID) {
+		struct buffer quoted = BUFFER_EMPTY;
+		config_add_quotes(source.text, &quoted);
+		buffer_finish(text);
+		*text = quoted;
+	}
+	diagnostics_finish(&diagnostics);
+	arena_finish(&arena);
+}
+
 static int config_file(struct config *config, struct error *error)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -378,6 +410,7 @@ static int config_file(struct config *config, struct error *error)
 	struct syntax_settings settings;
 	int code = read_file(config->config_file, &text, error);
 	if (code == 0) {
+		add_missing_quotes(&text);
 		struct source source = {slice_of(config->config_file), buffer_slice(&text), 0};
 		code = parser_parse_settings(&source, &arena, &settings, &diagnostics, error);
 		for (uint32_t i = 0; code == 0 && i < settings.count; i++)

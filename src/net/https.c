@@ -76,6 +76,8 @@ static int open_tls(struct https *https, const struct https_request *request, st
 	if (https->tls == NULL || SSL_CTX_set_min_proto_version(https->tls, TLS1_2_VERSION) != 1)
 		return error_set(error, ERR_IO, "cannot initialize TLS: %s", ERR_reason_error_string(ERR_get_error()));
 	SSL_CTX_set_verify(https->tls, SSL_VERIFY_PEER, NULL);
+	/* A trusted CA may be an intermediate. By default, OpenSSL also demands its root. */
+	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(https->tls), X509_V_FLAG_PARTIAL_CHAIN);
 	int code = trust(https->tls, request->authorities, error);
 	if (code != 0)
 		return code;

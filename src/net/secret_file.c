@@ -4,11 +4,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define RANDOM_SIZE 32
@@ -85,12 +88,19 @@ int secret_file_make(const char *path, struct error *error)
 
 /* --- reading it ---------------------------------------------------------------------------------------------------- */
 
+/* Kubernetes and Docker mount secrets into a container like this. Their mode is 0644 or 0444 by default, and chmod cannot change it. */
+static bool is_mounted_secret(int descriptor)
+{
+	struct statfs system;
+	return fstatfs(descriptor, &system) == 0 && system.f_type == TMPFS_MAGIC && (system.f_flags & ST_RDONLY) != 0;
+}
+
 static int read_descriptor(int descriptor, const char *path, struct buffer *out, struct error *error)
 {
 	struct stat status;
 	if (fstat(descriptor, &status) != 0)
 		return error_set(error, ERR_IO, "secret file %s: %s", path, strerror(errno));
-	if ((status.st_mode & (S_IROTH | S_IWOTH)) != 0)
+	if ((status.st_mode & S_IWOTH) != 0 || ((status.st_mode & S_IROTH) != 0 && !is_mounted_secret(descriptor)))
 		return error_set(error, ERR_DENIED,
 		                 "secret file %s is readable or writable by all users; run chmod o-rwx %s", path, path);
 	ssize_t size = read(descriptor, buffer_reserve(out, READ_SIZE), READ_SIZE);

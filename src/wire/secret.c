@@ -10,9 +10,13 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define MARK "\xEF\xBB\xBF"
+#define MARK_SIZE 3
+
 /* The key is given to OpenSSL once: HMAC() would look the algorithms up, and take the key in, for each datagram. */
 struct secret {
 	EVP_MAC_CTX *hmac;
+	EVP_MAC_CTX *other; /* with the byte order mark added or removed; NULL: that would be too short */
 };
 
 /* Else there is no memory, or no SHA-256 in this libcrypto: nothing can be trusted then. */
@@ -38,7 +42,7 @@ static bool is_blank(char character)
 	return character == ' ' || character == '\t' || character == '\r' || character == '\n';
 }
 
-int secret_create(struct slice text, struct secret **ret_secret, struct error *error)
+static struct slice trim(struct slice text)
 {
 	while (text.size > 0 && is_blank(text.data[0])) {
 		text.data++;
@@ -46,11 +50,36 @@ int secret_create(struct slice text, struct secret **ret_secret, struct error *e
 	}
 	while (text.size > 0 && is_blank(text.data[text.size - 1]))
 		text.size--;
+	return text;
+}
+
+bool secret_has_byte_order_mark(struct slice text)
+{
+	return text.size >= MARK_SIZE && memcmp(text.data, MARK, MARK_SIZE) == 0;
+}
+
+static EVP_MAC_CTX *other_hmac_create(struct slice text)
+{
+	char marked[MARK_SIZE + SECRET_SIZE_MAX] = MARK;
+	if (secret_has_byte_order_mark(text)) {
+		text = trim((struct slice){text.data + MARK_SIZE, text.size - MARK_SIZE});
+		return text.size >= SECRET_SIZE_MIN ? hmac_create(text) : NULL;
+	}
+	memcpy(marked + MARK_SIZE, text.data, text.size);
+	EVP_MAC_CTX *hmac = hmac_create((struct slice){marked, MARK_SIZE + text.size});
+	OPENSSL_cleanse(marked, sizeof marked);
+	return hmac;
+}
+
+int secret_create(struct slice text, struct secret **ret_secret, struct error *error)
+{
+	text = trim(text);
 	if (text.size < SECRET_SIZE_MIN || text.size > SECRET_SIZE_MAX)
 		return error_set(error, ERR_LIMIT, "the cluster secret is %zu bytes long; it must be %d to %d bytes",
 		                 text.size, SECRET_SIZE_MIN, SECRET_SIZE_MAX);
 	struct secret *secret = mem_alloc(sizeof *secret);
 	secret->hmac = hmac_create(text);
+	secret->other = other_hmac_create(text);
 	*ret_secret = secret;
 	return 0;
 }
@@ -60,23 +89,24 @@ void secret_destroy(struct secret *secret)
 	if (secret == NULL)
 		return;
 	EVP_MAC_CTX_free(secret->hmac); /* which wipes the key */
+	EVP_MAC_CTX_free(secret->other);
 	mem_free(secret);
 }
 
-static void digest(const struct secret *secret, struct slice first, struct slice second, unsigned char ret_digest[SECRET_PROOF_SIZE])
+static void digest(EVP_MAC_CTX *hmac, struct slice first, struct slice second, unsigned char ret_digest[SECRET_PROOF_SIZE])
 {
 	size_t size = 0;
-	must(EVP_MAC_init(secret->hmac, NULL, 0, NULL) == 1); /* anew, with the key that it has */
-	must(EVP_MAC_update(secret->hmac, (const unsigned char *)first.data, first.size) == 1);
-	must(EVP_MAC_update(secret->hmac, (const unsigned char *)second.data, second.size) == 1);
-	must(EVP_MAC_final(secret->hmac, ret_digest, &size, SECRET_PROOF_SIZE) == 1);
+	must(EVP_MAC_init(hmac, NULL, 0, NULL) == 1); /* anew, with the key that it has */
+	must(EVP_MAC_update(hmac, (const unsigned char *)first.data, first.size) == 1);
+	must(EVP_MAC_update(hmac, (const unsigned char *)second.data, second.size) == 1);
+	must(EVP_MAC_final(hmac, ret_digest, &size, SECRET_PROOF_SIZE) == 1);
 	assert(size == SECRET_PROOF_SIZE);
 }
 
 void secret_prove(const struct secret *secret, const char *label, struct slice bytes,
                   unsigned char ret_proof[SECRET_PROOF_SIZE])
 {
-	digest(secret, (struct slice){label, strlen(label) + 1}, bytes, ret_proof);
+	digest(secret->hmac, (struct slice){label, strlen(label) + 1}, bytes, ret_proof);
 }
 
 bool secret_is_proof(const struct secret *secret, const char *label, struct slice bytes, const void *proof, size_t size)
@@ -84,6 +114,11 @@ bool secret_is_proof(const struct secret *secret, const char *label, struct slic
 	unsigned char expected[SECRET_PROOF_SIZE];
 	assert(size > 0 && size <= SECRET_PROOF_SIZE);
 	secret_prove(secret, label, bytes, expected);
+	if (secret_equal(expected, proof, size))
+		return true;
+	if (secret->other == NULL)
+		return false;
+	digest(secret->other, (struct slice){label, strlen(label) + 1}, bytes, expected);
 	return secret_equal(expected, proof, size);
 }
 
@@ -100,8 +135,13 @@ static void print_hex(const unsigned char bytes[SECRET_PROOF_SIZE], char ret_tex
 void secret_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE])
 {
 	unsigned char bytes[SECRET_PROOF_SIZE];
-	digest(secret, SLICE("client token"), SLICE(""), bytes);
+	digest(secret->hmac, SLICE("client token"), SLICE(""), bytes);
 	print_hex(bytes, ret_token);
+}
+
+void secret_other_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE])
+{
+	secret_token(&(struct secret){.hmac = secret->other != NULL ? secret->other : secret->hmac}, ret_token);
 }
 
 void secret_digest(struct slice client_secret, char ret_digest[SECRET_TOKEN_SIZE])

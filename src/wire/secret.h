@@ -13,8 +13,12 @@
 
 struct secret; /* for one thread at a time, also where it is const: proofs are worked out in it */
 
-/* Blanks and line ends around the text are not part of it. ERR_LIMIT: shorter or longer than it may be. */
+/* Blanks and line ends around the text are not part of it. ERR_LIMIT: shorter or longer than it may be.
+ *
+ * A byte order mark is part of the key that proofs are made with, because nodes of the first release expect that. But a proof is accepted
+ * whether it was made with or without the mark, so copies of a secret file that differ only in the mark work together. */
 int secret_create(struct slice text, struct secret **ret_secret, struct error *error);
+bool secret_has_byte_order_mark(struct slice text);
 void secret_destroy(struct secret *secret); /* wipes it; NULL is fine */
 
 /* HMAC-SHA256 of the label, a NUL, and the bytes. */
@@ -24,6 +28,8 @@ void secret_prove(const struct secret *secret, const char *label, struct slice b
 bool secret_is_proof(const struct secret *secret, const char *label, struct slice bytes, const void *proof, size_t size);
 /* What clients show over TCP: HMAC-SHA256 of "client token" in hex. */
 void secret_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE]);
+/* The token of the same secret with the byte order mark added or removed. */
+void secret_other_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE]);
 
 /* A text that tells whether a client's secret is the one that it was made of, and tells nothing else of it, in hex. */
 void secret_digest(struct slice client_secret, char ret_digest[SECRET_TOKEN_SIZE]);

@@ -75,12 +75,21 @@ void settings_apply(struct setting_context *context, size_t rule)
 	                    check_format(context->checker, "`%s`", context->rules[rule].name));
 }
 
+/* With or without quotes. */
+static bool duration_of(const struct setting_context *context, const struct syntax_value *value, msec *ret_duration)
+{
+	if (value->kind == SYNTAX_VALUE_STRING)
+		return duration_parse(parser_unquote(value->text, &context->checker->arena), ret_duration) == 0;
+	return value->kind == SYNTAX_VALUE_DURATION && duration_parse(value->text, ret_duration) == 0;
+}
+
 void settings_order_backoff(const struct setting_context *context, msec backoff, msec *backoff_max)
 {
 	const struct syntax_setting *set = settings_get(context, "backoff_max");
+	msec given;
 	if (*backoff_max >= backoff)
 		return;
-	if (set != NULL && set->value->kind == SYNTAX_VALUE_DURATION && set->value->duration_ms < backoff)
+	if (set != NULL && duration_of(context, set->value, &given) && given < backoff)
 		diagnostics_error(context->checker->diagnostics, set->value->span,
 		                  "`backoff_max` is shorter than `backoff`");
 	*backoff_max = backoff;
@@ -168,25 +177,30 @@ static const char *show_duration(const struct setting_context *context, msec dur
 bool setting_duration(const struct setting_context *context, const struct syntax_name *key,
                       const struct syntax_value *value, msec at_least, msec at_most, msec *ret_duration)
 {
-	if (value->kind != SYNTAX_VALUE_DURATION) {
+	msec duration;
+	if (!duration_of(context, value, &duration)) {
 		struct diagnostic *diagnostic = setting_refuse(context, key, value, "a duration");
 		if (value->kind == SYNTAX_VALUE_NUMBER)
 			diagnostics_hint(context->checker->diagnostics, diagnostic, "with its unit: %.*ss",
 			                 SLICE_ARGS(value->text));
+		else if (value->kind == SYNTAX_VALUE_STRING)
+			diagnostics_hint(context->checker->diagnostics, diagnostic, "the units are d, h, m, s and ms: 90s, 1.5h, 1h30m");
 		return false;
 	}
-	if (value->duration_ms < at_least && at_least == 1) {
+	if (value->kind == SYNTAX_VALUE_STRING)
+		check_needs_version(context->checker, 3, value->span, "a duration in quotes");
+	if (duration < at_least && at_least == 1) {
 		setting_refuse(context, key, value, "a duration longer than 0");
 		return false;
 	}
-	if (value->duration_ms < at_least || value->duration_ms > at_most) {
-		bool shorter = value->duration_ms < at_least;
+	if (duration < at_least || duration > at_most) {
+		bool shorter = duration < at_least;
 		setting_refuse(context, key, value,
 		               check_format(context->checker, "a duration of at %s %s", shorter ? "least" : "most",
 		                            show_duration(context, shorter ? at_least : at_most)));
 		return false;
 	}
-	*ret_duration = value->duration_ms;
+	*ret_duration = duration;
 	return true;
 }
 

@@ -38,27 +38,55 @@ bool quantity_decimal(struct slice text, uint64_t unit, uint64_t most, bool exac
 	return true;
 }
 
+/* The number that `text` begins with, and the rest after any spaces. */
+static struct slice split_unit(struct slice text, struct slice *ret_unit)
+{
+	size_t size = 0;
+	while (size < text.size && (is_digit(text.data[size]) || text.data[size] == '.'))
+		size++;
+	size_t unit = size;
+	while (unit < text.size && text.data[unit] == ' ')
+		unit++;
+	*ret_unit = (struct slice){text.data + unit, text.size - unit};
+	return (struct slice){text.data, size};
+}
+
+static bool is_ignoring_case(struct slice text, const char *word)
+{
+	return text.size == strlen(word) && strncasecmp(text.data, word, text.size) == 0;
+}
+
+/* In bytes; 0: it is not a unit. */
+static uint64_t unit_size(struct slice unit)
+{
+	static const char prefixes[] = "kmgt";
+	if (unit.size == 0 || is_ignoring_case(unit, "b"))
+		return 1;
+	const char *prefix = strchr(prefixes, unit.data[0] | 0x20);
+	struct slice rest = {unit.data + 1, unit.size - 1};
+	bool decimal = is_ignoring_case(rest, "b");
+	if (prefix == NULL || !(decimal || rest.size == 0 || is_ignoring_case(rest, "i") || is_ignoring_case(rest, "ib")))
+		return 0;
+	uint64_t size = 1;
+	for (const char *at = prefixes; at <= prefix; at++)
+		size *= decimal ? 1000 : 1024;
+	return size;
+}
+
 bool quantity_bytes(struct slice text, uint64_t most, uint64_t *ret_bytes)
 {
-	static const struct {
-		const char *name;
-		uint64_t size;
-	} units[] = {
-		{"KiB", UINT64_C(1) << 10},
-		{"MiB", UINT64_C(1) << 20},
-		{"GiB", UINT64_C(1) << 30},
-		{"TiB", UINT64_C(1) << 40},
-		{"B", 1},
-		{"", 1},
-	};
-	for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-		size_t size = strlen(units[i].name);
-		if (text.size <= size || memcmp(text.data + text.size - size, units[i].name, size) != 0)
-			continue;
-		struct slice number = {text.data, text.size - size};
-		return quantity_decimal(number, units[i].size, most, units[i].size == 1, ret_bytes);
-	}
-	return false;
+	struct slice unit;
+	struct slice number = split_unit(text, &unit);
+	uint64_t size = unit_size(unit);
+	return size != 0 && quantity_decimal(number, size, most, size == 1, ret_bytes);
+}
+
+bool quantity_bytes_is_simple(struct slice text)
+{
+	struct slice unit;
+	struct slice number = split_unit(text, &unit);
+	return number.size + unit.size == text.size && (unit.size == 0 || slice_is(unit, "B") || slice_is(unit, "KiB") ||
+	                                                slice_is(unit, "MiB") || slice_is(unit, "GiB") || slice_is(unit, "TiB"));
 }
 
 bool quantity_ports(struct slice text, uint16_t *ret_low, uint16_t *ret_high)

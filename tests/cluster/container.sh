@@ -34,4 +34,17 @@ wait "${pid_of[a]}"
 same "SIGTERM to process 1 stops the node cleanly" $? 0
 "${isolated[@]}" "$CLUSTERD" --data-dir /dev/null/none --listen 127.0.0.1:0 2>/dev/null
 same "process 1 exits with the daemon's code" $? 1
+
+# Kubernetes mounts a secret like this: mode 0644, on a read-only tmpfs.
+mkdir "$work/mount"
+with_mounted_secret() { # MOUNT-OPTION
+	# shellcheck disable=SC2016 # expanded by the inner shell
+	"${isolated[@]}" sh -c 'mount -t tmpfs none "$1" && install -m 644 "$2" "$1/secret" && mount -o "remount,bind,$3" "$1" &&
+		shift 3 && exec "$@"' sh "$work/mount" "$secret" "$1" \
+		"$CLUSTERD" --data-dir "$work/mounted" --listen 127.0.0.1:0 --secret-file "$work/mount/secret"
+}
+has "a secret that all can read is refused on a writable mount" "$(with_mounted_secret rw 2>&1)" "readable or writable by all users"
+with_mounted_secret ro 2>"$work/mounted.log" &
+of mounted status --wait >/dev/null || fail_with mounted "a mounted secret is refused"
+ok "and accepted on a read-only one"
 finish

@@ -60,7 +60,7 @@ static X509 *new_certificate(const char *name, EVP_PKEY *key, X509 *issuer, EVP_
 	X509_set_pubkey(certificate, key);
 	X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC, (const unsigned char *)name, -1, -1, 0);
 	X509_set_issuer_name(certificate, X509_get_subject_name(issuer != NULL ? issuer : certificate));
-	extend(certificate, issuer != NULL ? issuer : certificate, NID_basic_constraints, issuer != NULL ? "CA:FALSE" : "critical,CA:TRUE");
+	extend(certificate, issuer != NULL ? issuer : certificate, NID_basic_constraints, alternative != NULL ? "CA:FALSE" : "critical,CA:TRUE");
 	if (alternative != NULL)
 		extend(certificate, issuer, NID_subject_alt_name, alternative);
 	must(X509_sign(certificate, issuer_key, EVP_sha256()) > 0, "sign");
@@ -75,12 +75,16 @@ static void make_certificates(struct fake_api *api, const char *host, const char
 	snprintf(alternative, sizeof alternative, "%s:%.256s", is_number ? "IP" : "DNS", host);
 	EVP_PKEY *authority_key = EVP_EC_gen("P-256");
 	EVP_PKEY *key = EVP_EC_gen("P-256");
-	must(authority_key != NULL && key != NULL, "keys");
-	X509 *authority = new_certificate("authority", authority_key, NULL, authority_key, NULL);
+	EVP_PKEY *root_key = EVP_EC_gen("P-256");
+	must(authority_key != NULL && key != NULL && root_key != NULL, "keys");
+	X509 *root = new_certificate("root", root_key, NULL, root_key, NULL);
+	X509 *authority = new_certificate("authority", authority_key, root, root_key, NULL); /* the client is not given the root */
 	X509 *certificate = new_certificate("server", key, authority, authority_key, alternative);
 	FILE *file = fopen(authorities_file, "we");
 	must(file != NULL && PEM_write_X509(file, authority) == 1 && fclose(file) == 0, authorities_file);
 	must(SSL_CTX_use_certificate(api->tls, certificate) == 1 && SSL_CTX_use_PrivateKey(api->tls, key) == 1, "use the certificate");
+	X509_free(root);
+	EVP_PKEY_free(root_key);
 	X509_free(authority);
 	X509_free(certificate);
 	EVP_PKEY_free(authority_key);

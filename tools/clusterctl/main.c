@@ -1,4 +1,5 @@
 #include "command.h"
+#include "safe_streams.h"
 
 #include "base/suggest.h"
 #include "base/json.h"
@@ -147,9 +148,11 @@ static int read_token(const char *path, char **ret_token)
 	bool got = fgets(line, sizeof line, file) != NULL;
 	fclose(file);
 	line[strcspn(line, "\r\n")] = '\0';
-	if (!got || line[0] == '\0')
+	const char *token = line + (strncmp(line, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0); /* a byte order mark */
+	token += strspn(token, " \t");
+	if (!got || token[0] == '\0')
 		return ERR_INVALID;
-	*ret_token = mem_string(line);
+	*ret_token = mem_format("%.*s", (int)strcspn(token, " \t"), token);
 	return 0;
 }
 
@@ -592,5 +595,6 @@ static int end_output(int code)
 int main(int argc, char **argv)
 {
 	child_shim_main(argc, argv);
+	safe_streams_install();
 	return end_output(run(argc, argv));
 }

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/terminal.h"
 
 #include <locale.h>
 #include <poll.h>
@@ -14,10 +15,16 @@
 #define CELL_WIDTH_MAX 60
 #define LAST_CELL_WIDTH_MAX 200 /* of lists for people */
 
+/* The filtered standard streams have no descriptor of their own. */
+static bool is_terminal(FILE *file)
+{
+	return isatty(file == stdout ? STDOUT_FILENO : file == stderr ? STDERR_FILENO : fileno(file));
+}
+
 bool output_colour(FILE *file)
 {
 	const char *no_colour = getenv("NO_COLOR");
-	return isatty(fileno(file)) && (no_colour == NULL || no_colour[0] == '\0');
+	return is_terminal(file) && (no_colour == NULL || no_colour[0] == '\0');
 }
 
 bool output_is_read(void)
@@ -47,29 +54,28 @@ size_t text_width(struct slice text)
 	return width;
 }
 
+static void append_line(struct slice text, size_t width_max, struct buffer *out)
+{
+	for (size_t columns = 0; text.size > 0; columns++) {
+		bool is_space = text.data[0] == '\n' || text.data[0] == '\t' || text.data[0] == '\r';
+		if (columns == width_max) {
+			buffer_append_string(out, "…");
+			break;
+		}
+		struct slice shown = terminal_next(&text);
+		buffer_append_slice(out, is_space ? SLICE(" ") : shown);
+	}
+}
+
 /* A value as a table shows it: strings plain, on one line, cut when they are longer than `width_max`. */
 static void cell_text(struct slice value, size_t width_max, struct buffer *out)
 {
 	struct buffer plain = BUFFER_EMPTY;
-	size_t columns = 0;
 	if (json_kind(value) == JSON_STRING)
 		json_unquote(&plain, value);
 	else if (json_kind(value) != JSON_NULL)
 		buffer_append_slice(&plain, value);
-	for (size_t i = 0; i < plain.size; i++) {
-		unsigned char byte = (unsigned char)plain.data[i];
-		bool starts = (byte & 0xC0) != 0x80;
-		if (starts && ++columns > width_max) {
-			buffer_append_string(out, "…");
-			break;
-		}
-		if (byte == '\n' || byte == '\t' || byte == '\r')
-			buffer_append_char(out, ' ');
-		else if (byte < ' ' || byte == 0x7F)
-			buffer_append_string(out, "\xEF\xBF\xBD"); /* nobody's terminal is told what to do */
-		else
-			buffer_append_char(out, (char)byte);
-	}
+	append_line(buffer_slice(&plain), width_max, out);
 	buffer_finish(&plain);
 }
 
@@ -177,7 +183,10 @@ static void table_init(struct table *table, const Clusterd__Wire__Rows *rows, st
 	};
 	table->cells = mem_array(table->rows * columns, sizeof *table->cells);
 	for (size_t c = 0; c < columns; c++) {
-		table->names[c] = mem_string(rows->columns[c]);
+		struct buffer name = BUFFER_EMPTY;
+		append_line(slice_of(rows->columns[c]), SIZE_MAX, &name);
+		table->names[c] = mem_string(buffer_string(&name));
+		buffer_finish(&name);
 		table->numbers[c] = table->rows > 0;
 		table->hidden[c] = false;
 	}
@@ -223,7 +232,7 @@ static void rows_as_table(const Clusterd__Wire__Rows *rows, struct slice json, s
 {
 	struct table table;
 	/* A program may read it: then nothing is cut off, though it may stand out. */
-	table_init(&table, rows, json, isatty(fileno(file)) ? CELL_WIDTH_MAX : SIZE_MAX, SIZE_MAX);
+	table_init(&table, rows, json, is_terminal(file) ? CELL_WIDTH_MAX : SIZE_MAX, SIZE_MAX);
 	measure(&table);
 	for (size_t c = 0; c < table.columns && c < OUTPUT_COLUMNS_MAX; c++) {
 		if (begun->widths[c] < table.widths[c])

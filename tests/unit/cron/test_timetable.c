@@ -334,9 +334,51 @@ static void texts_of_any_parts_are_read(void **state)
 	assert_true(good > 5000);
 }
 
+static void other_dialects_mean_the_same_as_their_plain_forms(void **state)
+{
+	static const char *const pairs[][2] = {
+		{"0/15 * * * *", "0,15,30,45 * * * *"},
+		{"*/60 */24 * * *", "0 0 * * *"},
+		{"0 0 ? * mon", "0 0 * * 1"},
+		{"0 0 1 * ?", "0 0 1 * *"},
+		{"0 0 * January,sept Monday-THURS", "0 0 * 1,9 1-4"},
+		{"0 0 * * fri-mon", "0 0 * * 0,1,5,6"},
+		{"0 0 * * 7-2", "0 0 * * 0-2"},
+		{"0 22-2 * * *", "0 0-2,22,23 * * *"},
+		{"50-10/10 0 30-2 nov-feb *", "0,10,50 0 1,2,30,31 1,2,11,12 *"},
+	};
+	(void)state;
+	for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+		struct timetable other = parsed(pairs[i][0]);
+		struct timetable plain = parsed(pairs[i][1]);
+		assert_true(other.extended && !plain.extended);
+		assert_int_equal(other.minutes, plain.minutes);
+		assert_int_equal(other.hours, plain.hours);
+		assert_int_equal(other.days, plain.days);
+		assert_int_equal(other.months, plain.months);
+		assert_int_equal(other.weekdays, plain.weekdays);
+		assert_int_equal(other.either_day, plain.either_day);
+	}
+}
+
+static void every_runs_at_multiples_of_its_interval(void **state)
+{
+	struct timetable schedule = parsed("@every 1h30m");
+	struct timetable_fault fault;
+	(void)state;
+	assert_int_equal(timetable_next(&schedule, &timetable_utc, 5399999), 5400000);
+	assert_int_equal(timetable_next(&schedule, &timetable_utc, 5400000), 10800000);
+	assert_false(timetable_parse(SLICE("@every"), &schedule, &fault));
+	assert_false(timetable_parse(SLICE("@every 0s"), &schedule, &fault));
+	assert_false(timetable_parse(SLICE("*/90 * * * *"), &schedule, &fault));
+	assert_non_null(strstr(fault.text, "@every 90m"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(other_dialects_mean_the_same_as_their_plain_forms),
+		cmocka_unit_test(every_runs_at_multiples_of_its_interval),
 		cmocka_unit_test(next_time_is_strictly_after),
 		cmocka_unit_test(fields_are_lists_ranges_and_steps),
 		cmocka_unit_test(words_stand_for_five_fields),

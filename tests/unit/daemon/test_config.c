@@ -126,6 +126,50 @@ static void names_need_no_quotes_in_the_file(void **state)
 	config_finish(&config);
 }
 
+static void paths_addresses_and_lists_need_no_quotes_in_the_file(void **state)
+{
+	(void)state;
+	assert_int_equal(read_file_of("\xEF\xBB\xBFname = web-1 # a comment\r\n"
+	                              "data-dir = /var/lib/my data\r\n"
+	                              "listen = [::1]:9189\n"
+	                              "secret_file = '/etc/secret'\n"
+	                              "datacenter = \"a # b\"\n"
+	                              "join = [[::1]:1, dns:b.example:2, # the others\n  \"c:3\",\n  127.0.0.4:4]\n"
+	                              "join = e:5, f:6\n"
+	                              "tag = gpu=1\n"
+	                              "log_level = warn\n"
+	                              "task_disk = 1.5 GiB\n"
+	                              "program_max = 256MB\n"
+	                              "drain_timeout = 1h 30m\n"),
+	                 0);
+	assert_string_equal(config.name, "web-1");
+	assert_string_equal(config.data_dir, "/var/lib/my data");
+	assert_string_equal(config.listen, "[::1]:9189");
+	assert_string_equal(config.secret_file, "/etc/secret");
+	assert_string_equal(config.datacenter, "a # b");
+	assert_int_equal(config.join_count, 6);
+	assert_string_equal(config.join[0], "[::1]:1");
+	assert_string_equal(config.join[3], "127.0.0.4:4");
+	assert_string_equal(config.join[5], "f:6");
+	assert_string_equal(config.tags, "{\"gpu\":\"1\"}");
+	assert_int_equal(config.log_level, LOG_WARNING);
+	assert_int_equal(config.task_disk, 3LL << 29);
+	assert_int_equal(config.program_max, 256000000);
+	assert_int_equal(config.drain_timeout, 5400000);
+	config_finish(&config);
+}
+
+static void ambiguous_bare_values_are_refused(void **state)
+{
+	static const char *const texts[] = {"name = web-1 datacenter = east", "data_dir = /a#b", "name = web-1;", "name = web-1 // x"};
+	(void)state;
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+		assert_int_equal(read_file_of(texts[i]), ERR_INVALID);
+	assert_int_equal(read_file_of("name = web datacenter = east#x"), 0); /* valid as it stands */
+	assert_string_equal(config.datacenter, "east");
+	config_finish(&config);
+}
+
 static void each_wrong_setting_of_the_file_is_told_where_it_stands(void **state)
 {
 	(void)state;
@@ -274,6 +318,8 @@ int main(void)
 		cmocka_unit_test(everything_may_stand_in_environment_and_file),
 		cmocka_unit_test(environment_has_several_tags_with_commas),
 		cmocka_unit_test(names_need_no_quotes_in_the_file),
+		cmocka_unit_test(paths_addresses_and_lists_need_no_quotes_in_the_file),
+		cmocka_unit_test(ambiguous_bare_values_are_refused),
 		cmocka_unit_test(each_wrong_setting_of_the_file_is_told_where_it_stands),
 		cmocka_unit_test(items_of_lists_are_taken_as_they_stand),
 		cmocka_unit_test(reload_takes_the_level_of_the_log),

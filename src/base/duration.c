@@ -1,0 +1,83 @@
+/* Parses durations; see duration.h. */
+#include "base/duration.h"
+
+#include "base/error.h"
+
+#define DECIMALS_MAX 9
+
+static const struct {
+	const char *name;
+	int64_t ms;
+} units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
+
+#define UNIT_COUNT (sizeof units / sizeof units[0])
+
+/* Removes the characters from `first` to `last` from the start of `text`, and returns them. */
+static struct slice take(struct slice *text, char first, char last)
+{
+	struct slice taken = {text->data, 0};
+	while (taken.size < text->size && text->data[taken.size] >= first && text->data[taken.size] <= last)
+		taken.size++;
+	*text = (struct slice){text->data + taken.size, text->size - taken.size};
+	return taken;
+}
+
+/* Stops growing just above DURATION_MAX_MS. */
+static int64_t number_of(struct slice digits)
+{
+	int64_t number = 0;
+	for (size_t i = 0; i < digits.size && number <= DURATION_MAX_MS; i++)
+		number = number * 10 + (digits.data[i] - '0');
+	return number;
+}
+
+/* Adds one number and its unit to `total`. `next_unit` is the largest unit that may still come. */
+static int take_part(struct slice *text, size_t *next_unit, int64_t *total)
+{
+	struct slice whole = take(text, '0', '9');
+	size_t points = take(text, '.', '.').size;
+	struct slice decimals = take(text, '0', '9');
+	take(text, ' ', ' ');
+	struct slice name = take(text, 'a', 'z');
+	size_t unit = *next_unit;
+	while (unit < UNIT_COUNT && !slice_is(name, units[unit].name))
+		unit++;
+	if (whole.size == 0 || points != (decimals.size > 0) || decimals.size > DECIMALS_MAX || unit == UNIT_COUNT)
+		return ERR_INVALID;
+	int64_t scale = 1;
+	for (size_t i = 0; i < decimals.size; i++)
+		scale *= 10;
+	int64_t fraction = number_of(decimals) * units[unit].ms;
+	if (fraction % scale != 0)
+		return ERR_INVALID;
+	if (number_of(whole) > DURATION_MAX_MS / units[unit].ms)
+		return ERR_LIMIT;
+	*total += number_of(whole) * units[unit].ms + fraction / scale;
+	*next_unit = unit + 1;
+	return *total > DURATION_MAX_MS ? ERR_LIMIT : 0;
+}
+
+int duration_parse(struct slice text, int64_t *ret_ms)
+{
+	size_t next_unit = 0;
+	int64_t total = 0;
+	if (text.size < 2 || (text.data[0] == '0' && text.data[1] >= '0' && text.data[1] <= '9'))
+		return ERR_INVALID; /* like other numbers, it has no leading zero */
+	for (;;) {
+		int code = take_part(&text, &next_unit, &total);
+		if (code != 0)
+			return code;
+		if (text.size == 0)
+			break;
+		take(&text, ' ', ' ');
+	}
+	*ret_ms = total;
+	return 0;
+}
+
+bool duration_is_simple(struct slice text)
+{
+	take(&text, '0', '9');
+	take(&text, 'a', 'z');
+	return text.size == 0;
+}

@@ -1,0 +1,17 @@
+/* Durations as people write them. Source files, options and schedules all use this parser. */
+#ifndef CLUSTERD_BASE_DURATION_H
+#define CLUSTERD_BASE_DURATION_H
+
+#include "base/slice.h"
+
+#include <stdint.h>
+
+#define DURATION_MAX_MS ((int64_t)9007199254740991) /* 2^53 − 1: JSON's largest exact integer, some 285,000 years */
+
+/* Parses one or more numbers, each with a unit (d, h, m, s, ms), from the largest unit to the smallest: "90s", "1.5h", "1h30m",
+ * "1h 30m". Returns 0; ERR_INVALID, also for a fraction of a millisecond; or ERR_LIMIT above DURATION_MAX_MS. */
+int duration_parse(struct slice text, int64_t *ret_ms);
+/* Whether a valid duration is one whole number and its unit, the only form that state machine version 2 accepts. */
+bool duration_is_simple(struct slice text);
+
+#endif

@@ -1,0 +1,124 @@
+/* Rewrites a configuration file line by line; see config_quotes.h. */
+#include "daemon/config_quotes.h"
+
+#include "base/json.h"
+#include "base/utf8.h"
+
+#include <ctype.h>
+#include <string.h>
+
+static struct slice after(struct slice text, size_t size)
+{
+	return (struct slice){text.data + size, text.size - size};
+}
+
+static bool has(struct slice text, const char *part)
+{
+	return memmem(text.data, text.size, part, strlen(part)) != NULL;
+}
+
+/* The offset of the first of `characters` that is outside quotes, or the size of the text. */
+static size_t find(struct slice text, const char *characters)
+{
+	bool quoted = false;
+	for (size_t at = 0; at < text.size; at++) {
+		if (!quoted && strchr(characters, text.data[at]) != NULL)
+			return at;
+		if (text.data[at] == '"')
+			quoted = !quoted;
+		else if (quoted && text.data[at] == '\\')
+			at++;
+	}
+	return text.size;
+}
+
+/* It is not a second setting on the same line, a comment or terminator of another language, or text in typographic quotes. */
+static bool is_plain_value(struct slice value)
+{
+	bool has_blank = has(value, " ") || has(value, "\t");
+	if (value.size == 0 || !utf8_is_text(value) || has(value, "\"") || (has_blank && has(value, "=")))
+		return false;
+	if (has(value, " //") || has(value, " ;") || has(value, "\xC2\xA0") || has(value, "\xE2\x80"))
+		return false;
+	return strchr("{=`", value.data[0]) == NULL && strchr(";,", value.data[value.size - 1]) == NULL;
+}
+
+/* The blanks around the value are kept. */
+static void append_value(struct slice text, struct buffer *out)
+{
+	struct slice value = json_trim(text);
+	if (!is_plain_value(value)) {
+		buffer_append_slice(out, text);
+		return;
+	}
+	size_t start = (size_t)(value.data - text.data);
+	bool in_single_quotes = value.size >= 2 && value.data[0] == '\'' && value.data[value.size - 1] == '\'';
+	buffer_append(out, text.data, start);
+	json_quote(out, in_single_quotes ? (struct slice){value.data + 1, value.size - 2} : value);
+	buffer_append_slice(out, after(text, start + value.size));
+}
+
+/* The size of "[::1]:" at the start of the text, including blanks before it; 0 if there is none. */
+static size_t ipv6_host_size(struct slice text)
+{
+	size_t at = (size_t)(json_trim(text).data - text.data);
+	if (at == text.size || text.data[at++] != '[')
+		return 0;
+	while (at < text.size &&
+	       (isxdigit((unsigned char)text.data[at]) || text.data[at] == ':' || text.data[at] == '.'))
+		at++;
+	return at + 1 < text.size && text.data[at] == ']' && text.data[at + 1] == ':' ? at + 2 : 0;
+}
+
+/* Returns whether the list continues on the next line. */
+static bool append_items(struct slice text, struct buffer *out)
+{
+	for (;;) {
+		size_t host = ipv6_host_size(text);
+		size_t end = host + find(after(text, host), ",]");
+		append_value((struct slice){text.data, end}, out);
+		if (end == text.size || text.data[end] == ']') {
+			buffer_append_slice(out, after(text, end));
+			return end == text.size;
+		}
+		buffer_append_char(out, ',');
+		text = after(text, end + 1);
+	}
+}
+
+/* Likewise. */
+static bool append_setting(struct slice text, struct buffer *out)
+{
+	size_t equals = find(text, "=");
+	if (equals == text.size) {
+		buffer_append_slice(out, text);
+		return false;
+	}
+	for (size_t at = 0; at <= equals; at++)
+		buffer_append(out, text.data[at] == '-' ? "_" : &text.data[at], 1);
+	text = after(text, equals + 1);
+	struct slice value = json_trim(text);
+	if (value.size == 0 || value.data[0] != '[' || ipv6_host_size(text) != 0) {
+		append_value(text, out);
+		return false;
+	}
+	size_t opening = (size_t)(value.data - text.data) + 1;
+	buffer_append(out, text.data, opening);
+	return append_items(after(text, opening), out);
+}
+
+void config_add_quotes(struct slice text, struct buffer *out)
+{
+	bool in_list = false;
+	while (text.size > 0) {
+		const char *newline = memchr(text.data, '\n', text.size);
+		struct slice line = {text.data, newline != NULL ? (size_t)(newline + 1 - text.data) : text.size};
+		struct slice code = {line.data, find(line, "#")};
+		/* A # that touches the value may be a part of it. */
+		if (code.size > 0 && code.size < line.size && strchr(" \t\",]", code.data[code.size - 1]) == NULL)
+			code.size = 0;
+		in_list = in_list ? append_items(code, out) : append_setting(code, out);
+		buffer_append_slice(out, after(line, code.size));
+		text = after(text, line.size);
+	}
+}
