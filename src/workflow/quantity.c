@@ -51,21 +51,16 @@ static struct slice split_unit(struct slice text, struct slice *ret_unit)
 	return (struct slice){text.data, size};
 }
 
-static bool is_ignoring_case(struct slice text, const char *word)
-{
-	return text.size == strlen(word) && strncasecmp(text.data, word, text.size) == 0;
-}
-
 /* In bytes; 0: it is not a unit. */
 static uint64_t unit_size(struct slice unit)
 {
 	static const char prefixes[] = "kmgt";
-	if (unit.size == 0 || is_ignoring_case(unit, "b"))
+	if (unit.size == 0 || slice_is_any_case(unit, "b"))
 		return 1;
 	const char *prefix = strchr(prefixes, unit.data[0] | 0x20);
 	struct slice rest = {unit.data + 1, unit.size - 1};
-	bool decimal = is_ignoring_case(rest, "b");
-	if (prefix == NULL || !(decimal || rest.size == 0 || is_ignoring_case(rest, "i") || is_ignoring_case(rest, "ib")))
+	bool decimal = slice_is_any_case(rest, "b");
+	if (prefix == NULL || !(decimal || rest.size == 0 || slice_is_any_case(rest, "i") || slice_is_any_case(rest, "ib")))
 		return 0;
 	uint64_t size = 1;
 	for (const char *at = prefixes; at <= prefix; at++)

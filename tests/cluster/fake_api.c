@@ -60,7 +60,8 @@ static X509 *new_certificate(const char *name, EVP_PKEY *key, X509 *issuer, EVP_
 	X509_set_pubkey(certificate, key);
 	X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC, (const unsigned char *)name, -1, -1, 0);
 	X509_set_issuer_name(certificate, X509_get_subject_name(issuer != NULL ? issuer : certificate));
-	extend(certificate, issuer != NULL ? issuer : certificate, NID_basic_constraints, alternative != NULL ? "CA:FALSE" : "critical,CA:TRUE");
+	extend(certificate, issuer != NULL ? issuer : certificate, NID_basic_constraints,
+	       alternative != NULL ? "CA:FALSE" : "critical,CA:TRUE");
 	if (alternative != NULL)
 		extend(certificate, issuer, NID_subject_alt_name, alternative);
 	must(X509_sign(certificate, issuer_key, EVP_sha256()) > 0, "sign");

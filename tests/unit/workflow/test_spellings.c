@@ -87,7 +87,7 @@ static void durations_may_have_fractions_several_units_and_quotes(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
 		assert_int_equal(job_with_new_spelling(settings[i])->timeout, 5400000);
-	const char *workflow = "workflow W() -> () { sleep 1m05s }";
+	const char *workflow = "workflow W() -> () { sleep(1m05s) }";
 	assert_int_not_equal(register_at(2, workflow), 0);
 	assert_reported("needs state machine version 3");
 	assert_int_equal(register_at(3, workflow), 0);
@@ -115,16 +115,17 @@ static void signals_variables_and_schedules_have_their_usual_forms(void **state)
 	assert_int_equal(job_with_new_spelling("stop_signal = SIGHUP")->stop_signal, SIGHUP);
 	assert_int_equal(job_with_new_spelling("stop_signal = \"quit\"")->stop_signal, SIGQUIT);
 	assert_true(slice_is(job_with_new_spelling("env = {FOO: \"1\"}")->env[0].name, "FOO"));
-	job_with_new_spelling("schedule = \"0/15 22-2 ? * fri-Monday\"");
-	job_with_new_spelling("schedule = \"@every 5m\"");
+	job_with_new_spelling("type = periodic schedule = \"0/15 22-2 ? * fri-Monday\"");
+	job_with_new_spelling("type = periodic schedule = \"@every 5m\"");
 }
 
 static void spellings_of_the_first_release_need_no_new_version(void **state)
 {
 	(void)state;
-	assert_int_equal(register_job_at(2, "memory = \"1.5GiB\" disk = 2000000 timeout = 90s stop_signal = \"INT\"\n"
-	                                    "env = {\"FOO\": \"${BAR}\"} schedule = \"*/15 1-3 * JAN fri-sun\""),
-	                 0);
+	assert_int_equal(
+		register_job_at(2, "memory = \"1.5GiB\" disk = 2000000 timeout = 90s stop_signal = \"INT\"\n"
+	                           "env = {\"FOO\": \"${BAR}\"} type = periodic schedule = \"*/15 1-3 * JAN fri-sun\""),
+		0);
 	assert_string_equal(buffer_string(&fixture.text), "");
 }
 
