@@ -1,6 +1,7 @@
 #include "base/log.h"
 
 #include "base/error.h"
+#include "base/terminal.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -72,7 +73,7 @@ void log_set_patience(int ms)
 int log_level_parse(const char *word, enum log_level *ret_level)
 {
 	for (int i = 0; i < 4; i++) {
-		if (strcmp(word, level_names[i]) == 0) {
+		if (strcasecmp(word, level_names[i]) == 0 || (i == LOG_WARNING && strcasecmp(word, "warn") == 0)) {
 			*ret_level = (enum log_level)i;
 			return 0;
 		}
@@ -80,14 +81,32 @@ int log_level_parse(const char *word, enum log_level *ret_level)
 	return ERR_INVALID;
 }
 
+/* Further lines are indented, so that text from a task or a peer cannot pass for a log entry. */
+static void make_safe(struct slice text, char *ret_safe, size_t size)
+{
+	size_t used = 0;
+	while (text.size > 0) {
+		struct slice shown = terminal_next(&text);
+		if (shown.data[0] == '\n')
+			shown = SLICE("\n  ");
+		if (used + shown.size >= size)
+			break;
+		memcpy(ret_safe + used, shown.data, shown.size);
+		used += shown.size;
+	}
+	ret_safe[used] = '\0';
+}
+
 void log_write(enum log_level level, const char *module, const char *format, ...)
 {
 	char text[1024];
+	char safe[sizeof text];
 	va_list args;
 	if (level < lowest_level)
 		return;
 	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);
 	va_end(args);
-	current_sink(level, module, text);
+	make_safe(slice_of(text), safe, sizeof safe);
+	current_sink(level, module, safe);
 }

@@ -40,4 +40,16 @@ static inline int slice_compare(struct slice left, struct slice right)
 	return left.size < right.size ? -1 : left.size > right.size;
 }
 
+/* Like slice_is, but ignoring the case of ASCII letters, whatever the locale. */
+static inline bool slice_is_any_case(struct slice text, const char *word)
+{
+	size_t at = 0;
+	for (; at < text.size && word[at] != '\0'; at++) {
+		bool letter = (word[at] | 0x20) >= 'a' && (word[at] | 0x20) <= 'z';
+		if (text.data[at] != word[at] && !(letter && (text.data[at] ^ 0x20) == word[at]))
+			return false;
+	}
+	return at == text.size && word[at] == '\0';
+}
+
 #endif

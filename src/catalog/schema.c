@@ -324,7 +324,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	"CREATE VIEW endpoint AS"
 	" SELECT j.name AS job, n.name AS node, trim(rtrim(rtrim(n.address, '0123456789'), ':'), '[]') AS address,"
-	"  p.name AS port_name, json_extract(a.ports, '$[' || p.position || ']') AS port,"
+	/* SQLite 3.40 refuses JSON functions in a view of an untrusted schema. So the ports are spread 100 characters apart instead. */
+	"  p.name AS port_name,"
+	"  CAST(substr(replace(trim(a.ports, '[]'), ',', printf('%100s', '')), 100 * p.position + 1, 100) AS INTEGER) AS port,"
 	"  a.job AS job_id, a.task, a.id AS allocation, a.version"
 	" FROM job_port AS p"
 	" CROSS JOIN job AS j ON j.id = p.job"

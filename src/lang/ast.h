@@ -302,6 +302,7 @@ struct syntax_declaration {
 	struct span span; /* from its first to its last token, comments before and after it not included */
 	struct slice *tokens; /* their texts: what counts of it, comments and white space do not */
 	uint32_t token_count;
+	struct span new_spelling; /* a literal or key that state machine version 2 does not accept; SPAN_NOWHERE: none */
 	struct syntax_name name;
 	struct syntax_type *type;         /* TYPE */
 	struct syntax_ref base;           /* VARIANT */

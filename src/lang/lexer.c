@@ -312,6 +312,8 @@ static struct token read_number(struct lexer *lexer)
 		return token_make(lexer, TOKEN_BAD, (uint32_t)size);
 	}
 	if (!literal_is_number(text)) {
+		if (literal_is_size(text))
+			return token_make(lexer, TOKEN_SIZE, (uint32_t)size);
 		literal_number_fault(text, &fault);
 		report(lexer, lexer->at + (uint32_t)fault.offset, fault.size, fault.hint, "%s", fault.message);
 	}

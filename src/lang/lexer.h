@@ -11,6 +11,7 @@ enum token_kind {
 	TOKEN_UPPER,
 	TOKEN_LOWER,
 	TOKEN_STRING,
+	TOKEN_SIZE, /* 256M: only as the value of a setting */
 	TOKEN_NUMBER,
 	TOKEN_DURATION,
 	/* reserved words */

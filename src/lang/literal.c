@@ -156,46 +156,20 @@ bool literal_is_number(struct slice text)
 	return at == text.size;
 }
 
-static const struct unit {
-	const char *name;
-	int64_t ms;
-} units[] = {{"ms", 1}, {"s", 1000}, {"m", 60 * 1000}, {"h", 60 * 60 * 1000}, {"d", 24 * 60 * 60 * 1000}};
-
-static const struct unit *find_unit(struct slice name)
-{
-	for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-		if (slice_is(name, units[i].name))
-			return &units[i];
-	}
-	return NULL;
-}
-
 size_t literal_duration_size(struct slice text)
 {
-	size_t digits = count_digits(text, 0);
-	size_t at = digits;
-	while (at < text.size && literal_is_word(text.data[at]))
-		at++;
-	if (!literal_is_int((struct slice){text.data, digits}) ||
-	    find_unit((struct slice){text.data + digits, at - digits}) == NULL)
-		return 0;
-	return at;
+	size_t size = 0;
+	int64_t ms;
+	/* A point belongs to the duration only between two digits. */
+	while (size < text.size && (literal_is_word(text.data[size]) ||
+	                            (text.data[size] == '.' && literal_is_digit(text.data[size - 1]) && count_digits(text, size + 1) > 0)))
+		size++;
+	return duration_parse((struct slice){text.data, size}, &ms) != ERR_INVALID ? size : 0;
 }
 
 int parser_duration(struct slice text, int64_t *ret_ms)
 {
-	if (text.size == 0 || literal_duration_size(text) != text.size)
-		return ERR_INVALID;
-	size_t digits = count_digits(text, 0);
-	const struct unit *unit = find_unit((struct slice){text.data + digits, text.size - digits});
-	int64_t count = 0;
-	for (size_t i = 0; i < digits; i++) {
-		count = count * 10 + (text.data[i] - '0');
-		if (count > DURATION_MAX_MS / unit->ms)
-			return ERR_LIMIT;
-	}
-	*ret_ms = count * unit->ms;
-	return 0;
+	return duration_parse(text, ret_ms);
 }
 
 static bool ends_in_one_of(struct slice text, const char *const *words)
@@ -210,11 +184,26 @@ static bool ends_in_one_of(struct slice text, const char *const *words)
 	return false;
 }
 
-/* "1.5h", "-5s", "007s", "30sec": something with a unit of time behind it. */
+/* "-5s", "007s", "30sec": something with a unit of time behind it. */
 static const char *const time_units[] = {"ms", "s", "sec", "secs", "second", "seconds", "m", "min", "mins", "minute",
                                          "minutes", "h", "hr", "hour", "hours", "d", "day", "days", NULL};
-static const char *const byte_units[] = {"B", "k", "kB", "KB", "KiB", "K", "MB", "MiB", "Mi", "M", "GB", "GiB", "Gi", "G", "TB", "TiB",
-                                         "Ti", "T", NULL};
+
+bool literal_is_size_unit(struct slice text)
+{
+	size_t at = text.size > 0 && literal_is_letter(text.data[0]) && strchr("kmgt", text.data[0] | 0x20) != NULL ? 1 : 0;
+	at += at == 1 && at < text.size && (text.data[at] | 0x20) == 'i';
+	at += at < text.size && (text.data[at] | 0x20) == 'b';
+	return at > 0 && at == text.size;
+}
+
+bool literal_is_size(struct slice text)
+{
+	size_t size = count_digits(text, 0);
+	if (size > 0 && size < text.size && text.data[size] == '.')
+		size += 1 + count_digits(text, size + 1);
+	return literal_is_number((struct slice){text.data, size}) &&
+	       literal_is_size_unit((struct slice){text.data + size, text.size - size});
+}
 
 void literal_number_fault(struct slice text, struct literal_fault *ret_fault)
 {
@@ -222,12 +211,9 @@ void literal_number_fault(struct slice text, struct literal_fault *ret_fault)
 	size_t digits = count_digits(text, sign);
 	size_t after = sign + digits;
 	*ret_fault = (struct literal_fault){NULL, NULL, 0, text.size};
-	if (ends_in_one_of(text, byte_units)) {
-		ret_fault->message = "this is not a number";
-		ret_fault->hint = "an amount of bytes is written as text: \"512MiB\"";
-	} else if (ends_in_one_of(text, time_units)) {
+	if (ends_in_one_of(text, time_units)) {
 		ret_fault->message = "this is not a duration";
-		ret_fault->hint = "a duration is a whole number and one of ms, s, m, h, d: 90s";
+		ret_fault->hint = "write numbers with the units d, h, m, s or ms, from large to small: 90s, 1.5h, 1h30m";
 	} else if (digits > 1 && text.data[sign] == '0') {
 		ret_fault->message = "a number has no leading zero";
 	} else if (after < text.size && text.data[after] == '.' && count_digits(text, after + 1) == 0) {

@@ -40,6 +40,9 @@ bool literal_is_int(struct slice text);
 bool literal_is_number(struct slice text);
 /* The size of the duration that `text` begins with; 0: it does not begin with one. */
 size_t literal_duration_size(struct slice text);
+/* A number with a unit of bytes, such as 256M or 1.5GiB, and that unit alone. The checker works out its value. */
+bool literal_is_size(struct slice text);
+bool literal_is_size_unit(struct slice text);
 /* Says what is wrong with a word that begins like a number but is neither a number nor a duration. */
 void literal_number_fault(struct slice text, struct literal_fault *ret_fault);
 

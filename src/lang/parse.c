@@ -93,6 +93,8 @@ static const char *hint_for(const struct parser *p)
 		return NULL;
 	case TOKEN_ELSE:
 		return "else belongs to a try: try … else failure -> …";
+	case TOKEN_SIZE:
+		return "a size with a unit is only valid as a setting; elsewhere, write it in quotes";
 	case TOKEN_UNDO:
 		return "undo must follow a binding: room = Book(o) undo Cancel(room)";
 	default:

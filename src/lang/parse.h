@@ -19,6 +19,7 @@ struct parser {
 	uint32_t end;        /* what is parsed ends here: a declaration begins, or the source ends */
 	uint32_t quiet;      /* from this token on errors are consequences of one that was reported */
 	uint32_t depth;      /* constructs around what is read now */
+	struct span new_spelling; /* of the current declaration; see syntax_declaration */
 	uint32_t deepest;    /* see parse_subtree_begin */
 	bool failed;         /* an error was found since the declaration began */
 	bool end_faulty;     /* an error was reported at the end */

@@ -1,6 +1,8 @@
 /* literal, value, const, settings */
 #include "lang/parse.h"
 
+#include "base/json.h"
+#include "lang/literal.h"
 #include "lang/parser.h"
 
 enum flavour { FLAVOUR_CONST, FLAVOUR_SETTING };
@@ -45,6 +47,8 @@ struct syntax_value *parse_literal(struct parser *p)
 	struct syntax_value *value = value_make(p, kind, p->at - 1);
 	if (kind == SYNTAX_VALUE_DURATION && parser_duration(value->text, &value->duration_ms) != 0)
 		p->failed = true; /* the lexer has reported it */
+	if (kind == SYNTAX_VALUE_DURATION && !duration_is_simple(value->text))
+		p->new_spelling = value->span;
 	return value;
 }
 
@@ -76,11 +80,22 @@ static struct syntax_value *parse_list(struct parser *p, enum flavour flavour)
 	return value;
 }
 
+/* In settings, a key may begin with a capital letter: env = {PATH: "/bin"}. */
+static bool parse_entry_key(struct parser *p, enum flavour flavour, struct syntax_name *ret_key)
+{
+	if (flavour != FLAVOUR_SETTING || parse_kind(p, 0) != TOKEN_UPPER)
+		return parse_key(p, "a key", ret_key);
+	*ret_key = (struct syntax_name){parse_token_text(p, p->at), parse_token_span(p, p->at)};
+	p->new_spelling = ret_key->span;
+	p->at++;
+	return true;
+}
+
 static bool object_entry(struct parser *p, void *context)
 {
 	struct value_context *object = context;
 	struct syntax_entry entry = {0};
-	if (!parse_key(p, "a key", &entry.key) ||
+	if (!parse_entry_key(p, object->flavour, &entry.key) ||
 	    !parse_expect_sign(p, TOKEN_COLON, "\":\"", "between braces a value is written {key: value}"))
 		return false;
 	entry.value = parse_value(p, object->flavour);
@@ -105,9 +120,29 @@ static struct syntax_value *parse_object(struct parser *p, enum flavour flavour)
 	return value;
 }
 
+/* 256M and 1.5 GiB mean the same as they do in quotes. NULL: no size comes next. */
+static struct syntax_value *parse_size(struct parser *p)
+{
+	uint32_t first = p->at;
+	bool apart = parse_kind(p, 0) == TOKEN_NUMBER && parse_kind(p, 1) == TOKEN_UPPER && !p->tokens[first + 1].begins_line &&
+	             literal_is_size_unit(parse_token_text(p, first + 1));
+	if (!apart && parse_kind(p, 0) != TOKEN_SIZE)
+		return NULL;
+	p->at += apart ? 2 : 1;
+	struct syntax_value *value = value_make(p, SYNTAX_VALUE_STRING, first);
+	struct buffer quoted = BUFFER_EMPTY;
+	json_quote(&quoted, value->text);
+	value->text = slice_of(arena_string(p->arena, buffer_slice(&quoted)));
+	buffer_finish(&quoted);
+	p->new_spelling = value->span;
+	return value;
+}
+
 static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 {
-	struct syntax_value *value = parse_literal(p);
+	struct syntax_value *value = flavour == FLAVOUR_SETTING ? parse_size(p) : NULL;
+	if (value == NULL)
+		value = parse_literal(p);
 	enum token_kind kind = parse_kind(p, 0);
 	if (value != NULL)
 		return value;

@@ -3,6 +3,7 @@
 #include "lang/parser.h"
 
 #include "base/memory.h"
+#include "lang/literal.h"
 #include "lang/parse.h"
 
 #include <assert.h>
@@ -106,11 +107,30 @@ static bool parse_workflow(struct parser *p, struct syntax_declaration *declarat
 	return good && declaration->body != NULL;
 }
 
+/* job my-web: the name is followed directly by a hyphen or a point. */
+static bool refuse_separator(struct parser *p, struct span name)
+{
+	struct slice rest = {name.source->text.data + name.offset, name.source->text.size - name.offset};
+	char fixed[64];
+	size_t size = 0;
+	for (; size < rest.size && size < sizeof fixed; size++) {
+		bool separator = rest.data[size] == '-' || rest.data[size] == '.';
+		if (!separator && !literal_is_word(rest.data[size]))
+			break;
+		fixed[size] = separator ? '_' : rest.data[size];
+	}
+	if (size <= name.size)
+		return false;
+	struct diagnostic *diagnostic = parse_error(p, p->at - 1, "a job's name cannot contain \"%c\"", rest.data[name.size]);
+	diagnostics_hint(p->diagnostics, diagnostic, "write %.*s; in DNS names, a hyphen matches the underscore", (int)size, fixed);
+	return true;
+}
+
 static bool parse_job(struct parser *p, struct syntax_declaration *declaration)
 {
 	enum token_kind kind = parse_kind(p, 0) == TOKEN_UPPER ? TOKEN_UPPER : TOKEN_LOWER;
 	declaration->kind = SYNTAX_JOB;
-	if (!parse_name(p, kind, "a job's name", &declaration->name))
+	if (!parse_name(p, kind, "a job's name", &declaration->name) || refuse_separator(p, declaration->name.span))
 		return false;
 	declaration->settings = parse_settings(p, "\"{\" and the settings of the job");
 	return declaration->settings != NULL;
@@ -196,6 +216,7 @@ static void parse_segment(struct parser *p)
 		p->hopeless = false;
 		p->depth = 0;
 		p->deepest = 0;
+		p->new_spelling = SPAN_NOWHERE;
 		if (keyword == NULL) {
 			report_no_declaration(p);
 			skip_to_keyword(p, first);
@@ -209,6 +230,7 @@ static void parse_segment(struct parser *p)
 		if (!good)
 			skip_to_keyword(p, first);
 		declaration.span = parse_span(p, first);
+		declaration.new_spelling = p->new_spelling;
 		keep_tokens(p, first, &declaration);
 		declaration.broken = !good || p->failed || any_faulty(p, first, p->at);
 		buffer_append(&p->scratch, &declaration, sizeof declaration);

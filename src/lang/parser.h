@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_LANG_PARSER_H
 #define CLUSTERD_LANG_PARSER_H
 
+#include "base/duration.h"
 #include "base/error.h"
 #include "lang/ast.h"
 #include "lang/diagnostic.h"
@@ -19,8 +20,6 @@ int parser_parse(const struct source *sources, size_t source_count, struct synta
  * ERR_INVALID `*ret_settings` is untouched. */
 int parser_parse_settings(const struct source *source, struct arena *arena, struct syntax_settings *ret_settings,
                           struct diagnostics *diagnostics, struct error *error);
-
-#define DURATION_MAX_MS ((int64_t)9007199254740991) /* 2^53 − 1: JSON's largest exact integer, some 285,000 years */
 
 /* Milliseconds of a duration as the language writes it: "30s". 0; ERR_INVALID: not a duration; ERR_LIMIT: longer than
  * DURATION_MAX_MS. */

@@ -287,7 +287,8 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 	    hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER)
 		return error_set(error, ERR_INVALID, "unknown role %d in the handshake", (int)hello->role);
 	bool is_peer = hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;
-	if (!is_peer && config->token[0] != '\0' && !is_token(hello->token, config->token))
+	if (!is_peer && config->token[0] != '\0' && !is_token(hello->token, config->token) &&
+	    (config->other_token == NULL || !is_token(hello->token, config->other_token)))
 		return refused(connection, REFUSAL_TOKEN,
 		               error_set(error, ERR_DENIED, hello->token[0] != '\0' ? "authentication failed: wrong token"
 		                                                                     : "authentication failed: a token is required"));

@@ -48,6 +48,7 @@ struct connection_config {
 	const char *cluster_id; /* client: "" any; server: "" none yet, accepts any */
 	const char *name;       /* of the node; client: for people */
 	const char *token;      /* client: presented; server: demanded, "" none is */
+	const char *other_token; /* server: accepted as well; may be NULL */
 	uint64_t features;      /* what this side can do; each side learns the other's */
 	Clusterd__Wire__Role role; /* client: as what it connects */
 	const struct connection_node *node; /* role peer: who connects; server: NULL, peers are not taken here */

@@ -81,6 +81,8 @@ static void declare_all(struct checker *checker, const struct syntax *syntax)
 	for (size_t i = 0; i < syntax->file_count; i++) {
 		for (uint32_t j = 0; j < syntax->files[i].declaration_count; j++) {
 			const struct syntax_declaration *declaration = &syntax->files[i].declarations[j];
+			if (declaration->new_spelling.source != NULL)
+				check_needs_version(checker, 3, declaration->new_spelling, "this spelling");
 			if (declaration->kind == SYNTAX_TYPE)
 				check_declare_alias(checker, declaration);
 			else

@@ -147,6 +147,16 @@ void setting_files(const struct setting_context *context, const struct syntax_se
 
 /* Environment. */
 
+static void warn_of_variable(const struct setting_context *context, const struct syntax_value *value, struct slice text)
+{
+	if (context->checker->version < 3 || text.size == 0 ||
+	    (memmem(text.data, text.size, "${", 2) == NULL && memmem(text.data, text.size, "$CLUSTERD_", 10) == NULL))
+		return;
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	struct diagnostic *diagnostic = diagnostics_warning(diagnostics, value->span, "variables are not expanded in `env`");
+	diagnostics_hint(diagnostics, diagnostic, "let a shell do it: exec = [\"sh\", \"-c\", \"PORT=$CLUSTERD_PORT_HTTP exec ./server\"]");
+}
+
 void setting_env(const struct setting_context *context, const struct syntax_setting *setting,
                  struct process_variable **ret_env, uint32_t *ret_count)
 {
@@ -169,6 +179,7 @@ void setting_env(const struct setting_context *context, const struct syntax_sett
 			fine = false;
 		}
 		fine = setting_text(context, &setting->key, entry->value, "strings as values", &env[i].value) && fine;
+		warn_of_variable(context, entry->value, env[i].value);
 	}
 	if (!fine)
 		return;

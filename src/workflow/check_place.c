@@ -144,12 +144,9 @@ static void take_bytes(struct setting_context *context, const struct syntax_sett
 	struct diagnostic *diagnostic;
 	if (value->kind == SYNTAX_VALUE_STRING && !setting_text(context, &setting->key, value, "bytes", &text))
 		return;
-	if ((value->kind != SYNTAX_VALUE_STRING && value->kind != SYNTAX_VALUE_NUMBER) ||
-	    !quantity_bytes(text, JOB_MEMORY_MAX, &bytes)) {
-		diagnostic = setting_refuse(
-			context, &setting->key, value,
-			"bytes, up to \"1024TiB\": a number, or one with B, KiB, MiB, GiB or TiB in quotes");
-		diagnostics_hint(diagnostics, diagnostic, "\"256MiB\", \"1.5GiB\"");
+	if (!quantity_bytes(text, JOB_MEMORY_MAX, &bytes)) { /* 256m without quotes is a duration to the parser */
+		diagnostic = setting_refuse(context, &setting->key, value, "a size of up to 1024TiB");
+		diagnostics_hint(diagnostics, diagnostic, "for example 256M, 1.5GiB or 500MB");
 	} else if (bytes != 0 && bytes < JOB_MEMORY_MIN) {
 		diagnostic = setting_refuse(context, &setting->key, value,
 		                            check_format(context->checker, "at least a MiB, or 0 for %s", nothing));
@@ -157,6 +154,8 @@ static void take_bytes(struct setting_context *context, const struct syntax_sett
 			diagnostics_hint(diagnostics, diagnostic, "a plain number means bytes; did you mean \"%.*sMiB\"?",
 			                 SLICE_ARGS(text));
 	} else {
+		if (!quantity_bytes_is_simple(text))
+			check_needs_version(context->checker, 3, value->span, "this spelling");
 		*ret_bytes = bytes;
 	}
 }

@@ -57,19 +57,22 @@ void job_stop_signal(struct setting_context *context, const struct syntax_settin
 		{"TERM", SIGTERM}, {"INT", SIGINT},   {"QUIT", SIGQUIT},   {"HUP", SIGHUP},
 		{"USR1", SIGUSR1}, {"USR2", SIGUSR2}, {"WINCH", SIGWINCH}, {"KILL", SIGKILL},
 	};
-	const char *due = "the name of a signal in quotes: TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL";
-	struct slice name;
-	if (!setting_text(context, &setting->key, setting->value, due, &name))
+	const char *due = "the name of a signal: TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL";
+	const struct syntax_value *value = setting->value;
+	bool bare = value->kind == SYNTAX_VALUE_UPPER || value->kind == SYNTAX_VALUE_LOWER;
+	struct slice text = value->text;
+	if (!bare && !setting_text(context, &setting->key, value, due, &text))
 		return;
+	size_t prefix = text.size > 3 && slice_is_any_case((struct slice){text.data, 3}, "SIG") ? 3 : 0;
 	for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
-		if (slice_is(name, signals[i].name)) {
-			context->definition->job->stop_signal = signals[i].number;
-			return;
-		}
+		if (!slice_is_any_case((struct slice){text.data + prefix, text.size - prefix}, signals[i].name))
+			continue;
+		if (bare || !slice_is(text, signals[i].name))
+			check_needs_version(context->checker, 3, value->span, "this spelling");
+		context->definition->job->stop_signal = signals[i].number;
+		return;
 	}
-	struct diagnostic *diagnostic = setting_refuse(context, &setting->key, setting->value, due);
-	if (name.size > 3 && memcmp(name.data, "SIG", 3) == 0)
-		diagnostics_hint(context->checker->diagnostics, diagnostic, "without SIG");
+	setting_refuse(context, &setting->key, value, due);
 }
 
 void job_stop_grace(struct setting_context *context, const struct syntax_setting *setting)
@@ -171,6 +174,8 @@ void job_schedule(struct setting_context *context, const struct syntax_setting *
 		if (fault.size == text.size)
 			diagnostics_hint(diagnostics, diagnostic, "\"30 3 * * mon-fri\", \"@daily\"");
 	} else {
+		if (schedule.extended)
+			check_needs_version(context->checker, 3, setting->value->span, "this form of schedule");
 		context->definition->job->schedule = text;
 	}
 }

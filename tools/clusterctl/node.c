@@ -1,7 +1,9 @@
 #include "command.h"
 
+#include "base/duration.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "workflow/quantity.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -301,15 +303,31 @@ int run_setting_list(struct context *context, const struct arguments *arguments)
 	return print_query(context, "SELECT name, value FROM setting ORDER BY name", NULL, 0);
 }
 
+/* Servers of every version take a whole number with at most one unit of time, so other spellings are converted here. */
+static char *setting_value(const char *name, const char *text)
+{
+	uint64_t bytes;
+	int64_t ms;
+	if (strcmp(name, "value_max") == 0 || strcmp(name, "change_bytes_kept") == 0) {
+		if (quantity_bytes(slice_of(text), INT64_MAX, &bytes))
+			return mem_format("%" PRIu64, bytes);
+	} else if (duration_parse(slice_of(text), &ms) == 0 && !duration_is_simple(slice_of(text))) {
+		return mem_format("%" PRId64 "ms", ms);
+	}
+	return mem_string(text);
+}
+
 int run_setting_set(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__SetSetting body = CLUSTERD__WIRE__SET_SETTING__INIT;
 	body.name = (char *)(uintptr_t)arguments->values[0];
-	body.value = (char *)(uintptr_t)arguments->values[1];
+	body.value = setting_value(body.name, arguments->values[1]);
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING;
 	request.set_setting = &body;
-	return ask_simple(context, &request, SLICE(""));
+	int code = ask_simple(context, &request, SLICE(""));
+	mem_free(body.value);
+	return code;
 }
 
 /* An agent has no catalog to copy, but knows who has one. It is read there, for what is so large is not passed on. */

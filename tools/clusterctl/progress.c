@@ -1,4 +1,5 @@
 #include "command.h"
+#include "safe_streams.h"
 #include "interrupt.h"
 
 #include "base/json.h"
@@ -30,7 +31,7 @@ struct screen {
 static void screen_clear(struct screen *screen)
 {
 	for (; screen->lines > 0; screen->lines--)
-		fputs("\033[1A\033[2K", stderr);
+		safe_streams_control("\033[1A\033[2K");
 }
 
 static void draw_process(struct screen *screen, const long long *counts, const char *process)
@@ -40,10 +41,10 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 	fprintf(stderr, "  %-20s ", process);
 	if (total >= BAR_FROM) {
 		int filled = (int)(done * BAR_WIDTH / total);
-		fputs(screen->colour ? "\033[32m" : "", stderr);
+		safe_streams_control(screen->colour ? "\033[32m" : "");
 		for (int i = 0; i < BAR_WIDTH; i++)
 			fputs(i < filled ? "█" : "░", stderr);
-		fputs(screen->colour ? "\033[0m" : "", stderr);
+		safe_streams_control(screen->colour ? "\033[0m" : "");
 		fprintf(stderr, " %lld/%lld", done, total);
 	} else {
 		fputs(done == total ? "done" : counts[2] > 0 ? "running" : "waiting", stderr);

@@ -107,7 +107,8 @@ static bool append_type(struct slice text, struct buffer *out)
 	buffer_append_slice(&declaration, text);
 	struct source source = {SLICE("schema"), buffer_slice(&declaration), 0};
 	int code = parser_parse(&source, 1, &syntax, &diagnostics, &error);
-	if (code == 0 && syntax.files[0].declaration_count == 1 && syntax.files[0].declarations[0].kind == SYNTAX_TYPE) {
+	if (code == 0 && syntax.files[0].declaration_count == 1 && syntax.files[0].declarations[0].kind == SYNTAX_TYPE &&
+	    syntax.files[0].declarations[0].new_spelling.source == NULL) { /* all versions must agree on what is a type */
 		is_type = true;
 		print(syntax.files[0].declarations[0].type, out);
 	}

@@ -33,6 +33,7 @@ struct network {
 	char *secret_file;
 	struct secret *secret;
 	char token[SECRET_TOKEN_SIZE];
+	char other_token[SECRET_TOKEN_SIZE];
 	char *listening;       /* HOST:PORT */
 	char *address;         /* as others reach it */
 	struct buffer out;
@@ -64,6 +65,15 @@ static char *make_secret(const char *directory, struct error *error)
 	return NULL;
 }
 
+static void warn_of_encoding(const char *path, struct slice text)
+{
+	if (secret_has_byte_order_mark(text))
+		log_write(LOG_WARNING, "network", "secret file %s starts with a byte order mark; remove it once every node is upgraded",
+		          path);
+	else if (memcmp(text.data, "\xFF\xFE", 2) == 0 || memcmp(text.data, "\xFE\xFF", 2) == 0)
+		log_write(LOG_WARNING, "network", "secret file %s looks like UTF-16, and will not match a copy saved as UTF-8", path);
+}
+
 static int read_secret(struct network *network, struct error *error)
 {
 	const struct config *config = network->config;
@@ -74,10 +84,14 @@ static int read_secret(struct network *network, struct error *error)
 	int code = secret_file_read(network->secret_file, &text, error);
 	if (code == 0 && secret_create(buffer_slice(&text), &network->secret, error) != 0)
 		code = error_prefix(error, "secret file %s", network->secret_file);
-	secret_file_forget(&text);
 	if (code == 0)
-		secret_token(network->secret, network->token);
-	return code;
+		warn_of_encoding(network->secret_file, buffer_slice(&text));
+	secret_file_forget(&text);
+	if (code != 0)
+		return code;
+	secret_token(network->secret, network->token);
+	secret_other_token(network->secret, network->other_token);
+	return 0;
 }
 
 /* --- files that others read ---------------------------------------------------------------------------------------- */
@@ -300,6 +314,7 @@ int network_open(struct loop *loop, const struct network_options *options, const
 		.cluster_id = options->cluster_id,
 		.node_name = options->config->name,
 		.token = network->token,
+		.other_token = network->other_token,
 		.connections_max = (uint32_t)options->config->connections,
 	};
 	int code = read_secret(network, error);
@@ -329,6 +344,7 @@ void network_close(struct network *network)
 	resolver_destroy(network->resolver);
 	secret_destroy(network->secret);
 	explicit_bzero(network->token, sizeof network->token);
+	explicit_bzero(network->other_token, sizeof network->other_token);
 	buffer_finish(&network->out);
 	mem_free(network->secret_file);
 	mem_free(network->listening);

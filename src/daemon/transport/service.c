@@ -447,6 +447,7 @@ int service_create(struct loop *loop, const struct service_options *options, str
 	service->token = mem_string(options->token);
 	set_limits(service, options->connections_max);
 	int code = door_open(service, &service->tcp, options->listen, service->token, error);
+	service->tcp.config.other_token = options->other_token;
 	if (code == 0)
 		code = door_open(service, &service->local, options->socket_path, "", error);
 	if (code != 0) {

@@ -16,6 +16,7 @@ struct service_options {
 	const char *cluster_id;
 	const char *node_name;
 	const char *token;        /* what clients show over TCP; "": nothing. The Unix socket's file is only for its owner anyway */
+	const char *other_token;  /* accepted as well, and borrowed for the life of the service; may be NULL */
 	uint32_t connections_max; /* of clients, through each of the two; fewer when the system gives less descriptors */
 };
 

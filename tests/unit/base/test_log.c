@@ -85,7 +85,7 @@ static void levels_have_words(void **state)
 static void unknown_word_is_refused_and_changes_nothing(void **state)
 {
 	(void)state;
-	static const char *const words[] = {"", "Info", "warn", "errors", "0"};
+	static const char *const words[] = {"", "inf", "warns", "errors", "0"};
 	for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
 		enum log_level level = LOG_ERROR;
 		assert_int_equal(log_level_parse(words[i], &level), ERR_INVALID);

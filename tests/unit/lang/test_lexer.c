@@ -13,7 +13,7 @@
 static void print_tokens(struct slice text, struct diagnostics *diagnostics, struct buffer *out)
 {
 	static const char *const kinds[] = {
-		"END",  "BAD",  "UPPER", "LOWER", "STRING", "NUMBER", "DURATION", "case", "each",  "in",   "race",
+		"END",  "BAD",  "UPPER", "LOWER", "STRING", "SIZE", "NUMBER", "DURATION", "case", "each",  "in",   "race",
 		"try",  "else", "fail",  "undo",  "after",  "with",   "as",       "left", "right", "true", "false",
 		"null", "sleep", "signal",
 		"{", "}", "(", ")", "[", "]", ",", ":", "=", "->", "|", "+", "*", ".", "@", "_",
@@ -119,7 +119,7 @@ static void durations_are_whole_numbers_with_a_unit(void **state)
 	expect_tokens("30s.x", "DURATION:30s . LOWER:x");
 	expect_errors(SLICE("30sec"), "NUMBER:30sec!", "0+5 this is not a duration\n");
 	expect_errors(SLICE("30s5"), "NUMBER:30s5!", "0+4 this is not a number\n");
-	expect_errors(SLICE("1.5h"), "NUMBER:1.5h!", "0+4 this is not a duration\n");
+	expect_tokens("1.5h 1h30m 1.5GiB", "DURATION:1.5h DURATION:1h30m SIZE:1.5GiB");
 	expect_errors(SLICE("-5s"), "NUMBER:-5s!", "0+3 this is not a duration\n");
 	expect_errors(SLICE("05s"), "NUMBER:05s!", "0+3 this is not a duration\n");
 	expect_errors(SLICE("9007199254740992ms"), "DURATION:9007199254740992ms!",
@@ -149,7 +149,7 @@ static void durations_are_counted_in_milliseconds(void **state)
 	assert_int_equal(parser_duration(SLICE(""), &ms), ERR_INVALID);
 	assert_int_equal(parser_duration(SLICE("s"), &ms), ERR_INVALID);
 	assert_int_equal(parser_duration(SLICE("5"), &ms), ERR_INVALID);
-	assert_int_equal(parser_duration(SLICE("5 s"), &ms), ERR_INVALID);
+	assert_int_equal(parser_duration(SLICE(" 5s"), &ms), ERR_INVALID);
 	assert_int_equal(parser_duration(SLICE("5s "), &ms), ERR_INVALID);
 	assert_int_equal(parser_duration(SLICE("05s"), &ms), ERR_INVALID);
 	assert_int_equal(parser_duration(SLICE("5w"), &ms), ERR_INVALID);

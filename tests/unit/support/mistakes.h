@@ -601,21 +601,15 @@ static const struct mistake {
 	 "\n"
 	 "a.flow:3:13: error: expected a value, found \",\"\n"
 	 "  3 |   retries = ,\n"
-	 "    |             ^\n"
-	 "\n"
-	 "a.flow:4:10: error: a key must begin with a lowercase letter or be quoted\n"
-	 "  4 |   env = {PATH: \"/bin\"}\n"
-	 "    |          ^^^^\n"
-	 "    = hint: write \"PATH\" with the quotes\n"},
+	 "    |             ^\n"},
 	{"bytes_without_quotes",
-	 "job j {\n"
-	 "  exec = [\"true\"]\n"
-	 "  memory = 50MiB\n"
+	 "workflow W() -> Text {\n"
+	 "  Resize(50MiB)\n"
 	 "}\n",
-	 "a.flow:3:12: error: this is not a number\n"
-	 "  3 |   memory = 50MiB\n"
-	 "    |            ^^^^^\n"
-	 "    = hint: an amount of bytes is written as text: \"512MiB\"\n"},
+	 "a.flow:2:10: error: expected an expression, found \"50MiB\"\n"
+	 "  2 |   Resize(50MiB)\n"
+	 "    |          ^^^^^\n"
+	 "    = hint: a size with a unit is only valid as a setting; elsewhere, write it in quotes\n"},
 	{"bad_literals",
 	 "job j {\n"
 	 "  a = 12abc\n"
@@ -632,7 +626,7 @@ static const struct mistake {
 	 "a.flow:3:7: error: this is not a duration\n"
 	 "  3 |   b = 30sec\n"
 	 "    |       ^^^^^\n"
-	 "    = hint: a duration is a whole number and one of ms, s, m, h, d: 90s\n"
+	 "    = hint: write numbers with the units d, h, m, s or ms, from large to small: 90s, 1.5h, 1h30m\n"
 	 "\n"
 	 "a.flow:4:7: error: this string is not closed\n"
 	 "  4 |   c = \"abc\n"

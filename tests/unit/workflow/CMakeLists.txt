@@ -20,3 +20,5 @@ target_sources(test_confluence PRIVATE ${support}/instance_fixture.c ${support}/
 clusterd_unit_test(job clusterd_workflow)
 target_sources(test_job PRIVATE ${support}/registry_fixture.c)
 clusterd_unit_test(quantity clusterd_workflow)
+clusterd_unit_test(spellings clusterd_workflow)
+target_sources(test_spellings PRIVATE ${support}/registry_fixture.c)

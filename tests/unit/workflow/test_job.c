@@ -324,9 +324,7 @@ static void values_are_checked(void **state)
 		{"cpu = 0.0005", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
 		{"cpu = 1001", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
 		{"cpu = -1", "`cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"},
-		{"memory = \"256MB\"",
-	         "`memory` takes bytes, up to \"1024TiB\": a number, or one with B, KiB, MiB, GiB or TiB in "
-	         "quotes\n  hint: \"256MiB\", \"1.5GiB\"\n"},
+		{"memory = \"256 megs\"", "`memory` takes a size of up to 1024TiB\n  hint: for example 256M, 1.5GiB or 500MB\n"},
 		{"processes = 1000001", "`processes` takes an integer from 0 to 1000000\n"},
 		{"disk = 256", "`disk` takes at least a MiB, or 0 for the node's default\n  hint: a plain number means "
 	                       "bytes; did you mean \"256MiB\"?\n"},
@@ -347,8 +345,8 @@ static void values_are_checked(void **state)
 		{"backoff = 25h", "`backoff` takes a duration of at most 1d\n"},
 		{"backoff = 1h backoff_max = 1m", "`backoff_max` is shorter than `backoff`\n"},
 		{"timeout = 0s", "`timeout` takes a duration longer than 0\n"},
-		{"stop_signal = \"SIGTERM\"", "TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL\n  hint: without SIG\n"},
-		{"stop_signal = TERM", "hint: in quotes: \"TERM\"\n"},
+		{"stop_signal = \"SIGSEGV\"", "TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL\n"},
+		{"stop_signal = 15", "`stop_signal` takes the name of a signal"},
 		{"group = yes", "`group` takes restart or stop\n"},
 		{"workers = 0", "`workers` takes an integer from 1 to 4096\n"},
 		{"wrkers = 2", "there is no setting `wrkers`\n  hint: did you mean `workers`?\n"},
@@ -486,7 +484,7 @@ static void all_errors_are_told_at_once(void **state)
 		"  hint: \"http\" is in the environment as CLUSTERD_PORT_HTTP\n"
 		"5:16: error: a port name consists of lowercase letters, digits and _, at most 64\n"
 		"  hint: \"http\" is in the environment as CLUSTERD_PORT_HTTP\n"
-		"6:14: error: the minute is from 0 to 59\n"
+		"6:14: error: the minute must be from 0 to 59\n"
 		"8:5: error: a job needs `exec`, the command to run\n  hint: exec = [\"./run.sh\"]\n"
 		"8:15: error: `cpu` takes a number of CPUs from 0 to 1000, with at most three decimals\n"
 		"  hint: for half a CPU: cpu = 0.5\n");
@@ -496,8 +494,8 @@ static void schedule_is_refused_where_it_is_wrong(void **state)
 {
 	(void)state;
 	static const char *const rows[][2] = {
-		{"schedule = \"0 24 * * *\"", "1:52: error: the hour is from 0 to 23\n"},
-		{"schedule = \"0 0 31 2 *\"", "1:50: error: this day never comes: no such month is so long\n"},
+		{"schedule = \"0 24 * * *\"", "1:52: error: the hour must be from 0 to 23\n"},
+		{"schedule = \"0 0 31 2 *\"", "1:50: error: this schedule never runs: none of its months has that day\n"},
 		{"schedule = \"0 0 * * *\" timezone = \"../etc/passwd\"",
 	         "`timezone` takes the name of a time zone in quotes: \"UTC\", \"Europe/Vienna\"\n"},
 	};
