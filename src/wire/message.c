@@ -15,7 +15,7 @@ struct scan {
 	bool known_only;
 };
 
-enum { FIELDS_MAX = 64 }; /* of one type: as many as `seen` has bits */
+enum { FIELDS_MAX = 256 }; /* of one type: as many as `seen` has bits */
 
 /* A field as it lies in the message: offsets of the whole are in scan.bytes. */
 struct found {
@@ -187,18 +187,18 @@ static int scan_packed(struct scan *scan, const ProtobufCMessageDescriptor *type
 /* Notes that a field is there. false: it was already, or another one of its `oneof`. */
 static bool see(const ProtobufCMessageDescriptor *type, const ProtobufCFieldDescriptor *field, uint64_t *seen)
 {
-	uint64_t bit = (uint64_t)1 << (field - type->fields);
-	if ((*seen & bit) != 0)
-		return false;
-	*seen |= bit;
-	if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0)
-		return true;
-	for (unsigned i = 0; i < type->n_fields; i++) {
-		const ProtobufCFieldDescriptor *other = &type->fields[i];
-		if ((other->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
-		    other->quantifier_offset == field->quantifier_offset)
-			*seen |= (uint64_t)1 << i;
+	/* The fields of a `oneof` share the bit of the first one. */
+	const ProtobufCFieldDescriptor *first = field;
+	if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+		first = type->fields;
+		while ((first->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0 || first->quantifier_offset != field->quantifier_offset)
+			first++;
 	}
+	size_t index = (size_t)(first - type->fields);
+	uint64_t bit = (uint64_t)1 << index % 64;
+	if ((seen[index / 64] & bit) != 0)
+		return false;
+	seen[index / 64] |= bit;
 	return true;
 }
 
@@ -240,14 +240,14 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 /* Goes as deep as types are nested, which is a property of the .proto files: none is recursive. */
 static int scan_message(struct scan *scan, const ProtobufCMessageDescriptor *type, size_t begin, size_t end)
 {
-	uint64_t seen = 0;
+	uint64_t seen[FIELDS_MAX / 64] = {0};
 	size_t at = begin;
 	assert(type->n_fields <= FIELDS_MAX);
 	while (at < end) {
 		struct found found;
 		int code = next_field(scan, type, &at, end, &found);
 		if (code == 0)
-			code = found.field != NULL ? scan_field(scan, type, &found, &seen)
+			code = found.field != NULL ? scan_field(scan, type, &found, seen)
 			                           : scan_unknown(scan, type, &found);
 		if (code != 0)
 			return code;

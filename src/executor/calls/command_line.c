@@ -22,6 +22,8 @@ const char *const *command_line_environment(const struct environment *environmen
 	/* Who answers line by line must not keep answers back until there are many, as Python does into a pipe. */
 	if (environment->key == NULL)
 		variables_set(&variables, SLICE("PYTHONUNBUFFERED"), SLICE("1"));
+	if (environment->key == NULL)
+		variables_set(&variables, SLICE("CLUSTERD_POOL"), SLICE("1"));
 	variables_set(&variables, SLICE("CLUSTERD_PROCESS"), environment->process);
 	variables_set(&variables, SLICE("CLUSTERD_NODE"), slice_of(environment->node));
 	for (uint32_t i = 0; i < environment->variable_count; i++)
