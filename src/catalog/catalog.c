@@ -145,9 +145,10 @@ static int empty_wal(struct catalog *catalog)
 	if (code != SQLITE_OK)
 		return catalog_failure(catalog, code, "rewrite the SQLite WAL of");
 	sqlite3_busy_timeout(catalog->database, 0);
-	code = sqlite3_wal_checkpoint_v2(catalog->database, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+	bool complete = false;
+	code = wal_writes_checkpoint(catalog->writes, catalog->database, SQLITE_CHECKPOINT_TRUNCATE, &complete);
 	sqlite3_busy_timeout(catalog->database, BUSY_TIMEOUT_MS);
-	if ((code & 0xFF) == SQLITE_BUSY)
+	if (code == SQLITE_OK && !complete)
 		return 0;
 	if (code == SQLITE_OK)
 		code = sqlite_sync_wal(catalog->database);
@@ -203,15 +204,10 @@ static int set_up(struct catalog *catalog)
 int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog, struct error *error)
 {
 	sqlite3 *database;
-	struct wal_writes *writes = wal_writes_create(vfs);
-	if (writes == NULL)
-		return error_set(error, ERR_NOT_FOUND, "cannot open %s: SQLite has no VFS \"%s\"", path, vfs != NULL ? vfs : "");
-	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, wal_writes_name(writes), &database,
-	                              error);
-	if (result != 0) {
-		wal_writes_destroy(writes);
+	struct wal_writes *writes;
+	int result = wal_writes_open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs, &writes, &database, error);
+	if (result != 0)
 		return result;
-	}
 	struct catalog *catalog = mem_zero(sizeof *catalog);
 	catalog->database = database;
 	catalog->writes = writes;

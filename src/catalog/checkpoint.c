@@ -1,6 +1,7 @@
 /* Moves the WAL into the file, or syncs it, from another thread than the loop's: on a connection of its own. */
 #include "catalog/catalog.h"
 #include "catalog/statement.h"
+#include "catalog/wal_writes.h"
 
 #define BUSY_TIMEOUT_MS 1000
 
@@ -25,23 +26,17 @@ static int read_applied_index(sqlite3 *database, uint64_t *ret_index)
  * synced before.) Either way no loss of power takes the index away.
  *
  * PASSIVE takes no lock that a writer needs, and waits for no reader. */
-static int checkpoint(sqlite3 *database, uint64_t *ret_index, bool *ret_complete)
+static int checkpoint(struct wal_writes *writes, sqlite3 *database, uint64_t *ret_index, bool *ret_complete)
 {
-	int frames = -1, moved = -1;
 	int code = read_applied_index(database, ret_index);
 	if (code == SQLITE_OK)
-		code = sqlite3_wal_checkpoint_v2(database, "main", SQLITE_CHECKPOINT_PASSIVE, &frames, &moved);
-	if ((code & 0xFF) == SQLITE_BUSY) { /* another checkpoint, or a lock held for long */
-		*ret_complete = false;
-		return SQLITE_OK;
-	}
-	*ret_complete = code == SQLITE_OK && frames >= 0 && moved == frames;
-	return code;
+		code = wal_writes_checkpoint(writes, database, SQLITE_CHECKPOINT_PASSIVE, ret_complete);
+	return (code & 0xFF) == SQLITE_BUSY ? SQLITE_OK : code; /* a lock held for long */
 }
 
-static int open_beside(const char *path, sqlite3 **ret_database, struct error *error)
+static int open_beside(const char *path, struct wal_writes **ret_writes, sqlite3 **ret_database, struct error *error)
 {
-	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, ret_database, error);
+	int result = wal_writes_open(path, SQLITE_OPEN_READWRITE, NULL, ret_writes, ret_database, error);
 	if (result != 0)
 		return result;
 	sqlite3_busy_timeout(*ret_database, BUSY_TIMEOUT_MS);
@@ -54,16 +49,18 @@ int catalog_checkpoint(const char *path, uint64_t *ret_applied_index, bool *ret_
 	sqlite3 *database;
 	uint64_t index = 0;
 	bool complete = false;
-	int result = open_beside(path, &database, error);
+	struct wal_writes *writes;
+	int result = open_beside(path, &writes, &database, error);
 	if (result != 0)
 		return result;
 	/* Pages pass through on their way, they are not read again. */
 	int code = sqlite3_exec(database, "PRAGMA synchronous = NORMAL; PRAGMA cache_size = 16", NULL, NULL, NULL);
 	if (code == SQLITE_OK)
-		code = checkpoint(database, &index, &complete);
+		code = checkpoint(writes, database, &index, &complete);
 	if (code != SQLITE_OK)
 		result = sqlite_failure(database, code, error, "checkpoint", path);
 	sqlite3_close(database);
+	wal_writes_destroy(writes);
 	if (result != 0)
 		return result;
 	*ret_applied_index = index;
@@ -74,7 +71,8 @@ int catalog_checkpoint(const char *path, uint64_t *ret_applied_index, bool *ret_
 int catalog_wal_sync(const char *path, struct error *error)
 {
 	sqlite3 *database;
-	int result = open_beside(path, &database, error);
+	struct wal_writes *writes;
+	int result = open_beside(path, &writes, &database, error);
 	if (result != 0)
 		return result;
 	int code = sqlite3_exec(database, "PRAGMA schema_version", NULL, NULL, NULL); /* a read opens the WAL */
@@ -83,5 +81,6 @@ int catalog_wal_sync(const char *path, struct error *error)
 	if (code != SQLITE_OK)
 		result = sqlite_failure(database, code, error, "sync the SQLite WAL of", path);
 	sqlite3_close(database);
+	wal_writes_destroy(writes);
 	return result;
 }

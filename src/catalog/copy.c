@@ -4,6 +4,7 @@
 #include "catalog/catalog.h"
 #include "catalog/schema.h"
 #include "catalog/statement.h"
+#include "catalog/wal_writes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -266,18 +267,13 @@ int catalog_check(const char *path, struct error *error)
 
 /* A reader of what was there before holds frames of the WAL back. They are safe there, since the COMMIT has synced them: it does not
  * matter when they move. */
-static int move_all(sqlite3 *database, msec patience)
+static int move_all(struct wal_writes *writes, sqlite3 *database, msec patience)
 {
 	for (;;) {
-		int frames = -1;
-		int moved = -1;
-		int code = sqlite3_wal_checkpoint_v2(database, "main", SQLITE_CHECKPOINT_PASSIVE, &frames, &moved);
-		if (code != SQLITE_OK && (code & 0xFF) != SQLITE_BUSY)
+		bool complete = false;
+		int code = wal_writes_checkpoint(writes, database, SQLITE_CHECKPOINT_PASSIVE, &complete);
+		if (code != SQLITE_OK || complete || patience <= 0)
 			return code;
-		if (code == SQLITE_OK && frames >= 0 && moved == frames)
-			return SQLITE_OK;
-		if (patience <= 0)
-			return SQLITE_OK;
 		sqlite3_sleep(MOVE_PAUSE_MS);
 		patience -= MOVE_PAUSE_MS;
 	}
@@ -290,16 +286,19 @@ int catalog_install(const char *copy, const char *path, msec patience, struct er
 	int result = sqlite_open_file(copy, SQLITE_OPEN_READONLY, NULL, &from, error);
 	if (result != 0)
 		return result;
-	result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, &to, error);
+	struct wal_writes *writes;
+	result = wal_writes_open(path, SQLITE_OPEN_READWRITE, NULL, &writes, &to, error);
 	if (result == 0) {
 		sqlite3_busy_timeout(to, BUSY_TIMEOUT_MS);
 		sqlite3_db_config(to, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-		sqlite3_wal_autocheckpoint(to, 0);
 		result = transfer(from, copy, false, to, path, error);
-		int code = result == 0 ? move_all(to, patience) : SQLITE_OK;
+		int code = result == 0 ? wal_writes_failure(writes) : SQLITE_OK;
+		if (result == 0 && code == SQLITE_OK)
+			code = move_all(writes, to, patience);
 		if (code != SQLITE_OK)
 			result = sqlite_failure(to, code, error, "checkpoint", path);
 		sqlite3_close(to);
+		wal_writes_destroy(writes);
 	}
 	sqlite3_close(from);
 	return result;

@@ -3,6 +3,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "catalog/statement.h"
+#include "catalog/wal_lock.h"
 
 #include <sqlite3.h>
 #include <stdint.h>
@@ -23,6 +24,7 @@ struct wal_writes {
 	sqlite3_int64 offset;     /* where it goes */
 	bool commit;              /* what comes next ends a transaction */
 	int failure;
+	struct wal_lock lock;
 };
 
 /* The base's file is behind it. */
@@ -167,7 +169,7 @@ static int file_shm_map(sqlite3_file *head, int region, int size, int extend, vo
 
 static int file_shm_lock(sqlite3_file *head, int offset, int count, int flags)
 {
-	return real(head)->pMethods->xShmLock(real(head), offset, count, flags);
+	return wal_lock_request(&file_of(head)->writes->lock, offset, count, flags);
 }
 
 /* Behind it others see what was published. Nothing is left to be written here as a rule, and no failure can be told. */
@@ -233,6 +235,8 @@ static int vfs_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *head, int 
 		writes->wal = real(head);
 		buffer_clear(&writes->gathered);
 		writes->commit = false;
+	} else {
+		writes->lock = (struct wal_lock){.file = real(head)};
 	}
 	return SQLITE_OK;
 }
@@ -324,4 +328,28 @@ const char *wal_writes_name(const struct wal_writes *writes)
 int wal_writes_failure(const struct wal_writes *writes)
 {
 	return writes->failure;
+}
+
+int wal_writes_open(const char *path, int flags, const char *base, struct wal_writes **ret_writes, sqlite3 **ret_database,
+                    struct error *error)
+{
+	struct wal_writes *writes = wal_writes_create(base);
+	if (writes == NULL)
+		return error_set(error, ERR_NOT_FOUND, "cannot open %s: SQLite has no VFS \"%s\"", path, base != NULL ? base : "");
+	int result = sqlite_open_file(path, flags, writes->name, ret_database, error);
+	if (result != 0) {
+		wal_writes_destroy(writes);
+		return result;
+	}
+	sqlite3_wal_autocheckpoint(*ret_database, 0);
+	*ret_writes = writes;
+	return 0;
+}
+
+int wal_writes_checkpoint(struct wal_writes *writes, sqlite3 *database, int mode, bool *ret_complete)
+{
+	*ret_complete = false;
+	if (writes->wal == NULL) /* the file is not in WAL mode */
+		return SQLITE_OK;
+	return wal_lock_checkpoint(&writes->lock, database, mode, ret_complete);
 }

@@ -135,8 +135,11 @@ static void what_is_read_is_what_was_written(void **state)
 		bool back = random_below(&random, 5) == 0;
 		run(place->writer, back ? "ROLLBACK" : "COMMIT");
 		run(other, back ? "ROLLBACK" : "COMMIT");
-		if (random_below(&random, 30) == 0)
-			run(random_below(&random, 2) == 0 ? place->reader : place->writer, "PRAGMA wal_checkpoint(RESTART)");
+		bool complete;
+		if (random_below(&random, 60) == 0)
+			run(place->reader, "PRAGMA wal_checkpoint(RESTART)");
+		if (random_below(&random, 60) == 0)
+			assert_int_equal(wal_writes_checkpoint(place->writes, place->writer, SQLITE_CHECKPOINT_TRUNCATE, &complete), 0);
 		if (random_below(&random, 60) == 0) {
 			sqlite3_close(place->writer);
 			place->writer = open_database(wal_writes_name(place->writes));
