@@ -1,6 +1,7 @@
 #include "catalog/catalog.h"
 
 #include "base/memory.h"
+#include "catalog/guard.h"
 #include "catalog/schema.h"
 #include "catalog/statement.h"
 #include "catalog/wal_again.h"
@@ -9,10 +10,11 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define PAGE_SIZE 4096
 #define CACHE_SIZE_KIB 32768
-#define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin; a writer besides us is a fault */
+#define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin */
 #define WAL_HEADER_SIZE 32
 #define WAL_FRAME_HEADER_SIZE 24
 /* A WAL that has grown past this is cut back when it begins anew, which the loop waits for: more than it has with each checkpoint. */
@@ -87,6 +89,9 @@ static int migrate(struct catalog *catalog, int64_t version)
 		result = run(catalog, SET_APPLICATION_ID, "migrate");
 	while (result == 0 && version < CATALOG_SCHEMA_VERSION)
 		result = run(catalog, schema_migration((int)++version), "migrate");
+	int code = result == 0 ? guard_install(catalog->database) : SQLITE_OK;
+	if (code != SQLITE_OK)
+		result = catalog_failure(catalog, code, "migrate");
 	if (result == 0)
 		result = catalog_meta_set_number(catalog, "schema_version", CATALOG_SCHEMA_VERSION);
 	if (result == 0)
@@ -195,10 +200,7 @@ static int set_up(struct catalog *catalog)
 	sqlite3_wal_hook(catalog->database, note_wal_size, catalog); /* and so no automatic checkpoint */
 	result = migrate(catalog, version);
 	/* A read in WAL mode, so that what is noted is what it sees from now on: a file that was not in it looks another one after. */
-	if (result == 0)
-		result = ask_number(catalog, "SELECT count(*) FROM meta", &version);
-	catalog_note_version(catalog);
-	return result;
+	return result == 0 ? guard_set_baseline(catalog) : result;
 }
 
 int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog, struct error *error)
@@ -266,19 +268,19 @@ int catalog_begin(struct catalog *catalog)
 		result = sync_wal(catalog);
 	if (result != 0)
 		return result;
+	sqlite3_busy_timeout(catalog->database, 0);
 	int code = sqlite3_step(statement);
-	if (code != SQLITE_DONE) {
+	sqlite3_busy_timeout(catalog->database, BUSY_TIMEOUT_MS);
+	if (code != SQLITE_DONE)
 		result = catalog_failure(catalog, code, "begin a transaction in");
-		sqlite3_reset(statement);
-		return result;
-	}
 	sqlite3_reset(statement);
-	unsigned int before = catalog->data_version;
-	catalog_note_version(catalog);
-	if (catalog->data_version != before)
-		catalog->foreign_write = true;
-	catalog->in_transaction = true;
-	return 0;
+	if (result != 0)
+		return result;
+	result = guard_check(catalog);
+	if (result != 0)
+		sqlite3_exec(catalog->database, "ROLLBACK", NULL, NULL, NULL);
+	catalog->in_transaction = result == 0;
+	return result;
 }
 
 int catalog_commit(struct catalog *catalog)
@@ -301,25 +303,6 @@ int catalog_commit(struct catalog *catalog)
 	return result;
 }
 
-bool catalog_foreign_write(struct catalog *catalog)
-{
-	/* Within a transaction nobody else can write, and its beginning has looked. Outside, a read makes SQLite look. */
-	if (!catalog->in_transaction) {
-		sqlite3_stmt *statement;
-		unsigned int before = catalog->data_version;
-		if (statement_get(catalog, STATEMENT_PROBE, &statement) == 0) {
-			statement_row(catalog, statement);
-			statement_end(statement);
-			catalog_note_version(catalog);
-			if (catalog->data_version != before)
-				catalog->foreign_write = true;
-		}
-	}
-	bool seen = catalog->foreign_write;
-	catalog->foreign_write = false;
-	return seen;
-}
-
 int catalog_accept(struct catalog *catalog)
 {
 	int64_t version = 0;
@@ -331,13 +314,14 @@ int catalog_accept(struct catalog *catalog)
 		result = error_set(&catalog->error, ERR_CORRUPT, "the catalog is empty");
 	if (result == 0)
 		result = migrate(catalog, version);
+	if (result == 0)
+		result = guard_set_baseline(catalog);
 	if (result != 0) {
 		catalog->failed = result;
 		return result;
 	}
 	find_wal_size(catalog);
-	catalog_note_version(catalog);
-	catalog->foreign_write = false;
+	catalog->data_version--; /* the next access checks for a change made since the installation */
 	return 0;
 }
 
@@ -365,6 +349,8 @@ int catalog_wal_restart(struct catalog *catalog)
 	int result = run(catalog, "PRAGMA synchronous = OFF", action);
 	if (result == 0)
 		result = catalog_begin(catalog);
+	if (result == ERR_BUSY) /* another program holds the write lock */
+		return catalog->failed = run(catalog, "PRAGMA synchronous = NORMAL", action);
 	if (result == 0)
 		result = run(catalog, SET_APPLICATION_ID, action);
 	if (result == 0)
@@ -408,6 +394,8 @@ int catalog_meta_set_number(struct catalog *catalog, const char *key, uint64_t v
 		return result;
 	bind_text(statement, 1, slice_of(key));
 	bind_number(statement, 2, value);
+	if (strcmp(key, "applied_index") == 0)
+		catalog->applied_index = value;
 	return statement_run(catalog, statement);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "catalog/catalog.h"
+#include "catalog/guard.h"
 #include "catalog/schema.h"
 #include "catalog/statement.h"
 #include "catalog/wal_writes.h"
@@ -67,14 +68,17 @@ static int back_up(sqlite3 *from, const char *path, const char *copy, struct err
 }
 
 /* The copy says of itself, as the original does, that it has a WAL. Without one, it opens from a medium that is
- * read-only. */
+ * read-only. Its free pages are dropped, with no journal, since a failed copy is removed anyway. */
 static int leave_wal(const char *copy, struct error *error)
 {
 	sqlite3 *database;
 	int result = sqlite_open_file(copy, SQLITE_OPEN_READWRITE, NULL, &database, error);
 	if (result != 0)
 		return result;
-	int code = sqlite3_exec(database, "PRAGMA synchronous = FULL; PRAGMA journal_mode = DELETE", NULL, NULL, NULL);
+	int code = sqlite3_exec(database,
+	                        "PRAGMA synchronous = FULL; PRAGMA journal_mode = DELETE;"
+	                        "PRAGMA journal_mode = OFF; PRAGMA incremental_vacuum",
+	                        NULL, NULL, NULL);
 	if (code != SQLITE_OK)
 		result = sqlite_failure(database, code, error, "close", copy);
 	sqlite3_close(database);
@@ -373,6 +377,26 @@ static int forget_changes(sqlite3 *database)
 	return sqlite3_exec(database, "DELETE FROM kv_change", NULL, NULL, NULL);
 }
 
+int catalog_trim_backup(const char *path, struct error *error)
+{
+	sqlite3 *database;
+	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, &database, error);
+	if (result != 0)
+		return result;
+	int code = sqlite3_exec(database,
+	                        "PRAGMA synchronous = FULL; PRAGMA journal_mode = OFF; PRAGMA secure_delete = OFF; BEGIN;"
+	                        "INSERT OR REPLACE INTO meta SELECT 'kv_compacted', value FROM meta WHERE key = 'applied_index'",
+	                        NULL, NULL, NULL);
+	if (code == SQLITE_OK)
+		code = forget_changes(database);
+	if (code == SQLITE_OK)
+		code = sqlite3_exec(database, "PRAGMA incremental_vacuum; COMMIT", NULL, NULL, NULL);
+	if (code != SQLITE_OK)
+		result = sqlite_failure(database, code, error, "compact", path);
+	sqlite3_close(database);
+	return result;
+}
+
 int catalog_begin_cluster(const char *path, const char *cluster_id, uint64_t node, msec now, uint64_t *ret_term,
                           struct error *error)
 {
@@ -386,6 +410,8 @@ int catalog_begin_cluster(const char *path, const char *cluster_id, uint64_t nod
 		code = run_all(database, begin_cluster, cluster_id, node, seconds_since_2025(now));
 	if (code == SQLITE_OK)
 		code = forget_changes(database);
+	if (code == SQLITE_OK)
+		code = guard_accept(database);
 	if (code == SQLITE_OK)
 		code = ask_number(database, META, "applied_term", &term);
 	if (code == SQLITE_OK)

@@ -41,6 +41,10 @@ int catalog_check(const char *path, struct error *error);
  * longer than `patience`. Nobody may write meanwhile. The node's own handle goes on with catalog_accept. */
 int catalog_install(const char *copy, const char *path, msec patience, struct error *error);
 
+/* Removes the history of key changes from a copy, which a restore would discard anyway, and shrinks the file. The copy can no longer serve
+ * as a snapshot for a server. After a failure it is unusable. */
+int catalog_trim_backup(const char *path, struct error *error);
+
 /* A new cluster leaves out what others may have given out since the copy was made. Its ids, indices of the log and terms
  * begin at so many for each second since 2025: more than a cluster gets through in that time, and below 2⁵³, and 2³⁷, until 2161. */
 #define CATALOG_IDS_PER_SECOND (UINT64_C(1) << 20)

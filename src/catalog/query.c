@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/functions.h"
 #include "catalog/statement.h"
 
 #include <assert.h>
@@ -16,8 +17,8 @@
 #define CACHED_SQL_SIZE 4096      /* longer texts are not kept */
 #define SQL_SIZE_MAX (1 << 20)
 #define VALUE_SIZE_MAX (16 << 20) /* of one text or blob, stored or made by a function */
-#define PATTERN_SIZE_MAX 256      /* LIKE and GLOB take size of text × size of pattern, and cannot be interrupted */
-#define STEPS_BETWEEN_LOOKS 1000  /* of SQLite's virtual machine, at the clock */
+#define STEPS_BETWEEN_LOOKS 50    /* of SQLite's virtual machine, at the clock; a step may process 16 MiB */
+#define LOOKS_BETWEEN_ROOM 20     /* of those, at the disk too */
 #define BUSY_TIMEOUT_MS 1000
 #define ROOM_LEFT ((uint64_t)128 << 20) /* bytes that temporary files leave on their disk: twice what a node keeps in reserve */
 #define ROOM_SMALL ((uint64_t)16 << 20) /* of which a query may take so much all the same */
@@ -38,6 +39,8 @@ struct query_reader {
 	char *temporary;     /* the directory where SQLite puts what does not fit into memory; NULL: not known */
 	uint64_t room_least; /* bytes free there: with less the query ends */
 	bool lacks_room;     /* it has */
+	unsigned looks;
+	struct functions functions;
 	bool (*unwanted)(const void *context);
 	const void *context;
 };
@@ -124,7 +127,7 @@ static void limit_room(struct query_reader *reader)
 static int has_to_end(void *context)
 {
 	struct query_reader *reader = context;
-	reader->lacks_room = free_room(reader) < reader->room_least;
+	reader->lacks_room = ++reader->looks % LOOKS_BETWEEN_ROOM == 0 && free_room(reader) < reader->room_least;
 	return reader->lacks_room || clock_ms() >= reader->deadline_ms || is_unwanted(reader);
 }
 
@@ -154,7 +157,7 @@ int query_reader_open(const char *catalog_path, struct query_reader **ret_reader
 	sqlite3_db_config(database, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, NULL);
 	sqlite3_limit(database, SQLITE_LIMIT_LENGTH, VALUE_SIZE_MAX);
 	sqlite3_limit(database, SQLITE_LIMIT_SQL_LENGTH, SQL_SIZE_MAX);
-	sqlite3_limit(database, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, PATTERN_SIZE_MAX);
+	sqlite3_limit(database, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, FUNCTIONS_SHORT_PATTERN);
 	sqlite3_limit(database, SQLITE_LIMIT_ATTACHED, 0);
 	/* What a query sorts or gathers goes to temporary files when it is larger than the cache. */
 	int code = sqlite3_exec(database,
@@ -171,6 +174,13 @@ int query_reader_open(const char *catalog_path, struct query_reader **ret_reader
 	sqlite3_set_authorizer(database, authorize, reader);
 	find_temporary(reader);
 	sqlite3_progress_handler(database, STEPS_BETWEEN_LOOKS, has_to_end, reader);
+	reader->functions = (struct functions){.has_to_end = has_to_end, .context = reader};
+	code = functions_replace(database, &reader->functions);
+	if (code != SQLITE_OK) {
+		result = sqlite_failure(database, code, error, "open", catalog_path);
+		query_reader_close(reader);
+		return result;
+	}
 	*ret_reader = reader;
 	return 0;
 }
@@ -191,6 +201,7 @@ void query_reader_close(struct query_reader *reader)
 	}
 	int code = sqlite3_close(reader->database);
 	assert(code == SQLITE_OK);
+	functions_finish(&reader->functions);
 	mem_free(reader->temporary);
 	mem_free(reader);
 }
@@ -416,18 +427,13 @@ static int collect(sqlite3_stmt *statement, uint32_t row_limit, struct query_res
 	return code;
 }
 
-int query_run(struct query_reader *reader, const char *sql, const char *const *parameters, uint32_t parameter_count,
-              uint32_t row_limit, msec time_limit, struct query_result *ret_result, struct error *error)
+static int run(struct query_reader *reader, const char *sql, const char *const *parameters, uint32_t parameter_count,
+               uint32_t row_limit, msec time_limit, struct query_result *ret_result, struct error *error)
 {
 	struct cached spare = {0};
 	struct cached *cached;
 	struct query_result found = {0};
-	if (row_limit == 0)
-		row_limit = QUERY_ROWS_DEFAULT;
-	if (time_limit <= 0)
-		time_limit = QUERY_TIME_DEFAULT;
 	reader->count++;
-	reader->deadline_ms = clock_ms() + time_limit;
 	limit_room(reader);
 	int result = find_statement(reader, sql, time_limit, &spare, &cached, error);
 	if (result != 0)
@@ -448,6 +454,31 @@ int query_run(struct query_reader *reader, const char *sql, const char *const *p
 	}
 	*ret_result = found;
 	return 0;
+}
+
+int query_run(struct query_reader *reader, const char *sql, const char *const *parameters, uint32_t parameter_count,
+              uint32_t row_limit, msec time_limit, struct query_result *ret_result, struct error *error)
+{
+	if (row_limit == 0)
+		row_limit = QUERY_ROWS_DEFAULT;
+	if (time_limit <= 0)
+		time_limit = QUERY_TIME_DEFAULT;
+	reader->deadline_ms = clock_ms() + time_limit;
+	int result = run(reader, sql, parameters, parameter_count, row_limit, time_limit, ret_result, error);
+	if (result != ERR_INVALID || strcmp(error->text, FUNCTIONS_PATTERN_ERROR) != 0)
+		return result;
+	/* Start over with the slower LIKE and GLOB. Replacing them cannot be undone, hence another connection. */
+	struct query_reader *other;
+	result = query_reader_open(sqlite3_db_filename(reader->database, "main"), &other, error);
+	if (result != 0)
+		return result;
+	query_reader_heed(other, reader->unwanted, reader->context);
+	other->deadline_ms = reader->deadline_ms;
+	int code = functions_replace_patterns(other->database, &other->functions);
+	result = code != SQLITE_OK ? query_failure(other, code, time_limit, error)
+	                           : run(other, sql, parameters, parameter_count, row_limit, time_limit, ret_result, error);
+	query_reader_close(other);
+	return result;
 }
 
 void query_result_finish(struct query_result *result)

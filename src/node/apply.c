@@ -20,6 +20,7 @@
 #define COMMIT_MS 1000
 #define COMMIT_ENTRIES 16384
 #define COMMIT_BYTES (16u << 20)
+#define LOCK_RETRY_MS 10 /* while another program holds the write lock of the catalog */
 
 struct apply {
 	bool reading;            /* entries are being read from the disk */
@@ -27,6 +28,11 @@ struct apply {
 	bool again;              /* committed entries wait to be applied */
 	uint64_t committed_seen; /* the applicable index at the last attempt */
 	uint64_t compare_due;    /* the tables are to be hashed as of this entry; 0: they are not */
+
+	/* The last attempt to start a transaction found the catalog locked. */
+	bool locked;
+	msec locked_since;
+	msec retry_at;
 
 	/* The open transaction. */
 	msec open_since;
@@ -66,6 +72,7 @@ int apply_reload_machine(struct node *node, struct error *error)
 	apply->former[apply->former_count++] = machine_take_registry(node->machine);
 	machine_destroy(node->machine);
 	node->machine = machine;
+	apply->locked = false;
 	runner_definitions(node);
 	replica_raise_clock(node, machine_last_stamp(machine));
 	return 0;
@@ -103,7 +110,7 @@ static bool stops_here(const struct node *node, long long begun)
 	return node->apply->compare_due != 0 || node->host->clock.now_us(node->context) - begun > APPLY_STRETCH_US;
 }
 
-msec apply_commit_deadline(const struct node *node)
+static msec apply_commit_deadline(const struct node *node)
 {
 	if (!machine_is_open(node->machine))
 		return MSEC_NEVER;
@@ -119,7 +126,24 @@ static int open_transaction(struct node *node, struct error *error)
 	apply->open_since = node->host->clock.now(node->context);
 	apply->open_after = machine_applied_index(node->machine);
 	apply->open_bytes = 0;
-	return machine_begin(node->machine, error);
+	int code = machine_begin(node->machine, error);
+	if (code == ERR_BUSY) {
+		apply->locked_since = apply->locked ? apply->locked_since : apply->open_since;
+		apply->retry_at = apply->open_since + LOCK_RETRY_MS;
+		apply->again = true;
+	}
+	apply->locked = code == ERR_BUSY;
+	return code;
+}
+
+msec node_locked_ms(const struct node *node)
+{
+	return node->apply->locked ? node->host->clock.now(node->context) - node->apply->locked_since : 0;
+}
+
+msec apply_deadline(const struct node *node)
+{
+	return node->apply->locked ? node->apply->retry_at : apply_commit_deadline(node);
 }
 
 /* Some entries were applied. What follows from them does not wait for the catalog: they are in the logs of most nodes and in this
@@ -179,6 +203,8 @@ static void apply_committed(struct node *node)
 		return;
 	}
 	int code = open_transaction(node, &error);
+	if (code == ERR_BUSY)
+		return;
 	while (code == 0 && applied < commit) {
 		const struct tail_entry *entry = tail_at(tail, applied + 1);
 		assert(entry != NULL && entry->index == applied + 1);
@@ -212,6 +238,8 @@ void apply_read(struct node *node, const struct wal_record *records, size_t coun
 	}
 	long long begun = node->host->clock.now_us(node->context);
 	int code = open_transaction(node, &error);
+	if (code == ERR_BUSY)
+		return;
 	uint64_t applicable = replica_applicable(node);
 	for (size_t i = 0; i < count && code == 0 && records[i].index <= applicable; i++) {
 		code = apply_entry(node, records[i].index, records[i].term, records[i].body, &error);
@@ -229,7 +257,9 @@ void apply_read(struct node *node, const struct wal_record *records, size_t coun
 
 static bool applies(const struct node *node)
 {
-	return node->apply->again && !node->apply->hold && !node->installing && !node->failed;
+	const struct apply *apply = node->apply;
+	bool waits = apply->locked && node->host->clock.now(node->context) < apply->retry_at;
+	return apply->again && !waits && !apply->hold && !node->installing && !node->failed;
 }
 
 bool node_applies(const struct node *node)
@@ -259,7 +289,7 @@ bool node_return_pages(struct node *node)
 	if (node->failed || node->apply->hold || node->installing)
 		return false;
 	int returned = catalog_return_pages(node->catalog);
-	if (returned < 0) {
+	if (returned < 0 && returned != ERR_BUSY) {
 		error_set(&error, returned, "cannot write the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	}

@@ -12,8 +12,8 @@ int apply_reload_machine(struct node *node, struct error *error);
 void apply_note_applicable(struct node *node, uint64_t index);
 /* Applies entries that were read from the disk. */
 void apply_read(struct node *node, const struct wal_record *records, size_t count);
-/* When the open transaction must be committed; MSEC_NEVER: none is open. */
-msec apply_commit_deadline(const struct node *node);
+/* When the open transaction must be committed, or a locked catalog tried again; MSEC_NEVER: neither. */
+msec apply_deadline(const struct node *node);
 
 /* Hands each effect of the applied entries to the part that it concerns. */
 void node_effects(struct node *node);

@@ -137,7 +137,8 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	head -c "$(($(df --output=avail "$data" | tail -n 1) - 62 * 1024))K" /dev/zero >"$data/filler"
 	until_true "filled by keys" says_full
 	ctl setting set change_bytes_kept 1048576 || fail "a setting is refused on a full disk"
-	for i in $(seq 12); do ctl kv delete "large/$i" >/dev/null || fail "nothing can be deleted on a full disk"; done
+	ctl kv delete large/1 >/dev/null || fail "nothing can be deleted on a full disk"
+	same "keys are deleted by prefix on a full disk" "$(ctl kv delete --prefix large/)" 11
 	until_true "what was deleted makes room" has_room
 	rm "$data/filler"
 	mount -o remount,size="$(($(df --output=used "$data" | tail -n 1) + 80 * 1024))k" "$data"

@@ -28,14 +28,15 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "kv delete",
-		.usage = "KEY",
+		.usage = "[KEY]",
 		.summary = "delete a key and print the version of the deletion",
 		.example = "clusterctl kv delete config/limit",
-		.values_min = 1,
 		.values_max = 1,
 		.flags =
 			{
 				{"--if-version", NULL, "V", "delete only if the key has this version"},
+				{"--prefix", NULL, "P",
+                                 "delete all keys that start with P, in batches, and print their number"},
 			},
 		.run = run_kv_delete,
 	},

@@ -1,6 +1,7 @@
 #include "command.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 
@@ -126,10 +127,92 @@ int run_kv_put(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
+#define DELETE_BATCH 128 /* the most writes that a transaction may have */
+
+/* Deletes one page of keys in one transaction, which bounds the work of a log entry. `after` becomes the last key, or NULL at the end. */
+static int delete_batch(struct context *context, const char *prefix, char **after, uint64_t *count, struct clusterd_error *error)
+{
+	struct clusterd_client *client = client_library(context->client);
+	struct clusterd_reply *reply;
+	struct clusterd_key key = {0};
+	int code = clusterd_key_list(client, prefix, *after, DELETE_BATCH, true, &reply, timeout_of(context), error);
+	if (code != 0)
+		return code;
+	struct clusterd_transaction *transaction = clusterd_transaction_create();
+	size_t listed = clusterd_reply_key_count(reply);
+	for (size_t i = 0; i < listed; i++) {
+		clusterd_reply_key(reply, i, &key);
+		clusterd_transaction_delete(transaction, key.key);
+	}
+	bool held;
+	uint64_t version;
+	if (listed > 0)
+		code = clusterd_transaction_commit(client, transaction, &held, &version, timeout_of(context), error);
+	*count += code == 0 ? listed : 0;
+	mem_free(*after);
+	*after = clusterd_reply_truncated(reply) && key.key != NULL ? mem_string(key.key) : NULL;
+	clusterd_transaction_destroy(transaction);
+	clusterd_reply_destroy(reply);
+	return code;
+}
+
+static void print_deleted(enum output_form form, const char *prefix, uint64_t count)
+{
+	struct buffer object = BUFFER_EMPTY;
+	struct json_writer json = {.out = &object};
+	if (form == OUTPUT_TABLE) {
+		printf("%" PRIu64 "\n", count);
+		return;
+	}
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "prefix", prefix);
+	json_write_uint(&json, "deleted", count);
+	json_end_object(&json);
+	output_object(form, buffer_slice(&object), stdout);
+	buffer_finish(&object);
+}
+
+static int delete_prefix(struct context *context, const struct arguments *arguments, const char *prefix)
+{
+	struct clusterd_error error;
+	uint64_t count = 0;
+	char *after = NULL;
+	if (arguments->value_count > 0 || flag_value(arguments, "--if-version") != NULL) {
+		fprintf(stderr, "clusterctl: --prefix cannot be used with KEY or --if-version\n");
+		return EXIT_USAGE;
+	}
+	if (prefix[0] == '\0') { /* most likely an unset shell variable */
+		fprintf(stderr, "clusterctl: --prefix must not be empty, since that would delete every key\n");
+		return EXIT_USAGE;
+	}
+	if (!check_text(prefix, "the prefix"))
+		return EXIT_USAGE;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	do
+		code = delete_batch(context, prefix, &after, &count, &error);
+	while (code == 0 && after != NULL);
+	mem_free(after);
+	if (code == 0) {
+		print_deleted(context->form, prefix, count);
+		return EXIT_DONE;
+	}
+	if (count > 0)
+		fprintf(stderr, "clusterctl: stopped after deleting %" PRIu64 " keys; run the command again to continue\n", count);
+	return report_failure(context, &error);
+}
+
 int run_kv_delete(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__DeleteKey body = CLUSTERD__WIRE__DELETE_KEY__INIT;
+	if (flag_value(arguments, "--prefix") != NULL)
+		return delete_prefix(context, arguments, flag_value(arguments, "--prefix"));
+	if (arguments->value_count == 0) {
+		fprintf(stderr, "clusterctl: kv delete needs KEY or --prefix\n");
+		return EXIT_USAGE;
+	}
 	if (!check_text(arguments->values[0], "the key") ||
 	    !read_condition(arguments->flags[0], NULL, false, &body.conditional, &body.version))
 		return EXIT_USAGE;

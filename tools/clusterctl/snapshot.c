@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 /* One query, as the JSON array of arrays that it gives. */
@@ -41,7 +42,8 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 	struct buffer names = BUFFER_EMPTY;
 	struct json_iterator iterator;
 	struct slice key, row;
-	int code = ask(reader, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%' ORDER BY name",
+	int code = ask(reader, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
+	                       " AND name NOT GLOB 'guard_*' ORDER BY name",
 	               &names, error);
 	buffer_append_char(out, '{');
 	json_iterate(&iterator, code == 0 ? buffer_slice(&names) : SLICE("[]"));
@@ -133,6 +135,21 @@ static void print_parts(struct slice object)
 	fputc('\n', stdout);
 	output_object(OUTPUT_TABLE, tables, stdout);
 	buffer_finish(&head);
+}
+
+int trim_backup(const char *path, unsigned long long *size, struct error *error)
+{
+	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
+	struct stat status;
+	int code = catalog_facts_read(path, &facts, error);
+	catalog_facts_finish(&facts);
+	if (code == ERR_VERSION) /* from a newer server: keep it as it is */
+		return 0;
+	if (code == 0)
+		code = catalog_trim_backup(path, error);
+	if (code == 0 && stat(path, &status) == 0)
+		*size = (unsigned long long)status.st_size;
+	return code;
 }
 
 int run_snapshot_inspect(struct context *context, const struct arguments *arguments)

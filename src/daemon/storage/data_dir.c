@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/storage/repair.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -93,6 +94,41 @@ static int open_empty_catalog(struct data_dir *data, const char *path, struct er
 			return code;
 	}
 	return catalog_open(path, NULL, &data->catalog, error);
+}
+
+/* Appends the name of a table that another program has changed. Such a change can also be why the catalog does not open. */
+static int open_and_check(struct data_dir *data, const char *path, struct buffer *change, struct error *error)
+{
+	struct error ignored;
+	int code = catalog_open(path, NULL, &data->catalog, error);
+	if (code == 0)
+		return catalog_find_change(path, change, error);
+	if (code == ERR_CORRUPT)
+		catalog_find_change(path, change, &ignored);
+	return code;
+}
+
+static int open_catalog(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+{
+	struct buffer change = BUFFER_EMPTY;
+	int code = open_and_check(data, path, &change, error);
+	bool served = data->recovery.last_index > 0 || data->vote.founder_count > 0;
+	if (change.size > 0 && !served) {
+		/* An agent, or a server with no entry yet: it fetches everything again. */
+		log_write(LOG_WARNING, "catalog", CATALOG_CHANGED "; discarding this node's copy", buffer_string(&change));
+		code = open_empty_catalog(data, path, error);
+	} else if (change.size > 0) {
+		catalog_close(data->catalog);
+		data->catalog = NULL;
+		code = repair_catalog(config, data, path, buffer_string(&change), error);
+		buffer_clear(&change);
+		if (code == 0)
+			code = open_and_check(data, path, &change, error);
+		if (change.size > 0)
+			code = error_set(error, ERR_BUSY, CATALOG_CHANGED " again", buffer_string(&change));
+	}
+	buffer_finish(&change);
+	return code;
 }
 
 static void note_any(void *context, const struct catalog_node *row)
@@ -266,7 +302,7 @@ int data_dir_open(const struct config *config, struct data_dir *data, struct err
 	}
 	if (code == 0) {
 		create_catalog(path);
-		code = catalog_open(path, NULL, &data->catalog, error);
+		code = open_catalog(config, data, path, error);
 	}
 	if (code == 0)
 		code = fit_role(config, data, path, error);

@@ -138,6 +138,7 @@ void disk_close(struct disk *disk)
 	if (disk == NULL)
 		return;
 	disk->failed = true; /* nobody is told any more */
+	disk->closing = true;
 	loop_watch_destroy(disk->watch);
 	loop_watch_destroy(disk->keeper_watch);
 	loop_pause_destroy(disk->pause);

@@ -98,6 +98,7 @@ uint64_t disk_bytes(const struct disk *disk);         /* bodies appended */
 int64_t disk_free_space(struct disk *disk);           /* bytes; below 0: not known */
 bool disk_checkpointing(const struct disk *disk);
 bool disk_installing(const struct disk *disk);        /* from disk_install until the handler is told */
+bool disk_install_locked(const struct disk *disk);    /* it waits for another program's write lock on the catalog */
 uint64_t disk_checkpoints(const struct disk *disk);   /* completed */
 
 #endif

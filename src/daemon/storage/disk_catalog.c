@@ -128,7 +128,8 @@ static void install_run(struct job *base)
 		job->code = catalog_wal_sync(job->disk->catalog_path, &job->error); /* one may have been left out */
 		if (job->code == 0)
 			job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
-	} while (disk_job_again(job));
+		job->disk->install_locked = job->code == ERR_BUSY; /* the attempt itself has waited for a second */
+	} while (disk_job_again(job) || (job->code == ERR_BUSY && !job->disk->closing));
 }
 
 static void reset_run(struct job *base)
@@ -183,6 +184,11 @@ bool disk_checkpointing(const struct disk *disk)
 bool disk_installing(const struct disk *disk)
 {
 	return disk->installing;
+}
+
+bool disk_install_locked(const struct disk *disk)
+{
+	return disk->install_locked;
 }
 
 uint64_t disk_checkpoints(const struct disk *disk)

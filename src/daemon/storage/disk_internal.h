@@ -7,6 +7,8 @@
 #include "daemon/storage/short_syncs.h"
 #include "net/jobs.h"
 
+#include <stdatomic.h>
+
 struct disk {
 	struct jobs *jobs;   /* the disk thread */
 	struct jobs *keeper; /* the thread that makes checkpoints */
@@ -33,6 +35,8 @@ struct disk {
 	uint64_t checkpoints;
 	bool checkpointing;
 	bool installing;
+	atomic_bool install_locked; /* the installation waits for another program's write lock */
+	atomic_bool closing;
 	bool preparing;
 	bool idling;
 	bool appended; /* since the last disk_idle */

@@ -12,6 +12,10 @@
 #define WAL_WARNING_BYTES (256u << 20)
 #define WAL_BUSY_BYTES (1024u << 20)
 #define DISK_RETURN_BYTES (8u << 20) /* to give room back takes some first */
+#define SHRINK_FROM_BYTES (8u << 20) /* of free pages, which must also be a quarter of the file */
+#define SHRINK_SHARE 4
+#define SHRINK_TO_BYTES (1u << 20)
+#define LOCK_PATIENCE_MS 1000
 
 static bool has_grown(uint64_t size, uint64_t *from, uint64_t by)
 {
@@ -20,11 +24,38 @@ static bool has_grown(uint64_t size, uint64_t *from, uint64_t by)
 	return size >= *from + by;
 }
 
+static bool is_locked(const struct upkeep *upkeep)
+{
+	return node_locked_ms(upkeep->node) >= LOCK_PATIENCE_MS || disk_install_locked(upkeep->disk);
+}
+
+/* All zero while a snapshot is being installed, and after a failure, which the node's next access reports. */
+static struct catalog_space find_space(const struct upkeep *upkeep)
+{
+	struct catalog_space space = {0};
+	if (!disk_installing(upkeep->disk))
+		catalog_space(upkeep->catalog, &space);
+	return space;
+}
+
+/* One bounded step for each checkpoint, which truncates the file. Entries are applied in between. */
+static void shrink(struct upkeep *upkeep)
+{
+	if (!upkeep->shrinking || disk_checkpointing(upkeep->disk))
+		return;
+	upkeep->shrinking = !upkeep->held_back && find_space(upkeep).unused > SHRINK_TO_BYTES && node_return_pages(upkeep->node);
+	if (upkeep->shrinking || upkeep->held_back)
+		disk_checkpoint(upkeep->disk);
+}
+
 /* The catalog's WAL grows with each transaction. A first checkpoint moves it into the file while transactions go on; SQLite begins
  * the WAL anew with the next transaction after everything was moved, so a second one, over the little that has come
  * meanwhile, is made while none begins. Nor does one begin until the WAL's new header is synced, beside the loop. */
 void upkeep_turn(struct upkeep *upkeep)
 {
+	if (is_locked(upkeep) != upkeep->locked)
+		upkeep_room(upkeep);
+	shrink(upkeep);
 	uint64_t wal = catalog_wal_size(upkeep->catalog);
 	uint64_t log = disk_log_size(upkeep->disk);
 	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, CHECKPOINT_WAL_BYTES);
@@ -49,6 +80,7 @@ int upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 		disk_checkpoint(upkeep->disk);
 		return 0;
 	}
+	upkeep->held_back = !complete;
 	int restarted = complete && !disk_installing(upkeep->disk) ? catalog_wal_restart(upkeep->catalog) : 0;
 	if (restarted > 0)
 		disk_sync_wal(upkeep->disk);
@@ -69,7 +101,9 @@ static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal
 {
 	size_t size = sizeof upkeep->refusal;
 	ret_refusal[0] = '\0';
-	if (room == 0)
+	if (upkeep->locked)
+		snprintf(ret_refusal, size, "another program holds a write lock on catalog.db; end its transaction");
+	else if (room == 0)
 		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files");
 	else if (room > 0 && room < ROOM_RESERVE_BYTES)
 		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB free, below the reserve of %u MiB",
@@ -81,9 +115,13 @@ static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal
 		         wal >> 20);
 }
 
-/* What was deleted leaves room in the catalog's file. A full disk needs it; a checkpoint then cuts the file. */
+/* What was deleted leaves room in the catalog's file. A full disk needs all of it; a checkpoint then cuts the file. Otherwise a small
+ * share stays, to be used again. */
 static void return_room(struct upkeep *upkeep, int64_t room)
 {
+	struct catalog_space space = find_space(upkeep);
+	if (room < 0 || room >= ROOM_RESERVE_BYTES)
+		upkeep->shrinking |= space.unused >= SHRINK_FROM_BYTES && space.unused >= space.total / SHRINK_SHARE;
 	if (room >= DISK_RETURN_BYTES && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
 	    node_return_pages(upkeep->node))
 		disk_checkpoint(upkeep->disk);
@@ -93,11 +131,17 @@ void upkeep_room(struct upkeep *upkeep)
 {
 	int64_t room = disk_free_space(upkeep->disk);
 	uint64_t wal = catalog_wal_size(upkeep->catalog);
-	bool refused = upkeep_refuses(upkeep);
+	bool was_locked = upkeep->locked;
+	bool was_full = upkeep_refuses(upkeep) && !was_locked;
+	upkeep->locked = is_locked(upkeep);
 	find_refusal(upkeep, room, wal, upkeep->refusal);
-	if (upkeep_refuses(upkeep) && !refused)
+	if (upkeep->locked && !was_locked)
+		log_write(LOG_WARNING, "catalog", "%s", upkeep->refusal);
+	if (!upkeep->locked && was_locked)
+		log_write(LOG_INFO, "catalog", "the write lock on catalog.db was released");
+	if (upkeep_refuses(upkeep) && !upkeep->locked && !was_full)
 		log_write(LOG_ERROR, "store", "%s; rejecting new work until disk space is freed", upkeep->refusal);
-	if (!upkeep_refuses(upkeep) && refused)
+	if (!upkeep_refuses(upkeep) && was_full)
 		log_write(LOG_INFO, "store", "disk space is available again; accepting new work");
 	if (wal > WAL_WARNING_BYTES && !upkeep->wal_warned)
 		log_write(LOG_WARNING, "catalog",

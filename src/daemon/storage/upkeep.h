@@ -12,6 +12,9 @@ struct upkeep {
 	uint64_t wal_from, log_from; /* size of the catalog's WAL and of the log when the last checkpoint began, or less since */
 	bool holding;                /* no transaction begins until the checkpoint is over */
 	bool wal_warned;
+	bool locked;                 /* another program has held the catalog's write lock for long; it is the refusal */
+	bool shrinking;              /* free pages are being returned, some before each checkpoint */
+	bool held_back;              /* the last checkpoint was incomplete */
 	char refusal[160];           /* why nothing new is begun; empty: it is */
 };
 

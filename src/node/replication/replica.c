@@ -226,6 +226,7 @@ static void take_snapshot_effects(struct node *node, const struct raft_effects *
 		                                  incoming->payload);
 	if (effects->install_snapshot != NULL) {
 		node->installing = true;
+		catalog_expect_install(node->catalog);
 		node->replica->cuts++;
 		node->host->snapshots.install(node->context, effects->install_snapshot);
 	}

@@ -186,7 +186,7 @@ static void file_that_is_not_writable_is_an_io_error(void **state)
 		fail_msg("%s", fixture->error.text);
 }
 
-static void foreign_write_is_noticed_once(void **state)
+static void foreign_write_is_noticed(void **state)
 {
 	struct fixture *fixture = *state;
 	assert_false(catalog_foreign_write(fixture->catalog));
@@ -201,12 +201,8 @@ static void foreign_write_is_noticed_once(void **state)
 	assert_false(catalog_foreign_write(fixture->catalog));
 	outside_run(fixture, "UPDATE meta SET value = 99 WHERE key = 'applied_index'");
 	assert_true(catalog_foreign_write(fixture->catalog));
-	assert_false(catalog_foreign_write(fixture->catalog));
-	outside_run(fixture, "UPDATE meta SET value = 98 WHERE key = 'applied_index'");
-	begin(fixture);
 	assert_true(catalog_foreign_write(fixture->catalog));
-	assert_false(catalog_foreign_write(fixture->catalog));
-	commit(fixture);
+	assert_int_equal(catalog_begin(fixture->catalog), ERR_CONFLICT);
 }
 
 static void reading_and_checkpoints_are_no_foreign_writes(void **state)
@@ -308,7 +304,7 @@ int main(void)
 		TEST(file_that_is_no_database_is_corrupt),
 		TEST(directory_that_is_missing_is_an_io_error),
 		TEST(file_that_is_not_writable_is_an_io_error),
-		TEST(foreign_write_is_noticed_once),
+		TEST(foreign_write_is_noticed),
 		TEST(reading_and_checkpoints_are_no_foreign_writes),
 		TEST(writer_beside_us_is_answered_busy_and_may_go_on_later),
 		TEST(names_that_mean_something_to_sqlite_are_names_of_files),

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <stdio.h>
+#include <string.h>
 
 #define MIB ((uint64_t)1 << 20)
 
@@ -19,6 +20,8 @@ static struct {
 	uint64_t used;       /* of a disk of 100 MiB; 0: it is endless */
 	uint64_t free_pages; /* bytes of them in the catalog */
 	uint64_t returned;   /* of them, since the last checkpoint */
+	msec locked_ms;
+	bool install_locked;
 	char refusal[200];
 } world;
 
@@ -43,6 +46,26 @@ void catalog_wal_synced(struct catalog *catalog)
 {
 	(void)catalog;
 	world.unsynced = false;
+}
+
+int catalog_space(struct catalog *catalog, struct catalog_space *ret_space)
+{
+	(void)catalog;
+	assert_false(world.installing);
+	*ret_space = (struct catalog_space){.total = 80 * MIB, .unused = world.free_pages};
+	return 0;
+}
+
+msec node_locked_ms(const struct node *node)
+{
+	(void)node;
+	return world.locked_ms;
+}
+
+bool disk_install_locked(const struct disk *disk)
+{
+	(void)disk;
+	return world.install_locked;
 }
 
 void disk_sync_wal(struct disk *disk)
@@ -111,7 +134,7 @@ static int checkpoints(struct upkeep *upkeep, bool complete)
 	upkeep_turn(upkeep);
 	while (world.checkpointing) {
 		world.checkpointing = false;
-		world.used -= world.returned;
+		world.used -= world.used != 0 ? world.returned : 0;
 		world.returned = 0;
 		code = upkeep_checkpointed(upkeep, complete);
 	}
@@ -199,12 +222,56 @@ static void full_disk_gets_back_what_the_catalog_does_not_need(void **state)
 	world.used = 0;
 }
 
+static void free_pages_are_returned_once_they_are_a_large_share(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.free_pages = 19 * MIB;
+	upkeep_room(&upkeep);
+	turn(&upkeep, true);
+	assert_int_equal(world.free_pages, 19 * MIB);
+	world.free_pages = 30 * MIB;
+	for (int i = 0; i < 5; i++) { /* a reader blocks checkpoints: more steps would only grow the WAL */
+		upkeep_room(&upkeep);
+		turn(&upkeep, false);
+		assert_int_equal(world.free_pages, 29 * MIB);
+	}
+	upkeep_room(&upkeep);
+	turn(&upkeep, true);
+	upkeep_room(&upkeep);
+	for (int i = 0; i < 40; i++)
+		turn(&upkeep, true);
+	assert_int_equal(world.free_pages, MIB);
+}
+
+static void lasting_write_lock_is_reported_until_it_ends(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	upkeep_room(&upkeep);
+	world.locked_ms = 500;
+	turn(&upkeep, true);
+	assert_string_equal(world.refusal, "");
+	for (int installing = 0; installing < 2; installing++) {
+		world.locked_ms = installing ? 0 : 1000;
+		world.install_locked = installing;
+		turn(&upkeep, true);
+		assert_non_null(strstr(world.refusal, "write lock"));
+		world.locked_ms = 0;
+		world.install_locked = false;
+		turn(&upkeep, true);
+		assert_string_equal(world.refusal, "");
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(nothing_is_applied_until_the_new_wal_is_synced),
 		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
 		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
+		cmocka_unit_test(free_pages_are_returned_once_they_are_a_large_share),
+		cmocka_unit_test(lasting_write_lock_is_reported_until_it_ends),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,64 @@
+#!/bin/bash
+# Snapshots between servers of the first release and of this build, in both directions.
+# Usage: snapshots.sh NEW_BUILD OLD_BUILD
+new=$1/src/daemon/clusterd old=$2/src/daemon/clusterd
+CLUSTERD=$new CLUSTERCTL=$1/tools/clusterctl/clusterctl
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../cluster/node.sh"
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../cluster/nodes.sh"
+: "${work:?}" "${secret:?}" "${CLUSTERCTL:?}"
+
+read_file() { sqlite3 -readonly "$work/$1/catalog.db" "$2"; }
+schema_of() { read_file "$1" "SELECT value FROM meta WHERE key = 'schema_version'"; }
+leads() {
+	timeout=2s of "$1" leader transfer "$1" >/dev/null 2>&1
+	[ "$(status_field "$1" state)" = primary ]
+}
+# outrun LEADER INDEX: writes until the leader's log no longer has the entry after INDEX.
+outrun() {
+	for _ in $(seq 600); do
+		[ "$(status_field "$1" log_first_index)" -gt $(($2 + 20)) ] && return
+		of "$1" kv put filler <"$work/value" >/dev/null || fail "cannot write to $1"
+	done
+	fail "the log of $1 is not compacted"
+}
+head -c 1000000 /dev/urandom >"$work/value"
+
+CLUSTERD=$old start a --expect 3 --log-tail 0
+CLUSTERD=$old start b --expect 3 --log-tail 0 --join "$(address_of a)"
+CLUSTERD=$old start c --expect 3 --log-tail 0 --join "$(address_of a)"
+until_true "three old servers form a cluster" agree a b c
+until_true "a leads" leads a
+of a setting set change_bytes_kept 1048576 >/dev/null
+index=$(status_field a applied_index)
+stop_member c
+of a kv put phase 1 >/dev/null
+outrun a "$index"
+restart c --log-tail 0
+same "a new server installs an old leader's snapshot" "$(of c kv get phase)" 1
+[ "$(schema_of c)" -gt "$(schema_of a)" ] || fail "the snapshot was not migrated"
+sqlite3 -cmd ".timeout 10000" "$work/c/catalog.db" "UPDATE kv SET value = 'oops' WHERE key = 'phase'"
+same "it detects a change, and repairs itself from an old server" "$(of c kv get phase)" 1
+has "as its log says" "$(cat "$work/c.log")" "replaced it with a snapshot"
+
+of a snapshot save "$work/backup.db" 2>/dev/null || fail "cannot save a backup of an old server"
+"$2/tools/clusterctl/clusterctl" snapshot restore "$work/backup.db" --data-dir "$work/back" >/dev/null 2>&1
+CLUSTERD=$old start back
+same "the old version restores a backup that the new clusterctl saved" "$(of back kv get phase)" 1
+stop_member back
+
+until_true "the new server leads" leads c
+index=$(status_field c applied_index)
+stop_member b
+before=$(read_file b .dump | cksum)
+of c kv put phase 2 >/dev/null
+outrun c "$index"
+said=$(timeout 60 "$old" --data-dir "$work/b" --name b --listen "$(address_of b)" --secret-file "$secret" 2>&1)
+same "an old server that is offered a new leader's snapshot exits" $? 1
+has "and says why" "$said" "of schema"
+echo "# ${said##*$'\n'}"
+same "its catalog is unchanged" "$(read_file b .dump | cksum)" "$before"
+restart b
+same "it catches up once it is upgraded" "$(of b kv get phase)" 2
+finish
