@@ -383,6 +383,8 @@ int catalog_trim_backup(const char *path, struct error *error)
 	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, &database, error);
 	if (result != 0)
 		return result;
+	/* The guard records this as a change, so that the file cannot pass for a server's catalog without a restore. */
+	sqlite3_db_config(database, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, NULL);
 	int code = sqlite3_exec(database,
 	                        "PRAGMA synchronous = FULL; PRAGMA journal_mode = OFF; PRAGMA secure_delete = OFF; BEGIN;"
 	                        "INSERT OR REPLACE INTO meta SELECT 'kv_compacted', value FROM meta WHERE key = 'applied_index'",

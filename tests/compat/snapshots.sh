@@ -7,10 +7,11 @@ CLUSTERD=$new CLUSTERCTL=$1/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/node.sh"
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../cluster/nodes.sh"
-: "${work:?}" "${secret:?}" "${CLUSTERCTL:?}"
+: "${work:?}" "${secret:?}" "${CLUSTERD:?}" "${CLUSTERCTL:?}"
 
 read_file() { sqlite3 -readonly "$work/$1/catalog.db" "$2"; }
 schema_of() { read_file "$1" "SELECT value FROM meta WHERE key = 'schema_version'"; }
+is_up() { [ -n "$(status_field "$1" state)" ]; }
 leads() {
 	timeout=2s of "$1" leader transfer "$1" >/dev/null 2>&1
 	[ "$(status_field "$1" state)" = primary ]
@@ -36,6 +37,7 @@ stop_member c
 of a kv put phase 1 >/dev/null
 outrun a "$index"
 restart c --log-tail 0
+until_true "the upgraded server starts" is_up c
 same "a new server installs an old leader's snapshot" "$(of c kv get phase)" 1
 [ "$(schema_of c)" -gt "$(schema_of a)" ] || fail "the snapshot was not migrated"
 sqlite3 -cmd ".timeout 10000" "$work/c/catalog.db" "UPDATE kv SET value = 'oops' WHERE key = 'phase'"
@@ -56,9 +58,9 @@ of c kv put phase 2 >/dev/null
 outrun c "$index"
 said=$(timeout 60 "$old" --data-dir "$work/b" --name b --listen "$(address_of b)" --secret-file "$secret" 2>&1)
 same "an old server that is offered a new leader's snapshot exits" $? 1
-has "and says why" "$said" "of schema"
-echo "# ${said##*$'\n'}"
+has "and says why" "$said" "has a schema of version"
 same "its catalog is unchanged" "$(read_file b .dump | cksum)" "$before"
 restart b
+until_true "the upgraded server starts" is_up b
 same "it catches up once it is upgraded" "$(of b kv get phase)" 2
 finish

@@ -150,6 +150,21 @@ static void restore_accepts_an_edited_copy(void **state)
 	mem_free(copy);
 }
 
+static void trimmed_backup_is_no_catalog_until_it_is_restored(void **state)
+{
+	struct fixture *fixture = *state;
+	char *copy = mem_format("%s/copy.db", fixture->directory);
+	uint64_t term = 0;
+	write_key(fixture, 1);
+	assert_int_equal(catalog_copy(fixture->path, copy, &fixture->error), 0);
+	expect_change(copy, "");
+	assert_int_equal(catalog_trim_backup(copy, &fixture->error), 0);
+	expect_change(copy, "meta");
+	assert_int_equal(catalog_begin_cluster(copy, "new", 7, 0, &term, &fixture->error), 0);
+	expect_change(copy, "");
+	mem_free(copy);
+}
+
 static void write_lock_postpones_the_wal_restart(void **state)
 {
 	struct fixture *fixture = *state;
@@ -173,6 +188,7 @@ int main(void)
 		TEST(older_copy_over_the_live_file_is_a_change),
 		TEST(expected_install_is_not_a_change),
 		TEST(restore_accepts_an_edited_copy),
+		TEST(trimmed_backup_is_no_catalog_until_it_is_restored),
 		TEST(write_lock_postpones_the_wal_restart),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
