@@ -31,13 +31,18 @@ int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog
 void catalog_close(struct catalog *catalog);
 const char *catalog_error(const struct catalog *catalog); /* text of the last failure */
 
-/* Writes outside of begin and commit are transactions of their own. ERR_BUSY: somebody else is writing. */
+/* Writes outside of begin and commit are transactions of their own. ERR_BUSY, immediately: another program holds the write lock. */
 int catalog_begin(struct catalog *catalog);
 /* COMMIT. A failure ends the node (nothing after it can be trusted). */
 int catalog_commit(struct catalog *catalog);
-/* Somebody else wrote to the file since the last call (INVARIANTS, 27). catalog_begin has looked: after it this
- * costs nothing (some nanoseconds); outside of a transaction it is a read of its own (4 µs). */
+/* Whether another program has changed the tables since the catalog was opened (guard.h). Every read and every transaction checks this,
+ * and all fail with ERR_CONFLICT from then on. Call it before using what was read on another connection; it takes a few microseconds. */
 bool catalog_foreign_write(struct catalog *catalog);
+/* Appends the name of a table that another program has changed at any time, if there is one. Uses a connection of its own. */
+int catalog_find_change(const char *path, struct buffer *out, struct error *error);
+#define CATALOG_CHANGED "another program has written to the catalog (%s)"
+/* Before catalog_install, if the handle may be read until catalog_accept. */
+void catalog_expect_install(struct catalog *catalog);
 /* After catalog_install: what this program's other connection wrote is taken as it is and is no foreign write. An older schema is
  * brought up to date, as when opening. */
 int catalog_accept(struct catalog *catalog);
@@ -112,6 +117,10 @@ int catalog_instances_expire(struct catalog *catalog, msec before, int count);
 /* Gives some free pages back however few there are, for a disk that is full. In a transaction of its own, which writes 4 MiB at most to the
  * WAL. 1, 0: there are none, or an ERR_. */
 int catalog_return_pages(struct catalog *catalog);
+struct catalog_space {
+	uint64_t total, unused; /* bytes of all pages, and of the free ones */
+};
+int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 
 struct catalog_call {
 	uint64_t instance;

@@ -1,6 +1,7 @@
 #include "catalog/statement.h"
 
 #include "base/memory.h"
+#include "catalog/guard.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -255,6 +256,7 @@ int sqlite_open_file(const char *path, int flags, const char *vfs, sqlite3 **ret
 		return result;
 	}
 	sqlite3_extended_result_codes(database, 1);
+	sqlite3_db_config(database, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL); /* see guard.h */
 	*ret_database = database;
 	return 0;
 }
@@ -299,9 +301,10 @@ int statement_run(struct catalog *catalog, sqlite3_stmt *statement)
 int statement_row(struct catalog *catalog, sqlite3_stmt *statement)
 {
 	int code = sqlite3_step(statement);
-	if (code == SQLITE_ROW)
-		return 1;
-	return code == SQLITE_DONE ? 0 : catalog_failure(catalog, code, "read");
+	if (code != SQLITE_ROW && code != SQLITE_DONE)
+		return catalog_failure(catalog, code, "read");
+	int result = catalog->in_transaction ? 0 : guard_check(catalog);
+	return result != 0 ? result : code == SQLITE_ROW;
 }
 
 void statement_end(sqlite3_stmt *statement)

@@ -131,7 +131,9 @@ struct catalog {
 	sqlite3_stmt *statements[STATEMENT_COUNT]; /* prepared at their first use */
 	int failed;                                /* the I/O error that ended this handle; 0: none */
 	bool in_transaction;
-	bool foreign_write;        /* noticed, not asked for yet */
+	bool foreign_write;        /* another program has changed the tables */
+	bool installing;           /* from catalog_expect_install to catalog_accept */
+	uint64_t applied_index;    /* as this handle last wrote or found it */
 	unsigned int data_version; /* of the file, after our last commit */
 	uint32_t page_size;
 	uint64_t wal_size;

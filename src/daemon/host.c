@@ -81,6 +81,8 @@ static void idle_due(void *context)
 {
 	struct host *host = context;
 	host->idle_set = false;
+	if (!host_catalog_intact(host))
+		return;
 	disk_idle(host->disk);
 	upkeep_room(&host->upkeep);
 	tidings_look(&host->tidings, host->node, loop_now(host->loop));
@@ -163,7 +165,8 @@ static void host_watch(struct host *host)
 	loop_at_turn_end(host->loop, turn_end, host);
 }
 
-enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_FOR_GOOD };
+/* DISTURBED: another program changed or locked the catalog, which the next start deals with. WAITING: that start has to be repeated. */
+enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_DISTURBED, ENDED_WAITING, ENDED_FOR_GOOD };
 
 /* What goes from one node of a process to the next. */
 struct daemon_state {
@@ -210,6 +213,10 @@ static enum ending live(struct daemon_state *state, struct error *error)
 		if (lstat(host.socket_path, &state->socket) != 0)
 			state->socket.st_mode = 0;
 		ending = !host.stopping && failed_without_room(&host) ? ENDED_WITHOUT_ROOM : ENDED_FOR_GOOD;
+		if (!host.stopping && error->code != 0 && (error->code == ERR_BUSY || catalog_foreign_write(host.catalog)))
+			ending = ENDED_DISTURBED;
+	} else if (error->code == ERR_BUSY && host.disk != NULL && host.loop == NULL) { /* from data_dir_open */
+		ending = ENDED_WAITING;
 	}
 	host_close(&host);
 	return ending;
@@ -230,13 +237,15 @@ static int check_still_there(const char *directory, struct error *error)
 
 /* Starts nodes until one has lived, or cannot for another reason than its disk. Whether there is room only a start can tell: it may
  * end a task that has filled the disk, and a quota is not seen in what is free. */
-static enum ending live_again(struct daemon_state *state, struct error *error)
+static enum ending live_again(struct daemon_state *state, enum ending ending, struct error *error)
 {
 	const struct config *config = state->config;
 	struct error said = {0};
-	enum ending ending;
 	do {
-		if (strcmp(error->text, said.text) != 0)
+		bool news = strcmp(error->text, said.text) != 0;
+		if (news && (ending == ENDED_DISTURBED || ending == ENDED_WAITING))
+			log_write(LOG_ERROR, "node", "%s; the node is down and will restart", error->text);
+		else if (news)
 			log_write(LOG_ERROR, "node",
 			          "%s; the node is down and will restart when disk space is available in %s",
 			          error->text, config->data_dir);
@@ -247,7 +256,7 @@ static enum ending live_again(struct daemon_state *state, struct error *error)
 		while (waitpid(-1, NULL, WNOHANG) > 0) /* the children of the last one */
 			continue;
 		ending = live(state, error);
-	} while (ending == ENDED_UNOPENED && (error->code == ERR_NO_SPACE || error->code == ERR_IO));
+	} while (ending == ENDED_WAITING || (ending == ENDED_UNOPENED && (error->code == ERR_NO_SPACE || error->code == ERR_IO)));
 	return ending;
 }
 
@@ -257,8 +266,8 @@ int host_run(struct config *config, struct error *error)
 	if (state.signals < 0)
 		return error_set(error, ERR_IO, "cannot watch for signals: %s", strerror(errno));
 	enum ending ending = live(&state, error);
-	while (ending == ENDED_WITHOUT_ROOM)
-		ending = live_again(&state, error);
+	while (ending != ENDED_UNOPENED && ending != ENDED_FOR_GOOD)
+		ending = live_again(&state, ending, error);
 	close(state.signals);
 	return error->code;
 }

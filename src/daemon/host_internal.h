@@ -83,6 +83,8 @@ extern const struct network_handler host_network_handler;
 extern const struct executor_handler host_executor_handler;
 extern const struct allocations_handler host_allocations_handler;
 extern const struct programs_handler host_programs_handler;
+/* Stops the node if another program has changed the catalog. Call it before using what another thread has read. */
+bool host_catalog_intact(struct host *host);
 void host_found(void *context, const struct places *places);
 void host_reader_answered(void *context, const struct reader_answer *answer);
 

@@ -34,6 +34,14 @@ static void fail_of_catalog(struct host *host, int code)
 	host_fail(host, &error);
 }
 
+bool host_catalog_intact(struct host *host)
+{
+	if (!catalog_foreign_write(host->catalog))
+		return true;
+	fail_of_catalog(host, ERR_CONFLICT);
+	return false;
+}
+
 static void disk_checkpointed(void *context, bool complete)
 {
 	struct host *host = context;
@@ -67,8 +75,9 @@ static void disk_compacted(void *context, uint64_t index)
 static void disk_installed(void *context)
 {
 	struct host *host = context;
-	if (catalog_accept(host->catalog) != 0) {
-		fail_of_catalog(host, ERR_IO);
+	int code = catalog_accept(host->catalog);
+	if (code != 0) {
+		fail_of_catalog(host, code == ERR_BUSY ? code : ERR_IO);
 		return;
 	}
 	snapshots_installed(host->snapshots);
@@ -91,7 +100,8 @@ const struct disk_handler host_disk_handler = {
 
 static void snapshot_made(void *context, const struct raft_snapshot *snapshot)
 {
-	node_snapshot_made(((struct host *)context)->node, snapshot);
+	if (host_catalog_intact(context))
+		node_snapshot_made(((struct host *)context)->node, snapshot);
 }
 
 static void snapshot_written(void *context)
@@ -256,6 +266,8 @@ void host_reader_answered(void *context, const struct reader_answer *answer)
 	struct host *host = context;
 	if (answer->code == ERR_CORRUPT) /* a catalog that cannot be read is of no use to anybody */
 		host_fail(host, &answer->error);
+	if (!host_catalog_intact(host))
+		return;
 	if (answer->hashed != 0)
 		take_hash(host, answer);
 	else if (answer->code != 0)

@@ -270,8 +270,8 @@ msec node_deadline(const struct node *node)
 	msec deadline = msec_earlier(raft_deadline(node->raft), reads_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(api_deadline(node), tasks_deadline(node)));
-	if (apply_commit_deadline(node) > now) /* else node_applies */
-		deadline = msec_earlier(deadline, apply_commit_deadline(node));
+	if (apply_deadline(node) > now) /* else node_applies */
+		deadline = msec_earlier(deadline, apply_deadline(node));
 	if (!node->installing)
 		deadline = msec_earlier(deadline, cluster_deadline(node));
 	if (node->ready)

@@ -292,6 +292,8 @@ void node_settle(struct node *node);
 
 /* While it holds, committed entries wait: the host wants no transaction to be open. */
 void node_hold(struct node *node, bool hold);
+/* How long committed entries have been waiting for another program to release the catalog's write lock; 0: they are not. */
+msec node_locked_ms(const struct node *node);
 
 /* Requests that begin something are answered with `busy` and this reason; "": they are taken again. Those that make room go on. */
 void node_refuse(struct node *node, const char *reason);

@@ -17,3 +17,4 @@ if [ -z "$old" ]; then
 fi
 build dev clusterd clusterctl compat_refusals
 bash tests/compat/upgrade.sh "$PWD/build/dev" "$old"
+bash tests/compat/snapshots.sh "$PWD/build/dev" "$old"

@@ -4,6 +4,7 @@
 
 struct arguments;
 struct context;
+struct error;
 
 extern const struct command_topic commands_catalog;
 
@@ -13,5 +14,8 @@ int run_catalog_watch(struct context *context, const struct arguments *arguments
 int run_snapshot_save(struct context *context, const struct arguments *arguments);
 int run_snapshot_inspect(struct context *context, const struct arguments *arguments);
 int run_snapshot_restore(struct context *context, const struct arguments *arguments);
+
+/* Shrinks a downloaded backup (catalog_trim_backup), and updates its size. */
+int trim_backup(const char *path, unsigned long long *size, struct error *error);
 
 #endif

@@ -433,6 +433,8 @@ static int save(struct context *context, const char *path, unsigned long long *r
 	if (code == 0 && (fflush(file) != 0 || (unfinished != NULL && fsync(descriptor) != 0)))
 		code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
 	fclose(file);
+	if (code == 0 && unfinished != NULL)
+		code = trim_backup(unfinished, ret_size, &context->error);
 	if (code == 0 && unfinished != NULL && rename(unfinished, path) != 0)
 		code = error_set(&context->error, ERR_IO, "cannot rename %s to %s: %s", unfinished, path, strerror(errno));
 	if (code != 0 && unfinished != NULL)

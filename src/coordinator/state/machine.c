@@ -351,12 +351,6 @@ int machine_begin(struct machine *machine, struct error *error)
 	int code = catalog_begin(machine->catalog);
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot begin a transaction: %s", catalog_error(machine->catalog));
-	if (catalog_foreign_write(machine->catalog))
-		return error_set(error, ERR_CONFLICT,
-		                 "another program has written to the catalog or truncated its SQLite WAL while the "
-		                 "node was running, so it may no longer match the Raft log. If rows were changed, do "
-		                 "not restart with them: in a cluster, remove this data directory and join again; on a "
-		                 "single node, restore a snapshot");
 	machine->open = true;
 	return 0;
 }

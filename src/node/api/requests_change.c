@@ -360,6 +360,18 @@ static bool has_too_many_answers(const struct node *node, const Clusterd__Wire__
 	       machine_has_answers(node->machine, message->session, message->answered_below, NODE_ANSWERS_MAX);
 }
 
+/* A transaction frees space if it only deletes. */
+static bool frees_space(const Clusterd__Wire__Request *message)
+{
+	if (message->body_case != CLUSTERD__WIRE__REQUEST__BODY_TRANSACT)
+		return request_handler_of(message)->frees_space;
+	for (size_t i = 0; i < message->transact->n_writes; i++) {
+		if (!message->transact->writes[i]->remove)
+			return false;
+	}
+	return message->transact->n_otherwise == 0;
+}
+
 /* Whether a changing request may be proposed now; else it has been answered. */
 static bool admit(const struct request *request)
 {
@@ -370,7 +382,7 @@ static bool admit(const struct request *request)
 		request_refuse(request, ERR_CLOSED, "the node is shutting down and is not accepting new requests");
 		return false;
 	}
-	if (node->refusal != NULL && !request_handler_of(message)->frees_space) {
+	if (node->refusal != NULL && !frees_space(message)) {
 		node->counts.busy++;
 		request_refuse(request, ERR_BUSY, "%s", node->refusal);
 		return false;

@@ -149,6 +149,19 @@ msec supply_deadline(const struct node *node)
 	return supply->asked_at + (supply->asking ? SILENCE_MS : FAILED_MS);
 }
 
+/* If another program holds the catalog's write lock, the request counts as unanswered, and is repeated shortly. */
+static void store_failed(struct node *node, const struct error *error)
+{
+	struct supply *supply = &node->calls->supply;
+	if (error->code != ERR_BUSY) {
+		node_fail(node, error);
+		return;
+	}
+	buffer_clear(&supply->got);
+	supply->asking = true;
+	supply->asked_at = node->host->clock.now(node->context) - SILENCE_MS + FAILED_MS;
+}
+
 static void take_unit(struct node *node)
 {
 	struct slice text = buffer_slice(&node->calls->supply.got);
@@ -166,7 +179,7 @@ static void take_unit(struct node *node)
 	if (code == ERR_INVALID)
 		node->calls->supply.wants_units = false; /* of no use here; nothing after it can be had */
 	else if (code != 0)
-		node_fail(node, &error);
+		store_failed(node, &error);
 	else
 		runner_definitions(node);
 }
@@ -181,7 +194,7 @@ static void take_file(struct node *node, bool executable)
 	if (supply->failed)
 		return;
 	if (machine_supply_file(node->machine, slice_of(hash), executable, buffer_slice(&supply->got), &error) != 0)
-		node_fail(node, &error);
+		store_failed(node, &error);
 	else
 		runner_definitions(node);
 }

@@ -72,7 +72,7 @@ static void note_server(struct node *node, const struct gossip_member *member)
 		.generation = member->generation,
 		.tags = SLICE("{}"),
 	};
-	if (remember(node, member->address) && machine_note_node(node->machine, &row, &error) != 0)
+	if (remember(node, member->address) && machine_note_node(node->machine, &row, &error) != 0 && error.code != ERR_BUSY)
 		node_fail(node, &error);
 }
 
@@ -366,7 +366,7 @@ void cluster_turn(struct node *node, msec now)
 		forming_turn(node, now);
 	if (!node->failed)
 		leaving_turn(node, now);
-	if (node->leader && node->ready && !node->failed)
+	if (node->leader && !node->failed)
 		roster_turn(node, now);
 }
 

@@ -423,7 +423,7 @@ void roster_turn(struct node *node, msec now)
 	struct raft_change wish;
 	if (holds_up_all(node))
 		look_for_better(node, now);
-	if (!autopilot->roster_changed && now < autopilot->roster_at)
+	if (!node->ready || (!autopilot->roster_changed && now < autopilot->roster_at))
 		return;
 	autopilot->roster_changed = false;
 	if (now >= autopilot->judge_at)
