@@ -19,6 +19,7 @@ until_true "with what it has to give" is b 1 "SELECT cpu > 0 AND memory > 0 AS n
 job_file onw 'job onw { type = service exec = ["sleep", "1000"] nodes = "w" stop_grace = 1s }'
 onw=$(run_job a onw)
 of a --timeout 30s job wait "$onw" --running || fail "the agent runs nothing"
+of a setting set lost_after 0
 kill_member w
 for node in a b c; do until_true "once it is killed it is not listed by $node as one that lives" state_of_node_is $node w failed; done
 until_true "what it ran is known to be lost" is a 1 "SELECT count(*) AS n FROM allocation WHERE job = $onw AND state = 'lost'"
@@ -28,6 +29,7 @@ until_true "it is listed again" state_of_node_is a w alive
 of a --timeout 30s job wait "$onw" --running || fail "what waited for it does not run again"
 ok "what waited for it runs again"
 of a job stop "$onw"
+of a setting set lost_after 20s
 
 # --- the leader is killed: submitting succeeds on the next one
 

@@ -194,6 +194,8 @@ static int apply_one(struct machine *machine, const struct command *command, con
 int __wrap_apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	int code = 0;
+	for (size_t i = 0; i < command->allocations.count; i++)
+		rollouts_check_loss(machine, &command->allocations.changes[i]);
 	if (sim_planted != PLANT_GROUP_ALONE && sim_planted != PLANT_BARRIER_EARLY)
 		return __real_apply_allocations(machine, command, ret_answer);
 	for (size_t i = 0; i < command->allocations.count && code == 0; i++)

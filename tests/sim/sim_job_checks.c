@@ -28,11 +28,14 @@ const struct machine *newest_machine(const struct sim *sim)
 
 /* --- what really runs ---------------------------------------------------------------------------------------------- */
 
-/* Another one of the same task runs: then its node was declared dead, or has lost its memory, before this one was placed. */
+/* Another one of the same task runs: then its node was declared dead, or has lost its memory, before this one was placed; or
+ * one replaces the other. A fenced task never runs twice. */
 static void check_fenced(struct server *server, const struct sim_ran *ran, const struct sim_ran *other)
 {
 	const struct machine *machine = newest_machine(server->sim);
-	if (machine == NULL || machine_allocation(machine, ran->id) == NULL || machine_allocation(machine, other->id) == NULL)
+	const struct allocation *new = machine != NULL ? machine_allocation(machine, ran->id) : NULL;
+	const struct allocation *old = machine != NULL ? machine_allocation(machine, other->id) : NULL;
+	if (!ran->fenced && (new == NULL || old == NULL || new->replaces == old || old->replaces == new))
 		return;
 	server_fail(server, "task %u of job %" PRIu64 " begins as allocation %" PRIu64 ", and is running as %" PRIu64 " on %s", ran->task,
 	            ran->job, ran->id, other->id, other->server->name);
@@ -126,7 +129,7 @@ static const char *allocation_lacks(const struct sim *sim, const struct allocati
 	const struct server *server = server_with(sim, allocation->node);
 	if (allocation->phase != ALLOCATION_RUNS)
 		return "has an allocation that does not run yet";
-	if (allocation_is_unwanted(allocation) || allocation->definition != allocation->job->definition)
+	if (allocation_is_unwanted(allocation) || allocation_is_outdated(allocation))
 		return "has an allocation that is to go";
 	if (allocation->definition->job->group && !allocation->registered)
 		return "has an allocation that has not registered";
@@ -171,6 +174,8 @@ static const char *run_lacks(const struct sim *sim, const struct machine *machin
 		return "has ended";
 	if (run->shape == SHAPE_PERIODIC)
 		return periodic_lacks(sim, job);
+	if (job->rollout.state != ROLLOUT_NONE && job->rollout.state != ROLLOUT_COMPLETED && job->rollout.state != ROLLOUT_REVERTED)
+		return "has a rollout that has not finished";
 	if (run->shape == SHAPE_SYSTEM)
 		lacks = system_lacks(machine, job);
 	else if (job->live != run->count)
@@ -232,7 +237,15 @@ void jobs_explain(struct sim *sim)
 
 static const char *const always[] = {
 	"SELECT 'task ' || task || ' of job ' || job || ' has ' || count(*) || ' allocations' FROM allocation"
-	" WHERE finished_ms IS NULL GROUP BY job, task HAVING count(*) > 1",
+	" WHERE finished_ms IS NULL GROUP BY job, task HAVING count(*) >"
+	" 1 + (SELECT type = 'service' AND name NOT GLOB 'fence*' FROM job WHERE id = job)",
+	"SELECT 'job ' || job || ' has ended, and has a rollout or ports' FROM (SELECT job FROM rollout UNION SELECT job FROM job_port)"
+	" WHERE job NOT IN (SELECT id FROM job WHERE finished_ms IS NULL)",
+	"SELECT 'a schedule has started ' || args || ' ' || count(*) || ' times' FROM pi_instance WHERE process = 'Tick'"
+	" GROUP BY args HAVING count(*) > 1",
+	"SELECT 'run ' || j.id || ' is ' || j.state || ', and its workflow is not running' FROM job AS j"
+	" LEFT JOIN pi_instance AS i ON i.id = j.instance WHERE j.parent IS NOT NULL AND j.instance IS NOT NULL"
+	" AND j.finished_ms IS NULL AND i.state IS NOT 'running'",
 	"SELECT 'task ' || task || ' of job ' || job || ' has completed ' || count(*) || ' times' FROM allocation"
 	" WHERE state = 'completed' AND job NOT IN (SELECT id FROM job WHERE name GLOB 'group*')"
 	" GROUP BY job, task HAVING count(*) > 1",
@@ -254,9 +267,9 @@ static const char *const always[] = {
 	" JOIN job AS j ON j.id = a.job WHERE a.error GLOB 'it makes room for job *'"
 	" AND j.priority + 10 > CAST(substr(a.error, instr(a.error, 'priority ') + 9) AS INTEGER)",
 	"SELECT 'an attempt of call ' || ref || ' of workflow ' || instance || ' has ' || count(*) || ' jobs' FROM job"
-	" WHERE instance IS NOT NULL GROUP BY instance, ref, attempt HAVING count(*) > 1",
+	" WHERE ref IS NOT NULL GROUP BY instance, ref, attempt HAVING count(*) > 1",
 	"SELECT 'job ' || j.id || ' is ' || j.state || ', and its call is ' || coalesce(c.state, 'not there') FROM job AS j"
-	" LEFT JOIN pi_call AS c ON c.instance = j.instance AND c.ref = j.ref WHERE j.instance IS NOT NULL"
+	" LEFT JOIN pi_call AS c ON c.instance = j.instance AND c.ref = j.ref WHERE j.ref IS NOT NULL"
 	" AND j.state IN ('pending', 'running') AND (c.state IS NOT 'running' OR c.attempt <> j.attempt)",
 	"SELECT 'allocation ' || a.id || ' is of no job' FROM allocation AS a LEFT JOIN job AS j ON j.id = a.job"
 	" WHERE j.id IS NULL",
@@ -340,11 +353,21 @@ static void check_ran(struct sim *sim, sqlite3 *database)
 	sqlite3_finalize(statement);
 }
 
+/* Each run has its instance, and a schedule that allows overlap misses no time, unless the clock jumped past its limit. */
+static const char *const scheduled[] = {
+	"SELECT 'workflow ' || id || ' belongs to no run of a schedule' FROM pi_instance WHERE process = 'Tick'"
+	" AND id NOT IN (SELECT instance FROM job WHERE parent IS NOT NULL AND instance IS NOT NULL)",
+	"SELECT 'job ' || name || ' has missed a time before ' || at FROM (SELECT name, args ->> 'scheduled' AS at,"
+	" unixepoch(args ->> 'scheduled') - lag(unixepoch(args ->> 'scheduled')) OVER (PARTITION BY parent ORDER BY id) AS gap"
+	" FROM job WHERE name GLOB 'allow*' AND instance IS NOT NULL) WHERE gap <> 60 AND gap < 6000",
+};
+
 void jobs_audit(struct server *server)
 {
 	sqlite3 *database = audit_open(server);
 	jobs_audit_always(server->sim, database);
 	check_jobs(server->sim, database);
 	check_ran(server->sim, database);
+	audit_expect_nothing(server->sim, database, scheduled, sizeof scheduled / sizeof scheduled[0]);
 	sqlite3_close(database);
 }

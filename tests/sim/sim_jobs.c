@@ -53,6 +53,47 @@ static const char *some_small(struct sim *sim)
 	return small[sim->restless ? 0 : sim_below(sim, sizeof small / sizeof small[0])];
 }
 
+static bool has_version_3(const struct sim *sim)
+{
+	const struct machine *machine = newest_machine(sim);
+	return machine != NULL && machine_version(machine) >= 3;
+}
+
+static bool has_policy(const struct job_run *run, const char *word)
+{
+	return strstr(run->policy, word) != NULL;
+}
+
+static bool starts_workflow(const struct job_run *run)
+{
+	return strcmp(run->kind, "flow") == 0;
+}
+
+static void choose_policy(struct sim *sim, struct job_run *run)
+{
+	static const char *const policies[] = {
+		"update = {min_healthy: 2s, deadline: 40s}",
+		"update = {min_healthy: 1s, max_parallel: 2} lost_after = 3s",
+		"update = {min_healthy: 2s, deadline: 40s, auto_revert: true}",
+		"update = {min_healthy: 1s, canary: 1} lost_after = 0s",
+		"update = {min_healthy: 1s} fence = true lost_after = 4s",
+		"update = {min_healthy: 1s} fence = true lost_after = 15s",
+	};
+	run->policy = "";
+	if (!has_version_3(sim))
+		return;
+	if (run->shape == SHAPE_SERVICE && sim_chance(sim, 90))
+		run->policy = policies[sim_below(sim, sizeof policies / sizeof policies[0])];
+	else if (run->shape == SHAPE_SYSTEM || run->shape == SHAPE_JOINT)
+		run->policy = policies[sim_below(sim, 3)];
+	else if (run->shape == SHAPE_BATCH && sim_chance(sim, 30))
+		run->policy = sim_chance(sim, 50) ? "lost_after = 2s" : "fence = true lost_after = 5s";
+	if (run->shape == SHAPE_PERIODIC && sim_chance(sim, 50)) {
+		run->kind = "flow";
+		run->changes = 0;
+	}
+}
+
 static void choose(struct sim *sim, struct job_run *run)
 {
 	static const enum job_shape shapes[] = {
@@ -92,6 +133,7 @@ static void choose(struct sim *sim, struct job_run *run)
 	}
 	if (strstr(run->needs, "8080") != NULL && run->count > 5)
 		run->count = 5;
+	choose_policy(sim, run);
 }
 
 static void text_of(const struct job_run *run, struct buffer *out)
@@ -99,8 +141,14 @@ static void text_of(const struct job_run *run, struct buffer *out)
 	static const char *const types[SHAPE_COUNT] = {"batch", "batch",   "batch",   "batch",  "batch",
 	                                               "batch", "service", "service", "system", "periodic"};
 	bool ends = run->shape < SHAPE_FIRST_THAT_STAYS || run->shape == SHAPE_PERIODIC;
-	buffer_format(out, "job %s { type = %s exec = [\"%s\", \"%u\"] %s stop_grace = 2s backoff = 50ms backoff_max = 400ms", run->name,
-	              types[run->shape], run->kind, run->edition, run->needs);
+	if (starts_workflow(run)) {
+		buffer_format(out, "workflow Tick(job_name: Text, scheduled: Text) -> Text * Text { (job_name, scheduled after sleep(3s)) }\n"
+		                   "job %s { type = periodic schedule = \"* * * * *\" overlap = %s workflow = Tick"
+		                   " args = {job_name: \"%s\"} }\n", run->name, run->overlap, run->name);
+		return;
+	}
+	buffer_format(out, "job %s { type = %s exec = [\"%s\", \"%u\"] %s %s stop_grace = 2s backoff = 50ms backoff_max = 400ms",
+	              run->name, types[run->shape], run->broken ? "breaks" : run->kind, run->edition, run->needs, run->policy);
 	if (run->shape != SHAPE_SYSTEM)
 		buffer_format(out, " count = %u", run->written);
 	if (run->shape == SHAPE_DISPATCHED)
@@ -133,8 +181,8 @@ static void want_job(struct sim *sim, struct sim_client *client)
 	choose(sim, run);
 	run->written = run->count;
 	run->client = client->number;
-	snprintf(run->name, sizeof run->name, "%s%" PRIu64,
-	         shape_is_group(run->shape) ? "group" : run->overlap != NULL ? run->overlap : "j", number);
+	const char *prefix = shape_is_group(run->shape) ? "group" : run->overlap != NULL ? run->overlap : "j";
+	snprintf(run->name, sizeof run->name, "%s%" PRIu64, has_policy(run, "fence") ? "fence" : prefix, number);
 	if (run->shape == SHAPE_DISPATCHED)
 		snprintf(run->key, sizeof run->key, "job-%" PRIu64, number);
 	run->next = sim->jobs;
@@ -159,17 +207,32 @@ static bool want_change(struct sim *sim, struct sim_client *client, struct job_r
 		add_request(client, REQUEST_JOB_SCALE, run, (uint32_t)sim_below(sim, 5));
 		return true;
 	}
-	run->edition++;
-	if ((run->shape == SHAPE_SERVICE || run->shape == SHAPE_JOINT) && run->name[0] == 'j' &&
-	    sim_chance(sim, sim->restless ? 60 : 30))
+	bool reverts = has_policy(run, "auto_revert"); /* which would also undo another shape or count */
+	bool same_tasks = run->shape == SHAPE_SERVICE && sim_chance(sim, 15);
+	run->edition += !same_tasks;
+	if ((run->shape == SHAPE_SERVICE || run->shape == SHAPE_JOINT) && run->name[0] == 'j' && !reverts &&
+	    !has_policy(run, "canary") && sim_chance(sim, sim->restless ? 60 : 30))
 		become_another(run);
+	run->broken = (run->shape == SHAPE_SERVICE || run->shape == SHAPE_SYSTEM) && sim_chance(sim, 20);
 	if (run->shape != SHAPE_PERIODIC && sim_chance(sim, 30))
 		run->needs = some_small(sim);
 	/* Another number in the text counts unless the job was scaled. */
 	bool scaled = run->count != run->written;
-	if ((run->shape == SHAPE_SERVICE || run->shape == SHAPE_JOINT) && sim_chance(sim, 50))
+	if ((run->shape == SHAPE_SERVICE || run->shape == SHAPE_JOINT) && !reverts && sim_chance(sim, 50))
 		run->written = 1 + (uint32_t)sim_below(sim, 3);
 	add_request(client, REQUEST_JOB_RUN, run, scaled && run->shape == SHAPE_SERVICE ? run->count : run->written);
+	return true;
+}
+
+/* As an operator would: promotes canaries, and tries a failed rollout again. */
+static bool want_rollout(struct sim *sim, struct sim_client *client, struct job_run *run)
+{
+	const struct machine *machine = newest_machine(sim);
+	const struct job *job = machine != NULL && run->id != 0 && !run->stop_sent ? machine_job(machine, run->id) : NULL;
+	enum rollout_state state = job != NULL ? job->rollout.state : ROLLOUT_NONE;
+	if ((state != ROLLOUT_PAUSED && state != ROLLOUT_FAILED) || !sim_chance(sim, sim->calm ? 50 : 2))
+		return false;
+	add_request(client, REQUEST_JOB_ROLLOUT, run, state == ROLLOUT_PAUSED ? ROLLOUT_PROMOTE : ROLLOUT_RESTART);
 	return true;
 }
 
@@ -190,7 +253,7 @@ static bool want_about(struct sim *sim, struct sim_client *client, struct job_ru
 		add_request(client, REQUEST_JOB_DISPATCH, run, 0); /* the same key once more */
 		return true;
 	}
-	return want_change(sim, client, run);
+	return want_rollout(sim, client, run) || want_change(sim, client, run);
 }
 
 bool jobs_want(struct sim *sim, struct sim_client *client)
@@ -227,6 +290,7 @@ static union {
 	Clusterd__Wire__DispatchJob dispatch;
 	Clusterd__Wire__StopJob stop;
 	Clusterd__Wire__ScaleJob scale;
+	Clusterd__Wire__RolloutJob rollout;
 } body;
 static Clusterd__Wire__SourceFile file;
 static Clusterd__Wire__SourceFile *files[1];
@@ -268,6 +332,12 @@ void jobs_fill(struct sim *sim, const struct client_request *request, Clusterd__
 		body.scale.job = request->job->id;
 		body.scale.count = request->number;
 		break;
+	case REQUEST_JOB_ROLLOUT:
+		clusterd__wire__rollout_job__init(message->rollout_job = &body.rollout);
+		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
+		body.rollout.job = request->job->id;
+		body.rollout.action = request->number;
+		break;
 	case REQUEST_ELIGIBLE:
 	case REQUEST_DRAIN:
 		nodes_fill(request, message);
@@ -303,7 +373,8 @@ static void take_run(struct sim *sim, struct job_run *run, struct slice payload)
 /* It is to have as many nodes as tasks, and one of those that were there is gone: it is asked for again, until another one has come. */
 bool jobs_lacks_nodes(const struct sim *sim, const struct client_request *request, int code)
 {
-	return request->job != NULL && code == ERR_CONFLICT && sim->counts[COUNT_LEFT] + sim->counts[COUNT_LOST_MACHINES] > 0;
+	return request->job != NULL && request->kind != REQUEST_JOB_ROLLOUT && code == ERR_CONFLICT &&
+	       sim->counts[COUNT_LEFT] + sim->counts[COUNT_LOST_MACHINES] > 0;
 }
 
 void jobs_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
@@ -316,6 +387,8 @@ void jobs_answer(struct sim *sim, const struct client_request *request, const Cl
 		return;
 	}
 	run->busy = false;
+	if (request->kind == REQUEST_JOB_ROLLOUT && (code == 0 || code == ERR_CONFLICT))
+		return; /* the rollout may have changed meanwhile */
 	if (code != 0)
 		sim_fail(sim, "request %d about job %s (%" PRIu64 ") is refused: %s", (int)request->kind, run->name, run->id,
 		         response->error->text);

@@ -3,7 +3,8 @@
  *   sim_groups.c  what those of a group do, until all have registered
  *   sim_jobs.c    clients that want them, and what they are told
  *   sim_nodes.c   nodes that are drained, or are to get nothing
- *   sim_job_checks.c  what must hold of them */
+ *   sim_job_checks.c  what must hold of them
+ *   sim_rollouts.c    what must hold of rollouts and lost tasks, and bugs that violate it */
 #ifndef CLUSTERD_SIM_SIM_JOBS_H
 #define CLUSTERD_SIM_SIM_JOBS_H
 
@@ -15,6 +16,7 @@
 #include <uthash.h>
 
 struct client_request;
+struct command_allocation;
 struct sim_client;
 
 #define SIM_CPU 4000u /* of each machine */
@@ -32,6 +34,7 @@ struct sim_ran {
 	bool running;
 	bool cut;           /* its machine lost its power, or is gone: what it left may be gone too */
 	bool group;
+	bool fenced;
 	bool asked;         /* of a group: it has asked to be registered */
 	bool joined;        /* and was told that all have */
 	uint32_t starts;
@@ -70,6 +73,7 @@ struct sim_task {
 	const char *text;
 	char output[24];             /* of a call: what it prints; empty: no JSON */
 	msec grace;
+	msec deadline;               /* fenced: when it is killed, in the simulation's time; 0: never */
 	uint32_t cpu;
 	uint32_t port_count;
 	uint16_t ports[JOB_PORTS_MAX];
@@ -107,6 +111,8 @@ struct job_run {
 	const char *kind;    /* what its tasks do */
 	const char *overlap; /* PERIODIC */
 	const char *needs;   /* further settings */
+	const char *policy;  /* `update`, `lost_after` or `fence`, which all editions share */
+	bool broken;         /* the tasks of this edition crash, until faults stop */
 	uint32_t count;
 	uint32_t written;    /* its `count`, as its text has it */
 	uint32_t edition;    /* of its text */
@@ -123,6 +129,7 @@ struct job_run {
 /* sim_tasks.c */
 void tasks_start(struct server *server, const struct allocation_order *order);
 void tasks_stop(struct server *server, uint64_t id);
+void tasks_extend(void *context, uint64_t id, msec deadline); /* the context is the server */
 void tasks_taken(struct server *server, uint64_t id);
 void tasks_keep_only(struct server *server, const uint64_t *known, size_t count);
 void tasks_report_all(struct server *server);
@@ -162,6 +169,10 @@ bool jobs_lacks_nodes(const struct sim *sim, const struct client_request *reques
 void jobs_answer(struct sim *sim, const struct client_request *request, const Clusterd__Wire__Response *response,
                  struct slice payload);
 void jobs_finish(struct sim *sim);
+
+/* sim_rollouts.c */
+/* Called before a change of an allocation is applied. */
+void rollouts_check_loss(const struct machine *machine, const struct command_allocation *change);
 
 /* sim_job_checks.c */
 void jobs_check_start(struct server *server, const struct sim_ran *ran); /* it is about to run */

@@ -16,6 +16,7 @@
  *   slow    takes up to 100 s, as long as something may fail
  *   gives   prints four times its second word, for a call, and completes soon
  *   serves  runs until it is stopped, or by bad luck ends                   deaf    likewise, and only SIGKILL ends it
+ *   breaks  crashes soon after its start; once faults have stopped, it serves
  * and of a group (sim_groups.c):
  *   joins   registers, then completes    stays   registers, then serves     mute    one of them never registers
  *
@@ -237,8 +238,42 @@ static void plan(struct server *server, struct sim_task *task)
 		sim_after(sim, SLOW_STEP_MS, goes_on, event, sim_below(sim, 100));
 	else if (strcmp(task->kind, "fails") == 0)
 		sim_after(sim, (msec)sim_below(sim, 50), ends, event, 3);
+	else if (strcmp(task->kind, "breaks") == 0 && !sim->calm)
+		sim_after(sim, (msec)sim_below(sim, 400), ends, event, 3);
 	else if (unlucky)
 		sim_after(sim, (msec)sim_below(sim, 20000), dies, event, 11);
+}
+
+/* The supervisor of a fenced task, which does not depend on the daemon. */
+static void check_deadline(void *subject, uint64_t event, uint64_t number)
+{
+	struct sim *sim = subject;
+	struct server *server;
+	struct sim_task *task = task_of_event(sim, event, &server);
+	if (task == NULL || task->number != number || !task->alive)
+		return;
+	if (task->deadline > sim->now) {
+		sim_after(sim, task->deadline - sim->now, check_deadline, event, number);
+		return;
+	}
+	task->lost = true;
+	task->text = "fenced";
+	end(server, task, -1, 9);
+}
+
+/* A time of the daemon's clock in the simulation's time. */
+static msec simulated_time(const struct server *server, msec time)
+{
+	msec at = server->sim->now + (time - server_now(server)) * 1000000 / (1000000 + server->drift);
+	return at > 0 ? at : 1;
+}
+
+void tasks_extend(void *context, uint64_t id, msec deadline)
+{
+	struct server *server = context;
+	struct sim_task *task = task_of(server, id);
+	if (task != NULL && task->deadline > server->sim->now && simulated_time(server, deadline) > task->deadline)
+		task->deadline = simulated_time(server, deadline);
 }
 
 static bool forgotten_run(const struct server *server)
@@ -270,6 +305,15 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 		sim_after(sim, 1 + (msec)sim_below(sim, 20), begins, event, number);
 		return;
 	}
+	if (task->deadline != 0 && task->deadline <= sim->now) {
+		task->exited = task->never = task->lost = true;
+		task->text = "fenced";
+		if (daemon_knows(server))
+			set_ended(server, task);
+		return;
+	}
+	if (task->deadline != 0)
+		sim_after(sim, task->deadline - sim->now, check_deadline, event, number);
 	task->alive = true;
 	jobs_check_start(server, task->ran);
 	set_running(server->sim, task->ran, true);
@@ -310,6 +354,7 @@ static void take_order(struct server *server, struct sim_task *task, const struc
 	task->job = order->job;
 	task->task = order->task;
 	task->grace = order->stop_grace;
+	task->deadline = order->deadline != 0 ? simulated_time(server, order->deadline) : 0;
 	if (order->output != TASK_OUTPUT_NONE && !(sim_faulty(server->sim, SIM_CALLS) && sim_chance(server->sim, 3)))
 		snprintf(task->output, sizeof task->output, "%llu", 4 * strtoull(order->argv[1].data, NULL, 10));
 	task->cpu = order->cpu;
@@ -325,6 +370,9 @@ static void take_order(struct server *server, struct sim_task *task, const struc
 	ran->server = server;
 	ran->cpu = order->cpu;
 	ran->group = group_kind(task->kind);
+	ran->fenced = order->job_name.size > 5 && memcmp(order->job_name.data, "fence", 5) == 0;
+	if (ran->fenced && order->deadline == 0)
+		server_fail(server, "is to start allocation %" PRIu64 " of a fenced job without a deadline", order->id);
 	if (group_kind(task->kind) && order->host_count != order->count)
 		server_fail(server, "task %u of job %" PRIu64 " is one of %u, and is told where %u are", order->task, order->job,
 		            order->count, order->host_count);

@@ -9,6 +9,7 @@
 
 #define LOOK_AT_LEAST_MS 20000 /* the wall's clock may be set */
 #define CATCH_UP_MAX 100
+#define ZONE_RETRY_MS 1000
 
 /* What was proposed for a job, until it is applied. */
 struct proposed_run {
@@ -132,7 +133,7 @@ void periodic_turn(struct node *node)
 		if (job->next_ms <= wall)
 			propose(node, job, wall);
 		if (wait <= 0 || wait > LOOK_AT_LEAST_MS)
-			wait = LOOK_AT_LEAST_MS;
+			wait = job->error != NULL ? ZONE_RETRY_MS : LOOK_AT_LEAST_MS;
 		placing->periodic_at = msec_earlier(placing->periodic_at, now + wait);
 	}
 }

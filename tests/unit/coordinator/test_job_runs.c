@@ -154,9 +154,77 @@ static void new_schedule_is_computed_anew(void **state)
 	assert_tells(fixture, "SELECT version, next_ms FROM job", "2|-");
 }
 
+static void periodic_job_counts_its_runs(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	has_nodes(fixture);
+	uint64_t job = runs(fixture, BACKUP("allow"));
+	is_due(fixture, job, 0, 1000);
+	for (uint32_t run = 1; run <= 3; run++) {
+		is_due(fixture, job, (msec)run * 1000, (msec)run * 1000 + 1000);
+		places(fixture, job + run, 0, NODE_A);
+		exits(fixture, run, run == 2);
+	}
+	assert_tells(fixture, "SELECT state, completed, failed FROM job WHERE id = 1", "running|2|1");
+}
+
+#define NIGHTLY(overlap) \
+	"process Step(n: Number) -> Text { retries = 0 }\n" \
+	"workflow Report(depth: Number, scheduled: Text) -> Text * Text { (Step(depth), scheduled) }\n" \
+	"job nightly { type = periodic schedule = \"0 2 * * *\" workflow = Report args = {depth: 3} overlap = " overlap " }"
+#define WORKFLOW_RUNS \
+	"SELECT j.state, i.state FROM job AS j LEFT JOIN pi_instance AS i ON i.id = j.instance WHERE parent = 1 ORDER BY j.id"
+
+static void each_time_starts_its_workflow_once(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	uint64_t job = runs(fixture, NIGHTLY("skip"));
+	is_due(fixture, job, 0, 1709172000000);
+	is_due(fixture, job, 1709172000000, 1709258400000);
+	is_due(fixture, job, 1709172000000, 1709258400000);
+	assert_tells(fixture, "SELECT args FROM pi_instance", "{\"depth\":3,\"scheduled\":\"2024-02-29T02:00:00Z\"}");
+	is_due(fixture, job, 1709258400000, 1709344800000);
+	assert_tells(fixture, WORKFLOW_RUNS, "running|running");
+	completes(fixture, 1, 1, "\"done\"");
+	is_due(fixture, job, 1709344800000, 1709431200000);
+	fails_for_good(fixture, 2, 1, assigns(fixture, 2, 1), "no data");
+	assert_tells(fixture, WORKFLOW_RUNS, "completed|completed,failed|failed");
+	assert_tells(fixture, "SELECT completed, failed FROM job WHERE id = 1", "1|1");
+}
+
+static void replacing_and_stopping_cancel_the_workflow(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	uint64_t job = runs(fixture, NIGHTLY("replace"));
+	is_due(fixture, job, 0, 1000);
+	is_due(fixture, job, 1000, 2000);
+	is_due(fixture, job, 2000, 3000);
+	assert_tells(fixture, WORKFLOW_RUNS, "stopped|cancelled,running|running");
+	stops(fixture, job);
+	assert_tells(fixture, WORKFLOW_RUNS, "stopped|cancelled,stopped|cancelled");
+	assert_tells(fixture, "SELECT state FROM job WHERE id = 1", "stopped");
+}
+
+static void run_uses_the_newest_version_of_its_workflow(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	uint64_t job = runs(fixture, NIGHTLY("skip"));
+	registers(fixture, "workflow Report(depth: Number) -> Number { depth }");
+	assert_int_equal(dispatches(fixture, "nightly", "{}", ""), 2);
+	registers(fixture, "workflow Report(width: Number) -> Number { width }");
+	is_due(fixture, job, 0, 1000);
+	is_due(fixture, job, 1000, 2000);
+	assert_tells(fixture, WORKFLOW_RUNS, "completed|completed,failed|-");
+	assert_tells(fixture, "SELECT error GLOB 'cannot start workflow Report: *' FROM job WHERE id = 3", "1");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		MACHINE_TEST(periodic_job_counts_its_runs),
+		MACHINE_TEST(each_time_starts_its_workflow_once),
+		MACHINE_TEST(replacing_and_stopping_cancel_the_workflow),
+		MACHINE_TEST(run_uses_the_newest_version_of_its_workflow),
 		MACHINE_TEST(each_time_is_run_once),
 		MACHINE_TEST(periodic_job_that_becomes_one_of_groups_goes_on),
 		MACHINE_TEST(run_is_left_out_while_the_last_one_runs),

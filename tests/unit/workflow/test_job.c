@@ -571,10 +571,54 @@ static void bound_job_must_fit(void **state)
 	             "default\n");
 }
 
+static void update_and_loss_settings_have_defaults(void **state)
+{
+	(void)state;
+	const struct job_settings *job = job_of("type = service exec = [\"a\"] update = {canary: 2} fence = true");
+	assert_int_equal(job->update.max_parallel, 1);
+	assert_int_equal(job->update.min_healthy, 10000);
+	assert_int_equal(job->update.deadline, 300000);
+	assert_false(job->update.auto_revert);
+	assert_int_equal(job->update.canary, 2);
+	assert_int_equal(job->lost_after, 20000);
+	assert_false(job->fail_lost);
+}
+
+static void wrong_update_loss_and_workflow_settings_are_refused(void **state)
+{
+	(void)state;
+	static const char *const rows[][2] = {
+		{"exec = [\"a\"] update = {}", "a batch job has no `update`"},
+		{"exec = [\"a\"] type = service update = 2", "`update` takes an object"},
+		{"exec = [\"a\"] type = service update = {max_parallel: 0}", "`max_parallel` takes"},
+		{"exec = [\"a\"] type = service update = {paralel: 2}", "`update` has no `paralel`"},
+		{"exec = [\"a\"] type = service update = {auto_revert: 1}", "true or false"},
+		{"exec = [\"a\"] type = service update = {deadline: 5s}", "must be longer than `min_healthy`"},
+		{"exec = [\"a\"] type = service group = stop update = {canary: 1}", "cannot have a `canary`"},
+		{"exec = [\"a\"] on_lost = stop", "restart or fail"},
+		{"exec = [\"a\"] fence = true lost_after = 0s", "at least 1s"},
+		{"workflow = W", "a batch job has no `workflow`"},
+		{"type = periodic schedule = \"@daily\" workflow = V", "there is no workflow `V`"},
+		{"type = periodic schedule = \"@daily\" workflow = W", "invalid `args` for `W`"},
+		{"type = periodic schedule = \"@daily\" workflow = W args = {n: \"x\"}", "invalid `args` for `W`"},
+		{"type = periodic schedule = \"@daily\" workflow = W args = {n: 1, scheduled: \"x\"}", "cannot set `scheduled`"},
+		{"type = periodic schedule = \"@daily\" workflow = W args = {n: 1} exec = [\"a\"]", "has no `exec`"},
+		{"type = periodic schedule = \"@daily\" exec = [\"a\"] args = {n: 1}", "no effect without `workflow`"},
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+		char *source = mem_format("job j { %s }\nworkflow W(n: Number) -> Number { n }", rows[i][0]);
+		if (registry_fixture_register(&fixture, source, false) == 0 || strstr(buffer_string(&fixture.text), rows[i][1]) == NULL)
+			fail_msg("%s: %s", rows[i][0], buffer_string(&fixture.text));
+		mem_free(source);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(job_is_registered_like_a_process, begin, end),
+		cmocka_unit_test_setup_teardown(update_and_loss_settings_have_defaults, begin, end),
+		cmocka_unit_test_setup_teardown(wrong_update_loss_and_workflow_settings_are_refused, begin, end),
 		cmocka_unit_test_setup_teardown(names_of_jobs_and_processes_are_one_space, begin, end),
 		cmocka_unit_test_setup_teardown(new_file_makes_a_new_version, begin, end),
 		cmocka_unit_test_setup_teardown(defaults_are_those_of_the_type, begin, end),

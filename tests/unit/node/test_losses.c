@@ -1,0 +1,143 @@
+/* When the leader declares a task lost, and which leases it grants to fenced tasks. The test plays the node. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "placing_world.h"
+
+#define FENCED "job j { type = service exec = [\"x\"] cpu = 1 fence = true lost_after = 10s }"
+
+static bool is_kept(const struct placing_world *world)
+{
+	return machine_allocation(world->fixture.node->machine, 1) != NULL;
+}
+
+static void runs_on_alice(struct placing_world *world, const char *source)
+{
+	node_comes(world, ALICE, "alice", "{}");
+	run_job(world, source);
+	report(world, machine_allocation(world->fixture.node->machine, 1), TASK_RUNNING);
+	node_fixture_settle(&world->fixture);
+}
+
+static void assert_lost_after(struct placing_world *world, msec time)
+{
+	node_fixture_pass(&world->fixture, time - 200);
+	assert_true(is_kept(world));
+	node_fixture_pass(&world->fixture, 400);
+	assert_false(is_kept(world));
+}
+
+static void each_absence_counts_from_its_own_start(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 }");
+	node_dies(world, ALICE, "alice");
+	node_fixture_pass(&world->fixture, 19000);
+	node_comes(world, ALICE, "alice", "{}");
+	node_dies(world, ALICE, "alice");
+	assert_lost_after(world, 20000);
+}
+
+static void job_overrides_the_cluster_setting(void **state)
+{
+	runs_on_alice(*state, "job j { exec = [\"x\"] cpu = 1 lost_after = 3s }");
+	node_dies(*state, ALICE, "alice");
+	assert_lost_after(*state, 3000);
+}
+
+static void stopped_job_does_not_wait_for_its_failed_node(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 }");
+	node_dies(world, ALICE, "alice");
+	node_propose(world->fixture.node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = 1}}, true);
+	node_fixture_pass(&world->fixture, 200);
+	assert_false(is_kept(world));
+}
+
+static void alice_asks(struct placing_world *world)
+{
+	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
+	Clusterd__Wire__FenceStamp stamp = CLUSTERD__WIRE__FENCE_STAMP__INIT;
+	stamp.clock_ms = 777;
+	message.term = raft_term(world->fixture.node->raft);
+	message.renew = &stamp;
+	node_fixture_hear(&world->fixture, ALICE, FRAME_TASK_REPORTS, 0, &message.base, SLICE(""));
+}
+
+/* Counts the orders and the renewed leases that alice was sent. */
+static void assert_sent(struct placing_world *world, size_t orders, size_t leases)
+{
+	const Clusterd__Wire__Tasks *message;
+	size_t orders_sent = 0;
+	size_t leases_sent = 0;
+	while ((message = told(world, ALICE)) != NULL) {
+		orders_sent += message->n_orders;
+		leases_sent += message->renewal != NULL ? message->renewal->n_ids : 0;
+		if (message->n_orders > 0)
+			assert_int_equal(message->renewal->stamp->clock_ms, 777);
+	}
+	assert_int_equal(orders_sent, orders);
+	assert_int_equal(leases_sent, leases);
+}
+
+static void fenced_task_is_ordered_only_with_a_committed_lease(void **state)
+{
+	struct placing_world *world = *state;
+	node_comes(world, ALICE, "alice", "{}");
+	run_job(world, FENCED);
+	assert_sent(world, 0, 0);
+	alice_asks(world);
+	node_fixture_turn(&world->fixture);
+	assert_sent(world, 0, 0);
+	node_fixture_pass(&world->fixture, 100);
+	assert_sent(world, 1, 1);
+}
+
+static void fenced_task_is_lost_after_its_last_lease_although_its_node_is_alive(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, FENCED);
+	node_fixture_pass(&world->fixture, 9000);
+	alice_asks(world);
+	assert_lost_after(world, 12000);
+}
+
+static void stopped_fenced_task_is_not_lost_before_its_lease_ends(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, FENCED);
+	node_dies(world, ALICE, "alice");
+	node_propose(world->fixture.node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = 1}}, true);
+	assert_lost_after(world, 12000);
+}
+
+static void new_leader_waits_for_a_whole_lease(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, FENCED);
+	node_fixture_pass(&world->fixture, 9000);
+	placing_unlead(world->fixture.node);
+	placing_lead(world->fixture.node);
+	assert_lost_after(world, 12000);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(each_absence_counts_from_its_own_start),
+		TEST(job_overrides_the_cluster_setting),
+		TEST(stopped_job_does_not_wait_for_its_failed_node),
+		TEST(fenced_task_is_ordered_only_with_a_committed_lease),
+		TEST(fenced_task_is_lost_after_its_last_lease_although_its_node_is_alive),
+		TEST(stopped_fenced_task_is_not_lost_before_its_lease_ends),
+		TEST(new_leader_waits_for_a_whole_lease),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
