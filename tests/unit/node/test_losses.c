@@ -126,7 +126,7 @@ static void new_leader_waits_for_a_whole_lease(void **state)
 	assert_lost_after(world, 12000);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
 
 int main(void)
 {

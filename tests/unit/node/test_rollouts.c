@@ -206,7 +206,7 @@ static void cancelled_drain_stops_its_replacement(void **state)
 	assert_int_equal(tasks_on(world, BOB), 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
 
 int main(void)
 {

@@ -70,7 +70,7 @@ static void task_that_is_well_goes_after_those_that_are_not(void **state)
 	nodes_obey(world);
 	checks_say(world, 2, false);
 	assert_int_equal(count_of_version(world, 1), 2);
-	run_job(world, "job s { type = service exec = [\"good\"] count = 3 cpu = 60 ports = {web: 0} health = {tcp: \"web\"} }");
+	run_job(world, "job s { type = service exec = [\"better\"] count = 3 cpu = 60 ports = {web: 0} health = {tcp: \"web\"} }");
 	nodes_obey(world);
 	assert_int_equal(count_of_version(world, 1), 2);
 	assert_int_equal(count_of_version(world, 3), 1);
@@ -302,7 +302,9 @@ static void system_job_is_replaced_beside_a_node_that_gets_nothing(void **state)
 	assert_int_equal(count_of_version(world, 2), 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)
+#define TEST(name)                                                                          \
+	cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown), \
+	{#name " (with rollouts)", name, placing_world_setup_upgraded, placing_world_teardown, NULL}
 
 int main(void)
 {

@@ -29,6 +29,15 @@ static inline int placing_world_setup(void **state)
 	return 0;
 }
 
+/* The same with the newest version of the state machine, instead of the first. */
+static inline int placing_world_setup_upgraded(void **state)
+{
+	placing_world_setup(state);
+	struct placing_world *world = *state;
+	replica_raise_version(world->fixture.node, MACHINE_VERSION);
+	return 0;
+}
+
 static inline int placing_world_teardown(void **state)
 {
 	struct placing_world *world = *state;
