@@ -142,7 +142,8 @@ static void text_of(const struct job_run *run, struct buffer *out)
 	                                               "batch", "service", "service", "system", "periodic"};
 	bool ends = run->shape < SHAPE_FIRST_THAT_STAYS || run->shape == SHAPE_PERIODIC;
 	if (starts_workflow(run)) {
-		buffer_format(out, "workflow Tick(job_name: Text, scheduled: Text) -> Text * Text { (job_name, scheduled after sleep(3s)) }\n"
+		buffer_format(out, "workflow Tick(job_name: Text, scheduled: Text) -> Text * Text {"
+		                   " (job_name, scheduled after sleep(3s)) }\n"
 		                   "job %s { type = periodic schedule = \"* * * * *\" overlap = %s workflow = Tick"
 		                   " args = {job_name: \"%s\"} }\n", run->name, run->overlap, run->name);
 		return;
