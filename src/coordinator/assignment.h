@@ -37,15 +37,15 @@ struct allocation_order {
 	uint32_t host_count;
 	const struct job_port *ports; /* with their numbers */
 	uint32_t port_count;
-	uint32_t assigned_ports;   /* bit i: the scheduler chose the number of ports[i] */
+	uint32_t assigned_ports; /* bit i: the scheduler chose the number of ports[i] */
 	uint32_t cpu;
 	uint64_t memory;
 	uint64_t processes; /* with their threads; 0: as the node says */
 	uint64_t disk;      /* bytes in work/; 0: as the node says */
 	int stop_signal;
 	msec stop_grace;
-	msec timeout; /* 0: none */
-	msec deadline;             /* on the node's clock: the task is killed then unless this is extended; 0: it is not fenced */
+	msec timeout;  /* 0: none */
+	msec deadline; /* on the node's clock: the task is killed then unless this is extended; 0: it is not fenced */
 	struct job_check check;
 	uint32_t workers;
 	enum task_output output; /* of a batch job: reported with the end, when the exit code is 0 */

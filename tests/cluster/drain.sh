@@ -9,7 +9,7 @@ ask() { value_of "$at" "$1"; } # SQL
 on() { ask "SELECT count(*) AS n FROM allocation JOIN node ON node.id = node WHERE node.name = '$1' AND finished_ms IS NULL $2"; } # NODE AND…
 three_nodes
 
-job_file web 'job web { type = service count = 3 placement = spread exec = ["sleep", "1000"] stop_grace = 1s }'
+job_file web 'job web { type = service update = {min_healthy: 500ms} count = 3 placement = spread exec = ["sleep", "1000"] stop_grace = 1s }'
 job_file every 'job every { type = system exec = ["sleep", "1000"] stop_grace = 1s }'
 job_file long "job long { count = 3 placement = random exec = [\"sh\", \"-c\", \"until [ -e $work/go ]; do sleep 0.1; done\"] stop_grace = 1s }"
 web=$(run_job "$at" web) every=$(run_job "$at" every) long=$(run_job "$at" long)

@@ -31,6 +31,7 @@ until_true "its tasks run on three nodes" spread
 agree a b c || until_true "there is a leader" agree a b c
 victim=$leader
 for name in a b c; do [ "$name" = "$victim" ] || at=$name; done
+of a setting set lost_after 0
 kill_member "$victim"
 touch "$work/go"
 patience=60

@@ -103,6 +103,7 @@ stop_member one
 # --- three nodes, of which one dies
 
 three_nodes
+of a setting set lost_after 1s
 
 job_file spread "job spread { type = service count = 3 placement = spread
   exec = [\"sh\", \"-c\", \"echo \$\$ > $work/pids/spread.\$CLUSTERD_ALLOCATION; exec sleep 1000\"] }"

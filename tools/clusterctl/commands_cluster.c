@@ -72,7 +72,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "node drain",
 		.usage = "NAME",
-		.summary = "empty a node, and wait until its services are healthy elsewhere and its batch tasks have finished",
+		.summary = "move all tasks off a node, and wait until its services are healthy elsewhere",
 		.example = "clusterctl node drain node3 --deadline 10m",
 		.values_min = 1,
 		.values_max = 1,
