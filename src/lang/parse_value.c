@@ -154,6 +154,10 @@ static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 		p->at++;
 		return value_make(p, kind == TOKEN_LOWER ? SYNTAX_VALUE_LOWER : SYNTAX_VALUE_UPPER, p->at - 1);
 	}
+	if (flavour == FLAVOUR_SETTING && kind == TOKEN_FAIL) { /* on_lost = fail */
+		p->at++;
+		return value_make(p, SYNTAX_VALUE_LOWER, p->at - 1);
+	}
 	struct diagnostic *diagnostic = parse_unexpected(p, flavour == FLAVOUR_CONST ? "a constant" : "a value");
 	if (flavour == FLAVOUR_CONST && kind == TOKEN_LOWER)
 		diagnostics_hint(p->diagnostics, diagnostic, "a default must be a constant; write text in double quotes");

@@ -32,6 +32,7 @@ add_executable(clusterd-sim
   sim_nodes.c
   sim_placing.c
   sim_replay.c
+  sim_rollouts.c
   sim_scheduler.c
   sim_server.c
   sim_snapshot.c
@@ -58,6 +59,7 @@ target_link_options(clusterd-sim PRIVATE -fno-lto)
 foreach(function raft_step configuration_quorum cluster_number replica_applicable node_propose clock_raise clocks_heard
     node_calls_offer
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
+    updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set
     place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits
     apply_job_due apply_allocations machine_apply sessions_granted request_shows_secret owned_sweep node_request catalog_recent_find
     machine_topic_turn request_catalog_list node_settle leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)

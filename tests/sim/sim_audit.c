@@ -148,7 +148,7 @@ static void check_runs(struct sim *sim, sqlite3 *database)
 		sqlite3_reset(statement);
 	}
 	sqlite3_finalize(statement);
-	statement = audit_prepare(sim, database, "SELECT count(*) FROM pi_instance");
+	statement = audit_prepare(sim, database, "SELECT count(*) FROM pi_instance WHERE process <> 'Tick'"); /* scheduled */
 	audit_row(sim, database, statement);
 	if ((uint64_t)sqlite3_column_int64(statement, 0) != count)
 		sim_fail(sim, "there are %" PRIu64 " workflows, and %" PRIu64 " were started",

@@ -348,6 +348,7 @@ static const struct node_host node_host = {
 	.calls.abandon = host_call_abandon,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
+	.tasks.extend = tasks_extend,
 	.tasks.taken = host_task_taken,
 	.tasks.keep_only = host_tasks_keep_only,
 	.tasks.report_all = host_tasks_report_all,

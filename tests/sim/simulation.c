@@ -34,6 +34,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",
 	"token-again", "report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
 	"group-unknown", "barrier-early", "group-alone", "late-group-kept", "drain-forgotten", "due-twice", "overlap-ignored",
+	"min-healthy-ignored", "lost-at-once", "fence-forgotten",
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
 	"version-early", "tables-changed",

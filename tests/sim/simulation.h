@@ -74,6 +74,9 @@ enum sim_plant {
 	PLANT_DRAIN_FORGOTTEN,    /* a leader does not go on with the drains of the one before */
 	PLANT_DUE_TWICE,          /* a time of a periodic job is run whenever it is proposed */
 	PLANT_OVERLAP_IGNORED,    /* a run is begun beside another one, whatever the job says */
+	PLANT_MIN_HEALTHY_IGNORED, /* an old task is stopped as soon as its replacement runs */
+	PLANT_LOST_AT_ONCE,       /* the tasks of a failed node are lost without waiting for lost_after */
+	PLANT_FENCE_FORGOTTEN,    /* a fenced task of a failed node is replaced before its lease has ended */
 	PLANT_EQUALS_PUT_OUT,     /* who is no lower makes room, too */
 	PLANT_ROOM_TWICE,         /* what a node has is given by a new leader as if nothing were taken */
 	/* Of the scheduler. */
