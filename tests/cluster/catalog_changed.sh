@@ -62,6 +62,14 @@ for name in a b c; do
 	until_true "the tables of $name match the majority's" compared_after $name "$index"
 done
 
+start agent --role agent --join "$(address_of a)"
+of agent status --wait >/dev/null
+stop_member agent
+edit agent "INSERT INTO setting VALUES ('a', 'b')"
+restart agent --role agent --join "$(address_of a)"
+until_true "an agent discards its changed catalog" logged agent "discarding this node's copy"
+until_true "and carries on" serves agent kv get db
+
 start lone
 of lone kv put db prod >/dev/null
 stop_member lone

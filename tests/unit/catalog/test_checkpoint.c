@@ -248,6 +248,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, NULL, 0, 0, 0, NULL)",
 		"UPDATE allocation SET window_ms = 1",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
+		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",
+		"INSERT INTO job_port VALUES (1, 1, 0, 'http', 0)",
 		"INSERT INTO kv VALUES ('k', 'v', 3, NULL, 3)",
 		"UPDATE kv SET value = CAST(value AS BLOB)",
 		"INSERT INTO kv_change VALUES (1, 3, 'k', NULL, 3, 2, 'v')",
@@ -270,7 +272,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 22);
+	assert_int_equal(outside_number(fixture, tables), 24);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

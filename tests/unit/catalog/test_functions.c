@@ -108,7 +108,7 @@ static void results_are_those_of_sqlite(void **state)
 	compare("json_array(json_patch(json_object('a', ?1), json_object('b', ?2)), json_patch('1', ?3))", text, 6);
 }
 
-/* With SQLite's own functions, each of these runs for many seconds or hours, and then succeeds. */
+/* With SQLite's own functions, the large calls run for many seconds or hours. */
 static void expensive_calls_finish_or_are_stopped(void **state)
 {
 	static const struct {
@@ -122,6 +122,7 @@ static void expensive_calls_finish_or_are_stopped(void **state)
 		{"SELECT " ZEROS(16000000) " LIKE '%' || " ZEROS(250) " || 'x'", 200, ERR_TIMEOUT},
 		{"SELECT " ZEROS(16000000) " GLOB '*' || " ZEROS(250) " || 'x'", 200, ERR_TIMEOUT},
 		{"SELECT " ZEROS(1000) " LIKE '%' || " ZEROS(250), 0, 0},
+		{"SELECT * FROM endpoint", 0, 0}, /* a view may use the replacements */
 		{"SELECT printf('%d %.*c', 1, 2000000000, 'x')", 0, ERR_LIMIT},
 		{"SELECT format('%5.2000000000c', 'x')", 0, ERR_LIMIT},
 		{"WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000)"

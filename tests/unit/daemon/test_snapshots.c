@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -516,6 +517,30 @@ static void installation_goes_beside_checkpoints_and_readers(void **state)
 	assert_int_equal(taker.failed, 0);
 }
 
+static void installation_waits_for_a_foreign_write_lock(void **state)
+{
+	sqlite3 *other;
+	(void)state;
+	fill(&giver, 700);
+	fill(&taker, 3);
+	make();
+	transfer(false);
+	assert_int_equal(sqlite3_open(taker.catalog_path, &other), SQLITE_OK);
+	assert_int_equal(sqlite3_exec(other, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
+	char *received = mem_format("%s/in.db", snapshots_directory(taker.snapshots));
+	disk_install(taker.disk, received, giver.snapshot.index);
+	mem_free(received);
+	for (int i = 0; i < 3000 && !disk_install_locked(taker.disk); i++)
+		sqlite3_sleep(10);
+	assert_true(disk_install_locked(taker.disk));
+	sqlite3_close(other);
+	wait_for(&taker.installed, 1);
+	assert_false(disk_install_locked(taker.disk));
+	must(&taker, catalog_accept(taker.catalog));
+	expect_same();
+	assert_int_equal(taker.failed, 0);
+}
+
 static void transfer_may_begin_anew(void **state)
 {
 	(void)state;
@@ -642,6 +667,7 @@ int main(void)
 		TEST(copy_waits_for_files_to_take_it),
 		TEST(taker_becomes_what_the_giver_is),
 		TEST(installation_goes_beside_checkpoints_and_readers),
+		TEST(installation_waits_for_a_foreign_write_lock),
 		TEST(transfer_may_begin_anew),
 		TEST(spoiled_bytes_are_noticed),
 		TEST(copy_of_something_else_is_refused),
