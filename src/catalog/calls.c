@@ -25,6 +25,7 @@ int catalog_call_put(struct catalog *catalog, const struct catalog_call *call)
 	bind_number(statement, 15, call->step);
 	bind_time(statement, 16, call->started_ms);
 	bind_time(statement, 17, call->due_ms);
+	bind_number(statement, 18, call->lost);
 	return statement_run(catalog, statement);
 }
 
@@ -60,6 +61,7 @@ static struct catalog_call call_of(sqlite3_stmt *statement)
 		.step = (uint32_t)column_number(statement, 14),
 		.started_ms = (msec)column_number(statement, 15),
 		.due_ms = (msec)column_number(statement, 16),
+		.lost = (uint32_t)column_number(statement, 17),
 	};
 }
 

@@ -33,6 +33,7 @@ int catalog_instance_insert(struct catalog *catalog, const struct catalog_instan
 	bind_number(statement, 11, instance->step);
 	bind_number(statement, 12, instance->failing);
 	bind_text(statement, 13, instance->limits);
+	sqlite3_bind_int(statement, 14, instance->priority);
 	return statement_run(catalog, statement);
 }
 
@@ -107,6 +108,7 @@ int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_i
 			.finished_ms = (msec)column_number(statement, 9),
 			.step = (uint32_t)column_number(statement, 10),
 			.failing = (uint32_t)column_number(statement, 11),
+			.priority = sqlite3_column_int(statement, 13),
 		};
 		row.process = keep(catalog, statement, 2);
 		row.state = keep(catalog, statement, 4);
@@ -179,7 +181,8 @@ static int change_instance(struct catalog *catalog, enum statement_id id, uint64
 
 static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 {
-	static const enum statement_id parts[] = {STATEMENT_CALLS_DELETE, STATEMENT_HISTORY_DELETE, STATEMENT_SIGNALS_DELETE};
+	static const enum statement_id parts[] = {STATEMENT_CALLS_DELETE, STATEMENT_HISTORY_DELETE, STATEMENT_SIGNALS_DELETE,
+	                                          STATEMENT_SENT_SIGNALS_DELETE};
 	int result = 0;
 	for (size_t i = 0; i < sizeof parts / sizeof *parts && result == 0 && *rows > 0; i++)
 		result = delete_rows(catalog, parts[i], id, rows);

@@ -1,72 +1,10 @@
-#include "coordinator/dispatch.h"
+#include "coordinator/dispatch_internal.h"
 
-#include "base/heap.h"
 #include "base/memory.h"
 
 #include <assert.h>
-#include <sys/queue.h>
-#include <uthash.h>
 
 #define LOOK_AHEAD 100 /* calls that wait for another node, before those behind them wait too */
-#define FAILURES_MANY 3 /* one after another: it may be the node */
-
-struct work {
-	struct {
-		uint64_t instance;
-		uint64_t ref;
-	} key;
-	uint64_t attempt;
-	struct waiting *queue;
-	struct place *place; /* NULL: it waits */
-	const struct place_site *before; /* where its last attempt has failed; NULL: nowhere */
-	msec finish_deadline;
-	msec deadline;       /* the earliest one; MSEC_NEVER */
-	enum expiry expiry;
-	bool reported;
-	size_t heap_index;   /* HEAP_OUT: not in the heap */
-	TAILQ_ENTRY(work) link; /* in the queue, or in the place */
-	UT_hash_handle hh;
-};
-
-TAILQ_HEAD(work_list, work);
-
-/* Nothing waits; in the list of those that may have something to hand out; in that of those that found no place. */
-enum queue_state { QUEUE_EMPTY, QUEUE_RUNNABLE, QUEUE_BLOCKED };
-
-/* The calls of one definition that wait, and the places that serve it. */
-struct waiting {
-	const struct definition *process; /* the key */
-	struct work_list works;
-	struct place **places;
-	size_t place_count;
-	size_t place_capacity;
-	enum queue_state state;
-	TAILQ_ENTRY(waiting) link;
-	UT_hash_handle hh;
-};
-
-struct place {
-	enum place_kind kind;
-	void *context;
-	const struct definition *only;
-	struct place_site *site; /* NULL: none */
-	uint32_t credit;
-	uint32_t running;
-	struct offer *offers;
-	size_t offer_count;
-	struct work_list works;
-	TAILQ_ENTRY(place) link;
-};
-
-struct dispatch {
-	struct work *works;
-	struct waiting *queues;
-	TAILQ_HEAD(queue_list, waiting) runnable, blocked;
-	TAILQ_HEAD(, place) places;
-	struct heap deadlines;
-	uint32_t waiting_count;
-	uint32_t running_count;
-};
 
 static bool deadline_before(const void *left, const void *right)
 {
@@ -78,11 +16,24 @@ static void deadline_moved(void *item, size_t index)
 	((struct work *)item)->heap_index = index;
 }
 
+static bool queue_before(const void *left_item, const void *right_item)
+{
+	const struct waiting *left = left_item;
+	const struct waiting *right = right_item;
+	return left->priority != right->priority ? left->priority > right->priority : left->turn < right->turn;
+}
+
+static void queue_moved(void *item, size_t index)
+{
+	((struct waiting *)item)->heap_index = index;
+}
+
 struct dispatch *dispatch_create(void)
 {
 	struct dispatch *dispatch = mem_zero(sizeof *dispatch);
 	dispatch->deadlines = (struct heap){.before = deadline_before, .moved = deadline_moved};
-	TAILQ_INIT(&dispatch->runnable);
+	dispatch->runnable = (struct heap){.before = queue_before, .moved = queue_moved};
+	TAILQ_INIT(&dispatch->throttled);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
 	return dispatch;
@@ -103,49 +54,7 @@ static void work_set_deadline(struct dispatch *dispatch, struct work *work, msec
 		heap_insert(&dispatch->deadlines, work);
 }
 
-/* --- who serves what ----------------------------------------------------------------------------------------------- */
-
-static bool site_has(const struct place_site *site, struct slice tag)
-{
-	for (size_t i = 0; site != NULL && i < site->tag_count; i++) {
-		if (slice_equal(site->tags[i], tag))
-			return true;
-	}
-	return false;
-}
-
-/* The node has all tags that the process asks for, and none that it does not want: "!old". */
-static bool site_suits(const struct place_site *site, const struct definition *process)
-{
-	for (uint32_t i = 0; i < process->settings.on_count; i++) {
-		struct slice tag = process->settings.on[i];
-		bool without = tag.size != 0 && tag.data[0] == '!';
-		if (site_has(site, (struct slice){tag.data + without, tag.size - without}) == without)
-			return false;
-	}
-	return true;
-}
-
-static bool place_serves(const struct place *place, const struct definition *process)
-{
-	switch (place->kind) {
-	case PLACE_EXEC:
-		return process->settings.exec_count > 0 && site_suits(place->site, process);
-	case PLACE_POOL:
-		return place->only == process && site_suits(place->site, process);
-	case PLACE_WORKER:
-		if (process->settings.exec_count + process->settings.pool_count > 0)
-			return false;
-		for (size_t i = 0; i < place->offer_count; i++) {
-			const struct offer *offer = &place->offers[i];
-			if (slice_equal(offer->process, process->name) &&
-			    (offer->signature.size == 0 || slice_equal(offer->signature, process->signature)))
-				return true;
-		}
-		return false;
-	}
-	return false;
-}
+/* --- queues -------------------------------------------------------------------------------------------------------- */
 
 static void queue_link(struct waiting *queue, struct place *place)
 {
@@ -163,17 +72,46 @@ static void queue_unlink(struct waiting *queue, const struct place *place)
 	}
 }
 
+static struct work *queue_first(const struct waiting *queue)
+{
+	return (struct work *)fair_queue_first(&queue->works);
+}
+
 static void queue_enter(struct dispatch *dispatch, struct waiting *queue, enum queue_state state)
 {
 	if (queue->state == QUEUE_RUNNABLE)
-		TAILQ_REMOVE(&dispatch->runnable, queue, link);
+		heap_remove(&dispatch->runnable, queue->heap_index);
 	else if (queue->state == QUEUE_BLOCKED)
 		TAILQ_REMOVE(&dispatch->blocked, queue, link);
-	queue->state = state;
-	if (state == QUEUE_RUNNABLE)
-		TAILQ_INSERT_TAIL(&dispatch->runnable, queue, link);
-	else if (state == QUEUE_BLOCKED)
+	else if (queue->state == QUEUE_THROTTLED)
+		TAILQ_REMOVE(&dispatch->throttled, queue, link);
+	queue->state = queue_first(queue) != NULL ? state : QUEUE_EMPTY;
+	if (queue->state == QUEUE_RUNNABLE) {
+		queue->priority = queue_first(queue)->options.priority;
+		heap_insert(&dispatch->runnable, queue);
+	} else if (queue->state == QUEUE_BLOCKED) {
 		TAILQ_INSERT_TAIL(&dispatch->blocked, queue, link);
+	} else if (queue->state == QUEUE_THROTTLED) {
+		TAILQ_INSERT_TAIL(&dispatch->throttled, queue, link);
+	}
+}
+
+/* Gives another try to the throttled queues that use `throttle`, or, if it is NULL, to those whose wait ends by `now`. */
+static void throttled_wake(struct dispatch *dispatch, const struct throttle *throttle, msec now)
+{
+	struct waiting *next;
+	for (struct waiting *queue = TAILQ_FIRST(&dispatch->throttled); queue != NULL; queue = next) {
+		next = TAILQ_NEXT(queue, link);
+		if (throttle != NULL ? queue->throttle == throttle : queue->throttled_until <= now)
+			queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+	}
+}
+
+static void throttle_release(struct dispatch *dispatch, struct throttle *throttle)
+{
+	assert(throttle->running > 0);
+	throttle->running--;
+	throttled_wake(dispatch, throttle, 0);
 }
 
 /* The place can take a call, or takes none any more: whoever waits for one like it has another try. */
@@ -195,7 +133,8 @@ static struct waiting *queue_of(struct dispatch *dispatch, const struct definiti
 		return queue;
 	queue = mem_zero(sizeof *queue);
 	queue->process = process;
-	TAILQ_INIT(&queue->works);
+	queue->throttle = throttle_of(&dispatch->throttles, process->name);
+	fair_queue_init(&queue->works);
 	HASH_ADD_PTR(dispatch->queues, process, queue);
 	struct place *place;
 	TAILQ_FOREACH(place, &dispatch->places, link) {
@@ -278,6 +217,27 @@ static void work_enter(struct dispatch *dispatch, struct work *work, struct plac
 	if (place->site != NULL)
 		place->site->running++;
 	dispatch->running_count++;
+	work->queue->throttle->running++;
+}
+
+static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
+{
+	struct waiting *queue = work->queue;
+	msec start_timeout = queue->process->settings.start_timeout;
+	fair_queue_add(&queue->works, &work->entry, work->key.instance, work->options.priority);
+	if (start_timeout != 0)
+		work_set_deadline(dispatch, work, now + start_timeout, EXPIRY_START);
+	if (queue->state == QUEUE_EMPTY)
+		queue->turn = ++dispatch->turns;
+	queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+}
+
+static void work_dequeue(struct dispatch *dispatch, struct work *work)
+{
+	if (work->entry.owner == NULL)
+		return;
+	fair_queue_remove(&work->queue->works, &work->entry, false);
+	queue_enter(dispatch, work->queue, QUEUE_RUNNABLE);
 }
 
 /* Out of its queue, or out of its place. */
@@ -291,13 +251,12 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 		if (place->site != NULL)
 			place->site->running--;
 		dispatch->running_count--;
+		throttle_release(dispatch, work->queue->throttle);
 		place_wake(dispatch, place);
 		return;
 	}
-	TAILQ_REMOVE(&work->queue->works, work, link);
+	work_dequeue(dispatch, work);
 	dispatch->waiting_count--;
-	if (TAILQ_EMPTY(&work->queue->works))
-		queue_enter(dispatch, work->queue, QUEUE_EMPTY);
 }
 
 static void work_release(struct dispatch *dispatch, struct work *work)
@@ -370,64 +329,40 @@ static struct work *work_create(struct dispatch *dispatch, struct call_id call, 
 }
 
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
-                    const struct place_site *before)
+                    struct ready_options options)
 {
 	if (work_find(dispatch, call.instance, call.ref) != NULL)
 		return;
 	struct work *work = work_create(dispatch, call, process);
-	work->before = before;
-	TAILQ_INSERT_TAIL(&work->queue->works, work, link);
+	work->options = options;
 	dispatch->waiting_count++;
-	if (process->settings.start_timeout != 0)
-		work_set_deadline(dispatch, work, now + process->settings.start_timeout, EXPIRY_START);
-	if (work->queue->state == QUEUE_EMPTY)
-		queue_enter(dispatch, work->queue, QUEUE_RUNNABLE);
+	if (!options.paused)
+		work_enqueue(dispatch, work, now);
 }
 
-static bool site_fails(const struct place_site *site)
+void dispatch_pause(struct dispatch *dispatch, msec now, uint64_t instance, uint32_t ref, bool paused)
 {
-	return site != NULL && site->failures >= FAILURES_MANY;
-}
-
-static bool place_is_better(const struct place *place, const struct place *than)
-{
-	if (site_fails(place->site) != site_fails(than->site))
-		return site_fails(than->site);
-	uint64_t load = (uint64_t)place->running * than->credit;
-	uint64_t other = (uint64_t)than->running * place->credit;
-	if (load != other)
-		return load < other;
-	if (place->site != NULL && than->site != NULL && place->site != than->site) {
-		if (place->site->running != than->site->running)
-			return place->site->running < than->site->running;
-		if (place->site->last != than->site->last)
-			return than->site->last;
+	struct work *work = work_find(dispatch, instance, ref);
+	if (work == NULL || work->place != NULL || work->options.paused == paused)
+		return;
+	work->options.paused = paused;
+	if (paused) {
+		work_clear_deadline(dispatch, work);
+		work_dequeue(dispatch, work);
+	} else {
+		work_enqueue(dispatch, work, now);
 	}
-	return place->credit - place->running > than->credit - than->running;
 }
 
-/* Some other node takes such calls too, if not at this moment. */
-static bool queue_goes_elsewhere(const struct waiting *queue, const struct place_site *site)
+/* When the limits of the queue's process allow another attempt; MSEC_NEVER if that depends on an event. */
+static msec queue_allowed_at(const struct dispatch *dispatch, const struct waiting *queue, msec now)
 {
-	for (size_t i = 0; i < queue->place_count; i++) {
-		if (queue->places[i]->site != site && queue->places[i]->credit > 0)
-			return true;
-	}
-	return false;
-}
-
-static struct place *best_place(const struct waiting *queue, const struct place_site *before)
-{
-	bool elsewhere = before != NULL && queue_goes_elsewhere(queue, before);
-	struct place *best = NULL;
-	struct place *again = NULL;
-	for (size_t i = 0; i < queue->place_count; i++) {
-		struct place *place = queue->places[i];
-		struct place **found = elsewhere && place->site == before ? &again : &best;
-		if (place->running < place->credit && (*found == NULL || place_is_better(place, *found)))
-			*found = place;
-	}
-	return best != NULL || site_fails(before) ? best : again;
+	const struct process_settings *settings = &queue->process->settings;
+	if (!throttle_applies(settings))
+		return now;
+	if (dispatch->recovering || throttle_is_full(queue->throttle, settings))
+		return MSEC_NEVER;
+	return throttle_next_start(queue->throttle, settings, now);
 }
 
 /* The first call that has a place; NULL: none has one. Where all calls fail at once is always room: one that has failed there does not go
@@ -435,14 +370,13 @@ static struct place *best_place(const struct waiting *queue, const struct place_
 static struct work *queue_next(const struct waiting *queue, struct place **ret_place)
 {
 	size_t seen = 0;
-	struct work *work;
-	TAILQ_FOREACH(work, &queue->works, link) {
-		struct place *place = best_place(queue, work->before);
+	for (struct work *work = queue_first(queue); work != NULL; work = (struct work *)fair_queue_next(&work->entry)) {
+		struct place *place = best_place(queue, work->options.before);
 		if (place != NULL) {
 			*ret_place = place;
 			return work;
 		}
-		if (work->before == NULL || ++seen == LOOK_AHEAD)
+		if (work->options.before == NULL || ++seen == LOOK_AHEAD)
 			break;
 	}
 	return NULL;
@@ -472,20 +406,29 @@ static void watch_over(struct dispatch *dispatch, struct work *work, msec now, m
 bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment)
 {
 	struct waiting *queue;
-	while ((queue = TAILQ_FIRST(&dispatch->runnable)) != NULL) {
+	throttled_wake(dispatch, NULL, now);
+	while ((queue = heap_top(&dispatch->runnable)) != NULL) {
 		struct place *place;
+		queue->throttled_until = queue_allowed_at(dispatch, queue, now);
+		if (queue->throttled_until > now) {
+			queue_enter(dispatch, queue, QUEUE_THROTTLED);
+			continue;
+		}
 		struct work *work = queue_next(queue, &place);
 		if (work == NULL) {
 			queue_enter(dispatch, queue, QUEUE_BLOCKED);
 			continue;
 		}
-		TAILQ_REMOVE(&queue->works, work, link);
+		queue_enter(dispatch, queue, QUEUE_EMPTY);
+		fair_queue_remove(&queue->works, &work->entry, true);
 		dispatch->waiting_count--;
+		throttle_note_start(queue->throttle, &queue->process->settings, now);
 		work_enter(dispatch, work, place);
 		watch_over(dispatch, work, now, 0);
 		/* To the end of the line: definitions take turns. */
-		queue_enter(dispatch, queue, TAILQ_EMPTY(&queue->works) ? QUEUE_EMPTY : QUEUE_RUNNABLE);
-		*ret_assignment = (struct assignment){work_id(work), queue->process, place};
+		queue->turn = ++dispatch->turns;
+		queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+		*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused};
 		return true;
 	}
 	return false;
@@ -500,6 +443,48 @@ void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, co
 	work = work_create(dispatch, call, process);
 	work_enter(dispatch, work, place);
 	watch_over(dispatch, work, now, elapsed);
+}
+
+void dispatch_reserve(struct dispatch *dispatch, const struct definition *process)
+{
+	queue_of(dispatch, process)->throttle->running++;
+}
+
+void dispatch_unreserve(struct dispatch *dispatch, const struct definition *process)
+{
+	throttle_release(dispatch, queue_of(dispatch, process)->throttle);
+}
+
+void dispatch_note_start(struct dispatch *dispatch, const struct definition *process, msec time)
+{
+	throttle_note_start(queue_of(dispatch, process)->throttle, &process->settings, time);
+}
+
+bool dispatch_has_starts(struct dispatch *dispatch, const struct definition *process)
+{
+	return queue_of(dispatch, process)->throttle->period != 0;
+}
+
+void dispatch_set_recovering(struct dispatch *dispatch, bool recovering)
+{
+	if (dispatch->recovering && !recovering)
+		throttled_wake(dispatch, NULL, MSEC_NEVER);
+	dispatch->recovering = recovering;
+}
+
+enum dispatch_obstacle dispatch_obstacle(const struct dispatch *dispatch, msec now, uint64_t instance, uint32_t ref)
+{
+	const struct work *work = work_find(dispatch, instance, ref);
+	if (work == NULL)
+		return OBSTACLE_UNKNOWN;
+	if (work->place != NULL)
+		return OBSTACLE_NONE;
+	const struct waiting *queue = work->queue;
+	if (queue->place_count == 0)
+		return OBSTACLE_NO_PLACE;
+	if (throttle_is_full(queue->throttle, &queue->process->settings))
+		return OBSTACLE_CONCURRENCY;
+	return throttle_next_start(queue->throttle, &queue->process->settings, now) > now ? OBSTACLE_RATE : OBSTACLE_CAPACITY;
 }
 
 bool dispatch_knows(const struct dispatch *dispatch, uint64_t instance, uint32_t ref, uint64_t *ret_attempt)
@@ -567,6 +552,15 @@ msec dispatch_deadline(const struct dispatch *dispatch)
 	return first != NULL ? first->deadline : MSEC_NEVER;
 }
 
+msec dispatch_next_start(const struct dispatch *dispatch)
+{
+	const struct waiting *queue;
+	msec next = MSEC_NEVER;
+	TAILQ_FOREACH(queue, &dispatch->throttled, link)
+		next = msec_earlier(next, queue->throttled_until);
+	return next;
+}
+
 bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_call, enum expiry *ret_expiry,
                       const struct definition **ret_process)
 {
@@ -594,6 +588,7 @@ void dispatch_clear(struct dispatch *dispatch)
 		mem_free(queue->places);
 		mem_free(queue);
 	}
+	throttles_finish(&dispatch->throttles);
 }
 
 uint32_t dispatch_waiting(const struct dispatch *dispatch)
@@ -609,7 +604,7 @@ uint32_t dispatch_running(const struct dispatch *dispatch)
 struct slice dispatch_unserved(const struct dispatch *dispatch)
 {
 	for (const struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {
-		if (!TAILQ_EMPTY(&queue->works) && queue->place_count == 0)
+		if (queue_first(queue) != NULL && queue->place_count == 0)
 			return queue->process->name;
 	}
 	return SLICE("");
@@ -624,5 +619,6 @@ void dispatch_destroy(struct dispatch *dispatch)
 	while (!TAILQ_EMPTY(&dispatch->places))
 		dispatch_place_remove(dispatch, TAILQ_FIRST(&dispatch->places), &call);
 	heap_finish(&dispatch->deadlines);
+	heap_finish(&dispatch->runnable);
 	mem_free(dispatch);
 }

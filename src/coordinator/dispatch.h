@@ -4,7 +4,10 @@
  * A place is whatever runs calls: a node's slots for `exec`, one of its pools, a worker that is connected to it. It takes as many
  * calls at once as it has credit. A call goes to the place that has the smallest part of its credit in use; among equals to the node
  * that runs the fewest calls, and to one that is not the `last`. Nodes where several have failed one after another come behind all others.
- * A call that has failed goes to another node than before; where several have, it waits for another one, if there is one that takes it. */
+ * A call that has failed goes to another node than before; where several have, it waits for another one, if there is one that takes it.
+ *
+ * Calls of a higher priority go first. Among equal priorities the definitions take turns, and so do the instances that wait for one
+ * definition (fair_queue.h). The settings `concurrency` and `rate` hold calls back (throttle.h). */
 #ifndef CLUSTERD_COORDINATOR_DISPATCH_H
 #define CLUSTERD_COORDINATOR_DISPATCH_H
 
@@ -61,21 +64,53 @@ bool dispatch_place_remove(struct dispatch *dispatch, struct place *take_place, 
 void *dispatch_place_context(const struct place *place);
 uint32_t dispatch_place_running(const struct place *place);
 
-/* A call is ready. `attempt` is the number its next attempt will have. `before`: where the last one has failed, which has to be there for
- * as long as the call waits; NULL: nowhere. Known ones are ignored. */
+struct ready_options {
+	const struct place_site *before; /* where the last attempt failed, or NULL; it must outlive the wait */
+	int32_t priority;                /* of the instance */
+	bool paused;                     /* see dispatch_pause */
+	bool refused;                    /* the last attempt was refused; passed on to the assignment */
+};
+/* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
-                    const struct place_site *before);
+                    struct ready_options options);
+/* A paused call is not dispatched, and its start_timeout restarts when it is resumed. A running call is not affected. */
+void dispatch_pause(struct dispatch *dispatch, msec now, uint64_t instance, uint32_t ref, bool paused);
 /* The next call that is to be handed out, and where; counts against the place's credit from now on. */
 struct assignment {
 	struct call_id call;
 	const struct definition *process;
 	struct place *place;
+	bool after_refusal;
 };
 bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment);
+/* When a rate limit next lets a waiting call start, or MSEC_NEVER. */
+msec dispatch_next_start(const struct dispatch *dispatch);
 /* The attempt runs at this place already, since `elapsed`: it was handed out by another leader, or came back with its worker.
  * Whatever is known of the call is replaced. Its place may have less credit than it runs. */
 void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
                     struct place *place, msec elapsed);
+
+/* Counts an attempt against `concurrency` although it is at no place, because it may still run on an unreachable node. All
+ * reservations must end before dispatch_clear. */
+void dispatch_reserve(struct dispatch *dispatch, const struct definition *process);
+void dispatch_unreserve(struct dispatch *dispatch, const struct definition *process);
+/* Counts an attempt that an earlier leader started against `rate`. Report the oldest first. */
+void dispatch_note_start(struct dispatch *dispatch, const struct definition *process, msec time);
+/* Whether any start of a process of this name has been counted against `rate`. */
+bool dispatch_has_starts(struct dispatch *dispatch, const struct definition *process);
+/* While a new leader does not yet know all running attempts, no process with a limit is dispatched. */
+void dispatch_set_recovering(struct dispatch *dispatch, bool recovering);
+
+enum dispatch_obstacle {
+	OBSTACLE_NONE,    /* the call runs */
+	OBSTACLE_UNKNOWN, /* the dispatcher does not have the call */
+	OBSTACLE_NO_PLACE,
+	OBSTACLE_CONCURRENCY,
+	OBSTACLE_RATE,
+	OBSTACLE_CAPACITY, /* the places that serve it are busy */
+};
+enum dispatch_obstacle dispatch_obstacle(const struct dispatch *dispatch, msec now, uint64_t instance, uint32_t ref);
+
 /* Whether the call waits or runs, in whatever attempt; its attempt. */
 bool dispatch_knows(const struct dispatch *dispatch, uint64_t instance, uint32_t ref, uint64_t *ret_attempt);
 /* The attempt is over (its result was committed, or it is no longer wanted), or the call no longer waits. Returns the place

@@ -4,13 +4,13 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "wire/content.h"
+#include "workflow/arguments.h"
 
 #include <inttypes.h>
 
 /* Requests that change something are checked as far as they can be before they are proposed (values above all), then take
  * effect when their command is applied; its answer finds its way back by (session, sequence). */
 
-#define KEY_MAX 256
 #define SEQUENCE_END (UINT64_C(1) << 53) /* numbers that JSON carries exactly: answers are kept as JSON */
 
 static enum answer_form form_of(const Clusterd__Wire__Request *message)
@@ -155,54 +155,8 @@ void request_unknown(const struct request *request, const char *what, struct sli
 		request_refuse(request, ERR_NOT_FOUND, "there is no %s %.*s", what, SLICE_ARGS(name));
 }
 
-/* One word may hold all arguments of a job: an object with the names of parameters. */
-static bool is_by_name(const struct definition *definition, struct slice word)
-{
-	struct json_iterator members;
-	struct slice key;
-	struct slice value;
-	if (definition->kind != DEFINITION_JOB || json_check(word, NULL) != 0 || json_kind(word) != JSON_OBJECT)
-		return false;
-	json_iterate(&members, word);
-	if (!json_next(&members, &key, &value))
-		return true;
-	for (uint32_t i = 0; i < definition->param_count; i++) {
-		if (json_key_equal(key, definition->params[i].name))
-			return true;
-	}
-	return false;
-}
-
-/* What a person typed, as the object that a program would send. */
-static int write_words(const struct definition *definition, char **words, size_t count, struct buffer *out,
-                       struct error *error)
-{
-	if (count == 1 && is_by_name(definition, slice_of(words[0]))) {
-		buffer_append_string(out, words[0]);
-		return 0;
-	}
-	if (count > definition->param_count)
-		return error_set(error, ERR_INVALID, "%.*s%.*s takes %u argument%s, not %zu",
-		                 SLICE_ARGS(definition->name), SLICE_ARGS(definition->signature),
-		                 definition->param_count, definition->param_count == 1 ? "" : "s", count);
-	buffer_append_char(out, '{');
-	for (size_t i = 0; i < count; i++) {
-		struct slice word = slice_of(words[i]);
-		if (i > 0)
-			buffer_append_char(out, ',');
-		json_quote(out, definition->params[i].name);
-		buffer_append_char(out, ':');
-		if (definition->params[i].type->kind == TYPE_TEXT || json_check(word, NULL) != 0)
-			json_quote(out, word);
-		else
-			buffer_append_slice(out, word);
-	}
-	buffer_append_char(out, '}');
-	return 0;
-}
-
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
-                  size_t word_count, struct buffer *ret_args)
+                  size_t word_count, struct buffer *ret_args, struct buffer *ret_warning)
 {
 	struct error error = {0};
 	struct buffer written = BUFFER_EMPTY;
@@ -213,7 +167,7 @@ bool request_args(const struct request *request, const struct definition *defini
 		code = error_set(&error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
 		                 strlen(key));
 	if (code == 0 && word_count != 0) {
-		code = write_words(definition, words, word_count, &written, &error);
+		code = arguments_from_words(definition, (const char *const *)words, word_count, &written, ret_warning, &error);
 		json = buffer_slice(&written);
 	}
 	size_t size = json.size;
@@ -228,110 +182,6 @@ bool request_args(const struct request *request, const struct definition *defini
 		request_refuse(request, code, "%s", error.text);
 	buffer_finish(&written);
 	return code == 0;
-}
-
-void request_start(const struct request *request)
-{
-	const Clusterd__Wire__Start *body = request->message->start;
-	struct slice name = slice_of(body->process);
-	const struct definition *workflow = registry_find(machine_registry(request->node->machine), name,
-	                                                  body->version);
-	struct buffer args = BUFFER_EMPTY;
-	if (workflow == NULL) {
-		request_unknown(request, "workflow", name, body->version);
-	} else if (workflow->kind != DEFINITION_WORKFLOW) {
-		request_refuse(request, ERR_INVALID, "%s is a %s; only a workflow can be started", body->process,
-		               definition_kind_name(workflow->kind));
-	} else if (request_args(request, workflow, body->key, body->words, body->n_words, &args)) {
-		struct command command = {.kind = COMMAND_START};
-		command.start.process = workflow->name;
-		command.start.version = workflow->version;
-		command.start.key = slice_of(body->key);
-		command.start.args = buffer_slice(&args);
-		request_propose(request, &command);
-	}
-	buffer_finish(&args);
-}
-
-static int need_json(const char *what, struct slice text, struct error *error)
-{
-	return json_check(text, error) == 0
-	               ? 0
-	               : error_prefix(error, "%s is not valid JSON (strings need \"quotes\")", what);
-}
-
-static void propose_signal(const struct request *request)
-{
-	struct node *node = request->node;
-	const Clusterd__Wire__Signal *body = request->message->signal;
-	struct running *running;
-	struct error error = {0};
-	struct buffer value = BUFFER_EMPTY;
-	const struct signal_type *type = NULL;
-	struct slice key = body->key[0] != '\0' ? slice_of(body->key) : SLICE("null");
-	if (machine_load(node->machine, body->instance, &running, &error) != 0) {
-		node_fail(node, &error);
-		return;
-	}
-	if (running == NULL) {
-		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running",
-		               body->instance);
-		return;
-	}
-	for (uint32_t i = 0; i < running->workflow->signal_count; i++) {
-		if (slice_is(running->workflow->signals[i].name, body->name))
-			type = &running->workflow->signals[i];
-	}
-	if (type == NULL) {
-		request_refuse(request, ERR_NOT_FOUND, "workflow %.*s does not accept a signal named \"%s\"",
-		               SLICE_ARGS(running->workflow->name), body->name);
-		return;
-	}
-	struct slice payload = request->payload.size != 0 ? request->payload : SLICE("null");
-	int code = need_json("the key", key, &error);
-	if (code == 0)
-		code = need_json("the value", payload, &error);
-	if (code == 0)
-		code = type_accept(type->type, payload, TYPE_ARGUMENT, &value, &error);
-	if (code == 0 && value.size > machine_settings(node->machine)->value_max)
-		code = error_set(&error, ERR_LIMIT,
-		                 "the value has %zu bytes; at most %u are allowed (setting value_max)", value.size,
-		                 machine_settings(node->machine)->value_max);
-	if (code != 0) {
-		request_refuse(request, code, "signal \"%s\": %s", body->name, error.text);
-	} else {
-		struct command command = {.kind = COMMAND_SIGNAL};
-		command.signal.instance = body->instance;
-		command.signal.name = type->name;
-		command.signal.key = json_trim(key);
-		command.signal.value = buffer_slice(&value);
-		request_propose(request, &command);
-	}
-	buffer_finish(&value);
-}
-
-void request_signal(const struct request *request)
-{
-	propose_signal(request);
-	machine_trim(request->node->machine); /* the instance may have been loaded for this */
-}
-
-void request_cancel(const struct request *request)
-{
-	struct command command = {.kind = COMMAND_CANCEL};
-	command.cancel.instance = request->message->cancel->instance;
-	request_propose(request, &command);
-}
-
-void request_retry(const struct request *request)
-{
-	const Clusterd__Wire__Retry *body = request->message->retry;
-	struct command command = {.kind = COMMAND_RETRY};
-	node_calls_propose_assigned(request->node); /* a call's next attempt is behind all that were handed out */
-	command.retry.instance = body->instance;
-	command.retry.more = machine_has_more_for(request->node->machine, body->instance);
-	command.retry.renew = !body->same_versions && versions_current(request->node) >= MACHINE_VERSION_RENEW;
-	request_propose(request, &command);
 }
 
 void request_set_setting(const struct request *request)

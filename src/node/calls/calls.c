@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/control.h"
 #include "coordinator/state/jobs.h"
 
 #include <assert.h>
@@ -111,7 +112,41 @@ static void give_up(struct node *node, struct call_id call)
 	add_failure(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
 }
 
-void node_calls_offer(struct node *node, const struct call *call)
+struct rate_loader {
+	struct dispatch *dispatch;
+	const struct definition *process;
+	msec now;      /* on the dispatcher's monotonic clock */
+	msec log_time; /* the same moment on the clock of the log's timestamps */
+};
+
+static void start_loaded(void *context, msec time)
+{
+	const struct rate_loader *loader = context;
+	dispatch_note_start(loader->dispatch, loader->process, loader->now - (loader->log_time - msec_earlier(time, loader->log_time)));
+}
+
+/* A new leader continues the rate window of its predecessors. */
+static void load_rate_window(struct node *node, const struct definition *process)
+{
+	if (process->settings.rate_count == 0 || dispatch_has_starts(node->calls->dispatch, process))
+		return;
+	struct rate_loader loader = {node->calls->dispatch, process, node->host->clock.now(node->context), node_time(node)};
+	struct error error = {0};
+	int code = catalog_rate_starts(node->catalog, process->name, loader.log_time - process->settings.rate_period,
+	                               start_loaded, &loader);
+	if (code != 0) {
+		error_set(&error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
+		node_fail(node, &error);
+	}
+}
+
+void node_calls_count_start(struct node *node, const struct definition *process)
+{
+	load_rate_window(node, process);
+	dispatch_note_start(node->calls->dispatch, process, node->host->clock.now(node->context));
+}
+
+void node_calls_offer(struct node *node, const struct call *call, bool refused)
 {
 	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
 	uint64_t last = latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
@@ -122,14 +157,24 @@ void node_calls_offer(struct node *node, const struct call *call)
 	}
 	if (call->process->settings.pool_count > 0)
 		sites_need_pool(node, call->process);
-	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, sites_before(node, call));
+	load_rate_window(node, call->process);
+	struct ready_options options = {sites_before(node, call), call->owner->priority, call->owner->paused, refused};
+	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
+}
+
+void node_calls_pause_changed(struct node *node, uint64_t instance)
+{
+	const struct running *running = machine_find(node->machine, instance);
+	msec now = node->host->clock.now(node->context);
+	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next)
+		dispatch_pause(node->calls->dispatch, now, instance, call->ref, running->paused);
 }
 
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = machine_call(node->machine, instance, ref);
-	if (call != NULL && call->state == CALL_READY)
-		node_calls_offer(node, call);
+	if (call != NULL && call->state == CALL_READY && call->process->settings.job == NULL)
+		node_calls_offer(node, call, false);
 }
 
 void node_calls_failing(struct node *node, uint64_t instance)
@@ -180,7 +225,7 @@ void node_calls_scan(struct node *node)
 			if (call->kind != INSTANCE_CALL_PROCESS || call->process->settings.job != NULL)
 				continue;
 			if (call->state == CALL_READY)
-				node_calls_offer(node, call);
+				node_calls_offer(node, call, false);
 			else if (call->state == CALL_RUNNING)
 				sites_recorded(node, call);
 		}
@@ -192,13 +237,13 @@ void node_calls_scan(struct node *node)
 	machine_trim(node->machine);
 }
 
-void node_calls_note(struct node *node, struct site *site, struct call_id call)
+void node_calls_note(struct node *node, struct site *site, struct call_id call, bool after_refusal)
 {
 	struct calls *calls = node->calls;
 	mem_grow(site->assigned, site->assigned_capacity, site->assigned_count + 1);
 	if (calls->assigned_count == 0)
 		calls->assigned_since = node->host->clock.now(node->context);
-	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt};
+	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt, after_refusal};
 	calls->assigned_count++;
 	unrecorded_add(node, call);
 }
@@ -219,7 +264,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 	const struct spot *spot = dispatch_place_context(assignment->place);
 	const struct definition *process = assignment->process;
 	assert(call != NULL && call->state < CALL_DONE);
-	node_calls_note(node, spot->site, assignment->call);
+	node_calls_note(node, spot->site, assignment->call, assignment->after_refusal);
 	struct call_order order = {
 		.call = assignment->call,
 		.term = raft_term(node->raft),
@@ -237,15 +282,23 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		frames_send_order(node, spot->site->member, &order);
 }
 
+static bool may_dispatch(const struct node *node)
+{
+	return node->ready && node->calls->sites.settled && node->calls->assigned_count < ASSIGNED_AT_ONCE;
+}
+
 void node_calls_pump(struct node *node)
 {
 	struct calls *calls = node->calls;
 	struct assignment assignment;
-	if (!node->ready || !calls->sites.settled)
-		return;
-	while (calls->assigned_count < ASSIGNED_AT_ONCE &&
-	       dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment))
+	dispatch_set_recovering(calls->dispatch, calls->scanning);
+	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment))
 		hand_out(node, &assignment);
+}
+
+msec node_calls_next_start(const struct node *node)
+{
+	return may_dispatch(node) ? dispatch_next_start(node->calls->dispatch) : MSEC_NEVER;
 }
 
 void node_calls_propose_assigned(struct node *node)

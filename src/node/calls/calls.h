@@ -19,6 +19,7 @@ void node_calls_scan(struct node *node);
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref);
 /* A call of it has failed for good: its others that still wait for a place are given up, and their jobs stopped that have not begun. */
 void node_calls_failing(struct node *node, uint64_t instance);
+void node_calls_pause_changed(struct node *node, uint64_t instance);
 void node_calls_closed(struct node *node, struct call_id call);
 void node_calls_abandoned(struct node *node, struct call_id call);
 void node_calls_pump(struct node *node);
@@ -49,6 +50,10 @@ void calls_propose(struct node *node);
 bool calls_all_proposed(const struct node *node);
 bool calls_scanning(const struct node *node); /* a new leader is still loading the open instances */
 msec calls_deadline(const struct node *node, msec now);
+
+/* explain.c */
+/* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
+void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out);
 
 /* runner.c */
 /* A connection to a member is new: what was sent before may be lost. */

@@ -107,6 +107,7 @@ msec calls_deadline(const struct node *node, msec now)
 	const struct calls *calls = node->calls;
 	msec deadline = msec_earlier(dispatch_deadline(calls->dispatch), runner_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(sites_deadline(node), supply_deadline(node)));
+	deadline = msec_earlier(deadline, node_calls_next_start(node));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
 	if (node->ready && calls->next_timer != MSEC_NEVER && !calls->timers_proposed) {

@@ -51,10 +51,14 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 void node_calls_heartbeat(struct node *node, struct call_id call);
 /* As node_calls_look; NULL also when a job runs it. */
 const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_t ref);
-/* The call waits to be handed out, with an attempt above all that it has had. */
-void node_calls_offer(struct node *node, const struct call *call);
+/* The call waits to be handed out, with an attempt above all that it has had. `refused`: its last attempt never started. */
+void node_calls_offer(struct node *node, const struct call *call, bool refused);
+/* Counts an attempt that an earlier leader started, but did not record, against the rate of its process. */
+void node_calls_count_start(struct node *node, const struct definition *process);
+/* When a rate limit next lets a call start, or MSEC_NEVER. */
+msec node_calls_next_start(const struct node *node);
 /* It is to be written down that it runs there. */
-void node_calls_note(struct node *node, struct site *site, struct call_id call);
+void node_calls_note(struct node *node, struct site *site, struct call_id call, bool after_refusal);
 void node_calls_stop_at(struct node *node, const struct site *site, struct call_id call);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#define LOST_AFTER 20000
 #define RUNS_STRETCH_US 5000 /* then the next turn goes on */
 
 static char *text_of(struct slice slice)
@@ -72,77 +73,6 @@ static struct site *need_site(struct node *node, uint64_t member)
 {
 	struct site *site = site_of(node, member);
 	return site != NULL ? site : site_create(node, member, SLICE(""));
-}
-
-/* --- orphans -------------------------------------------------------------------------------------------------------- */
-
-static struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t ref)
-{
-	struct {
-		uint64_t instance;
-		uint64_t ref;
-	} key = {instance, ref};
-	struct orphan *orphan;
-	HASH_FIND(hh, node->calls->sites.orphans, &key, sizeof key, orphan);
-	return orphan;
-}
-
-static void orphan_remove(struct node *node, struct orphan *orphan)
-{
-	TAILQ_REMOVE(&orphan->list->head, orphan, link);
-	HASH_DELETE(hh, node->calls->sites.orphans, orphan);
-	mem_free(orphan);
-}
-
-/* Of a call only the latest attempt is looked for: that an earlier one has failed says nothing of it. */
-static struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id call)
-{
-	struct orphan *orphan = orphan_find(node, call.instance, call.ref);
-	if (orphan != NULL && orphan->attempt >= call.attempt)
-		return orphan;
-	if (orphan != NULL)
-		orphan_remove(node, orphan);
-	orphan = mem_zero(sizeof *orphan);
-	orphan->key.instance = call.instance;
-	orphan->key.ref = call.ref;
-	orphan->attempt = call.attempt;
-	orphan->list = list;
-	TAILQ_INSERT_TAIL(&list->head, orphan, link);
-	HASH_ADD(hh, node->calls->sites.orphans, key, sizeof orphan->key, orphan);
-	return orphan;
-}
-
-/* Nobody has it any more: it is handed out anew. */
-static void orphan_offer(struct node *node, struct orphan *orphan)
-{
-	uint64_t instance = orphan->key.instance;
-	uint32_t ref = (uint32_t)orphan->key.ref;
-	orphan_remove(node, orphan);
-	const struct call *call = node_calls_open(node, instance, ref);
-	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
-		node_calls_offer(node, call);
-}
-
-static void orphans_offer(struct node *node, struct orphan_list *list)
-{
-	while (!TAILQ_EMPTY(&list->head) && !node->failed)
-		orphan_offer(node, TAILQ_FIRST(&list->head));
-}
-
-void sites_forget(struct node *node, struct call_id call)
-{
-	struct orphan *orphan = node->calls->sites.orphans != NULL ? orphan_find(node, call.instance, call.ref) : NULL;
-	if (orphan != NULL && orphan->attempt == call.attempt)
-		orphan_remove(node, orphan);
-}
-
-void sites_refused(struct node *node, struct call_id call)
-{
-	const struct place *place = dispatch_close(node->calls->dispatch, call);
-	if (place == NULL)
-		return;
-	struct orphan *orphan = orphan_add(node, &node->calls->sites.refused, call);
-	orphan->until = node->host->clock.now(node->context) + SITE_REFUSED_MS;
 }
 
 /* --- places --------------------------------------------------------------------------------------------------------- */
@@ -381,8 +311,10 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 	               elapsed_of(node, call));
 	bool recorded = call->state == CALL_RUNNING && call->attempt == run->call.attempt && call->node != NULL &&
 	                slice_equal(text_slice(call->node), slice_of(site->name));
+	if (run->call.attempt > call->attempt)
+		node_calls_count_start(node, call->process);
 	if (!recorded)
-		node_calls_note(node, site, run->call);
+		node_calls_note(node, site, run->call, false);
 }
 
 /* All is told: what was looked for there and is not, nobody runs. */
@@ -477,7 +409,7 @@ void sites_peer_up(struct node *node, uint64_t member)
 {
 	struct site *site = need_site(node, member);
 	site->up = true;
-	site->dead = false;
+	site->dead = site->hung_up = false;
 	if (node->calls->sites.leading)
 		site_ask(node, site);
 }
@@ -487,9 +419,25 @@ void sites_peer_down(struct node *node, uint64_t member)
 	struct site *site = site_of(node, member);
 	if (site == NULL)
 		return;
+	site->hung_up = site->hung_up || (site->up && !site->dead);
 	site->up = false;
 	if (node->calls->sites.leading && (site->reported || site->answering))
 		site_lose(node, site);
+}
+
+/* A daemon that exits takes its steps with it, and its connections close before gossip notices. One that has only gone silent may be
+ * stalled or partitioned, with its steps still running. */
+static bool site_may_return(const struct node *node, const struct site *site)
+{
+	struct gossip_member member;
+	bool left = node->gossip != NULL && gossip_find(node->gossip, site->member, &member) && member.state == GOSSIP_LEFT;
+	return !site->hung_up && !left;
+}
+
+static void site_await_return(struct site *site, msec now)
+{
+	site->wait_until = site->lost_at;
+	site->worker_wait_until = site->lost_at > now + WORKER_BACK_MS ? site->lost_at : now + WORKER_BACK_MS;
 }
 
 void node_member_dead(struct node *node, uint64_t member, const char *name)
@@ -504,11 +452,13 @@ void node_member_dead(struct node *node, uint64_t member, const char *name)
 		return;
 	site->up = false;
 	site->dead = true;
+	site->lost_at = site_may_return(node, site) ? now + LOST_AFTER : now;
 	if (!node->calls->sites.leading)
 		return;
 	site_lose(node, site);
-	orphans_offer(node, &site->orphans);
-	site->worker_wait_until = now + WORKER_BACK_MS;
+	site_await_return(site, now);
+	if (site->lost_at <= now)
+		orphans_offer(node, &site->orphans);
 }
 
 void node_member_alive(struct node *node, uint64_t member, const char *name)
@@ -536,8 +486,8 @@ void sites_recorded(struct node *node, const struct call *call)
 	}
 	if (worker_has_it)
 		orphan_add(node, &site->worker_orphans, id);
-	else if (site->reported || site->dead)
-		node_calls_offer(node, call);
+	else if (site->reported || (site->dead && site->lost_at <= node->host->clock.now(node->context)))
+		node_calls_offer(node, call, false);
 	else
 		orphan_add(node, &site->orphans, id);
 }
@@ -563,8 +513,8 @@ void sites_unlead(struct node *node)
 		site_lose(node, site);
 		site->assigned_count = 0;
 	}
-	dispatch_clear(calls->dispatch);
 	forget_orphans(node);
+	dispatch_clear(calls->dispatch);
 	HASH_ITER(hh, calls->sites.pools, pool, next_pool) {
 		HASH_DELETE(hh, calls->sites.pools, pool);
 		mem_free(pool);
@@ -594,6 +544,8 @@ void sites_lead(struct node *node)
 			return; /* the catalog could not be read for what this node itself has told */
 		if (site->member != 0 && !site->dead)
 			site_ask(node, site);
+		else if (site->dead)
+			site_await_return(site, now);
 		else
 			site->worker_wait_until = now + WORKER_BACK_MS;
 	}

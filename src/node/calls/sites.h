@@ -3,7 +3,8 @@
  *
  * A node is asked (survey) when this one begins to lead and whenever a connection to it is new, and gets nothing before it has answered.
  * A call that is written down as running, or was handed out, at a node that cannot be heard is an orphan: it is handed out anew when
- * that node answers without naming it, is declared dead, or says nothing for SITE_WAIT_MS. One that only a worker can have is waited
+ * that node answers without naming it, is declared dead, or says nothing for SITE_WAIT_MS. A node that is declared dead
+ * without having closed its connection may only be stalled, and is given the cluster setting `lost_after` to return. One that only a worker can have is waited
  * for WORKER_BACK_MS longer: workers live on without their node, and come back through another. */
 #ifndef CLUSTERD_NODE_CALLS_SITES_H
 #define CLUSTERD_NODE_CALLS_SITES_H
@@ -37,6 +38,7 @@ struct orphan {
 	} key;
 	uint64_t attempt;
 	msec until;               /* of those that were refused */
+	const struct definition *process; /* whose concurrency limit it counts against; NULL: none */
 	struct orphan_list *list;
 	TAILQ_ENTRY(orphan) link;
 	UT_hash_handle hh;
@@ -71,6 +73,8 @@ struct site {
 	bool own;
 	bool up;                  /* there is a connection */
 	bool dead;                /* declared so */
+	bool hung_up;             /* its connection was closed while it was considered alive */
+	msec lost_at;             /* dead: when its calls are given up */
 	bool answering;           /* the first part of the answer has come … */
 	bool answered;            /* … and the last one, but not all that runs there is looked up */
 	bool reported;            /* all of the answer is taken: it may get calls */
@@ -131,6 +135,14 @@ void sites_need_pool(struct node *node, const struct definition *process);
 void sites_recorded(struct node *node, const struct call *call);
 /* Where the call's last attempt has failed, there as long as `node`; NULL: nowhere that is known. */
 const struct place_site *sites_before(const struct node *node, const struct call *call);
+
+/* orphans.c */
+struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t ref);
+struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id id);
+void orphan_remove(struct node *node, struct orphan *orphan);
+/* Gives up the attempt, and dispatches its call again. */
+void orphan_offer(struct node *node, struct orphan *orphan);
+void orphans_offer(struct node *node, struct orphan_list *list);
 /* It was refused: it is offered again some time later. */
 void sites_refused(struct node *node, struct call_id call);
 void sites_forget(struct node *node, struct call_id call); /* no orphan any more */

@@ -51,7 +51,7 @@ static struct call_id call(uint64_t instance)
 
 static void ready(struct fixture *fixture, msec now, uint64_t instance, const struct definition *process)
 {
-	dispatch_ready(fixture->dispatch, now, call(instance), process, NULL);
+	dispatch_ready(fixture->dispatch, now, call(instance), process, (struct ready_options){0});
 }
 
 /* The instance whose call is handed out next; 0: none. */
@@ -228,7 +228,7 @@ static void call_that_has_failed_goes_to_another_node_also_when_that_has_more_to
 	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 9, NULL, NULL, &fixture->one);
 	struct place *place = dispatch_place_add(fixture->dispatch, PLACE_EXEC, 2, NULL, NULL, &fixture->other);
 	dispatch_adopt(fixture->dispatch, 0, call(1), &fixture->alpha, place, 0);
-	dispatch_ready(fixture->dispatch, 0, call(2), &fixture->alpha, &fixture->one);
+	dispatch_ready(fixture->dispatch, 0, call(2), &fixture->alpha, (struct ready_options){.before = &fixture->one});
 	assert_ptr_equal(place_of_next(fixture), place);
 }
 
@@ -238,7 +238,7 @@ static void call_that_has_failed_once_waits_for_no_other_node(void **state)
 	struct place *here = dispatch_place_add(fixture->dispatch, PLACE_EXEC, 9, NULL, NULL, &fixture->one);
 	struct place *place = dispatch_place_add(fixture->dispatch, PLACE_EXEC, 1, NULL, NULL, &fixture->other);
 	dispatch_adopt(fixture->dispatch, 0, call(1), &fixture->alpha, place, 0);
-	dispatch_ready(fixture->dispatch, 0, call(2), &fixture->alpha, &fixture->one);
+	dispatch_ready(fixture->dispatch, 0, call(2), &fixture->alpha, (struct ready_options){.before = &fixture->one});
 	assert_ptr_equal(place_of_next(fixture), here);
 }
 
@@ -268,13 +268,13 @@ static void call_that_has_failed_waits_for_another_node_and_holds_up_no_other(vo
 	struct place *here = dispatch_place_add(fixture->dispatch, PLACE_EXEC, 9, NULL, NULL, &fixture->one);
 	struct place *place = dispatch_place_add(fixture->dispatch, PLACE_EXEC, 1, NULL, NULL, &fixture->other);
 	dispatch_adopt(fixture->dispatch, 0, call(1), &fixture->alpha, place, 0);
-	dispatch_ready(fixture->dispatch, 0, call(2), &fixture->alpha, &fixture->one);
+	dispatch_ready(fixture->dispatch, 0, call(2), &fixture->alpha, (struct ready_options){.before = &fixture->one});
 	ready(fixture, 0, 3, &fixture->alpha);
 	assert_int_equal(next(fixture, 0), 3);
 	assert_int_equal(next(fixture, 0), 0);
 	dispatch_close(fixture->dispatch, call(1));
 	assert_ptr_equal(place_of_next(fixture), place);
-	dispatch_ready(fixture->dispatch, 0, call(4), &fixture->alpha, &fixture->one);
+	dispatch_ready(fixture->dispatch, 0, call(4), &fixture->alpha, (struct ready_options){.before = &fixture->one});
 	assert_int_equal(next(fixture, 0), 0);
 	dispatch_place_credit(fixture->dispatch, place, 0); /* it will take none */
 	assert_ptr_equal(place_of_next(fixture), here);
@@ -456,11 +456,121 @@ static void deadlines_come_in_order_whatever_the_order_they_were_made_in(void **
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* --- fairness, priorities and limits ------------------------------------------------------------------------------- */
+
+static void ready_many(struct fixture *fixture, uint64_t instance, uint32_t count, const struct definition *process, int32_t priority)
+{
+	for (uint32_t ref = 1; ref <= count; ref++)
+		dispatch_ready(fixture->dispatch, 0, (struct call_id){instance, ref, 65537}, process,
+		               (struct ready_options){.priority = priority});
+}
+
+/* The instances, each a digit, of all calls that can be dispatched now. */
+static void assert_order(struct fixture *fixture, msec now, const char *expected)
+{
+	char order[32] = "";
+	uint64_t instance;
+	for (size_t i = 0; i + 1 < sizeof order && (instance = next(fixture, now)) != 0; i++)
+		order[i] = (char)('0' + instance);
+	assert_string_equal(order, expected);
+}
+
+static void instances_take_turns(void **state)
+{
+	struct fixture *fixture = *state;
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 100, NULL, NULL, NULL);
+	ready_many(fixture, 1, 5, &fixture->alpha, 0);
+	ready_many(fixture, 2, 2, &fixture->alpha, 0);
+	ready_many(fixture, 3, 1, &fixture->alpha, 0);
+	assert_order(fixture, 0, "12312111");
+}
+
+static void higher_priority_goes_first_across_processes(void **state)
+{
+	struct fixture *fixture = *state;
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 100, NULL, NULL, NULL);
+	ready_many(fixture, 1, 2, &fixture->alpha, -1);
+	ready_many(fixture, 2, 2, &fixture->alpha, 0);
+	ready_many(fixture, 3, 3, &fixture->beta, 5);
+	ready_many(fixture, 4, 1, &fixture->alpha, 9);
+	assert_order(fixture, 0, "43332211");
+}
+
+static void concurrency_covers_all_places_and_versions(void **state)
+{
+	struct fixture *fixture = *state;
+	fixture->alpha.settings.concurrency = 2;
+	fixture->beta = fixture->alpha; /* another version */
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 100, NULL, NULL, &fixture->one);
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 100, NULL, NULL, &fixture->other);
+	ready_many(fixture, 1, 1, &fixture->alpha, 0);
+	ready_many(fixture, 2, 3, &fixture->beta, 0);
+	assert_order(fixture, 0, "12");
+	assert_int_equal(dispatch_obstacle(fixture->dispatch, 0, 2, 2), OBSTACLE_CONCURRENCY);
+	assert_int_equal(dispatch_next_start(fixture->dispatch), MSEC_NEVER);
+	dispatch_close(fixture->dispatch, call(1));
+	assert_order(fixture, 0, "2");
+}
+
+static void rate_is_a_sliding_window(void **state)
+{
+	struct fixture *fixture = *state;
+	fixture->alpha.settings.rate_count = 3;
+	fixture->alpha.settings.rate_period = 1000;
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 1000, NULL, NULL, NULL);
+	ready_many(fixture, 1, 1, &fixture->alpha, 0);
+	assert_order(fixture, 0, "1");
+	ready_many(fixture, 2, 100, &fixture->alpha, 0);
+	for (msec second = 0; second < 20000; second += 1000) {
+		assert_order(fixture, second + 600, "22");
+		assert_order(fixture, second + 999, "");
+		assert_int_equal(dispatch_obstacle(fixture->dispatch, second + 999, 2, 100), OBSTACLE_RATE);
+		assert_int_equal(dispatch_next_start(fixture->dispatch), second + 1000);
+		assert_order(fixture, second + 1000, "2");
+	}
+}
+
+static void limited_process_waits_until_the_leader_has_recovered(void **state)
+{
+	struct fixture *fixture = *state;
+	fixture->alpha.settings.concurrency = 2;
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 100, NULL, NULL, NULL);
+	dispatch_set_recovering(fixture->dispatch, true);
+	ready_many(fixture, 1, 3, &fixture->alpha, 0);
+	ready_many(fixture, 2, 1, &fixture->beta, 0);
+	assert_order(fixture, 0, "2");
+	dispatch_reserve(fixture->dispatch, &fixture->alpha);
+	dispatch_set_recovering(fixture->dispatch, false);
+	assert_order(fixture, 0, "1");
+	dispatch_unreserve(fixture->dispatch, &fixture->alpha);
+	assert_order(fixture, 0, "1");
+}
+
+static void paused_call_neither_starts_nor_times_out(void **state)
+{
+	struct fixture *fixture = *state;
+	fixture->alpha.settings.start_timeout = 50;
+	ready(fixture, 0, 1, &fixture->alpha);
+	dispatch_pause(fixture->dispatch, 10, 1, 1, true);
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 100, NULL, NULL, NULL);
+	assert_order(fixture, 100, "");
+	assert_int_equal(dispatch_deadline(fixture->dispatch), MSEC_NEVER);
+	dispatch_pause(fixture->dispatch, 200, 1, 1, false);
+	assert_int_equal(dispatch_deadline(fixture->dispatch), 250);
+	assert_order(fixture, 200, "1");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(calls_are_handed_out_in_order_as_far_as_credit_goes),
 		TEST(definitions_take_turns),
+		TEST(instances_take_turns),
+		TEST(higher_priority_goes_first_across_processes),
+		TEST(concurrency_covers_all_places_and_versions),
+		TEST(rate_is_a_sliding_window),
+		TEST(limited_process_waits_until_the_leader_has_recovered),
+		TEST(paused_call_neither_starts_nor_times_out),
 		TEST(definition_that_nobody_serves_holds_up_no_other),
 		TEST(place_with_the_most_room_is_chosen),
 		TEST(pool_serves_its_own_definition_only),

@@ -16,6 +16,10 @@ static const char source[] =
 	"process Run(x: Number) -> Text { exec = [\"run\"]  retries = 1  backoff = 10ms }\n"
 	"process Tagged(x: Number) -> Text { exec = [\"run\"]  on = [\"gpu\", \"zone=b\"]  retries = 1  backoff = 10ms }\n"
 	"process Plain(x: Number) -> Text { exec = [\"run\"]  on = [\"!gpu\"]  retries = 1  backoff = 10ms }\n"
+	"process Single(x: Number) -> Text { exec = [\"run\"]  on = \"gpu\"  concurrency = 1 }\n"
+	"process Paced(x: Number) -> Text { exec = [\"run\"]  rate = \"1/m\" }\n"
+	"workflow Serial(x: Number) -> Text { Single(x) }\n"
+	"workflow Slow(x: Number) -> Text { Paced(x) }\n"
 	"process Work(x: Number) -> Text { }\n"
 	"job far { type = batch parameters = {x: Number} exec = [\"run\", x] on = [\"mars\"] }\n"
 	"process Far(x: Number) -> Number { job = far }\n"
@@ -177,6 +181,22 @@ static void expect_taken(struct world *world, uint64_t member)
 	expect_frame(&world->fixture, member, FRAME_RESULT_TAKEN, &world->arena, NULL, 0);
 }
 
+static int describe_attempts(void *context, const struct catalog_call *row)
+{
+	buffer_format(context, "%u started, %u lost", row->attempts, row->lost);
+	return 0;
+}
+
+static void assert_attempts(struct world *world, uint64_t instance, const char *expected)
+{
+	struct buffer text = BUFFER_EMPTY;
+	node_fixture_pass(&world->fixture, 20);
+	node_settle(world->fixture.node);
+	assert_int_equal(catalog_calls(world->fixture.node->catalog, instance, CATALOG_CALLS_BY_REF, describe_attempts, &text), 0);
+	assert_string_equal(buffer_string(&text), expected);
+	buffer_finish(&text);
+}
+
 static void leads_again(struct world *world)
 {
 	node_fixture_follow(&world->fixture, RIGHT, world->fixture.term + 3);
@@ -268,6 +288,7 @@ static void refused_call_is_handed_out_again_as_another_attempt(void **state)
 	expect_no_frame(&world->fixture, FRAME_ASSIGNMENT);
 	node_fixture_pass(&world->fixture, 300);
 	assert_true(expect_order(world, LEFT).attempt > call.attempt);
+	assert_attempts(world, call.instance, "1 started, 0 lost");
 }
 
 static void call_that_failed_on_one_node_is_given_to_another(void **state)
@@ -316,6 +337,7 @@ static void call_of_a_failing_workflow_that_is_lost_is_not_begun_again(void **st
 	expect_order(world, LEFT);
 	node_fixture_return(&world->fixture, 0, true, true, SLICE("no"), SLICE(""));
 	assert_state(world, id, "running");
+	node_peer_down(world->fixture.node, LEFT);
 	node_member_dead(world->fixture.node, LEFT, "left");
 	node_fixture_pass(&world->fixture, 10000); /* its worker may come to another node */
 	assert_state(world, id, "failed");
@@ -328,6 +350,7 @@ static void lost_call_that_waits_for_a_place_ends_with_its_workflow(void **state
 	uint64_t id = start(world, "Mixed");
 	comes(world, LEFT, (struct told){.name = "left", .worker = 5});
 	expect_order(world, LEFT);
+	node_peer_down(world->fixture.node, LEFT);
 	node_member_dead(world->fixture.node, LEFT, "left");
 	node_fixture_pass(&world->fixture, 10000);
 	assert_state(world, id, "running");
@@ -357,6 +380,79 @@ static void call_of_a_node_that_is_declared_dead_is_handed_out_again_at_once(voi
 	assert_int_equal(world->fixture.call_count, 1);
 	node_fixture_return(&world->fixture, 0, false, false, SLICE("\"yes\""), SLICE(""));
 	assert_state(world, id, "completed");
+	assert_attempts(world, id, "3 started, 1 lost");
+	node_fixture_compare(&world->fixture);
+}
+
+/* Gossip declares the node failed while its connection is still open, and the host then replaces the connection. */
+static void stalls(struct world *world, uint64_t member, const char *name)
+{
+	node_member_dead(world->fixture.node, member, name);
+	node_peer_down(world->fixture.node, member);
+}
+
+static void call_survives_a_stall_of_its_node(void **state)
+{
+	struct world *world = *state;
+	comes(world, LEFT, (struct told){.name = "left", .slots = 3});
+	uint64_t id = start(world, "One");
+	struct call_id call = expect_order(world, LEFT);
+	stalls(world, LEFT, "left");
+	node_fixture_pass(&world->fixture, 15000);
+	comes(world, LEFT, (struct told){.name = "left", .slots = 3, .call = &call});
+	node_fixture_pass(&world->fixture, 30000);
+	assert_int_equal(world->fixture.call_count, 0);
+	hear_result(&world->fixture, LEFT, call, false, false, "\"done\"");
+	assert_attempts(world, id, "1 started, 0 lost");
+	assert_state(world, id, "completed");
+}
+
+static void call_of_a_stalled_node_is_lost_after_the_setting_across_a_leader_change(void **state)
+{
+	struct world *world = *state;
+	comes(world, LEFT, (struct told){.name = "left", .slots = 3});
+	start(world, "One");
+	expect_order(world, LEFT);
+	node_fixture_pass(&world->fixture, 20);
+	msec lost_at = world->fixture.now + 20000;
+	stalls(world, LEFT, "left");
+	leads_again(world);
+	node_fixture_pass(&world->fixture, lost_at - world->fixture.now - 100);
+	assert_int_equal(world->fixture.call_count, 0);
+	node_fixture_pass(&world->fixture, 200);
+	assert_int_equal(world->fixture.call_count, 1);
+}
+
+static void call_on_an_unreachable_node_counts_against_concurrency_for_a_new_leader(void **state)
+{
+	struct world *world = *state;
+	comes(world, LEFT, (struct told){.name = "left", .slots = 3, .tags = GPU_TAGS});
+	start(world, "Serial");
+	start(world, "Serial");
+	expect_order(world, LEFT);
+	node_fixture_pass(&world->fixture, 20);
+	stalls(world, LEFT, "left");
+	leads_again(world);
+	comes(world, AGENT, (struct told){.name = "agent", .slots = 3, .tags = GPU_TAGS});
+	node_fixture_pass(&world->fixture, 10000);
+	expect_no_frame(&world->fixture, FRAME_ASSIGNMENT);
+	node_fixture_pass(&world->fixture, 11000);
+	expect_order(world, AGENT);
+	expect_no_frame(&world->fixture, FRAME_ASSIGNMENT);
+}
+
+static void rate_holds_across_a_leader_change(void **state)
+{
+	struct world *world = *state;
+	start(world, "Slow");
+	node_fixture_return(&world->fixture, 0, false, false, SLICE("\"done\""), SLICE(""));
+	start(world, "Slow");
+	leads_again(world);
+	node_fixture_pass(&world->fixture, 50000);
+	assert_int_equal(world->fixture.call_count, 0);
+	node_fixture_pass(&world->fixture, 11000);
+	assert_int_equal(world->fixture.call_count, 1);
+	node_fixture_compare(&world->fixture);
 }
 
 static void call_of_a_node_that_is_not_heard_waits_ten_seconds(void **state)
@@ -672,7 +768,7 @@ static void any_number_of_calls_can_be_found_elsewhere_at_once(void **state)
 {
 	struct world *world = *state;
 	for (uint32_t ref = 0; ref < 10001; ref++)
-		node_calls_note(world->fixture.node, world->fixture.node->calls->sites.own, (struct call_id){1000000, ref, 1});
+		node_calls_note(world->fixture.node, world->fixture.node->calls->sites.own, (struct call_id){1000000, ref, 1}, false);
 	node_fixture_pass(&world->fixture, 1000);
 	assert_int_equal(world->fixture.node->calls->assigned_count, 0);
 	node_fixture_compare(&world->fixture);
@@ -719,6 +815,10 @@ int main(void)
 		TEST(lost_call_that_waits_for_a_place_ends_with_its_workflow),
 		TEST(call_of_a_node_that_is_declared_dead_is_handed_out_again_at_once),
 		TEST(call_of_a_node_that_is_not_heard_waits_ten_seconds),
+		TEST(call_survives_a_stall_of_its_node),
+		TEST(call_of_a_stalled_node_is_lost_after_the_setting_across_a_leader_change),
+		TEST(call_on_an_unreachable_node_counts_against_concurrency_for_a_new_leader),
+		TEST(rate_holds_across_a_leader_change),
 		TEST(call_goes_on_after_its_node_was_not_heard_for_a_while),
 		TEST(call_that_got_lost_on_its_way_is_handed_out_again),
 		TEST(worker_takes_its_call_along_to_another_node),

@@ -1,0 +1,94 @@
+/* The tables sent_signal and rate_window, and the paused state in pi_instance. Each insertion deletes up to two
+ * expired rows, which bounds both tables without a separate sweep. */
+#include "catalog/control.h"
+
+#include "catalog/statement.h"
+
+int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paused)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_INSTANCE_PAUSE, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	bind_number(statement, 2, paused);
+	return statement_run(catalog, statement);
+}
+
+static void bind_sent_signal(sqlite3_stmt *statement, const struct catalog_sent_signal *sent)
+{
+	bind_number(statement, 1, sent->instance);
+	bind_name(statement, 2, sent->key);
+	bind_name(statement, 3, sent->digest);
+}
+
+int catalog_sent_signal_insert(struct catalog *catalog, const struct catalog_sent_signal *sent, msec now,
+                               msec expire_before)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_SENT_SIGNALS_EXPIRE, &statement);
+	if (result != 0)
+		return result;
+	sqlite3_bind_int64(statement, 1, expire_before);
+	result = statement_run(catalog, statement);
+	if (result == 0)
+		result = statement_get(catalog, STATEMENT_SENT_SIGNAL_INSERT, &statement);
+	if (result != 0)
+		return result;
+	bind_sent_signal(statement, sent);
+	sqlite3_bind_int64(statement, 4, now);
+	return statement_run(catalog, statement);
+}
+
+int catalog_sent_signal_find(struct catalog *catalog, const struct catalog_sent_signal *sent)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_SENT_SIGNAL_READ, &statement);
+	if (result != 0)
+		return result;
+	bind_sent_signal(statement, sent);
+	result = statement_row(catalog, statement);
+	if (result == 1)
+		result = column_number(statement, 0) != 0 ? 0 : ERR_CONFLICT;
+	else if (result == 0)
+		result = ERR_NOT_FOUND;
+	statement_end(statement);
+	return result;
+}
+
+static int rate_statement(struct catalog *catalog, enum statement_id id, struct slice process, msec time,
+                          sqlite3_stmt **ret_statement)
+{
+	int result = statement_get(catalog, id, ret_statement);
+	if (result != 0)
+		return result;
+	bind_name(*ret_statement, 1, process);
+	sqlite3_bind_int64(*ret_statement, 2, time);
+	return 0;
+}
+
+int catalog_rate_add(struct catalog *catalog, struct slice process, msec now, msec period)
+{
+	sqlite3_stmt *statement;
+	int result = rate_statement(catalog, STATEMENT_RATE_EXPIRE, process, now - period, &statement);
+	if (result == 0)
+		result = statement_run(catalog, statement);
+	if (result == 0)
+		result = rate_statement(catalog, STATEMENT_RATE_ADD, process, now, &statement);
+	return result != 0 ? result : statement_run(catalog, statement);
+}
+
+int catalog_rate_starts(struct catalog *catalog, struct slice process, msec after,
+                        void (*each)(void *context, msec time), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = rate_statement(catalog, STATEMENT_RATE_STARTS, process, after, &statement);
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1) {
+		for (uint64_t starts = column_number(statement, 1); starts > 0; starts--)
+			each(context, (msec)column_number(statement, 0));
+	}
+	statement_end(statement);
+	return result;
+}

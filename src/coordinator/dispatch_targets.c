@@ -1,0 +1,93 @@
+/* The dispatcher's choice of where a call runs: which places (exec slots, pools and workers) can serve a process, and
+ * which of them is best. dispatch.h describes the policy. */
+#include "coordinator/dispatch_internal.h"
+
+#define FAILURES_MANY 3 /* after this many consecutive failures, the node itself is suspected */
+
+static bool site_has(const struct place_site *site, struct slice tag)
+{
+	for (size_t i = 0; site != NULL && i < site->tag_count; i++) {
+		if (slice_equal(site->tags[i], tag))
+			return true;
+	}
+	return false;
+}
+
+/* Whether the node has every tag that the process requires, and none that it excludes ("!old"). */
+static bool site_suits(const struct place_site *site, const struct definition *process)
+{
+	for (uint32_t i = 0; i < process->settings.on_count; i++) {
+		struct slice tag = process->settings.on[i];
+		bool without = tag.size != 0 && tag.data[0] == '!';
+		if (site_has(site, (struct slice){tag.data + without, tag.size - without}) == without)
+			return false;
+	}
+	return true;
+}
+
+bool place_serves(const struct place *place, const struct definition *process)
+{
+	switch (place->kind) {
+	case PLACE_EXEC:
+		return process->settings.exec_count > 0 && site_suits(place->site, process);
+	case PLACE_POOL:
+		return place->only == process && site_suits(place->site, process);
+	case PLACE_WORKER:
+		if (process->settings.exec_count + process->settings.pool_count > 0)
+			return false;
+		for (size_t i = 0; i < place->offer_count; i++) {
+			const struct offer *offer = &place->offers[i];
+			if (slice_equal(offer->process, process->name) &&
+			    (offer->signature.size == 0 || slice_equal(offer->signature, process->signature)))
+				return true;
+		}
+		return false;
+	}
+	return false;
+}
+
+static bool site_fails(const struct place_site *site)
+{
+	return site != NULL && site->failures >= FAILURES_MANY;
+}
+
+static bool place_is_better(const struct place *place, const struct place *than)
+{
+	if (site_fails(place->site) != site_fails(than->site))
+		return site_fails(than->site);
+	uint64_t load = (uint64_t)place->running * than->credit;
+	uint64_t other = (uint64_t)than->running * place->credit;
+	if (load != other)
+		return load < other;
+	if (place->site != NULL && than->site != NULL && place->site != than->site) {
+		if (place->site->running != than->site->running)
+			return place->site->running < than->site->running;
+		if (place->site->last != than->site->last)
+			return than->site->last;
+	}
+	return place->credit - place->running > than->credit - than->running;
+}
+
+/* Whether another node accepts such calls, even if it is busy now. */
+static bool queue_goes_elsewhere(const struct waiting *queue, const struct place_site *site)
+{
+	for (size_t i = 0; i < queue->place_count; i++) {
+		if (queue->places[i]->site != site && queue->places[i]->credit > 0)
+			return true;
+	}
+	return false;
+}
+
+struct place *best_place(const struct waiting *queue, const struct place_site *before)
+{
+	bool elsewhere = before != NULL && queue_goes_elsewhere(queue, before);
+	struct place *best = NULL;
+	struct place *again = NULL;
+	for (size_t i = 0; i < queue->place_count; i++) {
+		struct place *place = queue->places[i];
+		struct place **found = elsewhere && place->site == before ? &again : &best;
+		if (place->running < place->credit && (*found == NULL || place_is_better(place, *found)))
+			*found = place;
+	}
+	return best != NULL || site_fails(before) ? best : again;
+}

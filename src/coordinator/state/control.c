@@ -1,0 +1,129 @@
+/* The state machine's support for operating workflows: pausing, resuming and terminating an instance, idempotency keys,
+ * and the record of attempts. All of it requires state machine version 3.
+ *
+ * A paused instance still accepts results, timers and signals, and opens the calls that follow from them. Those calls
+ * stay ready: the dispatcher holds them, and no job is started for them. */
+#include "coordinator/state/control.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "catalog/control.h"
+
+#include <inttypes.h>
+
+static int catalog_failed(const struct machine *machine, int code, struct error *error)
+{
+	return code == 0 ? 0 : error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+}
+
+static int set_paused(struct machine *machine, struct running *running, bool paused)
+{
+	if (running->paused == paused)
+		return 0;
+	running->paused = paused;
+	effect_add(machine, EFFECT_PAUSE_CHANGED, running->id);
+	int code = catalog_instance_pause(machine->catalog, running->id, paused);
+	if (code == 0)
+		code = history(machine, running->id, paused ? "paused" : "resumed", 0, SLICE("{}"));
+	for (struct call *call = running->calls; call != NULL && code == 0 && !paused; call = call->next) {
+		if (call->state == CALL_READY && call_has_job(call))
+			code = job_call_begin(machine, call);
+	}
+	return code;
+}
+
+/* A cancelled instance may have steps left to undo, which must not wait for a resume. */
+static int cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error)
+{
+	int code = apply_cancel(machine, command, ret_answer, error);
+	struct running *running = machine_find(machine, command->cancel.instance);
+	return code != 0 || running == NULL ? code
+	                                    : catalog_failed(machine, set_paused(machine, running, false), error);
+}
+
+int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error)
+{
+	struct running *running;
+	if (command->kind == COMMAND_CANCEL)
+		return cancel(machine, command, ret_answer, error);
+	int code = machine_load(machine, command->control.instance, &running, error);
+	if (code != 0)
+		return code;
+	if (running == NULL)
+		code = refuse_finished(machine, command->control.instance, ret_answer);
+	else if (command->control.action == CONTROL_TERMINATE)
+		code = running_finish(machine, running, "cancelled", "terminated", NULL,
+		                      text_create(SLICE("terminated")));
+	else
+		code = set_paused(machine, running, command->control.action == CONTROL_PAUSE);
+	return catalog_failed(machine, code, error);
+}
+
+int apply_signal_once(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                      struct error *error)
+{
+	const struct catalog_sent_signal sent = {command->signal.instance, command->signal.idempotency_key,
+	                                         command->signal.digest};
+	if (sent.key.size == 0)
+		return apply_signal(machine, command, ret_answer, error);
+	int code = catalog_sent_signal_find(machine->catalog, &sent);
+	if (code == ERR_CONFLICT) {
+		*ret_answer = answer_error(code, SIGNAL_KEY_CONFLICT, SLICE_ARGS(sent.key));
+		return 0;
+	}
+	if (code != ERR_NOT_FOUND)
+		return catalog_failed(machine, code, error);
+	code = apply_signal(machine, command, ret_answer, error);
+	if (code != 0 || ret_answer->code != 0)
+		return code;
+	code = catalog_sent_signal_insert(machine->catalog, &sent, machine->now,
+	                                  machine->now - machine->settings.retention);
+	return catalog_failed(machine, code, error);
+}
+
+int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	struct catalog_instance row;
+	if (machine->version < 3 || answer->code != 0)
+		return 0;
+	int code = catalog_instance_read(machine->catalog, answer->number, &row);
+	if (code != 0 || slice_equal(row.args, command->start.args))
+		return code;
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              "the key \"%.*s\" already started workflow %" PRIu64
+	              " with different arguments; the new arguments were ignored",
+	              SLICE_ARGS(command->start.key), answer->number);
+	answer->text = text_create(buffer_slice(&machine->scratch));
+	return 0;
+}
+
+int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment)
+{
+	if (machine->version < 3 || call == NULL || call->kind != INSTANCE_CALL_PROCESS ||
+	    assignment->attempt <= call->attempt)
+		return 0;
+	const struct process_settings *settings = &call->process->settings;
+	int code = 0;
+	if (settings->rate_count != 0)
+		code = catalog_rate_add(machine->catalog, call->name, machine->now, settings->rate_period);
+	/* While the call backs off, it is the new attempt that is lost: a late failure of its predecessor overtook it. */
+	bool replaces = call->state == CALL_RUNNING && !assignment->after_refusal;
+	if (code != 0 || !(replaces || call->state == CALL_BACKOFF))
+		return code;
+	call->attempts++;
+	call->lost++;
+	call_dirty(machine, call);
+	struct json_writer json = {.out = &machine->scratch};
+	buffer_clear(json.out);
+	json_begin_object(&json, NULL);
+	json_write_uint(&json, "attempt", call->attempts - replaces);
+	if (replaces && call->node != NULL) {
+		json_write_slice(&json, "node", text_slice(call->node));
+		json_write_int(&json, "started_ms", call->started_ms);
+	}
+	json_end_object(&json);
+	return history(machine, call->owner->id, "attempt_lost", call->ref, buffer_slice(json.out));
+}

@@ -1,0 +1,20 @@
+/* The functions of control.c. Private to the state machine. */
+#ifndef CLUSTERD_COORDINATOR_STATE_CONTROL_H
+#define CLUSTERD_COORDINATOR_STATE_CONTROL_H
+
+#include "coordinator/state/internal.h"
+
+/* Applies COMMAND_CONTROL or COMMAND_CANCEL. */
+int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error);
+/* Applies COMMAND_SIGNAL, unless its idempotency key has been used. */
+int apply_signal_once(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                      struct error *error);
+
+/* Adds a warning to the answer of a start whose key exists with other arguments. Returns the catalog's code. */
+int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer);
+/* Accounts for a dispatched attempt before the call's state changes: its start counts against the process's rate, and
+ * an attempt that it replaces is recorded as lost. `call` may be NULL. Returns the catalog's code. */
+int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment);
+
+#endif

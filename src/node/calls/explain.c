@@ -1,0 +1,118 @@
+/* Explains why the open calls of an instance are waiting. Only the leader can, because the reasons come from its
+ * dispatcher and its view of the nodes. */
+#include "node/calls/internal.h"
+
+#include "base/json_writer.h"
+#include "coordinator/state/jobs.h"
+
+#include <inttypes.h>
+
+#define EXPLAINED_MAX 10000 /* calls in one response */
+
+static const char *explain_no_place(const struct definition *process, struct buffer *message)
+{
+	const struct process_settings *settings = &process->settings;
+	if (settings->exec_count == 0 && settings->pool_count == 0) {
+		buffer_format(message, "no worker serves %.*s", SLICE_ARGS(process->name));
+		return "no_worker";
+	}
+	if (settings->on_count == 0)
+		buffer_append_string(message, "no node is available");
+	else
+		buffer_format(message, "no node matches the tag%s ", settings->on_count > 1 ? "s" : "");
+	for (uint32_t i = 0; i < settings->on_count; i++)
+		buffer_format(message, "%s%.*s", i > 0 ? ", " : "", SLICE_ARGS(settings->on[i]));
+	return "no_node";
+}
+
+static const char *explain_dispatch(const struct node *node, const struct call *call, struct buffer *message)
+{
+	const struct process_settings *settings = &call->process->settings;
+	enum dispatch_obstacle obstacle = dispatch_obstacle(node->calls->dispatch, node->host->clock.now(node->context),
+	                                                    call->owner->id, call->ref);
+	if (obstacle == OBSTACLE_NONE)
+		return NULL;
+	const struct orphan *orphan = orphan_find(node, call->owner->id, call->ref);
+	if (orphan != NULL && orphan->list != &node->calls->sites.refused) {
+		buffer_format(message, "lost contact with %s; waiting for it to return",
+		              call->node != NULL ? call->node->data : "its node");
+		return "unreachable";
+	}
+	if (call->owner->paused) {
+		buffer_append_string(message, "the workflow is paused");
+		return "paused";
+	}
+	switch (obstacle) {
+	case OBSTACLE_NO_PLACE:
+		return explain_no_place(call->process, message);
+	case OBSTACLE_CONCURRENCY:
+		buffer_format(message, "concurrency limit of %u reached", settings->concurrency);
+		return "concurrency";
+	case OBSTACLE_RATE:
+		buffer_format(message, "rate limit of %u per %.10g s reached", settings->rate_count,
+		              (double)settings->rate_period / 1000);
+		return "rate";
+	case OBSTACLE_CAPACITY:
+		buffer_append_string(message, "no free slot on the nodes or workers that can run it");
+		return "capacity";
+	default:
+		buffer_append_string(message, "about to be dispatched");
+		return "dispatching";
+	}
+}
+
+static long long seconds_until(const struct node *node, msec time)
+{
+	msec left = time - node_time(node);
+	return left > 0 ? (left + 999) / 1000 : 0;
+}
+
+/* Returns the reason's code, or NULL if the call is running. */
+static const char *explain_call(const struct node *node, const struct call *call, struct buffer *message)
+{
+	if (call->kind == INSTANCE_CALL_SLEEP) {
+		buffer_format(message, "sleeping for another %lld s", seconds_until(node, call->due_ms));
+		return "sleep";
+	}
+	if (call->kind == INSTANCE_CALL_SIGNAL) {
+		buffer_format(message, "waiting for the signal \"%.*s\"", SLICE_ARGS(call->name));
+		return "signal";
+	}
+	if (call->state == CALL_BACKOFF) {
+		buffer_format(message, "backoff after attempt %u failed; retrying in %lld s", call->attempts,
+		              seconds_until(node, call->due_ms));
+		return "backoff";
+	}
+	const struct job *job = machine_job_of(node->machine, call);
+	if (job == NULL)
+		return explain_dispatch(node, call, message);
+	if (call->started_ms != 0)
+		return NULL;
+	buffer_format(message, "job %" PRIu64 " has not started; see clusterctl job status %" PRIu64, job->id, job->id);
+	return "job";
+}
+
+void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	struct buffer message = BUFFER_EMPTY;
+	size_t count = 0;
+	json_begin_object(&json, NULL);
+	json_begin_array(&json, "calls");
+	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL && count < EXPLAINED_MAX;
+	     call = call->next) {
+		buffer_clear(&message);
+		const char *reason = call->state < CALL_DONE ? explain_call(node, call, &message) : NULL;
+		if (reason == NULL)
+			continue;
+		json_begin_object(&json, NULL);
+		json_write_uint(&json, "ref", call->ref);
+		json_write_string(&json, "reason", reason);
+		json_write_slice(&json, "message", buffer_slice(&message));
+		json_end_object(&json);
+		count++;
+	}
+	json_end_array(&json);
+	json_end_object(&json);
+	buffer_finish(&message);
+}

@@ -1,0 +1,81 @@
+/* Orphans are attempts that the leader dispatched and can no longer see: their node or worker is unreachable, or refused
+ * them. sites.c decides how long each list of orphans waits before its calls are dispatched again. Until then an orphan
+ * may still be running, so it counts against the concurrency limit of its process. */
+#include "node/calls/internal.h"
+
+#include "base/memory.h"
+
+struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t ref)
+{
+	const uint64_t key[2] = {instance, ref};
+	struct orphan *orphan;
+	HASH_FIND(hh, node->calls->sites.orphans, key, sizeof key, orphan);
+	return orphan;
+}
+
+void orphan_remove(struct node *node, struct orphan *orphan)
+{
+	if (orphan->process != NULL)
+		dispatch_unreserve(node->calls->dispatch, orphan->process);
+	TAILQ_REMOVE(&orphan->list->head, orphan, link);
+	HASH_DELETE(hh, node->calls->sites.orphans, orphan);
+	mem_free(orphan);
+}
+
+/* Only the latest attempt of a call is tracked, because the fate of an earlier one says nothing about it. */
+struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id id)
+{
+	struct orphan *orphan = orphan_find(node, id.instance, id.ref);
+	if (orphan != NULL && orphan->attempt >= id.attempt)
+		return orphan;
+	if (orphan != NULL)
+		orphan_remove(node, orphan);
+	orphan = mem_zero(sizeof *orphan);
+	orphan->key.instance = id.instance;
+	orphan->key.ref = id.ref;
+	orphan->attempt = id.attempt;
+	orphan->list = list;
+	TAILQ_INSERT_TAIL(&list->head, orphan, link);
+	HASH_ADD(hh, node->calls->sites.orphans, key, sizeof orphan->key, orphan);
+	/* A node that has stopped leading may have replaced its state machine, and with it the definitions. */
+	const struct call *call = node->calls->sites.leading ? machine_call(node->machine, id.instance, id.ref) : NULL;
+	orphan->process = call != NULL ? call->process : NULL;
+	if (orphan->process != NULL)
+		dispatch_reserve(node->calls->dispatch, orphan->process);
+	return orphan;
+}
+
+void orphan_offer(struct node *node, struct orphan *orphan)
+{
+	uint64_t instance = orphan->key.instance;
+	uint32_t ref = (uint32_t)orphan->key.ref;
+	bool refused = orphan->list == &node->calls->sites.refused;
+	orphan_remove(node, orphan);
+	const struct call *call = node_calls_open(node, instance, ref);
+	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
+		node_calls_offer(node, call, refused);
+}
+
+void orphans_offer(struct node *node, struct orphan_list *list)
+{
+	struct orphan *next;
+	for (struct orphan *orphan = TAILQ_FIRST(&list->head); orphan != NULL && !node->failed; orphan = next) {
+		next = TAILQ_NEXT(orphan, link);
+		orphan_offer(node, orphan);
+	}
+}
+
+void sites_forget(struct node *node, struct call_id call)
+{
+	struct orphan *orphan = orphan_find(node, call.instance, call.ref);
+	if (orphan != NULL && orphan->attempt == call.attempt)
+		orphan_remove(node, orphan);
+}
+
+void sites_refused(struct node *node, struct call_id call)
+{
+	if (dispatch_close(node->calls->dispatch, call) == NULL)
+		return;
+	struct orphan *orphan = orphan_add(node, &node->calls->sites.refused, call);
+	orphan->until = node->host->clock.now(node->context) + SITE_REFUSED_MS;
+}
