@@ -4,7 +4,6 @@
 
 #include <assert.h>
 
-#define LOST_AFTER 20000
 #define RUNS_STRETCH_US 5000 /* then the next turn goes on */
 
 static char *text_of(struct slice slice)
@@ -452,7 +451,7 @@ void node_member_dead(struct node *node, uint64_t member, const char *name)
 		return;
 	site->up = false;
 	site->dead = true;
-	site->lost_at = site_may_return(node, site) ? now + LOST_AFTER : now;
+	site->lost_at = site_may_return(node, site) ? now + machine_settings(node->machine)->lost_after : now;
 	if (!node->calls->sites.leading)
 		return;
 	site_lose(node, site);

@@ -4,8 +4,9 @@
  * A node is asked (survey) when this one begins to lead and whenever a connection to it is new, and gets nothing before it has answered.
  * A call that is written down as running, or was handed out, at a node that cannot be heard is an orphan: it is handed out anew when
  * that node answers without naming it, is declared dead, or says nothing for SITE_WAIT_MS. A node that is declared dead
- * without having closed its connection may only be stalled, and is given the cluster setting `lost_after` to return. One that only a worker can have is waited
- * for WORKER_BACK_MS longer: workers live on without their node, and come back through another. */
+ * without having closed its connection may only be stalled, and is given the cluster setting `lost_after` to return.
+ * One that only a worker can have is waited for
+ * WORKER_BACK_MS longer: workers live on without their node, and come back through another. */
 #ifndef CLUSTERD_NODE_CALLS_SITES_H
 #define CLUSTERD_NODE_CALLS_SITES_H
 

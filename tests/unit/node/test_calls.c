@@ -46,6 +46,7 @@ static int setup(void **state)
 {
 	struct world *world = mem_zero(sizeof *world);
 	node_fixture_init_group(&world->fixture);
+	replica_raise_version(world->fixture.node, MACHINE_VERSION);
 	world->session = node_fixture_open_session(&world->fixture, CLIENT);
 	world->sequence = 1;
 	node_fixture_register(&world->fixture, CLIENT, world->session, world->sequence++, source);
