@@ -99,6 +99,7 @@ struct catalog_instance {
 	uint32_t step;    /* reductions made so far */
 	uint32_t failing; /* not 0: a call has failed for good, or it went beyond its limits, and others are awaited */
 	struct slice limits; /* what bounds its reduction: the state machine's own text */
+	int32_t priority;
 };
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance);
 /* state, result, error, finished_ms, step, failing; limits, if they are given, when it had finished and goes on. */
@@ -133,6 +134,7 @@ struct catalog_call {
 	struct slice result; /* NULL: none */
 	struct slice error;  /* NULL: none */
 	uint32_t attempts;   /* begun so far */
+	uint32_t lost;       /* of those, the ones that ended without an outcome */
 	uint64_t attempt;    /* number of the current one, 0: none */
 	struct slice node;   /* where it runs; NULL */
 	uint32_t step;       /* which reduction took its result; 0: none */

@@ -18,6 +18,8 @@ static const char *const tables[] = {
 	"SELECT * FROM pi_history ORDER BY instance, seq",
 	"SELECT * FROM timer ORDER BY due_ms, instance, ref",
 	"SELECT * FROM signal ORDER BY instance, name, key, seq",
+	"SELECT * FROM sent_signal ORDER BY instance, key",
+	"SELECT * FROM rate_window ORDER BY process, time_ms",
 	"SELECT * FROM session ORDER BY id",
 	"SELECT * FROM node ORDER BY id",
 	"SELECT * FROM kv ORDER BY key",

@@ -336,7 +336,27 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  AND j.state <> 'stopping' AND n.state = 'alive';"
 
 	/* Workflow instances. */
-	""
+	"ALTER TABLE pi_instance ADD COLUMN priority INTEGER NOT NULL DEFAULT 0;"
+	"ALTER TABLE pi_call ADD COLUMN lost INTEGER NOT NULL DEFAULT 0;" /* attempts that do not count as retries */
+	/* For filtered lists. The usual states are left out, so that most instances never enter the second index. */
+	"CREATE INDEX pi_instance_process ON pi_instance (process);"
+	"CREATE INDEX pi_instance_state ON pi_instance (state) WHERE state <> 'running' AND state <> 'completed';"
+
+	"CREATE TABLE rate_window (" /* recent starts of processes that have a `rate` */
+	"  process TEXT NOT NULL,"
+	"  time_ms INTEGER NOT NULL,"
+	"  starts INTEGER NOT NULL,"
+	"  PRIMARY KEY (process, time_ms)"
+	") STRICT, WITHOUT ROWID;"
+
+	"CREATE TABLE sent_signal (" /* signals that had an idempotency key */
+	"  instance INTEGER NOT NULL,"
+	"  key TEXT NOT NULL,"
+	"  digest TEXT NOT NULL,"
+	"  time_ms INTEGER NOT NULL,"
+	"  PRIMARY KEY (instance, key)"
+	") STRICT, WITHOUT ROWID;"
+	"CREATE INDEX sent_signal_time ON sent_signal (time_ms);"
 
 	/* Calls and files. */
 	""

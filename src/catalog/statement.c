@@ -8,10 +8,10 @@
 #include <string.h>
 
 #define INSTANCE_COLUMNS \
-	"id, key, process, version, state, args, result, error, started_ms, finished_ms, step, failing, limits"
+	"id, key, process, version, state, args, result, error, started_ms, finished_ms, step, failing, limits, priority"
 #define CALL_COLUMNS \
 	"instance, ref, process, state, args, result, error, attempts, node, called_ms, returned_ms, kind, version, " \
-	"attempt, step, started_ms, due_ms"
+	"attempt, step, started_ms, due_ms, lost"
 #define KEY_COLUMNS "key, value, version, lease, created"
 #define NODE_COLUMNS \
 	"id, name, role, address, datacenter, state, generation, tags, cpu, memory, port_low, port_high"
@@ -40,10 +40,11 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_PROCESS_INSERT] = "INSERT INTO process (name, version, kind, signature, source, registered_ms, unit)"
 				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
 	[STATEMENT_INSTANCE_INSERT] = "INSERT INTO pi_instance (" INSTANCE_COLUMNS ")"
-				      " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)",
+				      " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)",
 	/* The usual case, which leaves the index on finished_ms alone. */
-	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = ?2, result = ?3, error = ?4, step = ?5, failing = ?6"
-				    " WHERE id = ?1 AND finished_ms IS NULL",
+	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = iif(state = 'paused', state, ?2), result = ?3, error = ?4,"
+				    " step = ?5, failing = ?6 WHERE id = ?1 AND finished_ms IS NULL",
+	[STATEMENT_INSTANCE_PAUSE] = "UPDATE pi_instance SET state = iif(?2, 'paused', 'running') WHERE id = ?1",
 	[STATEMENT_INSTANCE_UPDATE] = "UPDATE pi_instance SET state = ?2, result = ?3, error = ?4, step = ?5, failing = ?6,"
 				      " finished_ms = ?7, limits = coalesce(?8, limits) WHERE id = ?1",
 	[STATEMENT_INSTANCE_READ] = "SELECT " INSTANCE_COLUMNS " FROM pi_instance WHERE id = ?1",
@@ -58,7 +59,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCE_PARTIAL] = "UPDATE pi_instance SET state = 'expired' WHERE id = ?1",
 	/* Without a second index, REPLACE overwrites in place: one search, no delete. */
 	[STATEMENT_CALL_PUT] = "INSERT OR REPLACE INTO pi_call (" CALL_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8,"
-			       " ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)",
+			       " ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)",
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
 	[STATEMENT_CALLS_BY_REF] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 ORDER BY ref",
@@ -84,6 +85,17 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_SIGNALS_DELETE] = "DELETE FROM signal WHERE instance = ?1 AND (name, key, seq) <= (SELECT name, key, seq FROM"
 				     " (SELECT name, key, seq FROM signal WHERE instance = ?1 ORDER BY name, key, seq LIMIT ?2)"
 				     " ORDER BY name DESC, key DESC, seq DESC LIMIT 1)",
+	[STATEMENT_SENT_SIGNAL_INSERT] = "INSERT INTO sent_signal (instance, key, digest, time_ms) VALUES (?1, ?2, ?3, ?4)",
+	[STATEMENT_SENT_SIGNAL_READ] = "SELECT digest = ?3 FROM sent_signal WHERE instance = ?1 AND key = ?2",
+	[STATEMENT_SENT_SIGNALS_EXPIRE] = "DELETE FROM sent_signal WHERE (instance, key) IN (SELECT instance, key FROM sent_signal"
+					  " WHERE time_ms < ?1 ORDER BY time_ms, instance, key LIMIT 2)",
+	[STATEMENT_SENT_SIGNALS_DELETE] = "DELETE FROM sent_signal WHERE instance = ?1 AND key <= (SELECT max(key) FROM"
+					  " (SELECT key FROM sent_signal WHERE instance = ?1 ORDER BY key LIMIT ?2))",
+	[STATEMENT_RATE_ADD] = "INSERT INTO rate_window (process, time_ms, starts) VALUES (?1, ?2, 1)"
+			       " ON CONFLICT (process, time_ms) DO UPDATE SET starts = starts + 1",
+	[STATEMENT_RATE_EXPIRE] = "DELETE FROM rate_window WHERE process = ?1 AND time_ms IN (SELECT time_ms FROM rate_window"
+				  " WHERE process = ?1 AND time_ms <= ?2 ORDER BY time_ms LIMIT 2)",
+	[STATEMENT_RATE_STARTS] = "SELECT time_ms, starts FROM rate_window WHERE process = ?1 AND time_ms > ?2 ORDER BY time_ms",
 	[STATEMENT_SESSION_PUT] = "INSERT OR REPLACE INTO session (id, opened_ms, answered_below, answers, ttl_ms, proof)"
 				  " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_SESSION_DELETE] = "DELETE FROM session WHERE id = ?1",

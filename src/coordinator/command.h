@@ -28,6 +28,7 @@ enum command_kind {
 	COMMAND_CANCEL,
 	COMMAND_RETRY,
 	COMMAND_SIGNAL,
+	COMMAND_CONTROL,       /* pause, resume or terminate an instance */
 	COMMAND_SET_SETTING,
 	COMMAND_EXPIRE,
 	COMMAND_NODE,
@@ -113,7 +114,10 @@ struct command_assignment {
 	uint64_t instance;
 	uint32_t ref;
 	uint64_t attempt;
+	bool after_refusal; /* the previous attempt was refused, so it never started */
 };
+
+enum control_action { CONTROL_PAUSE, CONTROL_RESUME, CONTROL_TERMINATE, CONTROL_END };
 
 /* What a key must be like. */
 struct command_condition {
@@ -209,6 +213,8 @@ struct command {
 			uint32_t version;
 			struct slice key; /* empty: none */
 			struct slice args;
+			int32_t priority;
+			struct slice warning; /* about the arguments, for the response; empty: none */
 		} start;
 		struct {
 			uint64_t instance;
@@ -225,6 +231,10 @@ struct command {
 		} cancel;
 		struct {
 			uint64_t instance;
+			enum control_action action;
+		} control;
+		struct {
+			uint64_t instance;
 			bool more;  /* under the limits of the settings, where they are larger than its own */
 			bool renew; /* from now on with the newest versions of processes that have the same signature */
 		} retry;
@@ -233,6 +243,8 @@ struct command {
 			struct slice name;
 			struct slice key;
 			struct slice value;
+			struct slice idempotency_key; /* empty: none */
+			struct slice digest;          /* of the request that had the idempotency key */
 		} signal;
 		struct {
 			struct slice name;

@@ -30,6 +30,9 @@ static void carry_out(struct node *node, const struct effect *effect)
 		if (node->ready && node->leader)
 			node_calls_failing(node, effect->instance);
 		break;
+	case EFFECT_PAUSE_CHANGED:
+		node_calls_pause_changed(node, effect->instance);
+		break;
 	case EFFECT_FINISHED:
 		deliver_finished(node, effect);
 		break;

@@ -64,6 +64,8 @@ static void encode_start(struct encoder *encoder, const struct command *command)
 	message->version = command->start.version;
 	message->key = to_bytes(command->start.key);
 	message->args = to_bytes(command->start.args);
+	message->priority = command->start.priority;
+	message->warning = to_bytes(command->start.warning);
 	encoder->entry.start = message;
 }
 
@@ -104,6 +106,7 @@ static void encode_assigned(struct encoder *encoder, const struct command *comma
 		to->instance = command->assigned.calls[i].instance;
 		to->ref = command->assigned.calls[i].ref;
 		to->attempt = command->assigned.calls[i].attempt;
+		to->after_refusal = command->assigned.calls[i].after_refusal;
 	}
 	encoder->entry.assigned = message;
 }
@@ -183,6 +186,13 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		entry->signal->name = to_bytes(command->signal.name);
 		entry->signal->key = to_bytes(command->signal.key);
 		entry->signal->value = to_bytes(command->signal.value);
+		entry->signal->idempotency_key = to_bytes(command->signal.idempotency_key);
+		entry->signal->digest = to_bytes(command->signal.digest);
+		break;
+	case COMMAND_CONTROL:
+		clusterd__log__control__init(entry->control = arena_alloc(arena, sizeof *entry->control));
+		entry->control->instance = command->control.instance;
+		entry->control->action = command->control.action;
 		break;
 	case COMMAND_SET_SETTING:
 		clusterd__log__set_setting__init(entry->set_setting = arena_alloc(arena, sizeof *entry->set_setting));
@@ -209,6 +219,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_CANCEL] = CLUSTERD__LOG__ENTRY__COMMAND_CANCEL,
 	[COMMAND_RETRY] = CLUSTERD__LOG__ENTRY__COMMAND_RETRY,
 	[COMMAND_SIGNAL] = CLUSTERD__LOG__ENTRY__COMMAND_SIGNAL,
+	[COMMAND_CONTROL] = CLUSTERD__LOG__ENTRY__COMMAND_CONTROL,
 	[COMMAND_SET_SETTING] = CLUSTERD__LOG__ENTRY__COMMAND_SET_SETTING,
 	[COMMAND_EXPIRE] = CLUSTERD__LOG__ENTRY__COMMAND_EXPIRE,
 	[COMMAND_NODE] = CLUSTERD__LOG__ENTRY__COMMAND_NODE,
@@ -350,7 +361,7 @@ static void decode_assigned(const Clusterd__Log__Assigned *message, struct arena
 	struct command_assignment *calls = arena_alloc(arena, message->n_calls * sizeof *calls);
 	for (size_t i = 0; i < message->n_calls; i++) {
 		const Clusterd__Log__Assignment *from = message->calls[i];
-		calls[i] = (struct command_assignment){from->instance, from->ref, from->attempt};
+		calls[i] = (struct command_assignment){from->instance, from->ref, from->attempt, from->after_refusal != 0};
 	}
 	command->kind = COMMAND_ASSIGNED;
 	command->assigned.node = to_slice(message->node);
@@ -383,6 +394,38 @@ static int decode_open(const Clusterd__Log__OpenSession *message, struct command
 	return 0;
 }
 
+static void decode_start(const Clusterd__Log__Start *message, struct command *command)
+{
+	command->kind = COMMAND_START;
+	command->start.process = to_slice(message->process);
+	command->start.version = message->version;
+	command->start.key = to_slice(message->key);
+	command->start.args = to_slice(message->args);
+	command->start.priority = message->priority;
+	command->start.warning = to_slice(message->warning);
+}
+
+static void decode_signal(const Clusterd__Log__Signal *message, struct command *command)
+{
+	command->kind = COMMAND_SIGNAL;
+	command->signal.instance = message->instance;
+	command->signal.name = to_slice(message->name);
+	command->signal.key = to_slice(message->key);
+	command->signal.value = to_slice(message->value);
+	command->signal.idempotency_key = to_slice(message->idempotency_key);
+	command->signal.digest = to_slice(message->digest);
+}
+
+static int decode_control(const Clusterd__Log__Control *message, struct command *command, struct error *error)
+{
+	if (message->action >= CONTROL_END)
+		return error_set(error, ERR_VERSION, "a log entry has unknown control action %u", message->action);
+	command->kind = COMMAND_CONTROL;
+	command->control.instance = message->instance;
+	command->control.action = (enum control_action)message->action;
+	return 0;
+}
+
 static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, struct command *command,
                        struct error *error)
 {
@@ -404,11 +447,7 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		decode_register(entry->register_, arena, command);
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_START:
-		command->kind = COMMAND_START;
-		command->start.process = to_slice(entry->start->process);
-		command->start.version = entry->start->version;
-		command->start.key = to_slice(entry->start->key);
-		command->start.args = to_slice(entry->start->args);
+		decode_start(entry->start, command);
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_RESULTS:
 		return decode_results(entry->results, arena, command, error);
@@ -429,12 +468,10 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		command->retry.renew = entry->retry->renew != 0;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_SIGNAL:
-		command->kind = COMMAND_SIGNAL;
-		command->signal.instance = entry->signal->instance;
-		command->signal.name = to_slice(entry->signal->name);
-		command->signal.key = to_slice(entry->signal->key);
-		command->signal.value = to_slice(entry->signal->value);
+		decode_signal(entry->signal, command);
 		return 0;
+	case CLUSTERD__LOG__ENTRY__COMMAND_CONTROL:
+		return decode_control(entry->control, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_SET_SETTING:
 		command->kind = COMMAND_SET_SETTING;
 		command->set_setting.name = to_slice(entry->set_setting->name);

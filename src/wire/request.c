@@ -52,6 +52,8 @@ static const struct request_type types[] = {
 	[BODY(CANCEL)]           = {"cancel",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(RETRY)]            = {"retry",          REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(SIGNAL)]           = {"signal",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(CONTROL)]          = {"control",        REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(EXPLAIN_INSTANCE)] = {"explain_instance", REQUEST_READ,  ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(WATCH)]            = {"watch",          REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
 	[BODY(INSPECT)]          = {"inspect",        REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
 

@@ -165,15 +165,15 @@ void __wrap_clocks_heard(struct node *node, uint64_t member, msec wall)
 
 /* --- calls --------------------------------------------------------------------------------------------------------- */
 
-void __real_node_calls_offer(struct node *node, const struct call *call);
-void __wrap_node_calls_offer(struct node *node, const struct call *call);
+void __real_node_calls_offer(struct node *node, const struct call *call, bool refused);
+void __wrap_node_calls_offer(struct node *node, const struct call *call, bool refused);
 
-void __wrap_node_calls_offer(struct node *node, const struct call *call)
+void __wrap_node_calls_offer(struct node *node, const struct call *call, bool refused)
 {
 	struct call forgetful = *call;
 	if (sim_planted == PLANT_ATTEMPT_AGAIN && call->attempt > 0)
 		forgetful.attempt--;
-	__real_node_calls_offer(node, &forgetful);
+	__real_node_calls_offer(node, &forgetful, refused);
 }
 
 /* --- keys and leases ----------------------------------------------------------------------------------------------- */

@@ -19,7 +19,7 @@ static msec backoff_of(const struct call *call)
 {
 	const struct process_settings *settings = &call->process->settings;
 	msec wait = settings->backoff;
-	for (uint32_t i = 1; i < call->attempts && wait < settings->backoff_max; i++)
+	for (uint32_t i = 1; i < call->attempts - call->lost && wait < settings->backoff_max; i++)
 		wait *= 2;
 	if (wait > settings->backoff_max)
 		wait = settings->backoff_max;
@@ -117,7 +117,7 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	call->attempts += call->state == CALL_READY;
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
-	if (!running->failing && !returned->final && call->attempts <= call->process->settings.retries)
+	if (!running->failing && !returned->final && call->attempts - call->lost <= call->process->settings.retries)
 		return back_off(machine, call, returned);
 	call->state = CALL_FAILED;
 	call->returned_ms = machine->now;
@@ -187,7 +187,7 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	return code;
 }
 
-static int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_answer)
+int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_answer)
 {
 	struct catalog_instance row;
 	int code = catalog_instance_read(machine->catalog, id, &row);
@@ -265,6 +265,7 @@ struct retried {
 	struct text *args;
 	struct instance_limits limits;
 	bool renewed;
+	int32_t priority;
 	msec started_ms;
 	uint32_t step;
 };
@@ -324,6 +325,7 @@ static int read_retried(struct machine *machine, const struct command *command, 
 		limits_grow(machine, &ret->limits);
 	ret->renewed = ret->renewed || command->retry.renew;
 	ret->started_ms = row.started_ms;
+	ret->priority = row.priority;
 	ret->step = row.step;
 	return 0;
 }
@@ -335,6 +337,7 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 	struct reopening reopening = {machine, running, false};
 	machine->finished_count--;
 	running->started_ms = retried->started_ms;
+	running->priority = retried->priority;
 	running->limits = retried->limits;
 	running->renewed = retried->renewed;
 	running->step = retried->step;

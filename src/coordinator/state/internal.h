@@ -195,6 +195,8 @@ int running_begin_failing(struct machine *machine, struct running *running, enum
 int running_end_if_quiet(struct machine *machine, struct running *running);
 int running_finish(struct machine *machine, struct running *running, const char *state, const char *event,
                    struct text *take_result, struct text *take_error);
+/* Answers a command for an instance that has finished or does not exist. */
+int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_answer);
 int apply_cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
                  struct error *error);
 int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer,

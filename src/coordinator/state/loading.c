@@ -199,6 +199,7 @@ static int call_flush(struct machine *machine, const struct call *call)
 		.result = optional(call->result),
 		.error = optional(call->error),
 		.attempts = call->attempts,
+		.lost = call->lost,
 		.attempt = call->attempt,
 		.node = optional(call->node),
 		.step = call->step,
@@ -310,6 +311,7 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	call->error = text_of(row->error);
 	call->node = text_of(row->node);
 	call->attempts = row->attempts;
+	call->lost = row->lost;
 	call->attempt = row->attempt;
 	call->called_ms = row->called_ms;
 	call->started_ms = row->started_ms;
@@ -339,7 +341,7 @@ static int running_read(struct machine *machine, uint64_t id, struct running **r
 	struct catalog_instance row;
 	*ret_running = NULL;
 	int code = catalog_instance_read(machine->catalog, id, &row);
-	if (code == ERR_NOT_FOUND || (code == 0 && !slice_is(row.state, "running")))
+	if (code == ERR_NOT_FOUND || (code == 0 && row.finished_ms != 0))
 		return 0;
 	if (code != 0)
 		return error_set(error, code, "instance %" PRIu64 " cannot be read: %s", id, catalog_error(machine->catalog));
@@ -357,6 +359,8 @@ static int running_read(struct machine *machine, uint64_t id, struct running **r
 	running->renewed = renewed;
 	text_release(args);
 	running->started_ms = row.started_ms;
+	running->priority = row.priority;
+	running->paused = slice_is(row.state, "paused");
 	running->failing = (enum failing)row.failing;
 	running->error = text_of(row.error);
 	uint32_t row_step = row.step;

@@ -1,4 +1,4 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/control.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -546,11 +546,12 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_TIMERS:
 		return apply_timers(machine, error);
 	case COMMAND_CANCEL:
-		return apply_cancel(machine, command, ret_answer, error);
+	case COMMAND_CONTROL:
+		return apply_control(machine, command, ret_answer, error);
 	case COMMAND_RETRY:
 		return apply_retry(machine, command, ret_answer, error);
 	case COMMAND_SIGNAL:
-		return apply_signal(machine, command, ret_answer, error);
+		return apply_signal_once(machine, command, ret_answer, error);
 	case COMMAND_REGISTER:
 		code = apply_register(machine, command, ret_answer);
 		break;

@@ -39,6 +39,8 @@ struct machine_settings {
 	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
 };
 
+#define SIGNAL_KEY_CONFLICT "the idempotency key \"%.*s\" was already used for a different signal to this workflow"
+
 enum call_state { CALL_READY, CALL_RUNNING, CALL_BACKOFF, CALL_DONE, CALL_FAILED, CALL_CANCELLED };
 
 /* An open call. Rows of pi_call are written from it, once a transaction. */
@@ -53,6 +55,7 @@ struct call {
 	struct text *result;              /* DONE */
 	struct text *error;               /* FAILED, or the last attempt's */
 	uint32_t attempts;
+	uint32_t lost;                    /* attempts that ended without an outcome; they do not count as retries */
 	uint64_t attempt;
 	struct text *node;                /* where it runs */
 	uint32_t step;
@@ -89,6 +92,8 @@ struct running {
 	                                  more reductions and larger values, which no step has needed that was made */
 	bool renewed;            /* by a retry: it calls the newest versions of processes that have the same signature */
 	struct text *args;
+	int32_t priority;
+	bool paused;             /* none of its steps may start */
 	struct text *error;      /* the first failure, once failing */
 	uint32_t step;
 	uint32_t running_count;  /* calls in state RUNNING of atomic processes */
@@ -121,6 +126,7 @@ enum effect_kind {
 	EFFECT_CALL_WITHDRAWN, /* a call that waited to be dispatched is not to be any more */
 	EFFECT_CALL_CLOSED,    /* `attempt` of (instance, ref) is over: its result is committed or no longer wanted */
 	EFFECT_CALL_ABANDONED, /* a call that runs is to be stopped */
+	EFFECT_PAUSE_CHANGED,  /* the instance was paused or resumed */
 	EFFECT_FINISHED,       /* the instance is finished: state, result, error */
 	EFFECT_GROWN,          /* its history has grown up to `seq` */
 	EFFECT_RESULTS_APPLIED, /* the results command of the instance is through */

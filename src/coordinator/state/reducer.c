@@ -1,4 +1,4 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/control.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -20,7 +20,7 @@ static int catalog_failed(struct machine *machine, int code, struct error *error
 
 int call_ready(struct machine *machine, struct call *call)
 {
-	if (call->process->settings.job != NULL)
+	if (call->process->settings.job != NULL && !call->owner->paused)
 		return job_call_begin(machine, call);
 	call->state = CALL_READY;
 	call->due_ms = 0;
@@ -207,6 +207,7 @@ static int start_instance(struct machine *machine, const struct definition *work
 	struct text *args = text_create(command->start.args);
 	struct running *running = running_create(machine, id, workflow, args);
 	running->limits = machine_limits(machine);
+	running->priority = command->start.priority;
 	buffer_clear(&machine->scratch);
 	limits_print(&running->limits, false, &machine->scratch);
 	struct catalog_instance row = {
@@ -218,6 +219,7 @@ static int start_instance(struct machine *machine, const struct definition *work
 		.args = text_slice(args),
 		.started_ms = machine->now,
 		.step = 1,
+		.priority = running->priority,
 		.limits = buffer_slice(&machine->scratch),
 	};
 	text_release(args);
@@ -241,7 +243,7 @@ int apply_start(struct machine *machine, const struct command *command, struct a
 	struct slice key = command->start.key;
 	int code = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
 	if (answer_known(machine, code, key, id, "started another workflow", name, ret_answer))
-		return 0;
+		return catalog_failed(machine, start_compare_arguments(machine, command, ret_answer), error);
 	if (code != ERR_NOT_FOUND)
 		return catalog_failed(machine, code, error);
 	const struct definition *workflow = registry_find(machine->registry, name, command->start.version);
@@ -256,6 +258,8 @@ int apply_start(struct machine *machine, const struct command *command, struct a
 	}
 	id = machine->next_instance++;
 	*ret_answer = (struct answer){.number = id};
+	if (command->start.warning.size != 0)
+		ret_answer->text = text_create(command->start.warning);
 	return catalog_failed(machine, start_instance(machine, workflow, command, id), error);
 }
 
@@ -385,7 +389,10 @@ int apply_assigned(struct machine *machine, const struct command *command, struc
 		if (code != 0)
 			break;
 		struct call *call = machine_call(machine, assignment->instance, assignment->ref);
-		/* One that ran when its node was lost is handed out again without counting as another attempt. */
+		code = catalog_failed(machine, attempt_record(machine, call, assignment), error);
+		if (code != 0)
+			break;
+		/* One that ran when its node was lost is handed out again without using up a retry. */
 		bool again = call != NULL && call->state == CALL_RUNNING && assignment->attempt > call->attempt;
 		if (call != NULL && call->state == CALL_RUNNING && assignment->attempt == call->attempt) {
 			/* It came with its worker to another node. */

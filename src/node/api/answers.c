@@ -81,6 +81,7 @@ void respond_finished(struct node *node, const struct waiter *waiter, uint64_t i
 	buffer_append_slice(&text, error);
 	body.instance = instance;
 	body.state = (char *)(uintptr_t)state;
+	body.other_arguments = waiter->kind == WAIT_FINISHED && waiter->more == AWAITED_OTHER_ARGUMENTS;
 	body.error = (char *)(uintptr_t)buffer_string(&text);
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_FINISHED;
 	response.finished = &body;
@@ -120,7 +121,7 @@ void request_await(const struct request *request, uint64_t id, enum awaited_form
 	} else if (row.finished_ms == 0) {
 		request_wait(request, WAIT_FINISHED, id, 0, form);
 	} else {
-		struct waiter self = {WAIT_FINISHED, id, 0, request->connection, request->stream, 0, NULL, 0};
+		struct waiter self = {WAIT_FINISHED, id, 0, request->connection, request->stream, form, NULL, 0};
 		struct buffer state = BUFFER_EMPTY;
 		buffer_append_slice(&state, row.state);
 		respond_finished(node, &self, id, buffer_string(&state),
@@ -158,7 +159,7 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		respond_topics_answer(node, waiter, answer);
 		return;
 	}
-	if (answer->text != NULL) {
+	if (answer->text != NULL && answer->number == 0) {
 		respond_registered(node, waiter, text_slice(answer->text));
 		return;
 	}
@@ -166,12 +167,15 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		respond_opened(node, waiter->connection, waiter->stream, answer->number);
 		return;
 	}
+	started.other_arguments = answer->existed && answer->text != NULL; /* the text of a start is a warning */
 	if (answer->number != 0 && waiter->more == ANSWER_AWAITED) {
-		request_await(&request, answer->number, AWAITED_ANSWER);
+		request_await(&request, answer->number, started.other_arguments ? AWAITED_OTHER_ARGUMENTS : AWAITED_ANSWER);
 		return;
 	} else if (answer->number != 0) {
 		started.instance = answer->number;
 		started.existed = answer->existed;
+		if (answer->text != NULL)
+			started.warning = answer->text->data;
 		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_STARTED;
 		response.started = &started;
 	}

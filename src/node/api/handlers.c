@@ -20,6 +20,8 @@ static const struct request_handler handlers[] = {
 	[BODY(CANCEL)] = {.handle = request_cancel, .frees_space = true},
 	[BODY(RETRY)] = {.handle = request_retry},
 	[BODY(SIGNAL)] = {.handle = request_signal},
+	[BODY(CONTROL)] = {.handle = request_control, .frees_space = true},
+	[BODY(EXPLAIN_INSTANCE)] = {.handle = request_explain_instance},
 	[BODY(WATCH)] = {.handle = request_watch},
 	[BODY(INSPECT)] = {.handle = request_inspect},
 

@@ -34,10 +34,6 @@ void request_catalog_watch(const struct request *request);
 
 /* requests_change.c */
 void request_register(const struct request *request);
-void request_start(const struct request *request);
-void request_signal(const struct request *request);
-void request_cancel(const struct request *request);
-void request_retry(const struct request *request);
 void request_set_setting(const struct request *request);
 
 /* requests_cluster.c */
@@ -47,6 +43,14 @@ void request_transfer(const struct request *request);
 void request_leave(const struct request *request);
 bool request_members_forwarded(const struct request *request);
 void request_members(const struct request *request);
+
+/* requests_instances.c */
+void request_start(const struct request *request);
+void request_signal(const struct request *request);
+void request_cancel(const struct request *request);
+void request_control(const struct request *request);
+void request_retry(const struct request *request);
+void request_explain_instance(const struct request *request);
 
 /* requests_jobs.c */
 void request_dispatch_job(const struct request *request);

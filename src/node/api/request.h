@@ -4,6 +4,7 @@
  *   forward.c          those that another node has to take
  *   consistency.c      when a reading one may be answered
  *   requests_change.c  those that change something
+ *   requests_instances.c  those that start and control workflow instances
  *   requests_read.c    those that read
  *   requests_keys.c    those of keys
  *   requests_jobs.c    those of jobs
@@ -47,10 +48,11 @@ void request_propose(const struct request *request, struct command *command);
 
 /* Refuses it: there is no workflow or job (`what`) with this name, or not this version of it. */
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version);
+#define KEY_MAX 256 /* bytes of an idempotency key */
 /* The arguments of a workflow or job that is to begin: the payload, or words that a person typed. false: they or the key are refused, which
- * was answered. */
+ * was answered. `ret_warning` may be NULL. */
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
-                  size_t word_count, struct buffer *ret_args);
+                  size_t word_count, struct buffer *ret_args, struct buffer *ret_warning);
 
 /* requests_jobs.c */
 void await_job(const struct request *request, uint64_t id, bool running);
@@ -80,7 +82,8 @@ void respond_text(const struct request *request, struct slice text);
 /* It is answered when what it waits for comes. */
 void request_wait(const struct request *request, enum wait_kind kind, uint64_t first, uint64_t second, uint64_t more);
 /* Answers with the end of an instance, now or when it comes; `form` is of who waits for it. */
-enum awaited_form { AWAITED_ANSWER, AWAITED_SETTLED /* the catalog's file is to have it, too */ };
+enum awaited_form { AWAITED_ANSWER, AWAITED_SETTLED /* the catalog's file is to have it, too */,
+                    AWAITED_OTHER_ARGUMENTS /* a start whose key was first used with other arguments */ };
 void request_await(const struct request *request, uint64_t instance, enum awaited_form form);
 
 #endif

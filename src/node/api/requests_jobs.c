@@ -20,7 +20,7 @@ void request_dispatch_job(const struct request *request)
 		               definition_kind_name(job->kind));
 	} else if (placing_check(request->node, job->job, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
-	} else if (request_args(request, job, body->key, body->words, body->n_words, &args)) {
+	} else if (request_args(request, job, body->key, body->words, body->n_words, &args, NULL)) {
 		struct command command = {.kind = COMMAND_DISPATCH_JOB};
 		command.dispatch_job.name = job->name;
 		command.dispatch_job.version = job->version;

@@ -235,7 +235,7 @@ static void call_that_ran_on_a_lost_node_is_assigned_again_without_counting(void
 	fixture->term = 2;
 	assigns(fixture, 1, 1);
 	assert_effects(fixture, "");
-	assert_tells(fixture, "SELECT state, attempts, attempt FROM pi_call", "running|1|131074");
+	assert_tells(fixture, "SELECT state, attempts, lost, attempt FROM pi_call", "running|2|1|131074");
 }
 
 static void call_that_came_to_another_node_with_its_worker_is_recorded_there(void **state)
@@ -243,7 +243,7 @@ static void call_that_came_to_another_node_with_its_worker_is_recorded_there(voi
 	struct machine_fixture *fixture = prepared(state);
 	struct command command = {.kind = COMMAND_ASSIGNED};
 	starts(fixture, "One", "{\"x\":1}");
-	struct command_assignment assignment = {1, 1, assigns(fixture, 1, 1)};
+	struct command_assignment assignment = {1, 1, assigns(fixture, 1, 1), false};
 	fixture->now += 7;
 	command.assigned.node = SLICE("other");
 	command.assigned.calls = &assignment;

@@ -129,6 +129,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 		buffer_format(out, "%srefused %" PRIu64 "/%u", out->size > 0 ? ", " : "", effect->job, effect->task);
 		return;
 	case EFFECT_NODE_CHANGED:
+	case EFFECT_PAUSE_CHANGED:
 	case EFFECT_FAILING:
 	case EFFECT_TOPIC_CHANGED:
 	case EFFECT_OWNED_LEFT:
@@ -234,7 +235,7 @@ uint64_t starts(struct machine_fixture *fixture, const char *workflow, const cha
 
 void assigns_attempt(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt)
 {
-	struct command_assignment assignment = {instance, ref, attempt};
+	struct command_assignment assignment = {instance, ref, attempt, false};
 	struct command command = {.kind = COMMAND_ASSIGNED};
 	command.assigned.node = SLICE("node");
 	command.assigned.calls = &assignment;

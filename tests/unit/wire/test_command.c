@@ -109,7 +109,7 @@ static void a_registration_carries_sources_and_files(void **state)
 static void assignments_signals_settings_and_nodes_come_back(void **state)
 {
 	struct arena arena = {0};
-	struct command_assignment assignment = {5, 6, 70000};
+	struct command_assignment assignment = {5, 6, 70000, true};
 	uint64_t sessions[2] = {8, 9};
 	(void)state;
 	struct command command = command_of(COMMAND_ASSIGNED);
