@@ -410,6 +410,9 @@ static int config_file(struct config *config, struct error *error)
 	struct syntax_settings settings;
 	int code = read_file(config->config_file, &text, error);
 	if (code == 0) {
+		if (text.size > 0 && memchr(text.data, '\r', text.size) != NULL && memchr(text.data, '\n', text.size) == NULL)
+			log_write(LOG_WARNING, "config", "%s has CR line endings, so a comment hides all lines after it; use LF or CRLF",
+			          config->config_file);
 		add_missing_quotes(&text);
 		struct source source = {slice_of(config->config_file), buffer_slice(&text), 0};
 		code = parser_parse_settings(&source, &arena, &settings, &diagnostics, error);

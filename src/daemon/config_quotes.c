@@ -32,11 +32,11 @@ static size_t find(struct slice text, const char *characters)
 	return text.size;
 }
 
-/* It is not a second setting on the same line, a comment or terminator of another language, or text in typographic quotes. */
+/* It is not a second setting or tag, a comment or terminator of another language, or text in typographic quotes. */
 static bool is_plain_value(struct slice value)
 {
-	bool has_blank = has(value, " ") || has(value, "\t");
-	if (value.size == 0 || !utf8_is_text(value) || has(value, "\"") || (has_blank && has(value, "=")))
+	bool has_parts = has(value, " ") || has(value, "\t") || has(value, ",");
+	if (value.size == 0 || !utf8_is_text(value) || has(value, "\"") || (has_parts && has(value, "=")))
 		return false;
 	if (has(value, " //") || has(value, " ;") || has(value, "\xC2\xA0") || has(value, "\xE2\x80"))
 		return false;

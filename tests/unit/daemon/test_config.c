@@ -161,7 +161,8 @@ static void paths_addresses_and_lists_need_no_quotes_in_the_file(void **state)
 
 static void ambiguous_bare_values_are_refused(void **state)
 {
-	static const char *const texts[] = {"name = web-1 datacenter = east", "data_dir = /a#b", "name = web-1;", "name = web-1 // x"};
+	static const char *const texts[] = {"name = web-1 datacenter = east", "data_dir = /a#b", "name = web-1;", "name = web-1 // x",
+	                                    "tag = a=1,b=2"};
 	(void)state;
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
 		assert_int_equal(read_file_of(texts[i]), ERR_INVALID);
