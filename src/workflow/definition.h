@@ -24,6 +24,12 @@ struct process_file {
 	struct slice hash; /* of the content, 32 lower-case hex digits (XXH128); from the attachments */
 };
 
+/* Its content is in the nodes' stores instead of the catalog, and its hash is "SHA256:SIZE". */
+static inline bool process_file_is_stored(const struct process_file *file)
+{
+	return file->hash.size != 0 && memchr(file->hash.data, ':', file->hash.size) != NULL;
+}
+
 struct process_variable {
 	struct slice name;
 	struct slice value;
@@ -84,6 +90,8 @@ struct definition {
 	uint32_t param_count;
 	const struct type *result;  /* NULL: jobs */
 	struct slice signature;     /* "(x: X) -> A * B"; jobs: "(x: X)" */
+	struct slice argument_files; /* where the arguments and the result have Files: shapes of file_value.h */
+	struct slice result_files;
 	struct slice source;        /* the text of the declaration */
 	uint64_t fingerprint;       /* of its tokens, the types and attachments it uses and the versions it is bound to */
 	struct process_settings settings; /* processes */

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "workflow/file_value.h"
 #include "workflow/type_internal.h"
 
 #include <assert.h>
@@ -492,6 +493,22 @@ static int accept_record(struct acceptance *acceptance, const struct type *type,
 	return result;
 }
 
+/* A File is always written in the same way, with nothing but its three members. */
+static int accept_file(struct acceptance *acceptance, const struct type *type, const struct place *place)
+{
+	struct slice value = value_here(acceptance);
+	struct buffer name = BUFFER_EMPTY;
+	struct file_id id;
+	if (!file_value_read(value, &id, &name))
+		return fail_kind(acceptance, type, place,
+		                 " (the \"name\", without a directory, \"size\" and \"sha256\" of an uploaded file)");
+	acceptance->at += value.size;
+	leave_out(acceptance, value.data, acceptance->at);
+	file_value_write(acceptance->out, buffer_slice(&name), &id);
+	buffer_finish(&name);
+	return 0;
+}
+
 static int accept_value(struct acceptance *acceptance, const struct type *type, const struct place *place)
 {
 	switch (type->kind) {
@@ -504,7 +521,7 @@ static int accept_value(struct acceptance *acceptance, const struct type *type, 
 	case TYPE_LIST:
 		return accept_list(acceptance, type, place);
 	case TYPE_RECORD:
-		return accept_record(acceptance, type, place);
+		return type_is_file(type) ? accept_file(acceptance, type, place) : accept_record(acceptance, type, place);
 	case TYPE_CHOICE:
 		return accept_choice(acceptance, type, place);
 	default:

@@ -1,18 +1,23 @@
-#include "command.h"
+#include "files.h"
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
 
 #include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#define CONTENT_MAX (3u << 20) /* of the attachments together: they travel in one frame */
+#define CONTENT_MAX (3u << 20) /* of the attachments together: they travel in one frame; more is uploaded */
+#define ATTACHMENTS_MAX 5000u
+#define INLINE_MEMBERS_MAX 64u /* files found in directories that travel in the frame */
+#define PATH_SIZE_MAX 1024u
 
 static int read_whole(const char *path, size_t limit, struct buffer *out, struct error *error)
 {
@@ -37,7 +42,11 @@ static int read_whole(const char *path, size_t limit, struct buffer *out, struct
 /* Everything that is sent, with the memory that it lives in. */
 struct parcel {
 	struct arena arena;
+	struct context *context;
 	struct source_file *sources;
+	size_t content_size; /* of the attachments in the message */
+	size_t members;      /* files and directories found in directories */
+	bool uploaded;
 	Clusterd__Wire__Register message;
 };
 
@@ -59,13 +68,101 @@ static int add_source(struct parcel *parcel, const char *path, struct error *err
 	return code;
 }
 
-/* `name` as a process's `files` has it, relative to the directory of one of the sources: the first where it exists. */
-static int add_attachment(struct parcel *parcel, const char *name, size_t *total, struct error *error)
+/* The content travels in the message while it fits. Otherwise it is uploaded to the store. */
+static int take_content(struct parcel *parcel, const char *path, const struct stat *status, bool is_member,
+                        Clusterd__Wire__Attachment *attachment)
 {
-	Clusterd__Wire__Attachment *attachment = arena_alloc(&parcel->arena, sizeof *attachment);
+	struct context *context = parcel->context;
 	struct buffer content = BUFFER_EMPTY;
+	struct file_id file;
+	char hash[FILE_HASH_SIZE + 24];
+	int code;
+	if ((uint64_t)status->st_size > CONTENT_MAX - parcel->content_size || (is_member && parcel->members > INLINE_MEMBERS_MAX)) {
+		code = upload_file(context, path, parcel->message.check_only || parcel->message.plan, &file);
+		if (code != 0)
+			return code;
+		snprintf(hash, sizeof hash, "%s:%" PRIu64, file.hash, file.size);
+		parcel->uploaded = true;
+	} else {
+		code = read_whole(path, CONTENT_MAX - parcel->content_size, &content, &context->error);
+		content_hash(buffer_slice(&content), hash);
+		parcel->content_size += code == 0 ? content.size : 0;
+	}
+	attachment->hash = arena_string(&parcel->arena, slice_of(hash));
+	attachment->content.data = (uint8_t *)arena_string(&parcel->arena, buffer_slice(&content));
+	attachment->content.len = content.size;
+	buffer_finish(&content);
+	return code;
+}
+
+static int add_file(struct parcel *parcel, const char *name, const char *path, const struct stat *status, bool is_member)
+{
+	for (size_t i = 0; i < parcel->message.n_attachments; i++) {
+		if (strcmp(parcel->message.attachments[i]->path, name) == 0)
+			return 0;
+	}
+	if (parcel->message.n_attachments == ATTACHMENTS_MAX)
+		return error_set(&parcel->context->error, ERR_LIMIT, "`files` names more than %u files; send an archive instead",
+		                 ATTACHMENTS_MAX);
+	Clusterd__Wire__Attachment *attachment = arena_alloc(&parcel->arena, sizeof *attachment);
+	clusterd__wire__attachment__init(attachment);
+	attachment->path = arena_string(&parcel->arena, slice_of(name));
+	attachment->executable = (status->st_mode & 0100) != 0;
+	int code = take_content(parcel, path, status, is_member, attachment);
+	if (code == 0)
+		parcel->message.attachments[parcel->message.n_attachments++] = attachment;
+	return code;
+}
+
+static int add_entry(struct parcel *parcel, const char *name, const char *path, bool is_member);
+
+/* In the order of the names, so that an unchanged directory gives an unchanged version. */
+static int add_directory(struct parcel *parcel, const char *name, const char *path)
+{
+	struct dirent **entries;
+	int code = 0;
+	int count = scandir(path, &entries, NULL, alphasort);
+	if (count < 0)
+		return error_set(&parcel->context->error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	for (int i = 0; i < count; i++) {
+		const char *entry = entries[i]->d_name;
+		char *inner_name = mem_format("%s/%s", name, entry);
+		char *inner_path = mem_format("%s/%s", path, entry);
+		if (code == 0 && strcmp(entry, ".") != 0 && strcmp(entry, "..") != 0)
+			code = add_entry(parcel, inner_name, inner_path, true);
+		mem_free(inner_name);
+		mem_free(inner_path);
+		free(entries[i]);
+	}
+	free(entries);
+	return code;
+}
+
+/* Symbolic links are followed. */
+static int add_entry(struct parcel *parcel, const char *name, const char *path, bool is_member)
+{
+	struct error *error = &parcel->context->error;
 	struct stat status;
+	if (is_member && ++parcel->members > 2 * ATTACHMENTS_MAX)
+		return error_set(error, ERR_LIMIT, "`files` names more than %u files; send an archive instead", ATTACHMENTS_MAX);
+	if (strlen(name) > PATH_SIZE_MAX || !utf8_is_text(slice_of(name)))
+		return error_set(error, ERR_INVALID, "the path %.200s is not UTF-8 or longer than %u bytes", path, PATH_SIZE_MAX);
+	if (stat(path, &status) != 0)
+		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	if (S_ISDIR(status.st_mode))
+		return add_directory(parcel, name, path);
+	if (!S_ISREG(status.st_mode))
+		return error_set(error, ERR_INVALID, "%s is not a regular file", path);
+	return add_file(parcel, name, path, &status, is_member);
+}
+
+/* `name` as a process's `files` has it, relative to the directory of one of the sources: the first where it exists. If it
+ * is unusable, the node says where it is named, with all else that is wrong; but it cannot notice half a directory. */
+static int add_attachment(struct parcel *parcel, const char *name)
+{
+	struct stat status = {0};
 	char *path = NULL;
+	size_t before = parcel->members;
 	assert(parcel->message.n_files > 0);
 	for (size_t i = 0; i < parcel->message.n_files; i++) {
 		const char *source = parcel->message.files[i]->path;
@@ -75,24 +172,13 @@ static int add_attachment(struct parcel *parcel, const char *name, size_t *total
 		if (stat(path, &status) == 0)
 			break;
 	}
-	int code = stat(path, &status) == 0 && !S_ISREG(status.st_mode)
-	                   ? error_set(error, ERR_INVALID, "%s is not a regular file", path)
-	                   : read_whole(path, CONTENT_MAX, &content, error);
-	*total += content.size;
-	if (code == 0 && *total > CONTENT_MAX)
-		code = error_set(error, ERR_LIMIT, "the files of these processes exceed the total limit of %u bytes", CONTENT_MAX);
-	if (code == 0) {
-		char hash[CONTENT_HASH_SIZE];
-		content_hash(buffer_slice(&content), hash);
-		clusterd__wire__attachment__init(attachment);
-		attachment->path = arena_string(&parcel->arena, slice_of(name));
-		attachment->hash = arena_string(&parcel->arena, slice_of(hash));
-		attachment->content.data = (uint8_t *)arena_string(&parcel->arena, buffer_slice(&content));
-		attachment->content.len = content.size;
-		attachment->executable = (status.st_mode & 0100) != 0;
-		parcel->message.attachments[parcel->message.n_attachments++] = attachment;
+	int code = add_entry(parcel, name, path, false);
+	if (S_ISDIR(status.st_mode) && code == 0 && parcel->members == before) {
+		fprintf(stderr, "clusterctl: the directory %s is empty\n", path);
+	} else if (!S_ISDIR(status.st_mode) && (code == ERR_IO || code == ERR_INVALID)) {
+		fprintf(stderr, "clusterctl: %s\n", parcel->context->error.text);
+		code = 0;
 	}
-	buffer_finish(&content);
 	mem_free(path);
 	return code;
 }
@@ -108,21 +194,12 @@ static int add_attachments(struct parcel *parcel, struct error *error)
 {
 	struct buffer names = BUFFER_EMPTY;
 	struct buffer diagnostics = BUFFER_EMPTY;
-	size_t total = 0;
-	size_t count = 0;
 	int code = registry_attachments(parcel->sources, parcel->message.n_files, &names, &diagnostics, error);
 	if (code != 0 && diagnostics.size != 0)
 		refuse_sources(buffer_string(&diagnostics), code, error);
-	for (size_t i = 0; i < names.size; i++)
-		count += names.data[i] == '\0';
-	parcel->message.attachments = arena_alloc(&parcel->arena, (count + 1) * sizeof *parcel->message.attachments);
-	for (size_t at = 0; code == 0 && at < names.size; at += strlen(names.data + at) + 1) {
-		code = add_attachment(parcel, names.data + at, &total, error);
-		if (code == ERR_LIMIT || code == 0)
-			continue;
-		fprintf(stderr, "clusterctl: %s\n", error->text); /* where it is named the node says, with all else that is wrong */
-		code = 0;
-	}
+	parcel->message.attachments = arena_alloc(&parcel->arena, ATTACHMENTS_MAX * sizeof *parcel->message.attachments);
+	for (size_t at = 0; code == 0 && at < names.size; at += strlen(names.data + at) + 1)
+		code = add_attachment(parcel, names.data + at);
 	buffer_finish(&diagnostics);
 	buffer_finish(&names);
 	return code;
@@ -134,6 +211,8 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 	struct reply reply;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REGISTER;
 	request.register_ = &parcel->message;
+	if (parcel->uploaded && !context->timeout_given) /* the files are copied to other servers first */
+		client_set_timeout(context->client, MSEC_NEVER);
 	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
@@ -148,7 +227,7 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 int register_files(struct context *context, const char *const *paths, int count, enum registration_mode mode,
                    struct buffer *ret_json)
 {
-	struct parcel parcel = {.arena = {0}};
+	struct parcel parcel = {.context = context};
 	int code = 0;
 	clusterd__wire__register__init(&parcel.message);
 	parcel.message.check_only = mode == REGISTRATION_CHECK;
@@ -298,5 +377,5 @@ int run_run(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	code = start_workflow(context, workflow, arguments->values + 1, arguments->value_count - 1, arguments->flags[1], &id);
 	mem_free(workflow);
-	return code != 0 ? report(context) : await_end(context, id);
+	return code != 0 ? report(context) : await_end_with_files(context, id, flag_value(arguments, "--output-dir"));
 }

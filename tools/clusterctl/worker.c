@@ -1,4 +1,4 @@
-#include "command.h"
+#include "files.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -32,6 +32,8 @@ struct worker {
 	struct clusterd_worker *library;
 	struct loop_signal *signals[2];
 	struct definition process;
+	struct arena arena;
+	struct worker_files files;
 	char *name;
 	uint32_t version; /* whose signature it serves; 0: the newest one's */
 	uint32_t slots;
@@ -237,6 +239,9 @@ static int find_signature(struct worker *worker)
 	else if (code == 0 && is_run_by_nodes(worker->context, buffer_slice(&source)))
 		fprintf(stderr, "clusterctl: %s is run by the nodes themselves, so this worker will receive no calls\n", worker->name);
 	buffer_finish(&source);
+	if (code == 0 && strstr(buffer_string(&worker->signature), "File") != NULL)
+		code = ask_file_shapes(worker->context, worker->name, worker->version, &worker->arena, &worker->process.argument_files,
+		                       &worker->process.result_files);
 	return code;
 }
 
@@ -256,8 +261,10 @@ static void drain(struct worker *worker)
 	if (unfinished(worker) > 0)
 		fprintf(stderr, "stopping; waiting for running calls: %zu (signal again to abort them)\n", unfinished(worker));
 	client_go_on(client);
-	while (unfinished(worker) > 0 && !client_interrupted(client))
-		client_idle(client, client_clock(client) + DRAIN_MS);
+	while (unfinished(worker) > 0 && !client_interrupted(client)) {
+		if (client_await(client, &worker->files.any, client_clock(client) + DRAIN_MS))
+			worker_files_run(&worker->files);
+	}
 }
 
 /* What is not done has failed: it does not come back. The cluster is to know that at once, and what was done. */
@@ -291,7 +298,8 @@ static int serve(struct worker *worker)
 	options.context = worker;
 	if (clusterd_worker_create(client_library(context->client), &options, &worker->library, &error) != 0)
 		return report_failure(context, &error);
-	client_idle(context->client, MSEC_NEVER);
+	while (client_await(context->client, &worker->files.any, MSEC_NEVER) && !client_interrupted(context->client))
+		worker_files_run(&worker->files);
 	if (worker->refused == 0)
 		drain(worker);
 	leave(worker);
@@ -306,6 +314,7 @@ static int worker_open(struct worker *worker, const struct arguments *arguments)
 		.node_name = "worker",
 		.exec_slots = worker->slots,
 		.pool_children = worker->slots,
+		.store = {worker_files_start, &worker->files},
 	};
 	struct command_word *words = mem_array((size_t)arguments->rest_count, sizeof *words);
 	for (int i = 0; i < arguments->rest_count; i++)
@@ -341,6 +350,8 @@ static void remove_directory(const char *directory)
 static void worker_close(struct worker *worker)
 {
 	executor_destroy(worker->executor);
+	worker_files_finish(&worker->files);
+	arena_finish(&worker->arena);
 	loop_signal_destroy(worker->signals[0]);
 	loop_signal_destroy(worker->signals[1]);
 	remove_directory(worker->directory);
@@ -352,7 +363,7 @@ static void worker_close(struct worker *worker)
 
 int run_worker(struct context *context, const struct arguments *arguments)
 {
-	struct worker worker = {.context = context};
+	struct worker worker = {.context = context, .files.context = context};
 	long long slots = sysconf(_SC_NPROCESSORS_ONLN);
 	if (arguments->flags[0] == NULL || arguments->rest_count == 0) {
 		fprintf(stderr, "usage: clusterctl worker run -p PROCESS [--slots N] -- COMMAND…\n");

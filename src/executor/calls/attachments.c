@@ -221,7 +221,34 @@ int attachments_place(struct attachments *attachments, const struct process_file
 	if (handle < 0)
 		return io_error(error, "open", directory);
 	for (uint32_t i = 0; i < count && result == 0; i++)
-		result = place(attachments, &files[i], handle, error);
+		result = process_file_is_stored(&files[i]) ? 0 : place(attachments, &files[i], handle, error);
+	close(handle);
+	return result;
+}
+
+bool attachments_are_stored(const struct process_file *files, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (process_file_is_stored(&files[i]))
+			return true;
+	}
+	return false;
+}
+
+int attachments_link(const struct process_file *files, uint32_t count, const char *staging, const char *directory,
+                     struct error *error)
+{
+	int result = 0;
+	int handle = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (handle < 0)
+		return io_error(error, "open", directory);
+	for (uint32_t i = 0; i < count && result == 0; i++) {
+		char *from = mem_format("%s/%.*s", staging, SLICE_ARGS(files[i].path));
+		const char *path = from + strlen(staging) + 1;
+		if (process_file_is_stored(&files[i]) && file_link_below(from, handle, path) != 0)
+			result = io_error(error, "link", path);
+		mem_free(from);
+	}
 	close(handle);
 	return result;
 }

@@ -19,5 +19,10 @@ void attachments_destroy(struct attachments *attachments); /* the files stay; NU
  * ERR_IO, ERR_NO_SPACE; ERR_INVALID: a path or hash that no definition may have. */
 int attachments_place(struct attachments *attachments, const struct process_file *files, uint32_t count,
                       const char *directory, struct error *error);
+/* attachments_place leaves out those whose content is in the store. A transfer puts them into a staging directory, from
+ * which attachments_link links them into a working directory. */
+bool attachments_are_stored(const struct process_file *files, uint32_t count); /* at least one is */
+int attachments_link(const struct process_file *files, uint32_t count, const char *staging, const char *directory,
+                     struct error *error);
 
 #endif

@@ -28,6 +28,11 @@ struct call {
 	char *failure;           /* not NULL: in the executor's `failed`, to be told of by the loop */
 	msec kill_at;            /* abandoned: the end of the grace */
 	msec refused;            /* since when the machine cannot give what it takes to run it; 0: it could */
+	const struct definition *process; /* of a pool's call: only until its files are placed */
+	char *directory;          /* its own; a pool's call has one only if it takes or returns files */
+	struct transfer *transfer; /* not NULL: in the executor's `moving` */
+	struct pool_child *lender; /* the child from whose directory files are being collected */
+	struct text *metadata;    /* of the result, meanwhile */
 	struct step_log *log;     /* NULL: it has logged nothing */
 	struct piped *running_in; /* NULL: no child has the call, so its timeouts do not run */
 	struct {
@@ -60,6 +65,7 @@ struct executor {
 	struct step_logs *logs;     /* NULL: none are kept */
 	struct call *by_key;        /* those whose end is to be told */
 	struct call_queue failed;   /* ended before they began */
+	struct call_queue moving;   /* their files are being placed or collected */
 	struct call_queue dying;    /* abandoned and running, in the order of kill_at */
 	struct loop_timer *turn;    /* soon: failures to tell, starts that had to wait */
 	struct loop_timer *wake;    /* the earliest deadline */
@@ -109,11 +115,23 @@ void call_clock_stop(struct call *call);
 /* Fails the calls whose time has run out. Returns the time of the next check. */
 msec call_clocks_tick(struct executor *executor, msec now);
 
+/* ---- call_files.c ---- */
+
+/* Places the call's File arguments, and those of `attachments` that are in the store, in its directory. True: exec_placed or
+ * pool_placed follows, unless the call fails. False: there are none. */
+bool call_place_files(struct call *call, const struct process_file *attachments, uint32_t count);
+/* Collects the files that a result names, from the call's directory or that of its pool child. True: the call is finished
+ * and freed afterwards. False: there are none. */
+bool call_collect_files(struct call *call, struct slice shape, struct slice value, struct slice metadata,
+                        const char *child_directory);
+void call_drop_moving(struct call *call); /* frees it */
+
 /* ---- exec.c ---- */
 
 void exec_submit(struct executor *executor, struct executor_key key, const struct definition *process,
                  struct text *args);
 void exec_pump(struct executor *executor); /* starts what waits */
+void exec_placed(struct call *call);
 void exec_abandon(struct call *call);
 void exec_grace_over(struct call *call);
 void exec_destroy_all(struct executor *executor);
@@ -123,6 +141,8 @@ void exec_destroy_all(struct executor *executor);
 void pool_submit(struct executor *executor, struct executor_key key, const struct definition *process,
                  struct text *args);
 uint32_t pool_room(const struct executor *executor, const struct definition *process);
+void pool_placed(struct call *call);
+void pool_child_collected(struct pool_child *child); /* a call no longer needs its directory */
 void pool_abandon(struct call *call);
 void pool_grace_over(struct call *call);
 /* Starts children whose time has come, ends idle ones; the next deadline of all pools. */

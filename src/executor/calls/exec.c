@@ -14,10 +14,9 @@
 
 struct exec_call {
 	struct call call;
-	const struct definition *process;
 	enum stdout_form stdout_form; /* STDOUT_NONE: stdout is not the result */
 	struct piped *child; /* NULL: waits */
-	char *directory;
+	bool placed;         /* its stored files are in its directory */
 	struct buffer printed;
 	bool too_much;
 	char *name;              /* in the log */
@@ -44,54 +43,57 @@ static void describe_failure(const struct exec_call *call, const struct child_ex
 
 static int read_value(const struct exec_call *call, struct buffer *scratch, struct slice *ret_value, struct error *error)
 {
-	struct slice path = call->process->settings.result_path;
+	struct slice path = call->call.process->settings.result_path;
 	if (path.size == 0)
 		return output_value(call->stdout_form, buffer_slice(&call->printed), scratch, ret_value, error);
 	char *name = mem_format("%.*s", SLICE_ARGS(path));
-	int code = output_file_value(process_output_form(call->process), call->directory, name,
+	int code = output_file_value(process_output_form(call->call.process), call->call.directory, name,
 	                             call->call.executor->options.output_max, scratch, error);
 	*ret_value = buffer_slice(scratch);
 	mem_free(name);
 	return code;
 }
 
-static void tell_result(struct exec_call *call, const struct child_exit *how)
+/* False: the call lives on while the files of its result are collected. */
+static bool tell_result(struct exec_call *call, const struct child_exit *how)
 {
+	bool told = true;
 	struct buffer scratch = BUFFER_EMPTY;
 	struct error error;
 	struct slice value;
 	if (call->too_much || how->code != 0) {
-		bool fatal = !how->not_started && process_exit_is_fatal(&call->process->settings, how->code);
+		bool fatal = !how->not_started && process_exit_is_fatal(&call->call.process->settings, how->code);
 		describe_failure(call, how, &scratch);
 		call_fail(&call->call, fatal, buffer_slice(&scratch));
 	} else if (read_value(call, &scratch, &value, &error) != 0) {
 		call_fail(&call->call, false, slice_of(error.text));
+	} else if (call_collect_files(&call->call, call->call.process->result_files, value, SLICE(""), NULL)) {
+		told = false;
 	} else {
 		call_succeed(&call->call, value, SLICE(""));
 	}
 	buffer_finish(&scratch);
+	return told;
 }
 
 static void stop_running(struct exec_call *call)
 {
 	struct executor *executor = call->call.executor;
-	TAILQ_REMOVE(&executor->exec_running, &call->call, waiting);
 	executor->exec_running_count--;
 	piped_destroy(call->child);
-	workdirs_remove(executor->workdirs, call->directory);
 	buffer_finish(&call->printed);
 	buffer_finish(&call->complaint);
 	mem_free(call->name);
 	call->child = NULL;
 	call->call.running_in = NULL;
-	call->directory = NULL;
 	call->name = NULL;
 }
 
-static void release(struct exec_call *call)
+static void remove_directory(struct exec_call *call)
 {
-	stop_running(call);
-	mem_free(call);
+	workdirs_remove(call->call.executor->workdirs, call->call.directory);
+	call->call.directory = NULL;
+	call->placed = false;
 }
 
 /* Behind the others: what the machine has refused to one it refuses to them. */
@@ -110,16 +112,21 @@ static void on_ended(void *context, const struct child_exit *how)
 	struct executor *executor = call->call.executor;
 	complaints_end(&call->complaint, call->name, &executor->exec_complaints, loop_now(executor->loop));
 	msec again = how->refused ? call_again(&call->call) : MSEC_NEVER;
+	bool over = true;
+	TAILQ_REMOVE(&executor->exec_running, &call->call, waiting);
 	if (again != MSEC_NEVER) {
 		stop_running(call);
+		remove_directory(call);
 		wait_again(call, again);
 		return;
 	}
 	if (call->call.abandoned)
 		call_forget(&call->call);
 	else
-		tell_result(call, how);
-	release(call);
+		over = tell_result(call, how);
+	stop_running(call);
+	if (over)
+		mem_free(call);
 	if (executor->exec_waiting_count > 0)
 		executor_turn(executor);
 }
@@ -128,7 +135,7 @@ static void on_printed(void *context, struct buffer *input)
 {
 	struct exec_call *call = context;
 	if (call->stdout_form == STDOUT_NONE)
-		call_log(&call->call, call->process->name, buffer_slice(input));
+		call_log(&call->call, call->call.process->name, buffer_slice(input));
 	else if (!call->too_much)
 		buffer_append_slice(&call->printed, buffer_slice(input));
 	buffer_consume(input, input->size);
@@ -143,7 +150,7 @@ static void on_complained(void *context, struct slice bytes)
 {
 	struct exec_call *call = context;
 	struct executor *executor = call->call.executor;
-	call_log(&call->call, call->process->name, bytes);
+	call_log(&call->call, call->call.process->name, bytes);
 	complaints_take(&call->complaint, bytes, call->name, &executor->exec_complaints, loop_now(executor->loop));
 }
 
@@ -155,33 +162,42 @@ static const struct piped_handler handler = {.printed = on_printed, .complained 
 static int execute(struct exec_call *call, struct error *error)
 {
 	struct executor *executor = call->call.executor;
-	const struct process_settings *settings = &call->process->settings;
+	const struct process_settings *settings = &call->call.process->settings;
 	struct slice args = text_slice(call->call.args);
 	struct arena arena = {0};
 	struct child_options options = {0};
-	int result = workdirs_add(executor->workdirs, &call->directory, error);
+	int result = attachments_place(executor->attachments, settings->files, settings->file_count, call->call.directory,
+	                               error);
 	if (result == 0)
-		result = attachments_place(executor->attachments, settings->files, settings->file_count, call->directory,
-		                           error);
-	if (result == 0)
-		result = command_words(call->process, call->process->settings.exec, call->process->settings.exec_count, args, &arena,
+		result = command_words(call->call.process, call->call.process->settings.exec, call->call.process->settings.exec_count, args, &arena,
 		                       &options.argv, error);
 	if (result == 0) {
-		const struct environment environment = {call->directory, executor->node_name, call->process->name,
+		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, settings->env, settings->env_count};
 		options.env = command_line_environment(&environment, &arena);
-		options.directory = call->directory;
+		options.directory = call->call.directory;
 		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
 		                     &handler, call, &call->child, error);
 	}
 	if (result == 0) {
-		const struct slice line[] = {args, SLICE("\n")};
-		call->name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(call->process->name), call->call.key.instance);
+		struct buffer input = BUFFER_EMPTY;
+		if (call->call.process->argument_files.size != 0)
+			file_values_as_paths(call->call.process->argument_files, args, "", &input);
+		const struct slice line[] = {input.size != 0 ? buffer_slice(&input) : args, SLICE("\n")};
+		call->name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(call->call.process->name), call->call.key.instance);
 		piped_write(call->child, line, 2);
 		piped_finish(call->child);
+		buffer_finish(&input);
 	}
 	arena_finish(&arena);
 	return result;
+}
+
+static bool place_files(struct call *call)
+{
+	const struct process_settings *settings = &call->process->settings;
+	bool any = call->process->argument_files.size != 0 || attachments_are_stored(settings->files, settings->file_count);
+	return any && call_place_files(call, settings->files, settings->file_count);
 }
 
 static void start(struct exec_call *call)
@@ -189,15 +205,18 @@ static void start(struct exec_call *call)
 	struct executor *executor = call->call.executor;
 	struct error error = {0};
 	executor->exec_started++;
-	int code = execute(call, &error);
+	int code = call->placed ? 0 : workdirs_add(executor->workdirs, &call->call.directory, &error);
+	if (code == 0 && !call->placed && place_files(&call->call))
+		return;
+	if (code == 0)
+		code = execute(call, &error);
 	if (code == 0) {
 		TAILQ_INSERT_TAIL(&executor->exec_running, &call->call, waiting);
 		executor->exec_running_count++;
 		call_started(&call->call, call->child);
 		return;
 	}
-	workdirs_remove(executor->workdirs, call->directory);
-	call->directory = NULL;
+	remove_directory(call);
 	msec again = code == ERR_BUSY ? call_again(&call->call) : MSEC_NEVER;
 	if (again != MSEC_NEVER)
 		wait_again(call, again);
@@ -222,11 +241,19 @@ void exec_pump(struct executor *executor)
 		executor_turn(executor); /* counts anew */
 }
 
+void exec_placed(struct call *call)
+{
+	exec_call_of(call)->placed = true;
+	TAILQ_INSERT_HEAD(&call->executor->exec_waiting, call, waiting);
+	call->executor->exec_waiting_count++;
+	exec_pump(call->executor);
+}
+
 void exec_submit(struct executor *executor, struct executor_key key, const struct definition *process,
                  struct text *args)
 {
 	struct exec_call *call = mem_zero(sizeof *call);
-	call->process = process;
+	call->call.process = process;
 	call->stdout_form = process->settings.result_path.size == 0 ? process_output_form(process) : STDOUT_NONE;
 	call_init(&call->call, executor, CALL_EXEC, key, args);
 	TAILQ_INSERT_TAIL(&executor->exec_waiting, &call->call, waiting);
@@ -264,7 +291,9 @@ void exec_destroy_all(struct executor *executor)
 		mem_free(call);
 	}
 	while ((call = TAILQ_FIRST(&executor->exec_running)) != NULL) {
+		TAILQ_REMOVE(&executor->exec_running, call, waiting);
+		stop_running(exec_call_of(call));
 		call_forget(call);
-		release(exec_call_of(call));
+		mem_free(call);
 	}
 }

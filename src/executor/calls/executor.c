@@ -34,6 +34,8 @@ void call_forget(struct call *call)
 	call_clock_stop(call);
 	step_log_close(call->log);
 	call->log = NULL;
+	workdirs_remove(executor->workdirs, call->directory);
+	call->directory = NULL;
 	if (!call->abandoned)
 		HASH_DELETE(hh, executor->by_key, call);
 	if (call->dying)
@@ -219,6 +221,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	executor->attachments = attachments_create(workdirs_cache(workdirs), handler->fetch, context);
 	call_clocks_init(executor);
 	TAILQ_INIT(&executor->failed);
+	TAILQ_INIT(&executor->moving);
 	TAILQ_INIT(&executor->dying);
 	TAILQ_INIT(&executor->exec_waiting);
 	TAILQ_INIT(&executor->exec_running);
@@ -236,6 +239,8 @@ void executor_destroy(struct executor *executor)
 		return;
 	exec_destroy_all(executor);
 	pool_destroy_all(executor);
+	while ((call = TAILQ_FIRST(&executor->moving)) != NULL)
+		call_drop_moving(call);
 	while ((call = TAILQ_FIRST(&executor->failed)) != NULL) {
 		call_forget(call);
 		mem_free(call);
@@ -296,6 +301,10 @@ void executor_abandon(struct executor *executor, struct executor_key key)
 	if (call == NULL)
 		return;
 	call_clock_stop(call);
+	if (call->transfer != NULL) {
+		call_drop_moving(call);
+		return;
+	}
 	if (call->failure != NULL) {
 		call_forget(call);
 		mem_free(call);

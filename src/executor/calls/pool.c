@@ -71,6 +71,7 @@ static struct pool *find_or_make_pool(struct executor *executor, const struct de
 	pool->head = copy_slice(&pool->arena, buffer_slice(&head));
 	buffer_finish(&head);
 	copy_settings(pool, &process->settings);
+	pool->result_files = process->result_files.size != 0 ? copy_slice(&pool->arena, process->result_files) : SLICE("");
 	TAILQ_INIT(&pool->children);
 	TAILQ_INIT(&pool->waiting);
 	HASH_ADD_KEYPTR(hh, executor->pools, pool->key.data, pool->key.size, pool);
@@ -81,6 +82,8 @@ static void destroy_pool(struct pool *pool)
 {
 	struct executor *executor = pool->executor;
 	HASH_DELETE(hh, executor->pools, pool);
+	transfer_cancel(pool->transfer);
+	workdirs_remove(executor->workdirs, pool->staging);
 	arena_finish(&pool->arena);
 	mem_free(pool);
 }
@@ -125,11 +128,43 @@ static bool may_start(const struct pool *pool, msec now)
 	return pool->child_count < pool->executor->options.pool_children && now >= pool->next_start;
 }
 
+static void on_staged(void *owner, const char *failure, struct slice value)
+{
+	struct pool *pool = owner;
+	(void)value;
+	pool->transfer = NULL;
+	if (failure != NULL) {
+		workdirs_remove(pool->executor->workdirs, pool->staging);
+		pool->staging = NULL;
+		fail_waiting(pool, false, failure);
+	}
+	pool_pump(pool);
+}
+
+/* Its stored files are placed once for all its children. */
+static int stage_files(struct pool *pool, struct error *error)
+{
+	const struct process_settings *settings = &pool->settings;
+	if (pool->staging != NULL || !attachments_are_stored(settings->files, settings->file_count))
+		return 0;
+	int code = workdirs_add(pool->executor->workdirs, &pool->staging, error);
+	if (code != 0)
+		return code;
+	struct transfer *transfer = transfer_create(pool->staging, on_staged, pool);
+	transfer_add_attachments(transfer, settings->files, settings->file_count);
+	pool->transfer = transfer_start(transfer, &pool->executor->options.store);
+	return 0;
+}
+
 static struct pool_child *start_child(struct pool *pool)
 {
 	struct error error = {0};
-	struct pool_child *child;
-	int code = pool_child_start(pool, &child, &error);
+	struct pool_child *child = NULL;
+	int code = stage_files(pool, &error);
+	if (pool->transfer != NULL)
+		return NULL;
+	if (code == 0)
+		code = pool_child_start(pool, &child, &error);
 	if (code != 0) {
 		log_write(LOG_WARNING, pool->name, "cannot start a pool child: %s", error.text);
 		back_off(pool);
@@ -167,7 +202,7 @@ void pool_pump(struct pool *pool)
 			break;
 		pool_child_send(child, take_waiting(pool));
 	}
-	if (!TAILQ_EMPTY(&pool->waiting) && TAILQ_EMPTY(&pool->children))
+	if (!TAILQ_EMPTY(&pool->waiting) && TAILQ_EMPTY(&pool->children) && pool->transfer == NULL)
 		executor_wake_by(executor, pool->next_start);
 }
 
@@ -281,7 +316,7 @@ msec pool_tick(struct executor *executor, msec now)
 			next = msec_earlier(next, pool->next_start);
 		else if (!TAILQ_EMPTY(&pool->waiting))
 			pool_pump(pool);
-		else if (TAILQ_EMPTY(&pool->children))
+		else if (TAILQ_EMPTY(&pool->children) && pool->transfer == NULL)
 			destroy_pool(pool);
 	}
 	return next;
@@ -289,17 +324,37 @@ msec pool_tick(struct executor *executor, msec now)
 
 /* ---- Calls ---- */
 
+void pool_placed(struct call *call)
+{
+	struct pool *pool = find_or_make_pool(call->executor, call->process);
+	if (call->process->argument_files.size != 0) {
+		struct buffer input = BUFFER_EMPTY;
+		char *prefix = mem_format("%s/", call->directory);
+		file_values_as_paths(call->process->argument_files, text_slice(call->args), prefix, &input);
+		text_release(call->args);
+		call->args = text_create(buffer_slice(&input));
+		buffer_finish(&input);
+		mem_free(prefix);
+	}
+	pool_call_of(call)->pool = pool;
+	TAILQ_INSERT_TAIL(&pool->waiting, call, waiting);
+	pool->waiting_count++;
+	pool_pump(pool);
+}
+
 void pool_submit(struct executor *executor, struct executor_key key, const struct definition *process,
                  struct text *args)
 {
-	struct pool *pool = find_or_make_pool(executor, process);
+	struct error error;
 	struct pool_call *call = mem_zero(sizeof *call);
+	bool takes_files = process->argument_files.size != 0;
 	call_init(&call->call, executor, CALL_POOL, key, args);
-	call->pool = pool;
+	call->call.process = process;
 	call->id = ++executor->next_id;
-	TAILQ_INSERT_TAIL(&pool->waiting, &call->call, waiting);
-	pool->waiting_count++;
-	pool_pump(pool);
+	if ((takes_files || process->result_files.size != 0) && workdirs_add(executor->workdirs, &call->call.directory, &error) != 0)
+		call_fail_soon(&call->call, error.text);
+	else if (!takes_files || !call_place_files(&call->call, NULL, 0))
+		pool_placed(&call->call);
 }
 
 uint32_t pool_room(const struct executor *executor, const struct definition *process)

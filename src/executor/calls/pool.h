@@ -19,7 +19,9 @@ struct pool_call {
 struct pool_child {
 	struct pool *pool;
 	TAILQ_ENTRY(pool_child) link;
-	struct piped *piped;
+	struct executor *executor;
+	struct piped *piped;      /* NULL: it is gone, and only its directory is left */
+	uint32_t collecting;      /* calls whose files are being collected; each still takes its place in the child */
 	char *directory;
 	struct pool_call *calls;  /* sent to it and not answered, by id */
 	uint32_t abandoned_count; /* of these */
@@ -43,6 +45,9 @@ struct pool {
 	struct slice head;        /* of a call, behind its id: ,"process":"Name","input": */
 	const char **words;
 	struct process_settings settings; /* files and env only */
+	struct slice result_files;
+	char *staging;            /* has those of its files that come from the store; NULL: none, or not yet */
+	struct transfer *transfer; /* that places them */
 	TAILQ_HEAD(, pool_child) children;
 	uint32_t child_count;     /* the ending ones too */
 	struct call_queue waiting;

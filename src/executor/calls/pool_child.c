@@ -16,7 +16,7 @@
 
 static struct executor *executor_of(const struct pool_child *child)
 {
-	return child->pool->executor;
+	return child->executor;
 }
 
 uint32_t pool_child_load(const struct pool_child *child)
@@ -27,7 +27,7 @@ uint32_t pool_child_load(const struct pool_child *child)
 bool pool_child_takes_calls(const struct pool_child *child)
 {
 	return !child->ending && child->overdue_count == 0 && (child->calls == NULL || !child->calls->suspect)
-	       && pool_child_load(child) < executor_of(child)->options.pool_depth
+	       && pool_child_load(child) + child->collecting < executor_of(child)->options.pool_depth
 	       && piped_queued(child->piped) < STREAM_HIGH_MARK;
 }
 
@@ -54,10 +54,18 @@ void pool_child_send(struct pool_child *child, struct pool_call *call)
 	char start[40];
 	int size = snprintf(start, sizeof start, "{\"call\":%llu", (unsigned long long)call->id);
 	struct slice parts[] = {{start, (size_t)size}, child->pool->head, text_slice(call->call.args), SLICE("}\n")};
+	struct buffer end = BUFFER_EMPTY;
+	if (call->call.directory != NULL) {
+		buffer_append_string(&end, ",\"directory\":");
+		json_quote(&end, slice_of(call->call.directory));
+		buffer_append_string(&end, "}\n");
+		parts[3] = buffer_slice(&end);
+	}
 	call->child = child;
 	call_started(&call->call, child->piped);
 	HASH_ADD(by_id, child->calls, id, sizeof call->id, call);
 	write_on_one_line(child, parts, 4, &parts[2]);
+	buffer_finish(&end);
 }
 
 void pool_child_cancel(struct pool_child *child, struct pool_call *call)
@@ -207,19 +215,32 @@ static void fail_call(struct pool_call *call, const struct answer *answer)
 	buffer_finish(&message);
 }
 
-static void succeed_call(struct pool_call *call, const struct answer *answer)
+static const char *directory_of(const struct pool_child *child)
+{
+	return child->executor->pool_directory != NULL ? child->executor->pool_directory : child->directory;
+}
+
+/* False: the call lives on while the files of its result are collected. */
+static bool succeed_call(struct pool_child *child, struct pool_call *call, const struct answer *answer)
 {
 	uint32_t most = call->call.executor->options.output_max;
 	struct buffer message = BUFFER_EMPTY;
 	bool has_metadata = answer->metadata.data != NULL && json_kind(answer->metadata) == JSON_OBJECT;
+	struct slice metadata = has_metadata ? answer->metadata : SLICE("");
 	if (answer->output.size <= most) {
-		call_succeed(&call->call, answer->output, has_metadata ? answer->metadata : SLICE(""));
-		return;
+		if (call_collect_files(&call->call, child->pool->result_files, answer->output, metadata, directory_of(child))) {
+			call->call.lender = child;
+			child->collecting++;
+			return false;
+		}
+		call_succeed(&call->call, answer->output, metadata);
+		return true;
 	}
 	buffer_append_string(&message, "responded with more than ");
 	output_size(&message, most);
 	call_fail(&call->call, false, buffer_slice(&message));
 	buffer_finish(&message);
+	return true;
 }
 
 static void take_answer(struct pool_child *child, const struct answer *answer)
@@ -241,10 +262,10 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 		call_forget(&call->call);
 	else if (answer->error.data != NULL)
 		fail_call(call, answer);
-	else if (answer->output.data != NULL)
-		succeed_call(call, answer);
-	else
+	else if (answer->output.data == NULL)
 		call_fail(&call->call, false, SLICE("the response has neither output nor error"));
+	else if (!succeed_call(child, call, answer))
+		return;
 	mem_free(call);
 }
 
@@ -358,8 +379,10 @@ static int execute(struct pool_child *child, struct error *error)
 	if (result == 0)
 		result = attachments_place(executor->attachments, settings->files, settings->file_count, child->directory,
 		                           error);
+	if (result == 0 && pool->staging != NULL)
+		result = attachments_link(settings->files, settings->file_count, pool->staging, child->directory, error);
 	if (result == 0) {
-		const char *directory = executor->pool_directory != NULL ? executor->pool_directory : child->directory;
+		const char *directory = directory_of(child);
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
 		                                        settings->env, settings->env_count};
 		const struct child_options options = {
@@ -378,6 +401,7 @@ int pool_child_start(struct pool *pool, struct pool_child **ret_child, struct er
 {
 	struct pool_child *child = mem_zero(sizeof *child);
 	child->pool = pool;
+	child->executor = pool->executor;
 	child->kill_at = MSEC_NEVER;
 	child->idle_since = loop_now(pool->executor->loop);
 	int result = execute(child, error);
@@ -393,8 +417,20 @@ void pool_child_destroy(struct pool_child *child)
 {
 	assert(child->calls == NULL);
 	piped_destroy(child->piped);
+	child->piped = NULL;
+	if (child->collecting > 0)
+		return;
 	workdirs_remove(executor_of(child)->workdirs, child->directory);
 	buffer_finish(&child->complaint);
 	mem_free(child->breach);
 	mem_free(child);
+}
+
+void pool_child_collected(struct pool_child *child)
+{
+	child->collecting--;
+	if (child->piped == NULL)
+		pool_child_destroy(child);
+	else
+		pool_pump(child->pool);
 }

@@ -197,14 +197,27 @@ void step_log_close(struct step_log *log)
 	mem_free(log);
 }
 
-void step_logs_add_task(struct step_logs *logs, const struct step_log_entry *entry)
+void step_logs_add_task(struct step_logs *logs, const struct allocation_order *order)
 {
+	const struct allocation_call *call = &order->call;
+	if (call->instance == 0)
+		return;
 	for (size_t i = 0; i < logs->count; i++) {
-		const struct step_log_entry *known = &logs->entries[i];
-		if (known->allocation == entry->allocation && known->standard_output == entry->standard_output)
+		if (logs->entries[i].allocation == order->id)
 			return;
 	}
-	step_log_close(step_log_open(logs, entry));
+	struct step_log_entry entry = {
+		.instance = call->instance,
+		.ref = call->ref,
+		.attempt = call->attempt,
+		.allocation = order->id,
+		.process = mem_format("%.*s", SLICE_ARGS(call->process)),
+	};
+	step_log_close(step_log_open(logs, &entry));
+	entry.standard_output = true;
+	if (order->output == TASK_OUTPUT_UNIT || call->result_path.size != 0)
+		step_log_close(step_log_open(logs, &entry));
+	mem_free(entry.process);
 }
 
 static void on_prune(void *context)

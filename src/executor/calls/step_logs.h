@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/slice.h"
+#include "coordinator/assignment.h"
 #include "net/loop.h"
 
 #include <stdint.h>
@@ -35,8 +36,8 @@ void step_logs_destroy(struct step_logs *logs); /* all logs are closed; NULL is 
 struct step_log *step_log_open(struct step_logs *logs, const struct step_log_entry *entry);
 void step_log_write(struct step_log *log, struct slice bytes);
 void step_log_close(struct step_log *log); /* NULL is fine */
-/* Records that a task's output is the log of an attempt. Repeating it has no effect. */
-void step_logs_add_task(struct step_logs *logs, const struct step_log_entry *entry);
+/* If the task runs a workflow call, records that its output is the log of that attempt. Repeating it has no effect. */
+void step_logs_add_task(struct step_logs *logs, const struct allocation_order *order);
 
 /* All entries in the order of their ids, valid until the next change. The directories of some may have expired. */
 const struct step_log_entry *step_logs_list(const struct step_logs *logs, size_t *ret_count);

@@ -72,13 +72,50 @@ int file_write_all(int descriptor, struct slice bytes)
 	return 0;
 }
 
-int file_create_below(int directory, const char *path, mode_t mode)
+int file_make_parents(int directory, const char *path)
 {
 	char parent[PATH_MAX];
-	for (const char *slash = strchr(path, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+	for (const char *slash = strchr(path + (path[0] == '/'), '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
 		snprintf(parent, sizeof parent, "%.*s", (int)(slash - path), path);
-		if (mkdirat(directory, parent, 0755) != 0 && errno != EEXIST)
+		if (mkdirat(directory, parent, 0777) != 0 && errno != EEXIST)
 			return -1;
 	}
+	return 0;
+}
+
+int file_create_below(int directory, const char *path, mode_t mode)
+{
+	if (file_make_parents(directory, path) != 0)
+		return -1;
 	return openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
+}
+
+int file_link_below(const char *from, int directory, const char *path)
+{
+	return file_make_parents(directory, path) != 0 ? -1 : linkat(AT_FDCWD, from, directory, path, 0);
+}
+
+void file_start_writing(int descriptor, uint64_t offset, uint64_t size)
+{
+	(void)sync_file_range(descriptor, (off_t)offset, (off_t)size, SYNC_FILE_RANGE_WRITE);
+}
+
+int file_install(int descriptor, const char *path, const char *stored)
+{
+	const struct timespec times[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+	if (fchmod(descriptor, 0555) != 0 || futimens(descriptor, times) != 0 || fsync(descriptor) != 0)
+		return -1;
+	return rename(path, stored);
+}
+
+int file_sync_directory(const char *path)
+{
+	int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (directory < 0)
+		return -1;
+	int result = fsync(directory);
+	int failure = errno;
+	close(directory);
+	errno = failure;
+	return result;
 }

@@ -98,7 +98,7 @@ static void ask(struct fetch *fetch)
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ReadProgram body = CLUSTERD__WIRE__READ_PROGRAM__INIT;
 	move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
-	fetch->stream = programs->next_stream++;
+	fetch->stream = program_next_stream(programs);
 	body.node = fetch->sources[fetch->source];
 	body.hash = fetch->hash;
 	body.offset = fetch->part->offset;
@@ -187,6 +187,8 @@ static void next_source(struct fetch *fetch)
 void programs_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	struct fetch *fetch;
+	if (copies_answered(programs, stream, response) || finds_answered(programs, stream, response))
+		return;
 	TAILQ_FOREACH (fetch, &programs->fetches, link) {
 		if (fetch->state == FETCH_ASKS && fetch->stream == stream)
 			break;
@@ -200,7 +202,9 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 		give(fetch, payload);
 		return;
 	}
-	if (response->error != NULL && response->error->code != 0)
+	if (body != NULL && body->size != fetch->size)
+		error_set(&fetch->error, ERR_NOT_FOUND, "a node has this hash with another size");
+	else if (response->error != NULL && response->error->code != 0)
 		error_set(&fetch->error, response->error->code < 0 ? response->error->code : ERR_INVALID, "%s",
 		          response->error->text);
 	else
@@ -219,6 +223,7 @@ static void tell(struct fetch *fetch)
 	snprintf(why, sizeof why, "cannot fetch program %.12s… from any of %zu nodes: %.300s", fetch->hash, fetch->source_count,
 	         fetch->error.text);
 	fetch->told = true;
+	moves_fetched(programs, fetch->hash, fetch->state == FETCH_THERE ? NULL : &fetch->error);
 	programs->handler.supplied(programs->context, fetch->hash, fetch->state == FETCH_THERE ? path : NULL, why);
 	mem_free(path);
 }
@@ -256,6 +261,25 @@ static bool look_at(struct fetch *fetch, msec now)
 	return false;
 }
 
+/* Referenced files that this node lacks are fetched in random order, and leave room for files that steps wait for. */
+static void fetch_missing(struct programs *programs)
+{
+	struct file_ids *missing = &programs->missing;
+	const struct fetch *fetch;
+	uint32_t unfinished = 0;
+	if (missing->count == 0)
+		return;
+	TAILQ_FOREACH (fetch, &programs->fetches, link)
+		unfinished += fetch->state < FETCH_THERE;
+	while (missing->count > 0 && unfinished < PROGRAM_FETCHES_AT_ONCE / 2) {
+		struct file_id *chosen = &missing->all[random_next(&programs->random) % missing->count];
+		uint32_t before = programs->fetch_count;
+		fetch_file(programs, chosen, false);
+		unfinished += programs->fetch_count > before;
+		*chosen = missing->all[--missing->count];
+	}
+}
+
 void fetches_due(struct programs *programs)
 {
 	struct fetch *fetch;
@@ -266,6 +290,7 @@ void fetches_due(struct programs *programs)
 		bool again = fetch->state != FETCH_WAITS && fetch->due <= now && look_at(fetch, now);
 		fetch = again ? TAILQ_FIRST(&programs->fetches) : TAILQ_NEXT(fetch, link);
 	}
+	fetch_missing(programs);
 	TAILQ_FOREACH (fetch, &programs->fetches, link)
 		active += is_active(fetch);
 	TAILQ_FOREACH (fetch, &programs->fetches, link) {
@@ -338,6 +363,15 @@ void fetch_want(struct programs *programs, const struct job_program *program)
 	fetch->told = false;
 }
 
+void fetch_file(struct programs *programs, const struct file_id *file, bool wanted)
+{
+	if (!wanted && find(programs, file->hash) != NULL)
+		return;
+	struct fetch *fetch = find_or_add(programs, file->hash, file->size);
+	fetch->wanted = fetch->wanted || wanted;
+	fetch->told = false;
+}
+
 /* Few at once, so that tasks do not wait behind them. One that could not be had is left alone until that is forgotten. */
 void fetch_spare(struct programs *programs, const struct job_program *program)
 {
@@ -370,7 +404,7 @@ void fetch_request(struct programs *programs, uint64_t connection, uint32_t stre
 {
 	struct error error = {0};
 	struct fetch *fetch = find(programs, body->hash);
-	if (program_check(programs, slice_of(body->hash), body->size, &error) != 0) {
+	if (program_check_as(programs, body->file != 0, slice_of(body->hash), body->size, &error) != 0) {
 		program_refuse(programs, connection, stream, error.code, "%s", error.text);
 	} else if (program_is_here(programs, body->hash, body->size)) {
 		answer(programs, connection, stream, body->size, body->size, true);

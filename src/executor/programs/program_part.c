@@ -1,6 +1,7 @@
 #include "executor/programs/programs_internal.h"
 
 #include "base/memory.h"
+#include "executor/files/file_io.h"
 #include "store/room.h"
 
 #include <errno.h>
@@ -79,10 +80,15 @@ static int fails(const char *what, const struct part *part, struct error *error)
 	                 strerror(failure));
 }
 
-static int make(struct part *part, struct error *error)
+bool program_has_room(const char *directory, uint64_t size)
 {
 	struct statvfs room;
-	if (statvfs(part->directory, &room) == 0 && room_bytes(&room) < part->size + ROOM_LEFT)
+	return statvfs(directory, &room) != 0 || room_bytes(&room) >= size + ROOM_LEFT;
+}
+
+static int make(struct part *part, struct error *error)
+{
+	if (!program_has_room(part->directory, part->size))
 		return error_set(error, ERR_NO_SPACE, "not enough disk space for a program of %" PRIu64 " bytes", part->size);
 	part->file = open(part->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (part->file < 0)
@@ -94,34 +100,20 @@ static int make(struct part *part, struct error *error)
 /* What is there after a power cut under the name of the program is the program. Its time says later whether anybody has written to it. */
 static int become_program(struct part *part, struct error *error)
 {
-	const struct timespec times[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
-	if (fchmod(part->file, 0555) != 0 || futimens(part->file, times) != 0 || fsync(part->file) != 0)
-		return fails("sync", part, error);
-	if (close(part->file) != 0) {
-		part->file = -1;
-		unlink(part->path);
-		return fails("close", part, error);
-	}
+	if (file_install(part->file, part->path, part->final_path) != 0)
+		return fails("store", part, error);
+	close(part->file);
 	part->file = -1;
-	int directory = open(part->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	bool done = rename(part->path, part->final_path) == 0 && directory >= 0 && fsync(directory) == 0;
-	int failure = errno;
-	if (directory >= 0)
-		close(directory);
-	errno = failure;
-	return done ? 0 : fails("rename", part, error);
+	return file_sync_directory(part->directory) == 0 ? 0 : fails("sync", part, error);
 }
 
 static int add(struct part *part, struct slice bytes, struct error *error)
 {
 	char found[DIGEST_SIZE];
-	size_t written = 0;
-	while (written < bytes.size) {
-		ssize_t size = write(part->file, bytes.data + written, bytes.size - written);
-		if (size < 0 && errno != EINTR)
-			return fails("write", part, error);
-		written += size > 0 ? (size_t)size : 0;
-	}
+	if (file_write_all(part->file, bytes) != 0)
+		return fails("write", part, error);
+	if (part->offset + bytes.size < part->size)
+		file_start_writing(part->file, part->offset, bytes.size);
 	digest_add(part->digest, bytes);
 	part->offset += bytes.size;
 	if (part->offset < part->size)
@@ -136,8 +128,9 @@ static int add(struct part *part, struct slice bytes, struct error *error)
 static void write_piece(struct job *job)
 {
 	struct part *part = (struct part *)job;
-	part->code = part->piece.size == 0 ? make(part, &part->error)
-	                                   : add(part, buffer_slice(&part->piece), &part->error);
+	part->code = part->piece.size == 0 ? make(part, &part->error) : 0;
+	if (part->code == 0 && (part->piece.size != 0 || part->size == 0))
+		part->code = add(part, buffer_slice(&part->piece), &part->error);
 	buffer_finish(&part->piece);
 }
 

@@ -130,8 +130,12 @@ void upload_request(struct programs *programs, uint64_t connection, uint32_t str
                     struct slice payload)
 {
 	struct error error = {0};
-	if (program_check(programs, slice_of(body->hash), body->size, &error) != 0)
+	bool size_only = body->file && body->hash[0] == '\0';
+	if (size_only ? program_check_file_size(programs, body->size, &error) != 0
+	              : program_check_as(programs, body->file != 0, slice_of(body->hash), body->size, &error) != 0)
 		program_refuse(programs, connection, stream, error.code, "%s", error.text);
+	else if (size_only)
+		answer(programs, connection, stream, 0, 0, body->size, false);
 	else if (body->upload != 0)
 		go_on(programs, connection, stream, body, payload);
 	else if (program_is_here(programs, body->hash, body->size))

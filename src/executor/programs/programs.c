@@ -50,7 +50,7 @@ static void forget(struct programs *programs, struct stored *program)
 }
 
 /* A task works with a second name of the very file: one that has written to it is seen by its time, and it is nobody's program then. */
-bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
+bool program_size(struct programs *programs, const char *hash, uint64_t *ret_size)
 {
 	struct stored *program = find(programs, hash);
 	struct stat status;
@@ -65,7 +65,37 @@ bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
 		return false;
 	}
 	program->used = loop_now(programs->loop);
-	return (uint64_t)status.st_size == size;
+	*ret_size = (uint64_t)status.st_size;
+	return true;
+}
+
+bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
+{
+	uint64_t found;
+	return program_size(programs, hash, &found) && found == size;
+}
+
+uint32_t program_next_stream(struct programs *programs)
+{
+	programs->next_stream += programs->next_stream == 0;
+	return programs->next_stream++;
+}
+
+int program_check_file_size(const struct programs *programs, uint64_t size, struct error *error)
+{
+	if (size <= programs->file_max)
+		return 0;
+	return error_set(error, ERR_LIMIT, "the file is too large: %" PRIu64 " bytes, limit %" PRIu64 " (--file-max)", size,
+	                 programs->file_max);
+}
+
+int program_check_as(const struct programs *programs, bool file, struct slice hash, uint64_t size, struct error *error)
+{
+	if (!file)
+		return program_check(programs, hash, size, error);
+	if (!digest_is_hex(hash))
+		return error_set(error, ERR_INVALID, "a file is identified by its SHA-256 (64 hex digits)");
+	return program_check_file_size(programs, size, error);
 }
 
 int program_check(const struct programs *programs, struct slice hash, uint64_t size, struct error *error)
@@ -216,7 +246,7 @@ static void on_sweep(void *context)
 	uploads_sweep(programs, now);
 	programs->handler.review(programs->context);
 	HASH_ITER (hh, programs->all, program, next) {
-		if (now - program->used < programs->kept)
+		if (program->referenced || msec_earlier(now, programs->expire_until) - program->used < programs->kept)
 			continue;
 		if (is_run(programs, program))
 			program->used = now;
@@ -232,7 +262,7 @@ static void jobs_ready(void *context, bool readable, bool writable)
 {
 	(void)readable;
 	(void)writable;
-	jobs_collect(((struct programs *)context)->jobs);
+	jobs_collect(context);
 }
 
 /* What was not whole goes; what is there is named by what is in it. */
@@ -267,12 +297,22 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->random.state = options->seed;
 	programs->next_stream = 1;
 	programs->due = MSEC_NEVER;
+	programs->file_max = options->file_max != 0 ? options->file_max : FILE_SIZE_DEFAULT;
+	programs->node = options->node;
+	programs->expire_until = MSEC_NEVER;
 	TAILQ_INIT(&programs->fetches);
+	TAILQ_INIT(&programs->moves);
+	TAILQ_INIT(&programs->copies);
+	TAILQ_INIT(&programs->finds);
+	programs->copy_timer = loop_timer_create(loop, copies_due, programs);
+	programs->find_timer = loop_timer_create(loop, finds_due, programs);
 	programs->soon = loop_timer_create(loop, on_soon, programs);
 	programs->sweep = loop_timer_create(loop, on_sweep, programs);
 	int code = look_through(programs, error);
 	if (code == 0) {
 		code = jobs_create("programs", &programs->jobs);
+		if (code == 0)
+			code = jobs_create("files", &programs->movers);
 		if (code != 0)
 			error_set(error, code, "cannot start the program store thread");
 	}
@@ -280,9 +320,11 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 		programs_destroy(programs);
 		return code;
 	}
-	programs->watch = loop_watch_create(loop, jobs_descriptor(programs->jobs), jobs_ready, programs);
+	programs->watch = loop_watch_create(loop, jobs_descriptor(programs->jobs), jobs_ready, programs->jobs);
 	loop_watch_set(programs->watch, true, false);
-	loop_timer_set(programs->sweep, loop_now(loop) + SWEEP_MS);
+	programs->movers_watch = loop_watch_create(loop, jobs_descriptor(programs->movers), jobs_ready, programs->movers);
+	loop_watch_set(programs->movers_watch, true, false);
+	loop_timer_set(programs->sweep, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
 	*ret_programs = programs;
 	return 0;
 }
@@ -294,9 +336,16 @@ void programs_destroy(struct programs *programs)
 	if (programs == NULL)
 		return;
 	loop_watch_destroy(programs->watch);
+	loop_watch_destroy(programs->movers_watch);
 	loop_timer_destroy(programs->soon);
 	loop_timer_destroy(programs->sweep);
+	loop_timer_destroy(programs->copy_timer);
+	loop_timer_destroy(programs->find_timer);
 	programs->closing = true;
+	moves_finish(programs);
+	copies_finish(programs);
+	finds_due(programs);
+	file_ids_finish(&programs->missing);
 	uploads_finish(programs);
 	fetches_finish(programs);
 	if (programs->jobs != NULL)
@@ -320,6 +369,9 @@ void programs_request(struct programs *programs, uint64_t connection, uint32_t s
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM:
 		fetch_request(programs, connection, stream, request->keep_program);
+		break;
+	case CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE:
+		find_request(programs, connection, stream, request->find_file);
 		break;
 	default:
 		read_request(programs, connection, stream, request->read_program);
@@ -346,4 +398,37 @@ void programs_keep(struct programs *programs, const struct job_program *program)
 		stored->used = loop_now(programs->loop);
 	else
 		fetch_spare(programs, program);
+}
+
+size_t programs_referenced(struct programs *programs, const struct file_ids *files)
+{
+	msec now = loop_now(programs->loop);
+	for (struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next) {
+		stored->used = stored->referenced ? now : stored->used;
+		stored->referenced = false;
+	}
+	programs->missing.count = 0;
+	for (size_t i = 0; i < files->count; i++) {
+		struct stored *stored = find(programs, files->all[i].hash);
+		if (stored != NULL)
+			stored->referenced = true;
+		else if (files->all[i].size <= programs->file_max)
+			file_ids_add(&programs->missing, &files->all[i]);
+	}
+	if (programs->missing.count > 0) {
+		programs->due = now;
+		loop_timer_set(programs->soon, now);
+	}
+	return programs->missing.count;
+}
+
+void programs_expire_until(struct programs *programs, msec limit)
+{
+	programs->expire_until = limit;
+}
+
+void programs_touch_all(struct programs *programs)
+{
+	for (struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next)
+		stored->used = loop_now(programs->loop);
 }

@@ -1,4 +1,4 @@
-/* Programs that were submitted, on this machine: each a file of DIR/programs named after the SHA-256 of its bytes. They come from clients
+/* Programs that were submitted, and the files of workflows, on this machine: each a file of DIR/programs named after the SHA-256 of its bytes. They come from clients
  * piece by piece, or from other nodes; they are whole and have their hash, or they are not there. One that no job refers to any more goes
  * after a time. All calls from the loop; files are written and read on a thread. */
 #ifndef CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_H
@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/time.h"
+#include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "proto/wire.pb-c.h"
 #include "wire/digest.h"
@@ -15,6 +16,8 @@ struct programs;
 
 #define PROGRAM_PIECE_MAX (1u << 20)     /* bytes in one request or answer */
 #define PROGRAM_SIZE_MAX (UINT64_C(1) << 30) /* default of `size_max` */
+#define FILE_SIZE_DEFAULT (UINT64_C(64) << 30) /* default of `file_max` */
+#define PROGRAM_VOTERS_MAX 16u
 #define PROGRAM_UPLOADS_MAX 16u          /* of clients, at once */
 #define PROGRAM_UPLOAD_IDLE_MS 30000     /* one of which nothing comes for so long is forgotten */
 #define PROGRAM_FETCHES_MAX 1024u        /* from other nodes, waiting or under way */
@@ -35,6 +38,8 @@ struct programs_handler {
 	void (*supplied)(void *context, const char *hash, const char *path, const char *why);
 	void (*answer)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
 	               struct slice payload);
+	/* After programs_replicate. `failure` is NULL if a majority of the voters has every file. */
+	void (*replicated)(void *context, uint64_t token, const struct error *failure);
 };
 
 struct programs_options {
@@ -42,12 +47,14 @@ struct programs_options {
 	uint64_t size_max;     /* bytes of one; 0: the default */
 	msec kept;             /* one that nobody needs stays for so long after it was used last; 0: the default */
 	uint64_t seed;
+	uint64_t file_max;     /* bytes of a workflow's file; 0: the default */
+	uint64_t node;         /* the id of this node */
 };
 
 int programs_create(struct loop *loop, const struct programs_options *options, const struct programs_handler *handler,
                     void *context, struct programs **ret_programs, struct error *error);
 void programs_destroy(struct programs *programs); /* NULL is fine */
-/* UploadProgram, KeepProgram, ReadProgram. It is answered later. */
+/* UploadProgram, KeepProgram, ReadProgram, FindFile. It is answered later. */
 void programs_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                       struct slice payload);
 /* What another node has answered; may be called from inside of `ask`. */
@@ -58,5 +65,16 @@ void programs_closed(struct programs *programs, uint64_t connection);
 void programs_want(struct programs *programs, const struct job_program *program);
 /* It stays. One that is not here is fetched, without haste. */
 void programs_keep(struct programs *programs, const struct job_program *program);
+
+/* `start` of a file_store whose context is the programs. */
+void programs_transfer(void *context, struct transfer *take_transfer);
+/* Has the voters fetch the files, of which there is at least one, preferably from the node `source`. */
+void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
+                        const uint64_t *voters, size_t voter_count);
+/* Exactly these files are kept regardless of their age from now on. Returns how many are missing and will be fetched. */
+size_t programs_referenced(struct programs *programs, const struct file_ids *files);
+/* Time after `limit` does not count towards the age of an unused file. MSEC_NEVER, the default: all of it does. */
+void programs_expire_until(struct programs *programs, msec limit);
+void programs_touch_all(struct programs *programs); /* all count as used now */
 
 #endif

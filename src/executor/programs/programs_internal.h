@@ -2,7 +2,8 @@
  *   programs.c        the door, those that are there, reading them, letting go of them
  *   program_part.c    one that is not whole yet, on the thread
  *   program_upload.c  those that come from clients
- *   program_fetch.c   those that come from other nodes */
+ *   program_fetch.c   those that come from other nodes
+ *   program_transfer.c, program_copies.c, program_find.c: the files of workflows */
 #ifndef CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_INTERNAL_H
 #define CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_INTERNAL_H
 
@@ -18,6 +19,7 @@
 struct stored {
 	char hash[DIGEST_SIZE];
 	msec used;
+	bool referenced; /* by the catalog */
 	UT_hash_handle hh;
 };
 
@@ -46,17 +48,34 @@ struct programs {
 	uint32_t next_stream;
 	uint64_t next_part;
 	uint32_t reading; /* pieces */
+	uint64_t file_max;
+	uint64_t node;
+	msec expire_until;
+	struct file_ids missing; /* referenced files that are yet to be fetched */
+	struct jobs *movers;
+	struct loop_watch *movers_watch;
+	TAILQ_HEAD(, move) moves;
+	TAILQ_HEAD(, copy) copies;
+	struct loop_timer *copy_timer;
+	TAILQ_HEAD(, find) finds;
+	uint32_t find_count;
+	struct loop_timer *find_timer;
 	bool closing;     /* nobody is told anything any more */
 };
 
 /* programs.c */
 bool program_is_here(struct programs *programs, const char *hash, uint64_t size);
+bool program_size(struct programs *programs, const char *hash, uint64_t *ret_size); /* false: it is not here */
+uint32_t program_next_stream(struct programs *programs);
 char *program_path(const struct programs *programs, const char *hash); /* to be freed */
 void program_came(struct programs *programs, const char *hash);
 void program_refuse(struct programs *programs, uint64_t connection, uint32_t stream, int code, const char *format, ...)
 	__attribute__((format(printf, 5, 6)));
 /* 0; ERR_INVALID, ERR_LIMIT: it can be none. */
 int program_check(const struct programs *programs, struct slice hash, uint64_t size, struct error *error);
+int program_check_file_size(const struct programs *programs, uint64_t size, struct error *error); /* any thread */
+/* As program_check, with the rules for a workflow's file if `file` is set. */
+int program_check_as(const struct programs *programs, bool file, struct slice hash, uint64_t size, struct error *error);
 
 /* program_part.c: made, given pieces and freed on the loop; the thread writes them, one after another. */
 struct part {
@@ -84,6 +103,7 @@ void part_destroy(struct part *part); /* the file goes, unless it became the pro
 void part_give(struct part *part, struct slice bytes);
 /* Its name is gone at once; what it takes of the disk is given back by the thread, since that lasts for a large one. */
 void program_remove(struct jobs *jobs, const char *path);
+bool program_has_room(const char *directory, uint64_t size); /* any thread */
 
 /* program_upload.c */
 void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body,
@@ -96,7 +116,20 @@ void uploads_finish(struct programs *programs);
 void fetch_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__KeepProgram *body);
 void fetch_want(struct programs *programs, const struct job_program *program);
 void fetch_spare(struct programs *programs, const struct job_program *program); /* that no task waits for */
+void fetch_file(struct programs *programs, const struct file_id *file, bool wanted); /* wanted: moves_fetched follows */
 void fetches_due(struct programs *programs);
 void fetches_finish(struct programs *programs);
+
+/* program_transfer.c */
+void moves_fetched(struct programs *programs, const char *hash, const struct error *failure); /* NULL: it is here */
+void moves_finish(struct programs *programs);
+
+/* program_copies.c and program_find.c. `…_answered` is false if the response is for something else. */
+bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response);
+void copies_due(void *context);
+void copies_finish(struct programs *programs);
+void find_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__FindFile *body);
+bool finds_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response);
+void finds_due(void *context); /* while closing, it drops them all */
 
 #endif

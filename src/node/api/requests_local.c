@@ -74,6 +74,10 @@ size_t node_others(const struct node *node, const struct slice *names, size_t na
 		if (cluster_find(node, buffer_string(&name), &member))
 			count = add_other(node, &member, ret_ids, count, most);
 	}
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) { /* servers keep all files */
+		if (cluster_is_server(&member))
+			count = add_other(node, &member, ret_ids, count, most);
+	}
 	for (uint64_t id = 0; count < most && gossip_next(node->gossip, id, &member); id = member.id)
 		count = add_other(node, &member, ret_ids, count, most);
 	buffer_finish(&name);

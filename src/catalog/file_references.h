@@ -1,0 +1,21 @@
+/* Finds the stored files that a catalog refers to. No table lists them: the values of retained instances, signals and
+ * jobs are searched for File values, so a reference counts wherever a workflow has put it, also inside a Json value. */
+#ifndef CLUSTERD_CATALOG_FILE_REFERENCES_H
+#define CLUSTERD_CATALOG_FILE_REFERENCES_H
+
+#include "base/error.h"
+#include "base/slice.h"
+
+#include <stdint.h>
+
+/* The size of something that has a member "sha256" but is not written like a File value. */
+#define FILE_SIZE_UNKNOWN UINT64_MAX
+
+/* `hash` is 64 hex digits. The same file may be reported many times. */
+typedef void file_reference_found(void *context, struct slice hash, uint64_t size);
+
+/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. Returns 1 after searching,
+ * 0 if no definition uses files, so that nothing was searched, or an ERR_ code. */
+int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error);
+
+#endif

@@ -1,0 +1,16 @@
+/* Tells a server's store which files its catalog refers to. The store keeps these, fetches those that it lacks, and
+ * deletes the others after a grace period. The catalog is searched periodically on a thread. */
+#ifndef CLUSTERD_DAEMON_FILE_KEEPER_H
+#define CLUSTERD_DAEMON_FILE_KEEPER_H
+
+#include "executor/programs/programs.h"
+#include "node/node.h"
+
+struct file_keeper;
+
+/* `node` and `programs` must outlive it. `grace` is how long the store keeps an unused file. */
+int file_keeper_create(struct loop *loop, struct node *node, struct programs *programs, const char *catalog_path,
+                       msec grace, struct file_keeper **ret_keeper, struct error *error);
+void file_keeper_destroy(struct file_keeper *keeper); /* NULL is fine */
+
+#endif

@@ -1,0 +1,196 @@
+/* Copies files to a majority of the voters, which the leader requires before it commits a value that refers to them.
+ * Every voter is asked to fetch each file and is then polled. Those not needed for the majority finish by themselves. */
+#include "base/memory.h"
+#include "executor/programs/programs_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define ACTIVE_MAX 64 /* files whose voters are being polled */
+#define WINDOW 16     /* files of one batch that are in the queue */
+#define POLL_MAX_MS 50
+#define ANSWER_MS 10000
+#define FAILURES_MAX 2 /* of one voter; its first error may be left over from an earlier fetch */
+
+struct batch {
+	uint64_t token;
+	struct file_id *files;
+	size_t count;
+	size_t next;   /* to be put into the queue */
+	size_t queued; /* in the queue now */
+	uint64_t voters[PROGRAM_VOTERS_MAX];
+	size_t voter_count;
+	char source[24];
+	struct error error;
+};
+
+struct poll {
+	uint32_t stream; /* 0: no request is in progress */
+	uint32_t failures;
+	bool stored;
+	msec wait;
+	msec due;
+};
+
+struct copy {
+	struct batch *batch;
+	struct file_id *file;
+	struct poll polls[PROGRAM_VOTERS_MAX];
+	struct error error;
+	TAILQ_ENTRY(copy) link;
+};
+
+static void enqueue(struct programs *programs, struct batch *batch)
+{
+	for (; batch->error.code == 0 && batch->next < batch->count && batch->queued < WINDOW; batch->queued++) {
+		struct copy *copy = mem_zero(sizeof *copy);
+		copy->batch = batch;
+		copy->file = &batch->files[batch->next++];
+		TAILQ_INSERT_TAIL(&programs->copies, copy, link);
+	}
+}
+
+void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
+                        const uint64_t *voters, size_t voter_count)
+{
+	struct batch *batch = mem_zero(sizeof *batch);
+	batch->token = token;
+	batch->files = mem_copy(files->all, files->count * sizeof *files->all);
+	batch->count = files->count;
+	batch->voter_count = voter_count < PROGRAM_VOTERS_MAX ? voter_count : PROGRAM_VOTERS_MAX;
+	memcpy(batch->voters, voters, batch->voter_count * sizeof *voters);
+	snprintf(batch->source, sizeof batch->source, "%" PRIu64, source);
+	enqueue(programs, batch);
+	loop_timer_set(programs->copy_timer, loop_now(programs->loop));
+}
+
+static void ask(struct programs *programs, struct copy *copy, size_t voter)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__KeepProgram body = CLUSTERD__WIRE__KEEP_PROGRAM__INIT;
+	char *sources[] = {copy->batch->source};
+	copy->polls[voter].stream = program_next_stream(programs);
+	body.node = copy->batch->voters[voter];
+	body.hash = copy->file->hash;
+	body.size = copy->file->size;
+	body.at = sources;
+	body.n_at = 1;
+	body.file = true;
+	request.timeout_ms = ANSWER_MS;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM;
+	request.keep_program = &body;
+	programs->handler.ask(programs->context, copy->polls[voter].stream, &request);
+}
+
+static void take_answer(struct programs *programs, struct copy *copy, struct poll *poll,
+                        const Clusterd__Wire__Response *response)
+{
+	const Clusterd__Wire__Error *error = response->error;
+	msec now = loop_now(programs->loop);
+	poll->stream = 0;
+	poll->stored = response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM && response->program->stored;
+	poll->wait = msec_earlier(poll->wait + poll->wait / 2 + 1, POLL_MAX_MS);
+	poll->due = now + poll->wait;
+	if (error != NULL && error->code != 0 && error->code != ERR_BUSY) {
+		poll->failures++;
+		if (error->code != ERR_NOT_FOUND)
+			error_set(&copy->error, error->code < 0 ? error->code : ERR_INVALID,
+			          "cannot copy the file with SHA-256 %s to a majority of the servers: %s", copy->file->hash,
+			          error->text);
+	}
+	loop_timer_set(programs->copy_timer, now);
+}
+
+bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response)
+{
+	struct copy *copy = TAILQ_FIRST(&programs->copies);
+	for (int active = 0; copy != NULL && active < ACTIVE_MAX; copy = TAILQ_NEXT(copy, link), active++) {
+		for (size_t i = 0; i < copy->batch->voter_count; i++) {
+			if (copy->polls[i].stream != stream)
+				continue;
+			take_answer(programs, copy, &copy->polls[i], response);
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Whether the file is on a majority, or never will be, which is noted in its batch. */
+static bool is_decided(struct copy *copy)
+{
+	struct batch *batch = copy->batch;
+	size_t needed = batch->voter_count / 2 + 1;
+	size_t stored = 0;
+	size_t possible = 0;
+	for (size_t i = 0; i < batch->voter_count; i++) {
+		stored += copy->polls[i].stored;
+		possible += copy->polls[i].failures < FAILURES_MAX;
+	}
+	if (possible < needed && batch->error.code == 0 && copy->error.code != 0)
+		batch->error = copy->error;
+	else if (possible < needed && batch->error.code == 0)
+		error_set(&batch->error, ERR_NOT_FOUND,
+		          "no reachable node has a file of %" PRIu64 " bytes with SHA-256 %s; upload it first",
+		          copy->file->size, copy->file->hash);
+	return stored >= needed || batch->error.code != 0;
+}
+
+static void dequeue(struct programs *programs, struct copy *copy)
+{
+	struct batch *batch = copy->batch;
+	TAILQ_REMOVE(&programs->copies, copy, link);
+	mem_free(copy);
+	batch->queued--;
+	if (!programs->closing)
+		enqueue(programs, batch);
+	if (batch->queued > 0)
+		return;
+	if (!programs->closing)
+		programs->handler.replicated(programs->context, batch->token, batch->error.code != 0 ? &batch->error : NULL);
+	mem_free(batch->files);
+	mem_free(batch);
+}
+
+/* Asks the voters whose turn it is. Returns when to look at the file again. */
+static msec poll_voters(struct programs *programs, struct copy *copy, msec now)
+{
+	msec due = MSEC_NEVER;
+	for (size_t i = 0; i < copy->batch->voter_count; i++) {
+		struct poll *poll = &copy->polls[i];
+		if (poll->stream != 0 || poll->stored || poll->failures >= FAILURES_MAX)
+			continue;
+		if (poll->due <= now)
+			ask(programs, copy, i);
+		if (poll->stream == 0) /* this node answers itself immediately */
+			due = msec_earlier(due, poll->stored || poll->failures >= FAILURES_MAX ? now : poll->due);
+	}
+	return due;
+}
+
+void copies_due(void *context)
+{
+	struct programs *programs = context;
+	msec now = loop_now(programs->loop);
+	msec due = MSEC_NEVER;
+	struct copy *next;
+	int active = 0;
+	for (struct copy *copy = TAILQ_FIRST(&programs->copies); copy != NULL && active++ < ACTIVE_MAX; copy = next) {
+		next = TAILQ_NEXT(copy, link);
+		if (is_decided(copy)) {
+			dequeue(programs, copy);
+			due = now;
+		} else {
+			due = msec_earlier(due, poll_voters(programs, copy, now));
+		}
+	}
+	loop_timer_set(programs->copy_timer, due);
+}
+
+void copies_finish(struct programs *programs)
+{
+	struct copy *next;
+	for (struct copy *copy = TAILQ_FIRST(&programs->copies); copy != NULL; copy = next) {
+		next = TAILQ_NEXT(copy, link);
+		dequeue(programs, copy);
+	}
+}

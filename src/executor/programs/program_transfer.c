@@ -1,0 +1,279 @@
+/* Moves files between the store and the working directories of steps. The work is done on a thread, in slices, so that
+ * a large file does not delay small ones and a cancelled transfer stops soon. */
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+#include "executor/programs/programs_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/fs.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SLICE_SIZE (16 << 20)   /* bytes that one job moves */
+#define FILE_COST (256 << 10)   /* what each file counts for in addition */
+#define BLOCK_SIZE (256U << 10) /* of a read */
+#define LOOK_AHEAD 32           /* files that are checked or fetched at a time */
+#define LINK_SIZE (16U << 20)   /* larger files are linked rather than copied, if permissions protect them */
+
+struct move {
+	struct job job; /* first */
+	struct programs *programs;
+	struct transfer *transfer;
+	char *part; /* collecting: the file's name in the store until its hash is known */
+	size_t at;  /* the item being moved */
+	size_t end; /* placing: the items before this are in the store */
+	size_t announced;
+	bool fetching; /* it waits for the item at `at` */
+	int directory;
+	int from;
+	int to; /* -1 while collecting: the part is a link to `from` */
+	uint64_t left;
+	struct digest *digest;
+	struct error error;
+	TAILQ_ENTRY(move) link;
+};
+
+static void close_files(struct move *move)
+{
+	if (move->from >= 0)
+		close(move->from);
+	if (move->to >= 0)
+		close(move->to);
+	move->from = move->to = -1;
+	digest_destroy(move->digest);
+	move->digest = NULL;
+}
+
+static int fail(struct move *move, const char *action)
+{
+	return error_set(&move->error, ERR_IO, "cannot %s %.200s: %s", action, move->transfer->items[move->at].path,
+	                 strerror(errno));
+}
+
+static int check_room(struct move *move)
+{
+	if (program_has_room(move->programs->directory, move->left))
+		return 0;
+	return error_set(&move->error, ERR_NO_SPACE, "not enough disk space for %.200s (%" PRIu64 " bytes)",
+	                 move->transfer->items[move->at].path, move->left);
+}
+
+/* ---- Placing, on the thread ---- */
+
+static int start_placing(struct move *move, const struct transfer_item *item, const char *stored)
+{
+	if (move->directory < 0)
+		move->directory = open(move->transfer->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	move->from = open(stored, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+	if (move->directory < 0 || move->from < 0)
+		return fail(move, "read the content of");
+	move->left = 0;
+	if (item->id.size >= LINK_SIZE && geteuid() != 0 && file_link_below(stored, move->directory, item->path) == 0)
+		return 0;
+	move->to = file_create_below(move->directory, item->path, item->mode);
+	if (move->to < 0 || fchmod(move->to, item->mode) != 0)
+		return fail(move, "create");
+	if (item->id.size == 0 || ioctl(move->to, FICLONE, move->from) == 0)
+		return 0;
+	move->left = item->id.size;
+	return check_room(move);
+}
+
+static int place_some(struct move *move, struct transfer_item *item, int64_t *budget)
+{
+	int code = 0;
+	if (move->from < 0) {
+		char *stored = program_path(move->programs, item->id.hash);
+		code = start_placing(move, item, stored);
+		mem_free(stored);
+	}
+	while (code == 0 && move->left > 0 && *budget > 0) {
+		ssize_t copied = sendfile(move->to, move->from, NULL, move->left < SLICE_SIZE ? move->left : SLICE_SIZE);
+		if (copied == 0)
+			errno = EIO;
+		if (copied <= 0)
+			return fail(move, "write");
+		move->left -= (uint64_t)copied;
+		*budget -= copied;
+	}
+	return code;
+}
+
+/* ---- Collecting, on the thread ---- */
+
+static int start_collecting(struct move *move, struct transfer_item *item)
+{
+	const struct transfer *transfer = move->transfer;
+	struct opened_file file;
+	char name[64];
+	int code = file_open_inside(transfer->directory, transfer->other, item->path, &file, &move->error);
+	if (code != 0)
+		return code;
+	move->from = file.descriptor;
+	move->left = item->id.size = file.size;
+	move->digest = digest_create();
+	if (program_check_file_size(move->programs, file.size, &move->error) != 0)
+		return error_prefix(&move->error, "%.200s", item->path);
+	snprintf(name, sizeof name, "/proc/self/fd/%d", move->from);
+	if (transfer->disposable && !file.shared && linkat(AT_FDCWD, name, AT_FDCWD, move->part, AT_SYMLINK_FOLLOW) == 0)
+		return 0;
+	move->to = open(move->part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	return move->to < 0 ? fail(move, "store") : check_room(move);
+}
+
+static int collect_some(struct move *move, struct transfer_item *item, int64_t *budget)
+{
+	int code = move->from < 0 ? start_collecting(move, item) : 0;
+	char *block = mem_alloc(BLOCK_SIZE);
+	int target = move->to >= 0 ? move->to : move->from;
+	uint64_t offset = item->id.size - move->left;
+	while (code == 0 && move->left > 0 && *budget > 0) {
+		struct slice bytes = {block, move->left < BLOCK_SIZE ? move->left : BLOCK_SIZE};
+		errno = EIO; /* if the file has become shorter */
+		if (file_read_all(move->from, block, bytes.size) != (ssize_t)bytes.size)
+			code = fail(move, "read");
+		else if (move->to >= 0 && file_write_all(move->to, bytes) != 0)
+			code = fail(move, "store");
+		else
+			digest_add(move->digest, bytes);
+		move->left -= bytes.size;
+		*budget -= (int64_t)bytes.size;
+	}
+	mem_free(block);
+	if (code == 0 && move->left > 0)
+		file_start_writing(target, offset, item->id.size - move->left - offset);
+	if (code != 0 || move->left > 0)
+		return code;
+	digest_end(move->digest, item->id.hash);
+	char *stored = program_path(move->programs, item->id.hash);
+	code = file_install(target, move->part, stored) != 0 ? fail(move, "store") : 0;
+	mem_free(stored);
+	return code;
+}
+
+static void run(struct job *job)
+{
+	struct move *move = (struct move *)job;
+	struct transfer *transfer = move->transfer;
+	int64_t budget = SLICE_SIZE;
+	size_t first = move->at;
+	while (move->error.code == 0 && move->at < move->end && budget > 0) {
+		struct transfer_item *item = &transfer->items[move->at];
+		int code = transfer->collects ? collect_some(move, item, &budget) : place_some(move, item, &budget);
+		if (code == 0 && move->left == 0) {
+			close_files(move);
+			move->at++;
+			budget -= FILE_COST;
+		}
+	}
+	if (transfer->collects && move->at > first && file_sync_directory(move->programs->directory) != 0)
+		error_set(&move->error, ERR_IO, "cannot sync %s: %s", move->programs->directory, strerror(errno));
+}
+
+/* ---- On the loop ---- */
+
+static void finish(struct move *move)
+{
+	TAILQ_REMOVE(&move->programs->moves, move, link);
+	if (move->transfer->collects && move->from >= 0)
+		program_remove(move->programs->jobs, move->part);
+	close_files(move);
+	if (move->directory >= 0)
+		close(move->directory);
+	transfer_finish(move->transfer, move->error.code != 0 ? move->error.text : NULL);
+	mem_free(move->part);
+	mem_free(move);
+}
+
+/* Finds the next files that can be placed, and fetches those that are missing. */
+static void look_ahead(struct move *move)
+{
+	const struct transfer *transfer = move->transfer;
+	for (size_t i = move->at; i < transfer->count && i < move->at + LOOK_AHEAD; i++) {
+		const struct file_id *id = &transfer->items[i].id;
+		if (!program_is_here(move->programs, id->hash, id->size))
+			fetch_file(move->programs, id, true);
+		else if (move->end == i)
+			move->end++;
+	}
+	move->fetching = move->end == move->at;
+}
+
+static void proceed(struct move *move)
+{
+	if (move->error.code != 0 || move->transfer->done == NULL || move->at == move->transfer->count ||
+	    move->programs->closing) {
+		finish(move);
+		return;
+	}
+	if (move->at == move->end)
+		look_ahead(move);
+	if (!move->fetching)
+		jobs_give(move->programs->movers, &move->job);
+}
+
+static void on_done(struct job *job)
+{
+	struct move *move = (struct move *)job;
+	for (; move->transfer->collects && move->announced < move->at; move->announced++)
+		program_came(move->programs, move->transfer->items[move->announced].id.hash);
+	proceed(move);
+}
+
+void programs_transfer(void *context, struct transfer *take_transfer)
+{
+	struct programs *programs = context;
+	struct move *move = mem_zero(sizeof *move);
+	move->job.run = run;
+	move->job.done = on_done;
+	move->programs = programs;
+	move->transfer = take_transfer;
+	move->part = mem_format("%s/part.%" PRIu64, programs->directory, programs->next_part++);
+	move->end = take_transfer->collects ? take_transfer->count : 0;
+	move->directory = move->from = move->to = -1;
+	TAILQ_INSERT_TAIL(&programs->moves, move, link);
+	if (take_transfer->failure == NULL) {
+		proceed(move);
+		return;
+	}
+	error_set(&move->error, ERR_INVALID, "%s", take_transfer->failure);
+	jobs_give(programs->movers, &move->job);
+}
+
+void moves_fetched(struct programs *programs, const char *hash, const struct error *failure)
+{
+	struct move *move;
+	TAILQ_FOREACH (move, &programs->moves, link) {
+		if (!move->fetching || strcmp(move->transfer->items[move->at].id.hash, hash) != 0)
+			continue;
+		const struct transfer_item *item = &move->transfer->items[move->at];
+		const char *slash = strrchr(item->path, '/');
+		if (failure != NULL || !program_is_here(programs, hash, item->id.size))
+			error_set(&move->error, ERR_NOT_FOUND, "%.200s (SHA-256 %s): %s",
+			          slash != NULL ? slash + 1 : item->path, hash,
+			          failure == NULL                  ? "its size differs"
+			          : failure->code == ERR_NOT_FOUND ? "no reachable node has it"
+			                                           : failure->text);
+		/* Through the thread in any case, so that this list does not change meanwhile. */
+		move->fetching = false;
+		jobs_give(programs->movers, &move->job);
+	}
+}
+
+void moves_finish(struct programs *programs)
+{
+	struct move *move;
+	struct move *next;
+	TAILQ_FOREACH (move, &programs->moves, link)
+		transfer_cancel(move->transfer);
+	jobs_destroy(programs->movers);
+	for (move = TAILQ_FIRST(&programs->moves); move != NULL; move = next) {
+		next = TAILQ_NEXT(move, link);
+		finish(move);
+	}
+}

@@ -1,0 +1,80 @@
+/* Holds a request whose values refer to files until these are on a majority of the voters, and then handles it again
+ * from the start, since the leader or its session may have changed meanwhile. */
+#include "base/memory.h"
+#include "node/api/request.h"
+#include "node/calls/calls.h"
+
+#define HELD_BYTES_MAX (64U << 20)
+
+static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
+{
+	if (failure != NULL) {
+		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
+		return;
+	}
+	Clusterd__Wire__Request *message =
+		clusterd__wire__request__unpack(NULL, wait->message->size, (const uint8_t *)wait->message->data);
+	if (message == NULL) {
+		respond_error(node, wait->connection, wait->stream, ERR_BUSY, SLICE("the node is out of memory"));
+		return;
+	}
+	node_request(node, wait->connection, wait->stream, message, text_slice(wait->payload));
+	clusterd__wire__request__free_unpacked(message, NULL);
+}
+
+static void hold(const struct request *request, struct file_ids *files)
+{
+	size_t size = clusterd__wire__request__get_packed_size(request->message);
+	char *packed = mem_alloc(size + 1);
+	clusterd__wire__request__pack(request->message, (uint8_t *)packed);
+	bool forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
+	const struct file_wait wait = {
+		.resume = resume,
+		.member = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id,
+		.connection = request->connection,
+		.stream = request->stream,
+		.message = text_create((struct slice){packed, size}),
+		.payload = text_create(request->payload),
+	};
+	mem_free(packed);
+	files_hold(request->node, files, &wait);
+}
+
+static bool are_ready(const struct request *request, struct file_ids *take_files)
+{
+	bool ready = !files_needed(request->node, take_files);
+	if (!ready && files_held_bytes(request->node) > HELD_BYTES_MAX)
+		request_refuse(request, ERR_BUSY, "too many requests are waiting for their files to be copied");
+	else if (!ready)
+		hold(request, take_files);
+	file_ids_finish(take_files);
+	return ready;
+}
+
+bool request_files_ready(const struct request *request, struct slice shape, struct slice json)
+{
+	struct file_ids files = {0};
+	file_ids_add_values(&files, shape, json);
+	return are_ready(request, &files);
+}
+
+bool request_value_ready(const struct request *request, const struct type *type, struct slice json)
+{
+	struct buffer shape = BUFFER_EMPTY;
+	file_shape_of(type, &shape);
+	bool ready = request_files_ready(request, buffer_slice(&shape), json);
+	buffer_finish(&shape);
+	return ready;
+}
+
+bool request_attachments_ready(const struct request *request)
+{
+	const Clusterd__Wire__Register *body = request->message->register_;
+	struct file_ids files = {0};
+	struct file_id id;
+	for (size_t i = 0; i < body->n_attachments; i++) {
+		if (file_id_parse(slice_of(body->attachments[i]->hash), &id))
+			file_ids_add(&files, &id);
+	}
+	return are_ready(request, &files);
+}

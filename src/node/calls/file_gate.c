@@ -1,0 +1,125 @@
+/* The leader proposes a value only when its files are on a majority of the voters, so that they survive whatever the log
+ * survives. Results and requests wait here while the host makes the copies. */
+#include "base/memory.h"
+#include "coordinator/state/machine.h"
+#include "node/calls/internal.h"
+
+struct held {
+	uint64_t token;
+	struct file_wait wait;
+	UT_hash_handle hh;
+};
+
+static void release(struct node *node, struct held *held)
+{
+	node->calls->held_bytes -= text_slice(held->wait.message).size + text_slice(held->wait.payload).size;
+	text_release(held->wait.message);
+	text_release(held->wait.payload);
+	mem_free(held);
+}
+
+bool files_needed(const struct node *node, const struct file_ids *files)
+{
+	return files->count > 0 && !node->calls->files_replicated && node->host->calls.replicate != NULL;
+}
+
+size_t files_held_bytes(const struct node *node)
+{
+	return node->calls->held_bytes;
+}
+
+void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	uint64_t voters[RAFT_MEMBERS_MAX];
+	size_t count = 0;
+	struct held *held = mem_zero(sizeof *held);
+	held->token = ++node->calls->last_token;
+	held->wait = *take_wait;
+	held->wait.term = raft_term(node->raft);
+	HASH_ADD(hh, node->calls->held, token, sizeof held->token, held);
+	node->calls->held_bytes += text_slice(held->wait.message).size + text_slice(held->wait.payload).size;
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		if (configuration->members[i].voter)
+			voters[count++] = configuration->members[i].id;
+	}
+	file_ids_unique(files);
+	node->host->calls.replicate(node->context, held->token, files, held->wait.member, voters, count);
+}
+
+void node_files_replicated(struct node *node, uint64_t token, const struct error *failure)
+{
+	struct held *held;
+	HASH_FIND(hh, node->calls->held, &token, sizeof token, held);
+	if (held == NULL)
+		return;
+	HASH_DELETE(hh, node->calls->held, held);
+	node->calls->files_replicated = true;
+	if (!node->failed)
+		held->wait.resume(node, &held->wait, failure);
+	node->calls->files_replicated = false;
+	release(node, held);
+}
+
+void files_forget(struct node *node, uint64_t connection)
+{
+	struct held *held;
+	struct held *next;
+	HASH_ITER (hh, node->calls->held, held, next) {
+		if (connection != 0 && held->wait.connection != connection)
+			continue;
+		HASH_DELETE(hh, node->calls->held, held);
+		release(node, held);
+	}
+}
+
+/* The attempt does not count as failed: like any call whose node is lost, it runs again. */
+static void run_again(struct node *node, struct call_id id)
+{
+	node_calls_closed(node, id);
+	const struct call *call = node_calls_open(node, id.instance, id.ref);
+	if (call != NULL && call->state <= CALL_RUNNING && call->attempt <= id.attempt)
+		node_calls_offer(node, call);
+}
+
+static void resume_result(struct node *node, const struct file_wait *wait, const struct error *failure)
+{
+	if (!node->calls->sites.leading || wait->term != raft_term(node->raft))
+		return; /* its node reports it to the next leader */
+	const struct site *site = site_of(node, wait->member);
+	if (failure != NULL && (site == NULL || !site->reported)) {
+		run_again(node, wait->call);
+		return;
+	}
+	struct returned returned = {
+		.ref = wait->call.ref,
+		.attempt = wait->call.attempt,
+		.outcome = failure == NULL ? OUTCOME_RETURNED : OUTCOME_FAILED,
+		.retryable = failure != NULL,
+		.value = failure == NULL ? text_hold(wait->payload) : text_create(slice_of(failure->text)),
+		.metadata = failure == NULL && wait->message->size != 0 ? text_hold(wait->message) : NULL,
+	};
+	sequencer_add(node->calls->sequencer, wait->call.instance, &returned);
+}
+
+void files_add_result(struct node *node, const struct call *call, struct returned *take_returned)
+{
+	struct call_id id = call_key((struct call_id){call->owner->id, take_returned->ref, take_returned->attempt});
+	struct file_ids files = {0};
+	struct report *report;
+	file_ids_add_values(&files, call->process->result_files, text_slice(take_returned->value));
+	if (files_needed(node, &files)) {
+		HASH_FIND(hh, node->calls->reports, &id, sizeof id, report);
+		const struct file_wait wait = {
+			.resume = resume_result,
+			.member = report != NULL ? report->member : node->id,
+			.call = id,
+			.message = take_returned->metadata != NULL ? take_returned->metadata : text_create(SLICE("")),
+			.payload = take_returned->value,
+		};
+		files_hold(node, &files, &wait);
+	} else {
+		sequencer_add(node->calls->sequencer, id.instance, take_returned);
+	}
+	file_ids_finish(&files);
+}

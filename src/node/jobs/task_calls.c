@@ -1,0 +1,102 @@
+/* The leader's part in the files and results of tasks: it adds the File arguments and the workflow call to a task's
+ * order, and holds the report of a result until its files are on a majority of the voters. */
+#include "base/json.h"
+#include "base/memory.h"
+#include "coordinator/assignment.h"
+#include "coordinator/state/jobs.h"
+#include "node/calls/calls.h"
+#include "node/jobs/placing_internal.h"
+
+#define ATTEMPT_MASK 0xFFFFU /* the low bits of an attempt's number count the attempts of its call */
+
+static ProtobufCBinaryData to_bytes(struct slice slice)
+{
+	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
+}
+
+static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+{
+	uint32_t count;
+	const struct process_file *inputs = file_values_as_attachments(allocation->definition->argument_files,
+	                                                               text_slice(allocation->job->args), arena, &count);
+	Clusterd__Wire__TaskFile **files = arena_alloc(arena, (order->n_files + count + 1) * sizeof(void *));
+	for (size_t i = 0; i < order->n_files; i++)
+		files[i] = order->files[i];
+	order->files = files;
+	for (uint32_t i = 0; i < count; i++) {
+		Clusterd__Wire__TaskFile *file = files[order->n_files++] = arena_alloc(arena, sizeof *file);
+		clusterd__wire__task_file__init(file);
+		file->path = to_bytes(inputs[i].path);
+		file->hash = to_bytes(inputs[i].hash);
+	}
+}
+
+static const struct call *call_of(struct node *node, const struct allocation *allocation)
+{
+	const struct job *job = allocation->job;
+	return job->call.of.instance != 0 ? node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref) : NULL;
+}
+
+void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
+                         struct arena *arena)
+{
+	if (allocation->definition->argument_files.size != 0 && allocation->job->args != NULL)
+		add_inputs(allocation, order, arena);
+	const struct call *call = call_of(node, allocation);
+	if (call == NULL)
+		return;
+	const struct definition *process = call->process;
+	Clusterd__Wire__TaskCall *packed = order->call = arena_alloc(arena, sizeof *packed);
+	clusterd__wire__task_call__init(packed);
+	packed->instance = call->owner->id;
+	packed->ref = call->ref;
+	packed->attempt = (uint32_t)(allocation->job->call.attempt & ATTEMPT_MASK);
+	packed->process = to_bytes(process->name);
+	packed->result_path = to_bytes(process->settings.result_path);
+	packed->result_files = to_bytes(process->result_files);
+	packed->output = (uint32_t)process_output_form(process) + 1;
+	/* A node that does not know `call` must not take stdout for the result; it reports none instead. */
+	order->output = packed->result_path.len == 0 ? packed->output : TASK_OUTPUT_NONE;
+}
+
+static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
+{
+	Clusterd__Wire__TaskReports reports = CLUSTERD__WIRE__TASK_REPORTS__INIT;
+	Clusterd__Wire__TaskReport *report =
+		clusterd__wire__task_report__unpack(NULL, wait->message->size, (const uint8_t *)wait->message->data);
+	struct slice output = failure != NULL ? slice_of(failure->text) : text_slice(wait->payload);
+	if (report == NULL)
+		return; /* the node reports it again */
+	report->output = failure != NULL ? TASK_OUTCOME_FAULT : TASK_OUTCOME_VALUE;
+	report->output_size = output.size;
+	reports.term = wait->term;
+	reports.reports = &report;
+	reports.n_reports = 1;
+	placing_reports(node, wait->member, &reports, output);
+	clusterd__wire__task_report__free_unpacked(report, NULL);
+}
+
+bool task_report_held(struct node *node, const struct allocation *allocation, const Clusterd__Wire__TaskReport *report,
+                      struct slice output)
+{
+	struct file_ids files = {0};
+	const struct call *call = report->output == TASK_OUTCOME_VALUE ? call_of(node, allocation) : NULL;
+	if (call != NULL && call->process->result_files.size != 0 && json_check(output, NULL) == 0)
+		file_ids_add_values(&files, call->process->result_files, output);
+	bool held = files_needed(node, &files);
+	if (held) {
+		size_t size = clusterd__wire__task_report__get_packed_size(report);
+		char *packed = mem_alloc(size + 1);
+		clusterd__wire__task_report__pack(report, (uint8_t *)packed);
+		const struct file_wait wait = {
+			.resume = resume,
+			.member = allocation->node,
+			.message = text_create((struct slice){packed, size}),
+			.payload = text_create(output),
+		};
+		mem_free(packed);
+		files_hold(node, &files, &wait);
+	}
+	file_ids_finish(&files);
+	return held;
+}

@@ -1,0 +1,249 @@
+/* File values on the command line: arguments are paths and are uploaded, and the files of a result can be downloaded.
+ * Also the commands `file put` and `file get`. */
+#include "base/json.h"
+#include "base/memory.h"
+#include "files.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uthash.h>
+
+static struct slice shape_in(struct slice object, const char *name, struct arena *arena)
+{
+	struct slice shape;
+	bool found = json_member(object, slice_of(name), &shape) && json_kind(shape) != JSON_NULL;
+	return found ? slice_of(arena_string(arena, shape)) : SLICE("");
+}
+
+int ask_file_shapes(struct context *context, const char *name, uint32_t version, struct arena *arena,
+                    struct slice *ret_arguments, struct slice *ret_result)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
+	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
+	struct reply reply;
+	*ret_arguments = *ret_result = SLICE("");
+	process.name = (char *)(uintptr_t)name;
+	process.version = version;
+	process.files = true;
+	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
+	inspect.process = &process;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_INSPECT;
+	request.inspect = &inspect;
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	if (code != 0)
+		return code == ERR_NOT_FOUND ? 0 : code;
+	/* A node that knows no files responds with the source. */
+	if (json_check(reply.payload, NULL) == 0 && json_kind(reply.payload) == JSON_OBJECT) {
+		*ret_arguments = shape_in(reply.payload, "arguments", arena);
+		*ret_result = shape_in(reply.payload, "result", arena);
+	}
+	reply_finish(&reply);
+	return 0;
+}
+
+/* ---- Arguments ---- */
+
+static int upload_path(struct context *context, const char *path, struct buffer *out)
+{
+	struct file_id file;
+	const char *slash = strrchr(path, '/');
+	struct slice name = slice_of(slash != NULL ? slash + 1 : path);
+	int code = upload_file(context, path, false, &file);
+	if (code == 0)
+		file_value_write(out, name, &file);
+	return code;
+}
+
+static int upload_value(void *context, struct slice value, struct buffer *out)
+{
+	struct buffer path = BUFFER_EMPTY;
+	if (json_kind(value) != JSON_STRING) {
+		buffer_append_slice(out, value);
+		return 0;
+	}
+	json_unquote(&path, value);
+	int code = upload_path(context, buffer_string(&path), out);
+	buffer_finish(&path);
+	return code;
+}
+
+/* The word of a File parameter is a path, even if it looks like a number. What is malformed is left to the node. */
+static int upload_word(struct context *context, struct slice shape, struct arena *arena, const char *word, char **ret_word)
+{
+	struct buffer out = BUFFER_EMPTY;
+	bool is_json = json_check(slice_of(word), NULL) == 0;
+	enum json_kind kind = is_json ? json_kind(json_trim(slice_of(word))) : JSON_NULL;
+	int code = 0;
+	if (json_kind(shape) == JSON_TRUE && kind != JSON_OBJECT && kind != JSON_STRING)
+		code = upload_path(context, word, &out);
+	else if (is_json && json_kind(shape) != JSON_NULL)
+		code = file_values_map(shape, slice_of(word), upload_value, context, &out);
+	else
+		buffer_append_string(&out, word);
+	*ret_word = arena_string(arena, buffer_slice(&out));
+	buffer_finish(&out);
+	return code;
+}
+
+int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
+                     size_t count, struct slice *json)
+{
+	struct json_iterator shapes;
+	struct slice arguments, result, key, shape;
+	bool has_json = json != NULL && json->size != 0;
+	int code = count > 0 || has_json ? ask_file_shapes(context, name, version, arena, &arguments, &result) : 0;
+	if (code != 0 || (count == 0 && !has_json) || arguments.size == 0)
+		return code;
+	char **replaced = arena_alloc(arena, (count + 1) * sizeof *replaced);
+	json_iterate(&shapes, arguments);
+	for (size_t i = 0, more = 1; i < count && code == 0; i++) {
+		more = more && json_next(&shapes, &key, &shape);
+		code = upload_word(context, more ? shape : SLICE("null"), arena, (*words)[i], &replaced[i]);
+	}
+	*words = replaced;
+	if (code == 0 && has_json && json_check(*json, NULL) == 0) {
+		code = upload_word(context, arguments, arena, arena_string(arena, *json), &replaced[count]);
+		*json = slice_of(replaced[count]);
+	}
+	/* The response comes when the files have been copied to other servers, which takes as long as it takes. */
+	if (!context->timeout_given)
+		client_set_timeout(context->client, MSEC_NEVER);
+	return code;
+}
+
+/* ---- Results ---- */
+
+struct used_name {
+	unsigned count;
+	UT_hash_handle hh;
+};
+
+struct saving {
+	struct context *context;
+	const char *directory;
+	struct arena *arena;
+	struct used_name *names;
+};
+
+/* The second out.png of a result is saved as out-2.png. */
+static const char *unused_name(struct saving *saving, const char *wanted)
+{
+	struct used_name *first;
+	struct used_name *used;
+	const char *dot = strrchr(wanted, '.');
+	size_t stem = dot != NULL && dot != wanted ? (size_t)(dot - wanted) : strlen(wanted);
+	char *name = arena_string(saving->arena, slice_of(wanted));
+	HASH_FIND_STR(saving->names, name, first);
+	for (used = first; used != NULL;) {
+		char *numbered = mem_format("%.*s-%u%s", (int)stem, wanted, ++first->count, wanted + stem);
+		name = arena_string(saving->arena, slice_of(numbered));
+		mem_free(numbered);
+		HASH_FIND_STR(saving->names, name, used);
+	}
+	used = arena_alloc(saving->arena, sizeof *used);
+	used->count = 1;
+	HASH_ADD_KEYPTR(hh, saving->names, name, strlen(name), used);
+	return name;
+}
+
+static int save_value(void *context, struct slice value, struct buffer *out)
+{
+	struct saving *saving = context;
+	struct buffer name = BUFFER_EMPTY;
+	struct file_id file;
+	(void)out;
+	if (!file_value_read(value, &file, &name))
+		return error_set(&saving->context->error, ERR_INVALID, "a File of the result has an invalid name, size or SHA-256");
+	char *path = mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)));
+	int code = download_file(saving->context, file.hash, path, 0666);
+	mem_free(path);
+	buffer_finish(&name);
+	return code;
+}
+
+/* `row` is [process, version, result]. */
+static int save_result(struct context *context, struct slice row, const char *directory)
+{
+	struct arena arena = {0};
+	struct saving saving = {.context = context, .directory = directory, .arena = &arena};
+	struct buffer name = BUFFER_EMPTY;
+	struct buffer result = BUFFER_EMPTY;
+	struct json_iterator cells;
+	struct slice key, cell, arguments, shape;
+	long long version = 0;
+	json_iterate(&cells, row);
+	if (json_next(&cells, &key, &cell))
+		json_unquote(&name, cell);
+	if (json_next(&cells, &key, &cell))
+		json_integer(cell, 0, UINT32_MAX, &version);
+	if (json_next(&cells, &key, &cell))
+		json_unquote(&result, cell);
+	int code = ask_file_shapes(context, buffer_string(&name), (uint32_t)version, &arena, &arguments, &shape);
+	if (code == 0 && shape.size == 0)
+		fprintf(stderr, "clusterctl: the result of %s has no File, so nothing was downloaded\n", buffer_string(&name));
+	if (code == 0 && json_check(buffer_slice(&result), NULL) == 0)
+		code = file_values_map(shape, buffer_slice(&result), save_value, &saving, NULL);
+	HASH_CLEAR(hh, saving.names);
+	buffer_finish(&name);
+	buffer_finish(&result);
+	arena_finish(&arena);
+	return code;
+}
+
+int await_end_with_files(struct context *context, uint64_t id, const char *directory)
+{
+	static const char sql[] = "SELECT process, version, coalesce(result, '') FROM pi_instance WHERE id = CAST(?1 AS INTEGER)";
+	struct json_iterator rows;
+	struct slice key, row;
+	struct reply reply;
+	char digits[24];
+	if (directory != NULL && make_directories(directory, &context->error) != 0)
+		return report(context);
+	int code = await_end(context, id);
+	if (code != EXIT_DONE || directory == NULL)
+		return code;
+	fflush(stdout);
+	snprintf(digits, sizeof digits, "%" PRIu64, id);
+	code = ask_query(context, sql, &(const char *){digits}, 1, &reply);
+	if (code != EXIT_DONE)
+		return code;
+	json_iterate(&rows, reply.payload);
+	code = json_next(&rows, &key, &row) ? save_result(context, row, directory)
+	                                    : error_set(&context->error, ERR_NOT_FOUND, "workflow %s is no longer retained", digits);
+	reply_finish(&reply);
+	return code != 0 ? report(context) : EXIT_DONE;
+}
+
+/* ---- Commands ---- */
+
+int run_file_put(struct context *context, const struct arguments *arguments)
+{
+	struct buffer value = BUFFER_EMPTY;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	code = upload_path(context, arguments->values[0], &value);
+	if (code == 0)
+		output_json(buffer_slice(&value), stdout);
+	buffer_finish(&value);
+	return code != 0 ? report(context) : EXIT_DONE;
+}
+
+int run_file_get(struct context *context, const struct arguments *arguments)
+{
+	struct stat status;
+	const char *hash = arguments->values[0];
+	const char *path = arguments->value_count > 1 ? arguments->values[1] : NULL;
+	if (path != NULL && lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
+		fprintf(stderr, "clusterctl: %s is not a regular file; omit PATH to write to standard output\n", path);
+		return EXIT_USAGE;
+	}
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	code = path != NULL ? download_file(context, hash, path, 0666) : download_into(context, hash, STDOUT_FILENO, "the file");
+	return code != 0 ? report(context) : EXIT_DONE;
+}

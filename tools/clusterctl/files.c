@@ -1,0 +1,216 @@
+/* Uploads files to the store of the connected node, and downloads them from whichever node has them. */
+#include "files.h"
+
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+#include "wire/digest.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PIECE_SIZE (1U << 20)
+#define TRIES 3 /* another node may take over the connection, or the node with the file may fail */
+
+static int ask_program(struct context *context, Clusterd__Wire__Request *request, struct slice payload,
+                       struct reply *ret_reply)
+{
+	int code = client_ask(context->client, request, payload, ret_reply, &context->error);
+	if (code != 0 || ret_reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM)
+		return code;
+	reply_finish(ret_reply);
+	error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected a file)");
+	return ERR_INVALID;
+}
+
+/* ---- Uploading ---- */
+
+int open_regular_file(const char *path, uint64_t *ret_size, struct error *error)
+{
+	struct stat status;
+	int descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (descriptor < 0)
+		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) {
+		close(descriptor);
+		return error_set(error, ERR_INVALID, "%s is not a regular file", path);
+	}
+	*ret_size = (uint64_t)status.st_size;
+	return descriptor;
+}
+
+struct upload {
+	struct context *context;
+	int descriptor;
+	const char *path;
+	struct file_id *file;
+	struct buffer piece;
+};
+
+static int read_piece(struct upload *upload, uint64_t offset)
+{
+	uint64_t left = upload->file->size - offset;
+	size_t size = left < PIECE_SIZE ? (size_t)left : PIECE_SIZE;
+	buffer_clear(&upload->piece);
+	ssize_t got = lseek(upload->descriptor, (off_t)offset, SEEK_SET) >= 0
+	                      ? file_read_all(upload->descriptor, buffer_reserve(&upload->piece, size), size)
+	                      : -1;
+	if (got != (ssize_t)size)
+		return error_set(&upload->context->error, ERR_IO, "cannot read %s: %s", upload->path,
+		                 got < 0 ? strerror(errno) : "the file shrank while it was being read");
+	upload->piece.size = size;
+	return 0;
+}
+
+static int compute_hash(struct upload *upload)
+{
+	struct digest *digest = digest_create();
+	int code = 0;
+	for (uint64_t at = 0; at < upload->file->size && code == 0; at += upload->piece.size) {
+		code = read_piece(upload, at);
+		digest_add(digest, buffer_slice(&upload->piece));
+	}
+	digest_end(digest, upload->file->hash);
+	digest_destroy(digest);
+	return code;
+}
+
+/* Without a hash, the node only checks the size. */
+static int send_file(struct upload *upload)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
+	struct reply reply;
+	int code;
+	body.file = true;
+	body.hash = upload->file->hash;
+	body.size = upload->file->size;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM;
+	request.upload_program = &body;
+	buffer_clear(&upload->piece);
+	while ((code = ask_program(upload->context, &request, buffer_slice(&upload->piece), &reply)) == 0) {
+		bool done = reply.response->program->stored || body.hash[0] == '\0';
+		body.upload = reply.response->program->upload;
+		body.offset = reply.response->program->offset;
+		reply_finish(&reply);
+		if (done)
+			return 0;
+		if (body.offset >= body.size)
+			return error_set(&upload->context->error, ERR_INVALID, "the node did not confirm the upload");
+		if ((code = read_piece(upload, body.offset)) != 0)
+			return code;
+	}
+	error_prefix(&upload->context->error, "cannot upload %s", upload->path);
+	return code;
+}
+
+int upload_open_file(struct context *context, int descriptor, const char *path, bool only_hash, struct file_id *file)
+{
+	struct upload upload = {.context = context, .descriptor = descriptor, .path = path, .file = file};
+	file->hash[0] = '\0';
+	/* A file over the limit is refused before it is read. */
+	int code = file->size > PIECE_SIZE ? send_file(&upload) : 0;
+	if (code == 0)
+		code = compute_hash(&upload);
+	for (int i = 0; !only_hash && (i == 0 ? code == 0 : code == ERR_NOT_FOUND && i < TRIES); i++)
+		code = send_file(&upload);
+	buffer_finish(&upload.piece);
+	return code;
+}
+
+int upload_file(struct context *context, const char *path, bool only_hash, struct file_id *ret_file)
+{
+	int descriptor = open_regular_file(path, &ret_file->size, &context->error);
+	if (descriptor < 0)
+		return descriptor;
+	int code = upload_open_file(context, descriptor, path, only_hash, ret_file);
+	close(descriptor);
+	return code;
+}
+
+/* ---- Downloading ---- */
+
+static int find_file(struct context *context, Clusterd__Wire__ReadProgram *read, uint64_t *ret_size)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__FindFile body = CLUSTERD__WIRE__FIND_FILE__INIT;
+	struct reply reply;
+	body.hash = read->hash;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE;
+	request.find_file = &body;
+	int code = ask_program(context, &request, SLICE(""), &reply);
+	if (code != 0)
+		return code;
+	read->node = reply.response->program->node;
+	*ret_size = reply.response->program->size;
+	reply_finish(&reply);
+	return 0;
+}
+
+int download_into(struct context *context, const char *hash, int descriptor, const char *name)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ReadProgram body = CLUSTERD__WIRE__READ_PROGRAM__INIT;
+	struct digest *digest = digest_create();
+	char found[DIGEST_SIZE];
+	uint64_t size = 0;
+	int failures = 0;
+	body.hash = (char *)(uintptr_t)hash;
+	body.size = PIECE_SIZE;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM;
+	request.read_program = &body;
+	int code = find_file(context, &body, &size);
+	while (code == 0 && body.offset < size) {
+		struct reply reply;
+		code = ask_program(context, &request, SLICE(""), &reply);
+		if (code != 0) {
+			code = ++failures < TRIES ? find_file(context, &body, &size) : code;
+			continue;
+		}
+		if (file_write_all(descriptor, reply.payload) != 0)
+			code = error_set(&context->error, ERR_IO, "%s", strerror(errno));
+		digest_add(digest, reply.payload);
+		body.offset = reply.payload.size != 0 ? body.offset + reply.payload.size : size;
+		reply_finish(&reply);
+	}
+	digest_end(digest, found);
+	digest_destroy(digest);
+	if (code == 0 && strcmp(found, hash) != 0)
+		code = error_set(&context->error, ERR_CORRUPT, "its content has the SHA-256 %s instead of %s", found, hash);
+	if (code != 0)
+		error_prefix(&context->error, "cannot download %s", name);
+	return code;
+}
+
+int download_file(struct context *context, const char *hash, const char *path, mode_t mode)
+{
+	const char *slash = strrchr(path, '/');
+	char *partial = mem_format("%.*s.download-XXXXXX", slash != NULL ? (int)(slash - path) + 1 : 0, path);
+	mode_t mask = umask(0);
+	umask(mask);
+	int descriptor = mkostemp(partial, O_CLOEXEC);
+	int code = descriptor >= 0 ? download_into(context, hash, descriptor, path) : 0;
+	if (code == 0 && (descriptor < 0 || fchmod(descriptor, mode & ~mask) != 0 || fsync(descriptor) != 0 ||
+	                  rename(partial, path) != 0))
+		code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
+	if (descriptor >= 0 && code != 0)
+		unlink(partial);
+	if (descriptor >= 0)
+		close(descriptor);
+	mem_free(partial);
+	return code;
+}
+
+int make_directories(const char *path, struct error *error)
+{
+	struct stat status;
+	char *inside = mem_format("%s/", path);
+	file_make_parents(AT_FDCWD, inside);
+	mem_free(inside);
+	if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
+		return 0;
+	return error_set(error, ERR_IO, "cannot create the directory %s: %s", path, strerror(errno));
+}

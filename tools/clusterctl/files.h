@@ -1,0 +1,56 @@
+/* The files of workflows on the command line. Unless stated otherwise, the functions return 0, or an ERR_ code with the
+ * error in the context. */
+#ifndef CLUSTERCTL_FILES_H
+#define CLUSTERCTL_FILES_H
+
+#include "command.h"
+#include "executor/files/transfer.h"
+
+/* files.c */
+
+/* Opens a regular file. Returns its descriptor, or an ERR_ code. */
+int open_regular_file(const char *path, uint64_t *ret_size, struct error *error);
+/* Computes the hash of an open file whose `size` is set, and uploads it unless `only_hash` is set. */
+int upload_open_file(struct context *context, int descriptor, const char *path, bool only_hash, struct file_id *file);
+int upload_file(struct context *context, const char *path, bool only_hash, struct file_id *ret_file);
+/* Writes the content to a descriptor and verifies it. `name` is for messages. */
+int download_into(struct context *context, const char *hash, int descriptor, const char *name);
+/* The same for a path, at which the file appears only when it is complete. */
+int download_file(struct context *context, const char *hash, const char *path, mode_t mode);
+int make_directories(const char *path, struct error *error);
+
+/* file_arguments.c */
+
+/* Where the arguments and the result of a definition have Files; the shapes are in the arena, and empty if there are
+ * none or the definition does not exist. Version 0 is the newest. */
+int ask_file_shapes(struct context *context, const char *name, uint32_t version, struct arena *arena,
+                    struct slice *ret_arguments, struct slice *ret_result);
+/* Uploads the files that the arguments of a workflow or job name by their paths, and replaces the paths by File values
+ * in `words`, or in the object of arguments `json` if that is not NULL. The new texts are in the arena. */
+int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
+                     size_t count, struct slice *json);
+/* As await_end, and downloads the files of the result if `directory` is not NULL. Returns an exit code. */
+int await_end_with_files(struct context *context, uint64_t id, const char *directory);
+
+/* backup_files.c */
+
+/* Downloads the files that the saved backup refers to into BACKUP.files, or else warns that it lacks them. */
+int save_backup_files(struct context *context, const char *backup, bool include);
+/* Copies BACKUP.files into the store of a restored data directory, and warns about missing files. */
+int restore_backup_files(const char *backup, const char *data_dir, struct error *error);
+
+/* worker_files.c: the store of `worker run`. Transfers use blocking requests, so they wait for the main loop. */
+
+struct worker_files {
+	struct context *context;
+	struct transfer **waiting;
+	size_t count;
+	size_t capacity;
+	bool any; /* for client_await */
+};
+
+void worker_files_start(void *context, struct transfer *take_transfer); /* of a file_store */
+void worker_files_run(struct worker_files *files);                      /* carries out those that wait */
+void worker_files_finish(struct worker_files *files);
+
+#endif
