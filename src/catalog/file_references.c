@@ -12,8 +12,9 @@
 static const char uses_files_sql[] = "SELECT 1 FROM process WHERE signature GLOB '*File*' "
 				     "UNION ALL SELECT 1 FROM file WHERE hash GLOB '*:*' LIMIT 1";
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
-static const char tables_sql[] = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-				 "name NOT IN ('kv', 'kv_change', 'file', 'unit', 'pi_history', 'session', 'allocation')";
+static const char tables_sql[] =
+	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
+	"name NOT IN ('kv', 'kv_change', 'file', 'unit', 'pi_history', 'session', 'allocation')";
 
 struct search {
 	sqlite3 *database;
@@ -92,7 +93,8 @@ static int take_attachment(const struct search *search, sqlite3_stmt *row)
 {
 	const char *text = (const char *)sqlite3_column_text(row, 0);
 	if (count_hex(text, text + strlen(text)) == HASH_DIGITS && text[HASH_DIGITS] == ':')
-		search->found(search->context, (struct slice){text, HASH_DIGITS}, strtoull(text + HASH_DIGITS + 1, NULL, 10));
+		search->found(search->context, (struct slice){text, HASH_DIGITS},
+		              strtoull(text + HASH_DIGITS + 1, NULL, 10));
 	return SQLITE_OK;
 }
 

@@ -62,8 +62,8 @@ static bool add_directory(struct checker *checker, struct file_list *list, struc
 	bool found = false;
 	for (size_t i = 0; i < checker->attachment_count; i++) {
 		struct slice inner = checker->attachments[i].path;
-		if (inner.size <= path.size || inner.data[path.size] != '/' || memcmp(inner.data, path.data, path.size) != 0 ||
-		    check_path_fault(inner) != NULL)
+		if (inner.size <= path.size || inner.data[path.size] != '/' ||
+		    memcmp(inner.data, path.data, path.size) != 0 || check_path_fault(inner) != NULL)
 			continue;
 		found = true;
 		if (checker->directory_files++ == DIRECTORY_FILES_MAX)

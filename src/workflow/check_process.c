@@ -1,6 +1,7 @@
 #include "workflow/check_settings.h"
 
 #include "lang/parser.h"
+#include "workflow/file_value.h"
 
 #define SETTING_CONCURRENCY_MAX 1000000u
 #define SETTING_RATE_MAX 1000000u
@@ -94,6 +95,12 @@ static void apply_on(struct setting_context *context, const struct syntax_settin
 	              &settings_of(context)->on, &settings_of(context)->on_count);
 }
 
+/* A step returns a File by its path. */
+static bool is_written_as_text(const struct type *type)
+{
+	return type->kind == TYPE_TEXT || type_is_file(type);
+}
+
 static void apply_stdout(struct setting_context *context, const struct syntax_setting *setting)
 {
 	static const char *const forms[] = {"json", "text", "lines", "none", NULL};
@@ -106,8 +113,8 @@ static void apply_stdout(struct setting_context *context, const struct syntax_se
 	if (result == NULL || check_takes_anything(result) || values[form] == STDOUT_JSON)
 		return;
 	bool list = result->kind == TYPE_LIST &&
-	            (result->parts[0]->kind == TYPE_TEXT || check_takes_anything(result->parts[0]));
-	if ((values[form] == STDOUT_TEXT && result->kind != TYPE_TEXT) || (values[form] == STDOUT_LINES && !list) ||
+	            (is_written_as_text(result->parts[0]) || check_takes_anything(result->parts[0]));
+	if ((values[form] == STDOUT_TEXT && !is_written_as_text(result)) || (values[form] == STDOUT_LINES && !list) ||
 	    (values[form] == STDOUT_NONE && result->kind != TYPE_UNIT)) {
 		static const char *const gives[] = {"", "Text", "[Text]", "()"};
 		diagnostics_error(context->checker->diagnostics, setting->value->span,

@@ -145,7 +145,9 @@ static int walk_value(struct walk *walk, struct slice shape, struct slice value)
 	}
 	if (kind != json_kind(value))
 		return 0;
-	return kind == JSON_ARRAY ? walk_array(walk, shape, value) : kind == JSON_OBJECT ? walk_object(walk, shape, value) : 0;
+	return kind == JSON_ARRAY    ? walk_array(walk, shape, value)
+	       : kind == JSON_OBJECT ? walk_object(walk, shape, value)
+	                             : 0;
 }
 
 int file_values_map(struct slice shape, struct slice json, file_visitor *visit, void *context, struct buffer *out)

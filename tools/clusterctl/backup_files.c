@@ -60,7 +60,9 @@ static int download_all(struct context *context, const struct file_ids *files, c
 	if (file_sync_directory(directory) != 0)
 		return error_set(&context->error, ERR_IO, "cannot sync %s: %s", directory, strerror(errno));
 	fprintf(stderr, "saved %zu files to %s\n", saved, directory);
-	return missing == 0 ? 0 : error_set(&context->error, ERR_NOT_FOUND, "%zu files are missing from the backup", missing);
+	return missing == 0
+	               ? 0
+	               : error_set(&context->error, ERR_NOT_FOUND, "%zu files are missing from the backup", missing);
 }
 
 int save_backup_files(struct context *context, const char *backup, bool include)
@@ -70,7 +72,8 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 	size_t count;
 	if (stat(backup, &status) != 0 || !S_ISREG(status.st_mode)) {
 		if (include)
-			return error_set(&context->error, ERR_INVALID, "--with-files needs a regular file, but %s is none", backup);
+			return error_set(&context->error, ERR_INVALID,
+			                 "--with-files needs a regular file, but %s is none", backup);
 		fprintf(stderr, "clusterctl: this backup does not include the files of workflows, if there are any\n");
 		return 0;
 	}
@@ -79,7 +82,9 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 	if (code == 0 && include && files.count > 0)
 		code = download_all(context, &files, directory);
 	else if (code == 0 && count > 0)
-		fprintf(stderr, "clusterctl: the backup does not include the %zu stored files that it refers to; use --with-files\n",
+		fprintf(stderr,
+		        "clusterctl: the backup does not include the %zu stored files that it refers to; use "
+		        "--with-files\n",
 		        count);
 	file_ids_finish(&files);
 	mem_free(directory);
@@ -92,7 +97,8 @@ static int copy_hashing(int from, int to, char ret_hash[DIGEST_SIZE])
 	struct digest *digest = digest_create();
 	char *block = mem_alloc(BLOCK_SIZE);
 	ssize_t got;
-	while ((got = file_read_all(from, block, BLOCK_SIZE)) > 0 && file_write_all(to, (struct slice){block, (size_t)got}) == 0)
+	while ((got = file_read_all(from, block, BLOCK_SIZE)) > 0 &&
+	       file_write_all(to, (struct slice){block, (size_t)got}) == 0)
 		digest_add(digest, (struct slice){block, (size_t)got});
 	digest_end(digest, ret_hash);
 	digest_destroy(digest);
@@ -150,7 +156,8 @@ int restore_backup_files(const char *backup, const char *data_dir, struct error 
 		code = error_set(error, ERR_IO, "cannot sync %s: %s", store, strerror(errno));
 	if (code == 0 && missing > 0)
 		fprintf(stderr,
-		        "clusterctl: %zu of the %zu stored files that the backup refers to are missing or damaged in %s.files; "
+		        "clusterctl: %zu of the %zu stored files that the backup refers to are missing or damaged in "
+		        "%s.files; "
 		        "steps that need them will fail\n",
 		        missing, count, backup);
 	file_ids_finish(&files);

@@ -71,7 +71,8 @@ static int upload_value(void *context, struct slice value, struct buffer *out)
 }
 
 /* The word of a File parameter is a path, even if it looks like a number. What is malformed is left to the node. */
-static int upload_word(struct context *context, struct slice shape, struct arena *arena, const char *word, char **ret_word)
+static int upload_word(struct context *context, struct slice shape, struct arena *arena, const char *word,
+                       char **ret_word)
 {
 	struct buffer out = BUFFER_EMPTY;
 	bool is_json = json_check(slice_of(word), NULL) == 0;
@@ -156,7 +157,8 @@ static int save_value(void *context, struct slice value, struct buffer *out)
 	struct file_id file;
 	(void)out;
 	if (!file_value_read(value, &file, &name))
-		return error_set(&saving->context->error, ERR_INVALID, "a File of the result has an invalid name, size or SHA-256");
+		return error_set(&saving->context->error, ERR_INVALID,
+		                 "a File of the result has an invalid name, size or SHA-256");
 	char *path = mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)));
 	int code = download_file(saving->context, file.hash, path, 0666);
 	mem_free(path);
@@ -183,7 +185,8 @@ static int save_result(struct context *context, struct slice row, const char *di
 		json_unquote(&result, cell);
 	int code = ask_file_shapes(context, buffer_string(&name), (uint32_t)version, &arena, &arguments, &shape);
 	if (code == 0 && shape.size == 0)
-		fprintf(stderr, "clusterctl: the result of %s has no File, so nothing was downloaded\n", buffer_string(&name));
+		fprintf(stderr, "clusterctl: the result of %s has no File, so nothing was downloaded\n",
+		        buffer_string(&name));
 	if (code == 0 && json_check(buffer_slice(&result), NULL) == 0)
 		code = file_values_map(shape, buffer_slice(&result), save_value, &saving, NULL);
 	HASH_CLEAR(hh, saving.names);
@@ -195,7 +198,8 @@ static int save_result(struct context *context, struct slice row, const char *di
 
 int await_end_with_files(struct context *context, uint64_t id, const char *directory)
 {
-	static const char sql[] = "SELECT process, version, coalesce(result, '') FROM pi_instance WHERE id = CAST(?1 AS INTEGER)";
+	static const char sql[] =
+		"SELECT process, version, coalesce(result, '') FROM pi_instance WHERE id = CAST(?1 AS INTEGER)";
 	struct json_iterator rows;
 	struct slice key, row;
 	struct reply reply;
@@ -211,8 +215,9 @@ int await_end_with_files(struct context *context, uint64_t id, const char *direc
 	if (code != EXIT_DONE)
 		return code;
 	json_iterate(&rows, reply.payload);
-	code = json_next(&rows, &key, &row) ? save_result(context, row, directory)
-	                                    : error_set(&context->error, ERR_NOT_FOUND, "workflow %s is no longer retained", digits);
+	code = json_next(&rows, &key, &row)
+	               ? save_result(context, row, directory)
+	               : error_set(&context->error, ERR_NOT_FOUND, "workflow %s is no longer retained", digits);
 	reply_finish(&reply);
 	return code != 0 ? report(context) : EXIT_DONE;
 }
@@ -244,6 +249,7 @@ int run_file_get(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	code = path != NULL ? download_file(context, hash, path, 0666) : download_into(context, hash, STDOUT_FILENO, "the file");
+	code = path != NULL ? download_file(context, hash, path, 0666)
+	                    : download_into(context, hash, STDOUT_FILENO, "the file");
 	return code != 0 ? report(context) : EXIT_DONE;
 }

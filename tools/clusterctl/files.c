@@ -179,7 +179,8 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 	digest_end(digest, found);
 	digest_destroy(digest);
 	if (code == 0 && strcmp(found, hash) != 0)
-		code = error_set(&context->error, ERR_CORRUPT, "its content has the SHA-256 %s instead of %s", found, hash);
+		code = error_set(&context->error, ERR_CORRUPT, "its content has the SHA-256 %s instead of %s", found,
+		                 hash);
 	if (code != 0)
 		error_prefix(&context->error, "cannot download %s", name);
 	return code;

@@ -47,7 +47,8 @@ void worker_files_run(struct worker_files *files)
 	struct context *context = files->context;
 	for (size_t i = 0; i < files->count; i++) { /* more may be added meanwhile */
 		struct transfer *transfer = files->waiting[i];
-		int code = transfer->failure != NULL ? error_set(&context->error, ERR_INVALID, "%s", transfer->failure) : 0;
+		int code = transfer->failure != NULL ? error_set(&context->error, ERR_INVALID, "%s", transfer->failure)
+		                                     : 0;
 		for (size_t k = 0; k < transfer->count && code == 0 && transfer->done != NULL; k++)
 			code = transfer->collects ? collect(context, transfer, &transfer->items[k])
 			                          : place(context, transfer, &transfer->items[k]);

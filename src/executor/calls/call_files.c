@@ -38,8 +38,8 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	struct arena arena = {0};
 	uint32_t input_count = 0;
 	struct transfer *transfer = transfer_create(call->directory, on_placed, call);
-	const struct process_file *inputs =
-		file_values_as_attachments(call->process->argument_files, text_slice(call->args), &arena, &input_count);
+	const struct process_file *inputs = file_values_as_attachments(call->process->argument_files,
+	                                                               text_slice(call->args), &arena, &input_count);
 	transfer_add_attachments(transfer, attachments, count);
 	transfer_add_attachments(transfer, inputs, input_count);
 	arena_finish(&arena);

@@ -103,8 +103,8 @@ void transfer_finish(struct transfer *take_transfer, const char *failure)
 	struct buffer text = BUFFER_EMPTY;
 	const struct transfer_item *next = take_transfer->items;
 	if (failure != NULL)
-		buffer_format(&text, "%s: %s", take_transfer->collects ? "cannot return a file" : "cannot provide a file",
-		              failure);
+		buffer_format(&text, "%s: %s",
+		              take_transfer->collects ? "cannot return a file" : "cannot provide a file", failure);
 	else if (take_transfer->collects && take_transfer->done != NULL)
 		file_values_map(take_transfer->shape, take_transfer->value, write_result, &next, &text);
 	if (take_transfer->done != NULL)

@@ -95,8 +95,8 @@ static void take_answer(struct programs *programs, struct copy *copy, struct pol
 		poll->failures++;
 		if (error->code != ERR_NOT_FOUND)
 			error_set(&copy->error, error->code < 0 ? error->code : ERR_INVALID,
-			          "cannot copy the file with SHA-256 %s to a majority of the servers: %s", copy->file->hash,
-			          error->text);
+			          "cannot copy the file with SHA-256 %s to a majority of the servers: %s",
+			          copy->file->hash, error->text);
 	}
 	loop_timer_set(programs->copy_timer, now);
 }
@@ -146,7 +146,8 @@ static void dequeue(struct programs *programs, struct copy *copy)
 	if (batch->queued > 0)
 		return;
 	if (!programs->closing)
-		programs->handler.replicated(programs->context, batch->token, batch->error.code != 0 ? &batch->error : NULL);
+		programs->handler.replicated(programs->context, batch->token,
+		                             batch->error.code != 0 ? &batch->error : NULL);
 	mem_free(batch->files);
 	mem_free(batch);
 }

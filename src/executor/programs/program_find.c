@@ -35,7 +35,8 @@ void find_request(struct programs *programs, uint64_t connection, uint32_t strea
 {
 	uint64_t size;
 	if (!digest_is_hex(slice_of(body->hash))) {
-		program_refuse(programs, connection, stream, ERR_INVALID, "a file is identified by its SHA-256 (64 hex digits)");
+		program_refuse(programs, connection, stream, ERR_INVALID,
+		               "a file is identified by its SHA-256 (64 hex digits)");
 	} else if (program_size(programs, body->hash, &size)) {
 		respond(programs, connection, stream, programs->node, size);
 	} else if (programs->find_count >= FINDS_MAX) {
@@ -78,7 +79,8 @@ bool finds_answered(struct programs *programs, uint32_t stream, const Clusterd__
 			find->answered++;
 			if (!find->responded && response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM) {
 				find->responded = true;
-				respond(programs, find->connection, find->stream, find->nodes[i], response->program->size);
+				respond(programs, find->connection, find->stream, find->nodes[i],
+				        response->program->size);
 			}
 			loop_timer_set(programs->find_timer, loop_now(programs->loop));
 			return true;

@@ -14,11 +14,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SLICE_SIZE (16 << 20)   /* bytes that one job moves */
-#define FILE_COST (256 << 10)   /* what each file counts for in addition */
-#define BLOCK_SIZE (256U << 10) /* of a read */
-#define LOOK_AHEAD 32           /* files that are checked or fetched at a time */
-#define LINK_SIZE (16U << 20)   /* larger files are linked rather than copied, if permissions protect them */
+#define SLICE_SIZE (16 << 20)  /* bytes that one job moves */
+#define FILE_COST (256 << 10)  /* what each file counts for in addition */
+#define READ_SIZE (256U << 10) /* of a read */
+#define LOOK_AHEAD 32          /* files that are checked or fetched at a time */
+#define LINK_SIZE (16U << 20)  /* larger files are linked rather than copied, if permissions protect them */
 
 struct move {
 	struct job job; /* first */
@@ -93,7 +93,8 @@ static int place_some(struct move *move, struct transfer_item *item, int64_t *bu
 		mem_free(stored);
 	}
 	while (code == 0 && move->left > 0 && *budget > 0) {
-		ssize_t copied = sendfile(move->to, move->from, NULL, move->left < SLICE_SIZE ? move->left : SLICE_SIZE);
+		ssize_t copied = sendfile(move->to, move->from, NULL,
+		                          move->left < SLICE_SIZE ? move->left : SLICE_SIZE);
 		if (copied == 0)
 			errno = EIO;
 		if (copied <= 0)
@@ -120,7 +121,8 @@ static int start_collecting(struct move *move, struct transfer_item *item)
 	if (program_check_file_size(move->programs, file.size, &move->error) != 0)
 		return error_prefix(&move->error, "%.200s", item->path);
 	snprintf(name, sizeof name, "/proc/self/fd/%d", move->from);
-	if (transfer->disposable && !file.shared && linkat(AT_FDCWD, name, AT_FDCWD, move->part, AT_SYMLINK_FOLLOW) == 0)
+	if (transfer->disposable && !file.shared &&
+	    linkat(AT_FDCWD, name, AT_FDCWD, move->part, AT_SYMLINK_FOLLOW) == 0)
 		return 0;
 	move->to = open(move->part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	return move->to < 0 ? fail(move, "store") : check_room(move);
@@ -129,11 +131,11 @@ static int start_collecting(struct move *move, struct transfer_item *item)
 static int collect_some(struct move *move, struct transfer_item *item, int64_t *budget)
 {
 	int code = move->from < 0 ? start_collecting(move, item) : 0;
-	char *block = mem_alloc(BLOCK_SIZE);
+	char *block = mem_alloc(READ_SIZE);
 	int target = move->to >= 0 ? move->to : move->from;
 	uint64_t offset = item->id.size - move->left;
 	while (code == 0 && move->left > 0 && *budget > 0) {
-		struct slice bytes = {block, move->left < BLOCK_SIZE ? move->left : BLOCK_SIZE};
+		struct slice bytes = {block, move->left < READ_SIZE ? move->left : READ_SIZE};
 		errno = EIO; /* if the file has become shorter */
 		if (file_read_all(move->from, block, bytes.size) != (ssize_t)bytes.size)
 			code = fail(move, "read");

@@ -12,8 +12,8 @@ static void resume(struct node *node, const struct file_wait *wait, const struct
 		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
 		return;
 	}
-	Clusterd__Wire__Request *message =
-		clusterd__wire__request__unpack(NULL, wait->message->size, (const uint8_t *)wait->message->data);
+	Clusterd__Wire__Request *message = clusterd__wire__request__unpack(NULL, wait->message->size,
+	                                                                   (const uint8_t *)wait->message->data);
 	if (message == NULL) {
 		respond_error(node, wait->connection, wait->stream, ERR_BUSY, SLICE("the node is out of memory"));
 		return;

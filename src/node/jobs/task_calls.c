@@ -17,8 +17,8 @@ static ProtobufCBinaryData to_bytes(struct slice slice)
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
 	uint32_t count;
-	const struct process_file *inputs = file_values_as_attachments(allocation->definition->argument_files,
-	                                                               text_slice(allocation->job->args), arena, &count);
+	const struct process_file *inputs = file_values_as_attachments(
+		allocation->definition->argument_files, text_slice(allocation->job->args), arena, &count);
 	Clusterd__Wire__TaskFile **files = arena_alloc(arena, (order->n_files + count + 1) * sizeof(void *));
 	for (size_t i = 0; i < order->n_files; i++)
 		files[i] = order->files[i];
@@ -34,7 +34,8 @@ static void add_inputs(const struct allocation *allocation, Clusterd__Wire__Task
 static const struct call *call_of(struct node *node, const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
-	return job->call.of.instance != 0 ? node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref) : NULL;
+	return job->call.of.instance != 0 ? node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref)
+	                                  : NULL;
 }
 
 void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
@@ -62,8 +63,8 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
 {
 	Clusterd__Wire__TaskReports reports = CLUSTERD__WIRE__TASK_REPORTS__INIT;
-	Clusterd__Wire__TaskReport *report =
-		clusterd__wire__task_report__unpack(NULL, wait->message->size, (const uint8_t *)wait->message->data);
+	Clusterd__Wire__TaskReport *report = clusterd__wire__task_report__unpack(NULL, wait->message->size,
+	                                                                         (const uint8_t *)wait->message->data);
 	struct slice output = failure != NULL ? slice_of(failure->text) : text_slice(wait->payload);
 	if (report == NULL)
 		return; /* the node reports it again */
