@@ -169,8 +169,7 @@ static int execute(struct exec_call *call, struct error *error)
 	int result = attachments_place(executor->attachments, settings->files, settings->file_count, call->call.directory,
 	                               error);
 	if (result == 0)
-		result = command_words(call->call.process, call->call.process->settings.exec, call->call.process->settings.exec_count, args, &arena,
-		                       &options.argv, error);
+		result = command_words(call->call.process, settings->exec, settings->exec_count, args, &arena, &options.argv, error);
 	if (result == 0) {
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, settings->env, settings->env_count};

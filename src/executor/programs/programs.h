@@ -1,6 +1,7 @@
-/* Programs that were submitted, and the files of workflows, on this machine: each a file of DIR/programs named after the SHA-256 of its bytes. They come from clients
- * piece by piece, or from other nodes; they are whole and have their hash, or they are not there. One that no job refers to any more goes
- * after a time. All calls from the loop; files are written and read on a thread. */
+/* This node's content-addressed store, for submitted programs and the files of workflows. Each is a file in DIR/programs that is
+ * named after the SHA-256 of its bytes. They arrive in chunks from clients or other nodes, or from the working directories of steps,
+ * and appear only when they are complete and verified. One that nothing refers to is deleted after a grace period. All functions are
+ * called on the loop's thread; files are read and written on other threads. */
 #ifndef CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_H
 #define CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_H
 

@@ -148,7 +148,7 @@ static void supplied(void *context, const char *hash, const char *path, const ch
 
 static void open_store(size_t index)
 {
-	static const struct programs_handler handler = {ask, holders, review, supplied, take_answer};
+	static const struct programs_handler handler = {ask, holders, review, supplied, take_answer, NULL};
 	struct error error = {0};
 	char directory[100];
 	snprintf(directory, sizeof directory, "%s/%zu", fixture.top, index);
