@@ -79,7 +79,7 @@ static void run_again(struct node *node, struct call_id id)
 	node_calls_closed(node, id);
 	const struct call *call = node_calls_open(node, id.instance, id.ref);
 	if (call != NULL && call->state <= CALL_RUNNING && call->attempt <= id.attempt)
-		node_calls_offer(node, call);
+		node_calls_offer(node, call, false);
 }
 
 static void resume_result(struct node *node, const struct file_wait *wait, const struct error *failure)
