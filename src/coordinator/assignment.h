@@ -15,6 +15,16 @@ enum task_outcome {
 	TASK_OUTCOME_FAULT, /* why it is none, for a person */
 };
 
+/* The workflow call that a task runs; zeroed if there is none. */
+struct allocation_call {
+	uint64_t instance;
+	uint32_t ref;
+	uint32_t attempt;
+	struct slice process;
+	struct slice result_path;  /* empty: the result is on stdout */
+	struct slice result_files; /* a shape of workflow/file_value.h */
+};
+
 /* What the group has decided. Everything that the node needs is in it: agents have no catalog. Kept in the allocation's directory
  * (file `order`, JSON), so that it is known after a restart. Borrowed during the call. */
 struct allocation_order {
@@ -46,6 +56,7 @@ struct allocation_order {
 	msec stop_grace;
 	msec timeout;  /* 0: none */
 	msec deadline; /* on the node's clock: the task is killed then unless this is extended; 0: it is not fenced */
+	struct allocation_call call;
 	struct job_check check;
 	uint32_t workers;
 	enum task_output output; /* of a batch job: reported with the end, when the exit code is 0 */

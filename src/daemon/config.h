@@ -40,6 +40,7 @@ struct config {
 	msec kill_grace;
 	long long program_max; /* bytes */
 	msec program_kept;
+	long long file_max; /* bytes */
 	long long task_processes;
 	long long task_disk; /* bytes */
 	long long log_tail;

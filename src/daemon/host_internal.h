@@ -11,6 +11,7 @@
 #include "daemon/desk.h"
 #include "daemon/dns/dns.h"
 #include "executor/calls/executor.h"
+#include "daemon/file_keeper.h"
 #include "daemon/guests.h"
 #include "daemon/log_service.h"
 #include "daemon/host.h"
@@ -35,6 +36,7 @@ struct host {
 	struct programs *programs;
 	struct desk *desk;
 	struct log_service *logs;
+	struct file_keeper *file_keeper;
 	struct guests *guests;
 	struct reader *reader;
 	struct snapshots *snapshots;
@@ -85,6 +87,7 @@ extern const struct allocations_handler host_allocations_handler;
 extern const struct programs_handler host_programs_handler;
 /* Stops the node if another program has changed the catalog. Call it before using what another thread has read. */
 bool host_catalog_intact(struct host *host);
+void host_transfer(void *context, struct transfer *take_transfer);
 void host_found(void *context, const struct places *places);
 void host_reader_answered(void *context, const struct reader_answer *answer);
 

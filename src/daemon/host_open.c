@@ -50,6 +50,7 @@ static int open_executor(struct host *host, struct error *error)
 	struct executor_options options = {
 		.directory = directory,
 		.log_directory = logs,
+		.store = {host_transfer, host},
 		.node_name = host->config->name,
 		.exec_slots = (uint32_t)host->config->exec_slots,
 		.pool_children = (uint32_t)host->config->pool_children,
@@ -66,7 +67,11 @@ static int open_step_services(struct host *host, struct error *error)
 {
 	const struct log_service_options options = {
 		host->node, host->config->name, executor_logs(host->executor), host->allocations, host_answer, host};
-	return log_service_create(host->loop, &options, &host->logs, error);
+	int code = log_service_create(host->loop, &options, &host->logs, error);
+	if (code == 0 && !host->config->agent)
+		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path, host->config->program_kept,
+		                          &host->file_keeper, error);
+	return code;
 }
 
 static int open_programs(struct host *host, const struct node_config *node, struct error *error)
@@ -77,6 +82,8 @@ static int open_programs(struct host *host, const struct node_config *node, stru
 		.size_max = (uint64_t)host->config->program_max,
 		.kept = host->config->program_kept,
 		.seed = node->seed + 3,
+		.file_max = (uint64_t)host->config->file_max,
+		.node = node->id,
 	};
 	int code = programs_create(host->loop, &options, &host_programs_handler, host, &host->programs, error);
 	mem_free(directory);
@@ -93,6 +100,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 		.node_name = host->config->name,
 		.address = network_address(host->network),
 		.socket = socket,
+		.store = {host_transfer, host},
 		.processes = (uint64_t)host->config->task_processes,
 		.disk = (uint64_t)host->config->task_disk,
 	};
@@ -204,15 +212,16 @@ void host_close(struct host *host)
 	dns_destroy(host->dns);
 	host->dns = NULL;
 	discovery_destroy(host->discovery);
+	file_keeper_destroy(host->file_keeper);
 	log_service_destroy(host->logs);
 	host->logs = NULL;
 	executor_destroy(host->executor);
 	guests_destroy(host->guests);
 	host->guests = NULL;
 	desk_destroy(host->desk);
+	allocations_destroy(host->allocations); /* first: it cancels its transfers */
 	programs_destroy(host->programs);
 	host->programs = NULL;
-	allocations_destroy(host->allocations);
 	reader_destroy(host->reader);
 	host->reader = NULL;
 	network_close(host->network);

@@ -179,8 +179,15 @@ static void host_call_limit(void *context, struct call_id call, msec timeout, ms
 	executor_limit(host->executor, (struct executor_key){call.instance, call.ref, call.attempt}, timeout, heartbeat);
 }
 
+static void host_replicate(void *context, uint64_t token, const struct file_ids *files, uint64_t source, const uint64_t *voters,
+                           size_t voter_count)
+{
+	programs_replicate(((struct host *)context)->programs, token, files, source, voters, voter_count);
+}
+
 static void host_task_start(void *context, const struct allocation_order *order)
 {
+	step_logs_add_task(executor_logs(((struct host *)context)->executor), order);
 	allocations_start(((struct host *)context)->allocations, order);
 }
 
@@ -217,6 +224,7 @@ static void host_local(void *context, uint64_t connection, uint32_t stream, cons
 	case CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM:
 	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM:
 	case CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM:
+	case CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE:
 		programs_request(host->programs, connection, stream, request, payload);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS:
@@ -353,6 +361,7 @@ const struct node_host host_wishes = {
 	.calls.start = host_call_start,
 	.calls.abandon = host_call_abandon,
 	.calls.limit = host_call_limit,
+	.calls.replicate = host_replicate,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
 	.tasks.extend = host_task_extend,

@@ -180,12 +180,23 @@ static void program_supplied(void *context, const char *hash, const char *path, 
 	allocations_supply(((struct host *)context)->allocations, slice_of(hash), path, why);
 }
 
+static void files_replicated(void *context, uint64_t token, const struct error *failure)
+{
+	node_files_replicated(((struct host *)context)->node, token, failure);
+}
+
+void host_transfer(void *context, struct transfer *take_transfer)
+{
+	programs_transfer(((struct host *)context)->programs, take_transfer);
+}
+
 const struct programs_handler host_programs_handler = {
 	.ask = program_ask,
 	.holders = program_holders,
 	.review = program_review,
 	.supplied = program_supplied,
 	.answer = host_answer,
+	.replicated = files_replicated,
 };
 
 static void peer_up(void *context, uint64_t member)

@@ -317,6 +317,7 @@ struct syntax_file {
 	const struct source *source;
 	struct syntax_declaration *declarations; /* in the order of the text */
 	uint32_t declaration_count;
+	struct span file_import; /* of `import File`; without a source if there is none */
 };
 
 /* The tree of several sources together. */

@@ -13,6 +13,7 @@ struct parser {
 	const struct source *source;
 	struct arena *arena;
 	struct diagnostics *diagnostics;
+	struct span file_import;
 	struct token *tokens;
 	uint32_t count;      /* tokens[count] is TOKEN_END */
 	uint32_t at;

@@ -204,6 +204,21 @@ static void keep_tokens(const struct parser *p, uint32_t first, struct syntax_de
 		declaration->tokens[i] = parse_token_text(p, first + i);
 }
 
+/* `import` is an ordinary name everywhere else. */
+static bool parse_import(struct parser *p)
+{
+	uint32_t first = p->at;
+	if (!parse_is_word(p, 0, "import") || parse_kind(p, 1) != TOKEN_UPPER)
+		return false;
+	p->at += 2;
+	if (slice_is(parse_token_text(p, first + 1), "File"))
+		p->file_import = parse_span(p, first);
+	else
+		diagnostics_hint(p->diagnostics, parse_error(p, first + 1, "only `File` can be imported"),
+		                 "files that are registered together see each other's names");
+	return true;
+}
+
 /* What stands up to p->end: a declaration, and behind it perhaps others that do not begin as they should. */
 static void parse_segment(struct parser *p)
 {
@@ -217,6 +232,8 @@ static void parse_segment(struct parser *p)
 		p->depth = 0;
 		p->deepest = 0;
 		p->new_spelling = SPAN_NOWHERE;
+		if (keyword == NULL && parse_import(p))
+			continue;
 		if (keyword == NULL) {
 			report_no_declaration(p);
 			skip_to_keyword(p, first);
@@ -305,6 +322,7 @@ static void parse_file(struct parser *p, struct syntax_file *file)
 		parse_segment(p);
 	}
 	file->source = p->source;
+	file->file_import = p->file_import;
 	file->declarations = parse_collect(p, 0, sizeof *file->declarations, &file->declaration_count);
 }
 

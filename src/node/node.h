@@ -20,6 +20,7 @@ struct timetable_zone;
 struct allocation_order;
 struct allocation_report;
 struct job_program;
+struct file_ids;
 
 /* One SQL query, for a thread of its own. Strings are borrowed for the call. */
 struct node_query {
@@ -136,6 +137,9 @@ struct node_host {
 		void (*abandon)(void *context, struct call_id call);
 		/* After `start`: enforce these limits (node_call_renew, node_call_timed_out). NULL: the leader does. */
 		void (*limit)(void *context, struct call_id call, msec timeout, msec heartbeat);
+		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. NULL: no files. */
+		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source, const uint64_t *voters,
+		                  size_t voter_count);
 	} calls;
 
 	/* Tasks of jobs on this machine (allocations.h). What is known of each is reported, at once or later: node_task_report. */
@@ -272,6 +276,7 @@ bool node_workers_wait(const struct node *node);
 void node_call_finished(struct node *node, struct call_id call, bool failed, bool final, struct slice value,
                         struct slice metadata);
 void node_call_heartbeat(struct node *node, struct call_id call);
+void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
 void node_call_renew(struct node *node, struct call_id call);
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message);
 /* A task of a job on this machine: it has begun, was checked, has ended. */

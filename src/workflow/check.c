@@ -1,6 +1,7 @@
 #include "workflow/check.h"
 
 #include "base/memory.h"
+#include "workflow/file_value.h"
 
 #define SUGGESTIONS_MAX 50u     /* of a unit */
 #define VARIANT_DEPTH_MAX 64u   /* variants of variants */
@@ -304,6 +305,8 @@ void check_signature(struct checker *checker, struct declared *declared)
 	checker->current = declared;
 	bool fine = check_parts(checker, declared);
 	declared->broken = !fine || !write_signature(checker, declared);
+	if (!declared->broken)
+		file_shapes_set(declared->definition, &checker->unit->arena);
 	declared->state = DECLARED_DONE;
 	checker->current = outer;
 }
@@ -346,6 +349,7 @@ void checker_init(struct checker *checker, struct unit *unit, const struct regis
 
 void checker_run(struct checker *checker, const struct syntax *syntax)
 {
+	check_imports(checker, syntax);
 	declare_all(checker, syntax);
 	check_aliases(checker);
 	for (uint32_t i = 0; i < checker->declared_count; i++)

@@ -74,6 +74,8 @@ struct checker {
 	uint64_t version; /* of the state machine that the cluster runs */
 	const struct attachment *attachments;
 	size_t attachment_count;
+	size_t directory_files; /* that directories have added to `files` */
+	const struct syntax *syntax;
 	struct diagnostics *diagnostics;
 	struct arena arena; /* what compiling needs and nobody after it */
 	struct declared *declared;
@@ -164,6 +166,12 @@ void check_with(struct checker *checker, const struct syntax_settings *settings)
 /* check_command.c */
 /* What is wrong with a path of `files`; NULL: nothing. */
 const char *check_path_fault(struct slice path);
+
+/* check_files.c */
+void check_imports(struct checker *checker, const struct syntax *syntax);
+/* The type that an import in the name's source file gives it, or NULL. */
+const struct type *check_imported(const struct checker *checker, const struct syntax_type *name);
+struct slice check_attachment_path(struct slice path); /* without the slash after a directory */
 
 /* check_job.c */
 /* The settings of a job, parameters among them. False: what others need of it, type and parameters, is not known. */

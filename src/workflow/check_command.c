@@ -94,57 +94,6 @@ const char *check_path_fault(struct slice path)
 	return NULL;
 }
 
-static bool take_file(const struct setting_context *context, const struct syntax_name *key,
-                      const struct syntax_value *value, struct process_file *file)
-{
-	struct checker *checker = context->checker;
-	if (!setting_text(context, key, value, "a list of paths", &file->path))
-		return false;
-	const char *fault = check_path_fault(file->path);
-	if (fault != NULL) {
-		diagnostics_error(checker->diagnostics, value->span, "this path %s", fault);
-		return false;
-	}
-	for (size_t i = 0; i < checker->attachment_count; i++) {
-		if (slice_equal(checker->attachments[i].path, file->path)) {
-			struct slice hash = checker->attachments[i].hash;
-			file->hash.data = arena_string(&checker->unit->arena, hash);
-			file->hash.size = hash.size;
-			return true;
-		}
-	}
-	diagnostics_error(checker->diagnostics, value->span, "the file `%.*s` was not included in the request",
-	                  SLICE_ARGS(file->path));
-	return false;
-}
-
-void setting_files(const struct setting_context *context, const struct syntax_setting *setting,
-                   struct process_file **ret_files, uint32_t *ret_count)
-{
-	const struct syntax_value *value = setting->value;
-	if (value->kind != SYNTAX_VALUE_LIST) {
-		setting_refuse(context, &setting->key, value, "a list of paths");
-		return;
-	}
-	struct process_file *files = arena_alloc(&context->checker->unit->arena,
-	                                         (value->item_count + 1) * sizeof *files);
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < value->item_count; i++) {
-		if (!take_file(context, &setting->key, value->items[i], &files[count]))
-			continue;
-		uint32_t same = 0;
-		while (!slice_equal(files[same].path, files[count].path))
-			same++;
-		if (same < count)
-			diagnostics_error(context->checker->diagnostics, value->items[i]->span, "`%.*s` appears twice",
-			                  SLICE_ARGS(files[count].path));
-		else
-			count++;
-	}
-	*ret_files = files;
-	*ret_count = count;
-}
-
 /* Environment. */
 
 static void warn_of_variable(const struct setting_context *context, const struct syntax_value *value, struct slice text)

@@ -384,7 +384,9 @@ static const struct type *resolve(struct checker *checker, const struct syntax_t
 	checker->type_depth++;
 	switch (syntax->kind) {
 	case SYNTAX_TYPE_NAME:
-		type = resolve_name(checker, syntax->name);
+		type = check_imported(checker, syntax);
+		if (type == NULL)
+			type = resolve_name(checker, syntax->name);
 		break;
 	case SYNTAX_TYPE_UNIT:
 		type = &check_type_unit;

@@ -2,6 +2,7 @@
 
 #include "base/buffer.h"
 #include "base/json.h"
+#include "workflow/file_value.h"
 
 /* A Text as its characters, all else as JSON. */
 static int param_word(const struct param *param, struct slice args, struct arena *arena, const char **ret_word,
@@ -13,6 +14,8 @@ static int param_word(const struct param *param, struct slice args, struct arena
 		return error_set(error, ERR_INVALID, "the parameter %.*s has no value", SLICE_ARGS(param->name));
 	if (param->type->kind == TYPE_TEXT && json_kind(value) == JSON_STRING) {
 		json_unquote(&characters, value);
+		value = buffer_slice(&characters);
+	} else if (file_value_word(param->type, value, &characters)) {
 		value = buffer_slice(&characters);
 	}
 	*ret_word = arena_string(arena, value);

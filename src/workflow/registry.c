@@ -307,6 +307,7 @@ struct path {
 static void add_path(struct slice path, struct arena *arena, struct path **paths, struct buffer *out)
 {
 	struct path *there;
+	path = check_attachment_path(path);
 	HASH_FIND(hh, *paths, path.data, path.size, there);
 	if (there != NULL || check_path_fault(path) != NULL || memchr(path.data, '\0', path.size) != NULL)
 		return;

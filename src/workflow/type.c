@@ -128,7 +128,10 @@ static void print_composite(const struct printer *printer, const struct type *ty
 		buffer_append_char(printer->out, ']');
 		break;
 	case TYPE_RECORD:
-		print_record(printer, type);
+		if (type->name.size != 0)
+			buffer_append_slice(printer->out, type->name);
+		else
+			print_record(printer, type);
 		break;
 	case TYPE_CHOICE:
 		print_labels(printer, type);

@@ -35,7 +35,7 @@ struct type_member {
 
 struct type {
 	enum type_kind kind;
-	struct slice name;          /* TYPE_OPEN */
+	struct slice name;          /* TYPE_OPEN; also the record File, see file_value.h */
 	const struct type *parts[2];
 	struct type_member *members;
 	uint32_t member_count;

@@ -97,7 +97,7 @@ static bool is_equal(struct comparison *comparison, const struct type *left, con
 {
 	if (left == right)
 		return true;
-	if (left->kind != right->kind)
+	if (left->kind != right->kind || left->name.size != right->name.size)
 		return false;
 	switch (left->kind) {
 	case TYPE_OPEN:

@@ -44,6 +44,10 @@ static const struct command_line commands[] = {
 		.example = "clusterctl snapshot save backup.db",
 		.values_min = 1,
 		.values_max = 1,
+		.flags =
+			{
+				{"--with-files", NULL, NULL, "also save the files that workflows refer to, in the directory FILE.files"},
+			},
 		.run = run_snapshot_save,
 	},
 	{

@@ -13,6 +13,7 @@ static const struct command_line commands[] = {
 			{
 				{"--process", "-p", "NAME", "workflow to start (default: the only one, or Main)"},
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
+				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
 			},
 		.run = run_run,
 	},
@@ -131,6 +132,10 @@ static const struct command_line commands[] = {
 		.example = "clusterctl workflow wait 12",
 		.values_min = 1,
 		.values_max = 1,
+		.flags =
+			{
+				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
+			},
 		.run = run_wait,
 	},
 	{
@@ -168,6 +173,24 @@ static const struct command_line commands[] = {
 				{"--key", NULL, "JSON", "key of the signal"},
 			},
 		.run = run_signal,
+	},
+	{
+		.words = "file put",
+		.usage = "PATH",
+		.summary = "upload a file and print its File value, for use in a signal or a worker's result",
+		.example = "clusterctl file put report.pdf",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_file_put,
+	},
+	{
+		.words = "file get",
+		.usage = "SHA256 [PATH]",
+		.summary = "download the content of a File value to PATH or standard output",
+		.example = "clusterctl file get \"$sha256\" report.pdf",
+		.values_min = 1,
+		.values_max = 2,
+		.run = run_file_get,
 	},
 	{
 		.words = "worker run",

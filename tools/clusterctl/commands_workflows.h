@@ -16,6 +16,8 @@ int run_workflow_list(struct context *context, const struct arguments *arguments
 int run_workflow_show(struct context *context, const struct arguments *arguments);
 int run_history(struct context *context, const struct arguments *arguments);
 int run_workflow_logs(struct context *context, const struct arguments *arguments);
+int run_file_put(struct context *context, const struct arguments *arguments);
+int run_file_get(struct context *context, const struct arguments *arguments);
 int run_wait(struct context *context, const struct arguments *arguments);
 int run_cancel(struct context *context, const struct arguments *arguments);
 int run_retry(struct context *context, const struct arguments *arguments);

@@ -1,4 +1,4 @@
-#include "command.h"
+#include "files.h"
 #include "memory_limits.h"
 #include "interrupt.h"
 #include "job_query.h"
@@ -129,7 +129,11 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	body.n_words = (size_t)arguments->value_count - 1;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DISPATCH_JOB;
 	request.dispatch_job = &body;
-	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	struct arena uploaded = {0};
+	code = upload_arguments(context, body.name, body.version, &uploaded, &body.words, body.n_words, NULL);
+	if (code == 0)
+		code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	arena_finish(&uploaded);
 	mem_free(body.name);
 	if (code != 0)
 		return report(context);

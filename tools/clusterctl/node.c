@@ -1,4 +1,4 @@
-#include "command.h"
+#include "files.h"
 
 #include "base/duration.h"
 #include "base/json.h"
@@ -454,5 +454,6 @@ int run_snapshot_save(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return report(context);
 	fprintf(stderr, "saved %llu bytes to %s\n", size, arguments->values[0]);
-	return EXIT_DONE;
+	code = save_backup_files(context, arguments->values[0], flag_value(arguments, "--with-files") != NULL);
+	return code != 0 ? report(context) : EXIT_DONE;
 }

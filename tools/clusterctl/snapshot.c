@@ -1,5 +1,5 @@
 /* Backups in files, without a node. */
-#include "command.h"
+#include "files.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -171,7 +171,8 @@ int run_snapshot_restore(struct context *context, const struct arguments *argume
 		fprintf(stderr, "clusterctl: specify the new data directory with --data-dir DIR\n");
 		return EXIT_USAGE;
 	}
-	if (restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, &restored, &context->error) != 0)
+	if (restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, &restored, &context->error) != 0 ||
+	    restore_backup_files(arguments->values[0], context->data_dir, &context->error) != 0)
 		return report(context);
 	printf("%s\n", restored.cluster_id);
 	fflush(stdout);

@@ -1,4 +1,4 @@
-#include "command.h"
+#include "files.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -130,7 +130,11 @@ int start_workflow(struct context *context, const char *name, const char *const 
 	body.n_words = (size_t)word_count;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_START;
 	request.start = &body;
-	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	struct arena uploaded = {0};
+	code = upload_arguments(context, body.process, body.version, &uploaded, &body.words, body.n_words, NULL);
+	if (code == 0)
+		code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	arena_finish(&uploaded);
 	mem_free(body.process);
 	if (code != 0)
 		return code;
@@ -161,7 +165,7 @@ int run_wait(struct context *context, const struct arguments *arguments)
 	if (!parse_id(context, arguments->values[0], &id))
 		return EXIT_USAGE;
 	int code = need_client(context);
-	return code != 0 ? code : await_end(context, id);
+	return code != 0 ? code : await_end_with_files(context, id, flag_value(arguments, "--output-dir"));
 }
 
 /* --- cancel, retry, signal ----------------------------------------------------------------------------------------- */

@@ -38,19 +38,18 @@ static void note(struct task *task)
 	loop_timer_set(allocations->soon, loop_now(allocations->loop));
 }
 
-static void report(const struct task *task)
+static void report(struct task *task)
 {
 	struct buffer output = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
 	enum task_outcome outcome = TASK_OUTCOME_NONE;
 	bool ended = task->state == ALLOCATION_ENDED && !task->lost;
 	bool returns = ended && task->facts.output != TASK_OUTPUT_NONE;
-	if (returns && task->exit_code == 0)
-		outcome = task_output_value(task->directory, task->facts.output, task->facts.output_max, task->dropped,
-		                            &output);
-	else if (ended && task->exit_code > 0 && task->text[0] == '\0')
+	if (returns && task->exit_code == 0 && (outcome = task_result(task, &output)) == TASK_OUTCOME_NONE)
+		return;
+	if (ended && task->exit_code > 0 && task->text[0] == '\0')
 		task_output_complaint(task->directory, task->exit_code, returns ? CALL_COMPLAINT_SIZE : COMPLAINT_SIZE, &text);
-	else
+	else if (outcome == TASK_OUTCOME_NONE)
 		buffer_append_string(&text, task->text);
 	const struct allocation_report report = {
 		.id = task->id,
@@ -130,7 +129,7 @@ static bool is_held(const struct task *task)
 static void stand_in_line(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
-	if (is_held(task) && !task->wants && allocations->leaving == 0)
+	if (is_held(task) && !task->wants && !task_files_busy(task) && allocations->leaving == 0)
 		task_starts_add(allocations->starts, &task->start);
 }
 
@@ -156,6 +155,7 @@ static void drop(struct task *task)
 	health_destroy(task->health);
 	loop_timer_destroy(task->timeout);
 	loop_timer_destroy(task->again);
+	task_files_destroy(task);
 	supervised_release(task->supervised);
 	arena_finish(&task->arena);
 	mem_free(task->directory);
@@ -346,7 +346,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 	if (code == 0)
 		code = task_facts_write(task->directory, order, &task->facts, error);
 	if (code == 0)
-		code = attachments_place(allocations->attachments, order->files, order->file_count, work, error);
+		code = task_files_install(task, order, work, error);
 	if (code == 0)
 		code = task_place_program(&order->program, program, work, error);
 	if (code == 0) {
@@ -473,10 +473,23 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 	mem_free(work);
 	task->wants = order->program.path.size != 0;
 	task->hold = task_hold_create(order);
+	struct error error;
+	if (task_files_stage(task, order, &error) != 0) {
+		end_without_start(task, error.text);
+		return;
+	}
 	note(task);
 	stand_in_line(task); /* not while some leave: they may have its ports */
 	if (task->wants)
 		allocations->handler.want(allocations->context, &task->hold->order.program);
+}
+
+void task_files_moved(struct task *task, const char *failure)
+{
+	if (is_held(task) && failure != NULL)
+		end_without_start(task, failure);
+	stand_in_line(task);
+	note(task);
 }
 
 /* What it was told to be started with is here, or is not to be had. */

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "coordinator/assignment.h"
+#include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "workflow/job.h"
 
@@ -32,6 +33,7 @@ struct allocations_options {
 	const char *node_name;     /* CLUSTERD_NODE */
 	const char *address;       /* CLUSTERD_ADDRESS: where the local node listens */
 	const char *socket;        /* CLUSTERD_SOCKET: its Unix socket */
+	struct file_store store;   /* for File values and large attachments */
 	uint64_t log_size;         /* of one file; default 10 MiB */
 	uint32_t log_files;        /* default 3 */
 	msec kept;                 /* the directory of one that ended is kept so long for its logs; default 24 h */

@@ -27,6 +27,8 @@ struct task_facts {
 	const char **check_env; /* of a check that is a command: the same as the task's; NULL at the end */
 	enum task_output output;
 	uint64_t output_max;
+	struct slice result_path; /* NUL-terminated unless empty; see struct allocation_call */
+	struct slice result_files;
 	uint32_t cpu;
 	uint64_t memory;    /* 0: no limit */
 	uint64_t processes; /* 0: no limit */
@@ -139,6 +141,18 @@ enum task_outcome task_output_value(const char *directory, enum task_output outp
 /* "exit code 7: the end of stderr", of at most `size` bytes. */
 void task_output_complaint(const char *directory, int exit_code, size_t size, struct buffer *ret_text);
 
+/* ---- task_files.c ---- */
+
+struct task;
+/* Starts placing the stored files of the order, if it has any. task_files_moved follows each transfer. */
+int task_files_stage(struct task *task, const struct allocation_order *order, struct error *error);
+bool task_files_busy(const struct task *task);
+int task_files_install(const struct task *task, const struct allocation_order *order, const char *work, struct error *error);
+/* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */
+enum task_outcome task_result(struct task *task, struct buffer *ret_value);
+void task_files_destroy(struct task *task);
+void task_files_moved(struct task *task, const char *failure); /* in allocations.c */
+
 /* ---- allocations.c, allocations_look.c ---- */
 
 struct task {
@@ -150,6 +164,7 @@ struct task {
 	enum allocation_state state;
 	struct task_hold *hold; /* until it runs; without `supervised` it waits: for its turn, its program, the machine, forgotten ones */
 	struct task_start start;
+	struct task_files *files; /* NULL: it has none from the store */
 	const char *program;    /* where it is, when it has come */
 	bool wants;             /* it has not */
 	struct supervised *supervised;

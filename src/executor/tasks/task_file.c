@@ -27,6 +27,8 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 		.processes = order->processes > 0 ? order->processes : options->processes,
 		.disk = order->disk > 0 ? order->disk : options->disk};
 	struct job_check *check = &facts.check;
+	facts.result_path = slice_of(arena_string(arena, order->call.result_path));
+	facts.result_files = slice_of(arena_string(arena, order->call.result_files));
 	if (check->kind == JOB_CHECK_EXEC) {
 		check->exec = arena_alloc(arena, check->exec_count * sizeof *check->exec);
 		for (uint32_t i = 0; i < check->exec_count; i++) {
@@ -105,6 +107,12 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	buffer_format(&text, ",\"processes\":%llu,\"disk\":%llu", (unsigned long long)facts->processes,
 	              (unsigned long long)facts->disk);
 	buffer_format(&text, ",\"cpu\":%u,\"memory\":%llu", facts->cpu, (unsigned long long)facts->memory);
+	if (facts->result_path.size != 0) {
+		buffer_append_string(&text, ",\"result_path\":");
+		json_quote(&text, facts->result_path);
+	}
+	if (facts->result_files.size != 0)
+		buffer_format(&text, ",\"result_files\":%.*s", SLICE_ARGS(facts->result_files));
 	print_check(&text, facts);
 	buffer_append_string(&text, "}\n");
 	int code = write_file(directory, buffer_slice(&text), error);
@@ -199,6 +207,10 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		};
 		if (json_member(object, SLICE("check"), &check) && json_kind(check) == JSON_OBJECT)
 			parse_check(check, arena, &facts);
+		if (json_member(object, SLICE("result_path"), &check) && json_kind(check) == JSON_STRING)
+			facts.result_path = string(check, arena);
+		if (json_member(object, SLICE("result_files"), &check))
+			facts.result_files = slice_of(arena_string(arena, check));
 		*ret_facts = facts;
 	} else {
 		code = error_set(error, ERR_CORRUPT, "%s is incomplete or damaged", path);

@@ -54,6 +54,12 @@ void request_unknown(const struct request *request, const char *what, struct sli
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
                   size_t word_count, struct buffer *ret_args, struct buffer *ret_warning);
 
+/* request_files.c: whether the files that a value, or the attachments of a registration, refer to are on a majority of the
+ * voters. If not, the request is refused, or handled again when they are. */
+bool request_files_ready(const struct request *request, struct slice shape, struct slice json);
+bool request_value_ready(const struct request *request, const struct type *type, struct slice json);
+bool request_attachments_ready(const struct request *request);
+
 /* requests_jobs.c */
 void await_job(const struct request *request, uint64_t id, bool running);
 /* The answer to a registration that is only planned. On the leader. */

@@ -93,6 +93,7 @@ void node_request_cancelled(struct node *node, uint64_t connection, uint32_t str
 void requests_dropped(struct node *node, uint64_t connection)
 {
 	struct waiter waiter;
+	files_forget(node, connection);
 	while (waiters_take_connection(node->waiters, connection, &waiter))
 		forget(node, &waiter);
 }

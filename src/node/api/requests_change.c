@@ -103,6 +103,9 @@ static bool check_contents(const struct request *request)
 	for (size_t i = 0; i < body->n_attachments && !body->check_only && !body->plan; i++) {
 		const Clusterd__Wire__Attachment *from = body->attachments[i];
 		char hash[CONTENT_HASH_SIZE];
+		struct file_id stored;
+		if (from->content.len == 0 && versions_current(request->node) >= 3 && file_id_parse(slice_of(from->hash), &stored))
+			continue;
 		content_hash((struct slice){(const char *)from->content.data, from->content.len}, hash);
 		if (strcmp(hash, from->hash) != 0) {
 			request_refuse(request, ERR_INVALID,
@@ -136,7 +139,8 @@ void request_register(const struct request *request)
 	command.registering.file_count = body->n_files;
 	command.registering.attachments = attachments;
 	command.registering.attachment_count = body->n_attachments;
-	if (check_contents(request) && check_registration(request, &command) && !body->check_only && !body->plan)
+	if (check_contents(request) && check_registration(request, &command) && !body->check_only && !body->plan &&
+	    request_attachments_ready(request))
 		request_propose(request, &command);
 	mem_free(attachments);
 	mem_free(files);
@@ -181,7 +185,7 @@ bool request_args(const struct request *request, const struct definition *defini
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
 	buffer_finish(&written);
-	return code == 0;
+	return code == 0 && request_files_ready(request, definition->argument_files, buffer_slice(ret_args));
 }
 
 void request_set_setting(const struct request *request)

@@ -113,7 +113,7 @@ static void propose_signal(const struct request *request, struct command *comman
 		                 limit);
 	if (code != 0) {
 		request_refuse(request, code, "signal \"%s\": %s", name, error.text);
-	} else {
+	} else if (request_value_ready(request, type, buffer_slice(&value))) {
 		command->signal.key = json_trim(command->signal.key);
 		command->signal.value = buffer_slice(&value);
 		request_propose(request, command);

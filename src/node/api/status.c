@@ -1,6 +1,7 @@
 #include "node/api/forward.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 
 #include <inttypes.h>
 
@@ -92,6 +93,14 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 		return error_set(error, ERR_NOT_FOUND, "%s has no version %u", what->name, what->version);
 	if (definition == NULL)
 		return error_set(error, ERR_NOT_FOUND, "there is no process, workflow or job %s", what->name);
+	if (what->files) {
+		struct json_writer json = {.out = out};
+		json_begin_object(&json, NULL);
+		json_write_raw(&json, "arguments", definition->argument_files);
+		json_write_raw(&json, "result", definition->result_files);
+		json_end_object(&json);
+		return 0;
+	}
 	if (!what->term) {
 		buffer_append_slice(out, definition->source);
 		return 0;

@@ -391,7 +391,7 @@ static void take_output(struct node *node, const struct call *call, struct call_
 		.value = same ? text_hold(value) : text_create(buffer_slice(accepted)),
 		.metadata = text_hold(metadata),
 	};
-	sequencer_add(node->calls->sequencer, id.instance, &returned);
+	files_add_result(node, call, &returned);
 }
 
 /* A message of a failure: plain UTF-8 of a bounded size. */

@@ -5,6 +5,7 @@
 #define CLUSTERD_NODE_CALLS_CALLS_H
 
 #include "node/node_internal.h"
+#include "workflow/file_value.h"
 
 /* call_frames.c */
 /* A frame of another node that is about calls. */
@@ -54,6 +55,24 @@ msec calls_deadline(const struct node *node, msec now);
 /* explain.c */
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
 void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out);
+
+/* file_gate.c */
+/* Something that waits until files are on a majority of the voters. */
+struct file_wait {
+	void (*resume)(struct node *node, const struct file_wait *wait, const struct error *failure); /* NULL: they are */
+	uint64_t member; /* probably has the files */
+	uint64_t term;   /* set by files_hold */
+	uint64_t connection;
+	uint32_t stream;
+	struct call_id call;
+	struct text *message;
+	struct text *payload;
+};
+/* Whether a value with these files must wait. It never does from inside `resume`. */
+bool files_needed(const struct node *node, const struct file_ids *files);
+void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait);
+size_t files_held_bytes(const struct node *node);
+void files_forget(struct node *node, uint64_t connection); /* drops its requests; 0: everything */
 
 /* runner.c */
 /* A connection to a member is new: what was sent before may be lost. */

@@ -32,6 +32,10 @@ struct calls {
 	bool timers_proposed;
 	struct runner runner;
 	struct supply supply;
+	struct held *held; /* what waits for files */
+	size_t held_bytes;
+	uint64_t last_token;
+	bool files_replicated; /* of what is being resumed */
 };
 
 /* call_frames.c */
@@ -42,6 +46,9 @@ void frames_send_taken(struct node *node, uint64_t member, struct call_id call);
 void frames_send_report(struct node *node, uint64_t member, const struct node_report *report);
 void frames_send_result(struct node *node, uint64_t member, const struct call_result *result);
 void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id call, bool renew);
+
+/* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
+void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
 
 /* calls.c */
 void node_calls_finish(struct node *node);

@@ -30,6 +30,7 @@ void cluster_doubt(struct node *node, uint64_t member);
 void cluster_turn(struct node *node, msec now);
 msec cluster_deadline(const struct node *node);
 void cluster_set(struct node *node, const char *key, const char *value); /* of this node, for all to see */
+bool cluster_is_server(const struct gossip_member *member);
 struct cluster_voters cluster_voters(const struct node *node);
 /* This node is to get a vote, and has none yet: so long no other one should be taken away. */
 bool cluster_awaits_vote(const struct node *node);

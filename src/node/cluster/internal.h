@@ -93,7 +93,6 @@ void leaving_turn(struct node *node, msec now);
 msec leaving_deadline(const struct node *node);
 
 /* members.c */
-bool cluster_is_server(const struct gossip_member *member);
 bool cluster_is_leaving(const struct gossip_member *member);
 void cluster_print_tags(struct buffer *out, const struct gossip_member *member); /* a JSON object */
 

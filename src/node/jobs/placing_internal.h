@@ -191,6 +191,13 @@ int node_zone(const struct node *node, struct slice name, struct timetable_zone 
 Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, const struct machine *machine,
                                            struct arena *arena);
 /* How many parts of it a receiver counts (MESSAGE_ELEMENTS_MAX). At most TASK_ORDER_ELEMENTS_MAX can be sent, behind some others. */
+/* task_calls.c */
+void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
+                         struct arena *arena);
+/* True: the report of a task's end waits for its files, and is given to placing_reports again afterwards. */
+bool task_report_held(struct node *node, const struct allocation *allocation, const Clusterd__Wire__TaskReport *report,
+                      struct slice output);
+
 #define TASK_ORDER_ELEMENTS_MAX 9000u
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order);
 /* ERR_INVALID: it cannot be one. */

@@ -153,6 +153,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		stop_if_unwanted(placing, allocation);
 		break;
 	case TASK_ENDED:
+		if (task_report_held(node, allocation, report, output))
+			break;
 		what.event = ALLOCATION_EVENT_ENDED;
 		/* What was to run to its end has not done so, however politely it went. */
 		what.exit_code = report->told && report->exit_code == 0 && job_kind(allocation->job) == JOB_BATCH

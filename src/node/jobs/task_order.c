@@ -159,7 +159,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 {
-	return 1 + order->n_argv + order->n_env + order->n_files + order->n_hosts + order->n_ports +
+	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts + order->n_ports +
 	       (order->check != NULL ? order->check->n_exec : 0) + (order->program != NULL ? order->program->n_at : 0);
 }
 
@@ -295,5 +295,11 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.output = (enum task_output)packed->output,
 		.output_max = packed->output_max,
 	};
+	const Clusterd__Wire__TaskCall *call = packed->call;
+	if (call != NULL && call->output <= TASK_OUTPUT_UNIT) {
+		ret_order->output = (enum task_output)call->output;
+		ret_order->call = (struct allocation_call){call->instance, call->ref, call->attempt, to_slice(call->process),
+		                                           to_slice(call->result_path), to_slice(call->result_files)};
+	}
 	return 0;
 }
