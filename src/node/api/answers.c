@@ -159,7 +159,7 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		respond_topics_answer(node, waiter, answer);
 		return;
 	}
-	if (answer->text != NULL && answer->number == 0) {
+	if (answer->text != NULL && (answer->number == 0 || waiter->more == ANSWER_REGISTERED)) {
 		respond_registered(node, waiter, text_slice(answer->text));
 		return;
 	}

@@ -14,7 +14,7 @@ static const struct request_handler handlers[] = {
 	[BODY(KEEP_SESSION)] = {.handle = request_keep_session, .via = request_keep_session_arrived},
 
 	/* Workflows */
-	[BODY(REGISTER)] = {.handle = request_register},
+	[BODY(REGISTER)] = {.handle = request_register, .form = ANSWER_REGISTERED},
 	[BODY(START)] = {.handle = request_start},
 	[BODY(WAIT)] = {.handle = request_wait_instance},
 	[BODY(CANCEL)] = {.handle = request_cancel, .frees_space = true},

@@ -32,7 +32,7 @@ struct request {
 
 /* What the answer of a command is made into; `more` of who waits for it. */
 enum answer_form { ANSWER_PLAIN, ANSWER_AWAITED /* the end of what was started */, ANSWER_WRITTEN, ANSWER_LEASE,
-                   ANSWER_PUBLISHED, ANSWER_SUBSCRIBED };
+                   ANSWER_PUBLISHED, ANSWER_SUBSCRIBED, ANSWER_REGISTERED };
 
 /* requests.c: this node is the one that the request's route leads to. */
 void request_serve(const struct request *request);
