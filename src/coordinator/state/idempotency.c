@@ -1,0 +1,42 @@
+/* Looks up and records idempotency keys, as part of applying a command. */
+#include "coordinator/state/idempotency.h"
+
+#include "catalog/idempotency.h"
+#include "coordinator/state/internal.h"
+
+int idempotency_find(struct machine *machine, struct slice key, struct slice fingerprint, struct answer *ret_answer)
+{
+	struct catalog_idempotency row;
+	int found = key.size != 0 ? catalog_idempotency_read(machine->catalog, key, &machine->scratch, &row) : 0;
+	if (found != 1)
+		return found;
+	if (!slice_equal(row.fingerprint, fingerprint)) {
+		*ret_answer = answer_error(ERR_REUSED, "idempotency key \"%.*s\" was already used for a different request",
+		                           SLICE_ARGS(key));
+		return 1;
+	}
+	*ret_answer = (struct answer){
+		.number = row.number,
+		.existed = row.existed,
+		.text = row.text.data != NULL ? text_create(row.text) : NULL,
+	};
+	return 1;
+}
+
+int idempotency_record(struct machine *machine, const struct command *command, const struct answer *answer)
+{
+	if (command->idempotency_key.size == 0 || answer->code != 0)
+		return 0;
+	struct catalog_idempotency row = {
+		.key = command->idempotency_key,
+		.fingerprint = command->fingerprint,
+		.created_ms = machine->now,
+		.number = answer->number,
+		/* To a repeated start, the instance is one that already exists. */
+		.existed = answer->existed || command->kind == COMMAND_START || command->kind == COMMAND_DISPATCH_JOB,
+	};
+	if (answer->text != NULL)
+		row.text = text_slice(answer->text);
+	return catalog_idempotency_insert(machine->catalog, &row, machine->now - IDEMPOTENCY_KEPT_MS,
+	                                  IDEMPOTENCY_KEPT_COUNT);
+}
