@@ -1,0 +1,70 @@
+/* Opens the HTTP server as the configuration says, and publishes its URL in DIR/http-endpoint. */
+#include "daemon/host_internal.h"
+
+#include <string.h>
+
+#define DEFAULT_ADDRESS "127.0.0.1:9180"
+#define ANY_PORT "127.0.0.1:0"
+
+/* The default address never keeps a node from starting. */
+static int listen_by_default(struct host *host, struct http_options *options, struct error *error)
+{
+	bool picks_ports = strcmp(strrchr(host->config->listen, ':'), ":0") == 0;
+	options->listen = DEFAULT_ADDRESS;
+	int code = picks_ports ? ERR_EXISTS : http_create(host->loop, host->node, options, &host->http, error);
+	if (code != ERR_EXISTS)
+		return code;
+	options->listen = ANY_PORT;
+	return http_create(host->loop, host->node, options, &host->http, error);
+}
+
+int host_open_http(struct host *host, uint64_t node_id, struct error *error)
+{
+	const struct config *config = host->config;
+	struct http_options options = {
+		.listen = config->http,
+		.advertise = network_address(host->network),
+		.hosts = config->http_hosts,
+		.tls_cert = config->tls_cert,
+		.tls_key = config->tls_key,
+		.token = network_token(host->network),
+		.node_id = node_id,
+	};
+	int code = 0;
+	if (config->http == NULL)
+		code = listen_by_default(host, &options, error);
+	else if (strcmp(config->http, "off") != 0)
+		code = http_create(host->loop, host->node, &options, &host->http, error);
+	if (code != 0)
+		return code;
+	const char *url = host->http != NULL ? http_url(host->http) : NULL;
+	if (url != NULL)
+		log_write(LOG_INFO, "http", "listening on %s", url);
+	return network_write_file(host->network, "http-endpoint", url, 0666, error);
+}
+
+void host_close_http(struct host *host)
+{
+	struct http *http = host->http;
+	host->http = NULL; /* The node may still respond while the server closes its connections. */
+	http_destroy(http);
+}
+
+void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream)
+{
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
+	Clusterd__Wire__Text text = CLUSTERD__WIRE__TEXT__INIT;
+	struct buffer payload = BUFFER_EMPTY;
+	if (host->http != NULL) {
+		http_create_login_code(host->http, &payload);
+		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_TEXT;
+		response.text = &text;
+	} else {
+		error.code = ERR_UNSUPPORTED;
+		error.text = (char *)(uintptr_t) "this node has no web UI, because it was started with --http off";
+		response.error = &error;
+	}
+	host_answer(host, connection, stream, &response, buffer_slice(&payload));
+	buffer_finish(&payload);
+}

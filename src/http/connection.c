@@ -1,0 +1,517 @@
+/* Accepts HTTP connections and limits their number, time and memory. evhttp parses requests and limits the size of
+ * each, but libevent 2.1 has no other limits and no callback for a new connection. This file therefore supplies each
+ * connection's bufferevent, and watches the bytes that pass through its buffers. */
+#include "http/internal.h"
+#include "http/tls.h"
+#include "net/address.h"
+
+#include <errno.h>
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <event2/http.h>
+#include <event2/listener.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define CONNECTIONS_MAX 2048
+#define IDLE_MS 60000
+#define REQUEST_MS 10000 /* to send a request, plus one second for each BYTES_PER_SECOND received */
+#define BYTES_PER_SECOND (64 << 10)
+#define WRITE_MS 10000           /* without the client reading any of the response */
+#define BUFFERED_MAX (64u << 20) /* of all requests together; the same for all responses */
+#define SMALL_REQUEST (32u << 10) /* accepted even beyond BUFFERED_MAX */
+#define LINGER_MS 2000
+#define SWEEP_MS 500
+
+enum connection_state {
+	STATE_IDLE,
+	STATE_READING,
+	STATE_HANDLING,  /* it has an exchange */
+	STATE_WRITING,   /* the exchange has finished */
+	STATE_REFUSING,  /* writing an error, after which it closes */
+	STATE_LINGERING, /* discarding input, because closing with unread input could destroy the error */
+};
+
+struct http_connection {
+	struct http_listener *listener;
+	struct bufferevent *bufferevent;
+	struct evhttp_connection *evhttp; /* NULL before it is adopted, and while it lingers */
+	struct event *event;              /* runs `inspect` after the current libevent callback, or `discard` */
+	struct exchange *exchange;
+	enum connection_state state;
+	msec since;
+	msec last_write;
+	size_t received; /* of the current request */
+	size_t unsent;
+	bool watches_close;
+	TAILQ_ENTRY(http_connection) link;
+	UT_hash_handle hh;
+};
+
+struct http_listener {
+	struct http *http;
+	struct evhttp *evhttp;
+	struct evconnlistener *socket;
+	struct address address;
+	struct tls *tls;
+	struct loop_timer *sweep;
+	TAILQ_HEAD(, http_connection) connections; /* the least recently used first */
+	struct http_connection *by_evhttp;
+	uint32_t count;
+	uint32_t count_max;
+	size_t received;
+	size_t unsent;
+};
+
+static void set_state(struct http_connection *connection, enum connection_state state)
+{
+	connection->state = state;
+	connection->since = loop_now(connection->listener->http->loop);
+}
+
+static void set_received(struct http_connection *connection, size_t size)
+{
+	connection->listener->received += size - connection->received;
+	connection->received = size;
+}
+
+/* --- closing ------------------------------------------------------------------------------------------------------ */
+
+static void on_input(struct evbuffer *buffer, const struct evbuffer_cb_info *change, void *context);
+static void on_output(struct evbuffer *buffer, const struct evbuffer_cb_info *change, void *context);
+
+static void drop_buffers(struct http_connection *connection)
+{
+	if (connection->bufferevent == NULL)
+		return;
+	if (connection->evhttp != NULL)
+		HASH_DEL(connection->listener->by_evhttp, connection);
+	connection->evhttp = NULL;
+	evbuffer_remove_cb(bufferevent_get_input(connection->bufferevent), on_input, connection);
+	evbuffer_remove_cb(bufferevent_get_output(connection->bufferevent), on_output, connection);
+	bufferevent_decref(connection->bufferevent);
+	connection->bufferevent = NULL;
+	set_received(connection, 0);
+	connection->listener->unsent -= connection->unsent;
+	connection->unsent = 0;
+}
+
+static void connection_free(struct http_connection *connection)
+{
+	int descriptor = event_get_fd(connection->event);
+	drop_buffers(connection);
+	event_free(connection->event);
+	if (descriptor >= 0)
+		close(descriptor);
+	TAILQ_REMOVE(&connection->listener->connections, connection, link);
+	connection->listener->count--;
+	mem_free(connection);
+}
+
+static void on_close(struct evhttp_connection *evhttp, void *context)
+{
+	(void)evhttp;
+	struct http_connection *connection = context;
+	if (connection->exchange != NULL)
+		exchange_abandon(connection->exchange);
+	connection_free(connection);
+}
+
+void connection_abort(struct http_connection *connection)
+{
+	if (connection->evhttp != NULL)
+		evhttp_connection_free(connection->evhttp); /* calls on_close */
+	else
+		connection_free(connection);
+}
+
+static void discard(evutil_socket_t descriptor, short what, void *context)
+{
+	(void)what;
+	char bytes[16384];
+	ssize_t size = read(descriptor, bytes, sizeof bytes);
+	if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR))
+		connection_free(context);
+}
+
+static void linger(struct bufferevent *bufferevent, void *context)
+{
+	struct http_connection *connection = context;
+	int descriptor = fcntl(bufferevent_getfd(bufferevent), F_DUPFD_CLOEXEC, 0);
+	if (descriptor < 0) {
+		connection_abort(connection);
+		return;
+	}
+	evhttp_connection_set_closecb(connection->evhttp, NULL, NULL);
+	evhttp_connection_free(connection->evhttp);
+	drop_buffers(connection);
+	set_state(connection, STATE_LINGERING);
+	event_del(connection->event);
+	event_assign(connection->event, loop_base(connection->listener->http->loop), descriptor, EV_READ | EV_PERSIST,
+	             discard, connection);
+	event_add(connection->event, NULL);
+}
+
+static void refusal_failed(struct bufferevent *bufferevent, short what, void *context)
+{
+	(void)bufferevent;
+	(void)what;
+	connection_abort(context);
+}
+
+/* Takes a connection that has no complete request away from evhttp, sends an error and closes it. */
+static void refuse(struct http_connection *connection, int status, const char *code, const char *detail)
+{
+	struct buffer body = BUFFER_EMPTY;
+	struct json_writer json = {.out = &body};
+	struct evbuffer *input = bufferevent_get_input(connection->bufferevent);
+	problem_begin(&json, status, code, detail);
+	json_end_object(&json);
+	set_state(connection, STATE_REFUSING);
+	connection->listener->http->responses[status / 100]++;
+	bufferevent_disable(connection->bufferevent, EV_READ);
+	evbuffer_drain(input, evbuffer_get_length(input));
+	bufferevent_setcb(connection->bufferevent, NULL, linger, refusal_failed, connection);
+	evbuffer_add_printf(bufferevent_get_output(connection->bufferevent),
+	                    "HTTP/1.1 %d %s\r\nContent-Type: application/problem+json\r\nContent-Length: %zu\r\n%s"
+	                    "Connection: close\r\n\r\n%s\n",
+	                    status, status_reason(status), body.size + 1, status == 429 ? "Retry-After: 1\r\n" : "",
+	                    buffer_string(&body));
+	bufferevent_enable(connection->bufferevent, EV_WRITE);
+	buffer_finish(&body);
+}
+
+/* --- limits ------------------------------------------------------------------------------------------------------- */
+
+/* evhttp responds with an HTML page to a request that it cannot read. Returns that page's status and removes the page,
+ * or returns 0 if there is none. */
+static int take_error_page(struct http_connection *connection)
+{
+	struct evbuffer *output = bufferevent_get_output(connection->bufferevent);
+	char line[sizeof "HTTP/1.1 400"] = "";
+	if (evbuffer_get_length(output) < sizeof line)
+		return 0;
+	memcpy(line, evbuffer_pullup(output, sizeof line), sizeof line - 1);
+	int status = (int)strtol(line + strlen("HTTP/1.1 "), NULL, 10);
+	if (status < 400)
+		return 0;
+	/* Without TLS, the front of the buffer is frozen between writes. */
+	if (evbuffer_drain(output, evbuffer_get_length(output)) != 0) {
+		evbuffer_unfreeze(output, 1);
+		evbuffer_drain(output, evbuffer_get_length(output));
+		evbuffer_freeze(output, 1);
+	}
+	return status;
+}
+
+static bool has_too_much(const struct http_connection *connection)
+{
+	return connection->received > HTTP_BODY_MAX + (1u << 20) ||
+	       (connection->received > SMALL_REQUEST && connection->listener->received > BUFFERED_MAX);
+}
+
+static bool is_busy(const struct http_connection *connection)
+{
+	return connection->state == STATE_HANDLING || connection->state == STATE_WRITING;
+}
+
+/* Closes the least recently used connection that has no request in progress, or else refuses the new one. */
+static void make_room(struct http_connection *added)
+{
+	struct http_connection *other;
+	TAILQ_FOREACH (other, &added->listener->connections, link) {
+		if (other != added && !is_busy(other) && (other->evhttp != NULL || other->state == STATE_LINGERING)) {
+			connection_abort(other);
+			return;
+		}
+	}
+	refuse(added, 429, "busy", "too many HTTP connections have a request in progress; try again later");
+}
+
+/* evhttp has made the connection the argument of the bufferevent's callbacks by now, unless it has failed. */
+static void adopt(struct http_connection *connection)
+{
+	struct http_listener *listener = connection->listener;
+	void *argument = NULL;
+	bufferevent_getcb(connection->bufferevent, NULL, NULL, NULL, &argument);
+	evconnlistener_enable(listener->socket);
+	if (argument == NULL) {
+		connection_free(connection);
+		return;
+	}
+	connection->evhttp = argument;
+	HASH_ADD_PTR(listener->by_evhttp, evhttp, connection);
+	evhttp_connection_set_closecb(connection->evhttp, on_close, connection);
+	if (listener->count > listener->count_max)
+		make_room(connection);
+}
+
+static void inspect(evutil_socket_t descriptor, short what, void *context)
+{
+	(void)descriptor;
+	(void)what;
+	struct http_connection *connection = context;
+	if (connection->evhttp == NULL) {
+		adopt(connection);
+		return;
+	}
+	if (connection->state != STATE_READING) {
+		/* Only more requests behind the one in progress can make it grow. */
+		if (evbuffer_get_length(bufferevent_get_input(connection->bufferevent)) > SMALL_REQUEST)
+			connection_abort(connection);
+		return;
+	}
+	int status = take_error_page(connection);
+	if (status == 413 || connection->received > HTTP_BODY_MAX + (1u << 20))
+		refuse(connection, 413, "too_large", "the request body exceeds the limit of 16 MiB");
+	else if (status != 0)
+		refuse(connection, 400, "invalid", "the request is not valid HTTP, or its headers exceed the limit of 16 KiB");
+	else if (has_too_much(connection))
+		refuse(connection, 429, "busy", "requests in progress already use 64 MiB of memory; try again later");
+}
+
+static void on_input(struct evbuffer *buffer, const struct evbuffer_cb_info *change, void *context)
+{
+	(void)buffer;
+	struct http_connection *connection = context;
+	if (change->n_added == 0)
+		return;
+	if (connection->state == STATE_IDLE)
+		set_state(connection, STATE_READING);
+	set_received(connection, connection->received + change->n_added);
+	if (has_too_much(connection))
+		event_active(connection->event, 0, 0);
+}
+
+static void on_output(struct evbuffer *buffer, const struct evbuffer_cb_info *change, void *context)
+{
+	struct http_connection *connection = context;
+	size_t unsent = evbuffer_get_length(buffer);
+	if (change->n_deleted != 0 || connection->unsent == 0)
+		connection->last_write = loop_now(connection->listener->http->loop);
+	connection->listener->unsent += unsent - connection->unsent;
+	connection->unsent = unsent;
+	if (change->n_added != 0 && connection->state == STATE_READING)
+		event_active(connection->event, 0, 0);
+}
+
+/* evhttp does not read while a request is being handled, so it would not notice that the client has gone. Most requests
+ * finish before the first sweep and never need this. */
+static void watch_for_close(struct http_connection *connection)
+{
+	bufferevent_data_cb written;
+	bufferevent_event_cb failed;
+	void *argument;
+	connection->watches_close = true;
+	bufferevent_getcb(connection->bufferevent, NULL, &written, &failed, &argument);
+	bufferevent_setcb(connection->bufferevent, NULL, written, failed, argument);
+	bufferevent_enable(connection->bufferevent, EV_READ);
+}
+
+static void check_times(struct http_connection *connection, msec now)
+{
+	msec age = now - connection->since;
+	bool unread = connection->unsent != 0 && now - connection->last_write > WRITE_MS;
+	if (unread || (connection->state == STATE_IDLE && age > IDLE_MS) ||
+	    (connection->state == STATE_LINGERING && age > LINGER_MS))
+		connection_abort(connection);
+	else if (connection->state == STATE_READING &&
+	         age > REQUEST_MS + (msec)connection->received * 1000 / BYTES_PER_SECOND)
+		refuse(connection, 408, "request_timeout", "the request was not received within 10 s plus 1 s per 64 KiB");
+	else if (connection->state == STATE_HANDLING && !connection->watches_close)
+		watch_for_close(connection);
+}
+
+static void sweep(void *context)
+{
+	struct http_listener *listener = context;
+	struct http_connection *next;
+	msec now = loop_now(listener->http->loop);
+	for (struct http_connection *connection = TAILQ_FIRST(&listener->connections); connection != NULL;
+	     connection = next) {
+		next = TAILQ_NEXT(connection, link);
+		if (connection->evhttp != NULL || connection->state == STATE_LINGERING)
+			check_times(connection, now);
+	}
+	if (listener->count > 0)
+		loop_timer_set(listener->sweep, now + SWEEP_MS);
+}
+
+/* --- requests ----------------------------------------------------------------------------------------------------- */
+
+static void on_response_sent(struct evhttp_request *request, void *context)
+{
+	(void)request;
+	struct http_connection *connection = context;
+	set_received(connection, evbuffer_get_length(bufferevent_get_input(connection->bufferevent)));
+	set_state(connection, connection->received != 0 ? STATE_READING : STATE_IDLE);
+	TAILQ_REMOVE(&connection->listener->connections, connection, link);
+	TAILQ_INSERT_TAIL(&connection->listener->connections, connection, link);
+}
+
+static void on_request(struct evhttp_request *request, void *context)
+{
+	struct http_listener *listener = context;
+	struct evhttp_connection *evhttp = evhttp_request_get_connection(request);
+	struct http_connection *connection;
+	HASH_FIND_PTR(listener->by_evhttp, &evhttp, connection);
+	set_state(connection, STATE_HANDLING);
+	connection->watches_close = false;
+	evhttp_request_set_on_complete_cb(request, on_response_sent, connection);
+	connection->exchange = exchange_create(listener->http, connection, request);
+}
+
+void connection_release(struct http_connection *connection)
+{
+	connection->exchange = NULL;
+	connection->state = STATE_WRITING;
+}
+
+static struct bufferevent *on_accept(struct event_base *base, void *context)
+{
+	struct http_listener *listener = context;
+	struct http_connection *connection = mem_zero(sizeof *connection);
+	connection->listener = listener;
+	connection->bufferevent = listener->tls != NULL ? tls_accept(listener->tls, base)
+	                                                : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+	connection->event = event_new(base, -1, 0, inspect, connection);
+	if (connection->bufferevent == NULL || connection->event == NULL)
+		abort(); /* out of memory */
+	bufferevent_incref(connection->bufferevent);
+	evbuffer_add_cb(bufferevent_get_input(connection->bufferevent), on_input, connection);
+	evbuffer_add_cb(bufferevent_get_output(connection->bufferevent), on_output, connection);
+	set_state(connection, STATE_IDLE);
+	TAILQ_INSERT_TAIL(&listener->connections, connection, link);
+	if (listener->count++ == 0)
+		loop_timer_set(listener->sweep, connection->since + SWEEP_MS);
+	/* Accept one connection per loop iteration while there are too many. */
+	if (listener->count > listener->count_max)
+		evconnlistener_disable(listener->socket);
+	event_active(connection->event, 0, 0);
+	return connection->bufferevent;
+}
+
+/* --- the listener ------------------------------------------------------------------------------------------------- */
+
+static void resume_accepting(evutil_socket_t descriptor, short what, void *socket)
+{
+	(void)descriptor;
+	(void)what;
+	evconnlistener_enable(socket);
+}
+
+/* Without a free descriptor the connection stays in the backlog, and the loop would spin. */
+static void on_accept_error(struct evconnlistener *socket, void *context)
+{
+	(void)context;
+	const struct timeval pause = {.tv_usec = 100000};
+	evconnlistener_disable(socket);
+	event_base_once(evconnlistener_get_base(socket), -1, EV_TIMEOUT, resume_accepting, socket, &pause);
+}
+
+static int bind_socket(struct http_listener *listener, const char *text, struct error *error)
+{
+	const int on = 1;
+	struct address addresses[ADDRESS_CHOICES];
+	size_t count;
+	int code = address_resolve(text, true, addresses, &count, error);
+	if (code != 0)
+		return code;
+	for (size_t i = 0; i < count && listener->socket == NULL; i++)
+		listener->socket = evconnlistener_new_bind(loop_base(listener->http->loop), NULL, NULL,
+		                                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_REUSEABLE,
+		                                           SOMAXCONN, &addresses[i].any, (int)addresses[i].size);
+	if (listener->socket == NULL)
+		return error_set(error, errno == EADDRINUSE ? ERR_EXISTS : ERR_IO,
+		                 "cannot listen for HTTP on %s: %s; choose another address with --http", text, strerror(errno));
+	int descriptor = evconnlistener_get_fd(listener->socket);
+	setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* Accepted sockets inherit it. */
+	listener->address.size = sizeof listener->address.storage;
+	getsockname(descriptor, &listener->address.any, &listener->address.size);
+	evconnlistener_set_error_cb(listener->socket, on_accept_error);
+	evhttp_bind_listener(listener->evhttp, listener->socket);
+	return 0;
+}
+
+/* HTTP gets at most an eighth of the descriptors, so that it cannot starve the log and the other nodes. */
+static uint32_t connections_allowed(void)
+{
+	struct rlimit limit = {.rlim_cur = RLIM_INFINITY};
+	getrlimit(RLIMIT_NOFILE, &limit);
+	return limit.rlim_cur / 8 < CONNECTIONS_MAX ? (uint32_t)(limit.rlim_cur / 8) : CONNECTIONS_MAX;
+}
+
+int listener_open(struct http *http, struct error *error)
+{
+	struct http_listener *listener = mem_zero(sizeof *listener);
+	http->listener = listener;
+	listener->http = http;
+	listener->count_max = connections_allowed();
+	listener->sweep = loop_timer_create(http->loop, sweep, listener);
+	TAILQ_INIT(&listener->connections);
+	listener->evhttp = evhttp_new(loop_base(http->loop));
+	if (listener->evhttp == NULL)
+		abort(); /* out of memory */
+	evhttp_set_max_headers_size(listener->evhttp, HTTP_HEADERS_MAX);
+	evhttp_set_max_body_size(listener->evhttp, HTTP_BODY_MAX);
+	evhttp_set_allowed_methods(listener->evhttp, UINT16_MAX); /* The router responds with 405. */
+	evhttp_set_bevcb(listener->evhttp, on_accept, listener);
+	evhttp_set_gencb(listener->evhttp, on_request, listener);
+	int code = 0;
+	if (http->options.tls_cert != NULL)
+		code = tls_create(http->options.tls_cert, http->options.tls_key, &listener->tls, error);
+	return code != 0 ? code : bind_socket(listener, http->options.listen, error);
+}
+
+void listener_close(struct http *http)
+{
+	struct http_listener *listener = http->listener;
+	struct http_connection *next;
+	if (listener == NULL)
+		return;
+	evhttp_free(listener->evhttp);
+	for (struct http_connection *connection = TAILQ_FIRST(&listener->connections); connection != NULL;
+	     connection = next) {
+		next = TAILQ_NEXT(connection, link);
+		connection_free(connection);
+	}
+	loop_timer_destroy(listener->sweep);
+	tls_destroy(listener->tls);
+	mem_free(listener);
+	http->listener = NULL;
+}
+
+uint16_t listener_bound_port(const struct http *http)
+{
+	return address_port(&http->listener->address);
+}
+
+bool listener_is_loopback(const struct http *http)
+{
+	return address_is_loopback(&http->listener->address);
+}
+
+bool listener_is_wildcard(const struct http *http)
+{
+	return address_is_any(&http->listener->address);
+}
+
+uint32_t listener_connections(const struct http *http)
+{
+	return http->listener->count;
+}
+
+bool listener_output_is_full(const struct http *http)
+{
+	return http->listener->unsent > BUFFERED_MAX;
+}
+
+bool listener_certifies(const struct http *http, struct slice host)
+{
+	return http->listener->tls != NULL && tls_certifies(http->listener->tls, host);
+}

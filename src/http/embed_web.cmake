@@ -1,0 +1,12 @@
+# Writes the C file OUTPUT, which defines web_files (web_files.h) with the contents of FILES, relative to DIRECTORY.
+set(arrays "")
+set(rows "")
+set(number 0)
+foreach(path IN LISTS FILES)
+  file(READ ${DIRECTORY}/${path} bytes HEX)
+  string(REGEX REPLACE "(..)" "0x\\1," bytes "${bytes}")
+  string(APPEND arrays "static const unsigned char file_${number}[] = {${bytes}0};\n")
+  string(APPEND rows "\t{\"${path}\", file_${number}, sizeof file_${number} - 1},\n")
+  math(EXPR number "${number} + 1")
+endforeach()
+file(WRITE ${OUTPUT} "#include \"http/web_files.h\"\n${arrays}const struct web_file web_files[] = {\n${rows}\t{NULL, NULL, 0},\n};\n")

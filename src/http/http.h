@@ -1,0 +1,48 @@
+/* The HTTP API, the metrics endpoint and the web UI's files. The server is a client of its own node: it translates each
+ * HTTP request into native requests, and each HTTP worker into a worker connection. This is the daemon's interface. */
+#ifndef CLUSTERD_HTTP_HTTP_H
+#define CLUSTERD_HTTP_HTTP_H
+
+#include "net/loop.h"
+#include "node/node.h"
+
+/* The node knows the server's requests by this connection id, and its workers by the following ones. */
+#define HTTP_CONNECTION (UINT64_C(1) << 61)
+
+static inline bool http_owns(uint64_t connection)
+{
+	return connection >> 61 == 1;
+}
+
+struct http;
+
+/* The strings must outlive the server. */
+struct http_options {
+	const char *listen;    /* HOST:PORT */
+	const char *advertise; /* the node's HOST:PORT; its host is used in URLs if `listen` is a wildcard */
+	const char *hosts;     /* more names to accept in the Host header, separated by commas, or "*"; may be NULL */
+	const char *tls_cert;  /* NULL: plain HTTP */
+	const char *tls_key;
+	const char *token;
+	uint64_t node_id;
+};
+
+/* Returns ERR_EXISTS if the port is taken. */
+int http_create(struct loop *loop, struct node *node, const struct http_options *options, struct http **ret_http,
+                struct error *error);
+/* Call it before the node is destroyed. Accepts NULL. */
+void http_destroy(struct http *http);
+/* The base URL, without a trailing slash. */
+const char *http_url(const struct http *http);
+
+/* What the node sends to a connection that http_owns. These functions do not call the node, and accept a NULL server. */
+void http_respond(struct http *http, uint32_t stream, const Clusterd__Wire__Response *response, struct slice payload);
+void http_send_frame(struct http *http, uint64_t connection, int frame_type, const ProtobufCMessage *message,
+                     struct slice payload);
+/* Responds with the contents of a file, and removes the file. */
+void http_send_file(struct http *http, uint32_t stream, const char *path);
+
+/* Appends the payload of the response to a CreateLoginCode request. */
+void http_create_login_code(struct http *http, struct buffer *out);
+
+#endif

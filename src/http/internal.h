@@ -1,0 +1,218 @@
+/* Private to src/http. A request passes through these files:
+ *
+ *   connection.c  accepts connections and enforces the limits on them, around libevent's evhttp
+ *   router.c      finds the route and checks the parameters; auth.c checks the caller
+ *   routes_*.c    the route table and the handlers, with events.c, locks.c and workers.c
+ *   native.c      sends requests to the node; rows.c sends those that are SQL queries
+ *   exchange.c    sends the response
+ *
+ * libevent's callbacks run outside the loop's iterations, and the node's callbacks must not call the node. Both
+ * therefore only queue work, which server.c runs in the next iteration. */
+#ifndef CLUSTERD_HTTP_INTERNAL_H
+#define CLUSTERD_HTTP_INTERNAL_H
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "base/memory.h"
+#include "http/http.h"
+#include "http/route.h"
+#include "net/turn.h"
+
+#include <inttypes.h>
+#include <sys/queue.h>
+#include <uthash.h>
+
+#define HTTP_HEADERS_MAX (16u << 10)
+#define HTTP_BODY_MAX (16u << 20)
+#define HTTP_WAIT_MAX_MS (10 * 60 * 1000)
+
+struct evbuffer;
+struct evhttp_request;
+struct exchange;
+struct native;
+
+typedef void exchange_step(struct exchange *exchange);
+typedef void native_done(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
+
+/* A request to the node. A write is repeated until a leader responds. */
+struct native {
+	struct exchange *exchange;
+	Clusterd__Wire__Request message;
+	struct slice payload;
+	native_done *done;
+	/* Optional. Returns true if it has dealt with the error; otherwise the error becomes the HTTP response. */
+	bool (*failed)(struct exchange *exchange, const Clusterd__Wire__Error *error);
+	exchange_step *expired; /* Optional; called at the deadline instead of responding with 503. */
+	msec sent;
+	msec deadline;
+	struct loop_timer *timer;
+	uint32_t stream;  /* 0: the node does not have it now */
+	bool is_write;    /* it is in the list of unanswered writes */
+	bool may_be_done; /* an earlier attempt had an unknown outcome */
+	int descriptor;   /* during `done`: the file that is the response, which `done` takes over; otherwise -1 */
+	TAILQ_ENTRY(native) write_link;
+	UT_hash_handle hh;
+};
+
+struct parameter_value {
+	bool given;
+	struct slice text; /* NUL-terminated, except for AS_ARRAY and AS_JSON */
+	int64_t number;    /* integers, booleans, and durations in ms */
+};
+
+/* One HTTP request and its response. It stays allocated until the current handler returns, even if it has finished. */
+struct exchange {
+	struct http *http;
+	struct http_connection *connection; /* NULL once it has finished or the client has gone */
+	struct evhttp_request *request;     /* likewise */
+	const struct route *route;
+	struct parameter_value values[ROUTE_PARAMETERS_MAX];
+	struct slice body; /* valid as long as `request` */
+	struct arena arena;
+	struct native native;
+	struct buffer out;       /* the body of a JSON response */
+	struct json_writer json; /* writes to `out` */
+	msec wait_until;         /* the end of the `wait` parameter */
+	uint64_t id;             /* for the handler: the instance, job or cursor that it works on */
+	void *state;             /* for the handler */
+	exchange_step *cleanup;  /* optional; releases `state` */
+	exchange_step *next;     /* what to run when it is taken from the queue */
+	exchange_step *drained;
+	exchange_step *then; /* for the handler: what follows a lookup */
+	bool from_browser; /* authenticated by a login token */
+	bool streaming;
+	bool queued;
+	TAILQ_ENTRY(exchange) link;
+};
+
+struct http {
+	struct loop *loop;
+	struct node *node;
+	struct http_options options;
+	char *url;
+	struct loop_task task;
+	TAILQ_HEAD(, exchange) queue;
+	struct http_listener *listener;
+	struct http_auth *auth;
+	struct http_client *client;
+	struct http_workers *workers;
+	uint32_t event_streams;
+	uint64_t responses[6]; /* by the first digit of the status */
+};
+
+/* server.c */
+void http_wake(struct http *http); /* runs queued work soon */
+
+/* connection.c */
+int listener_open(struct http *http, struct error *error);
+void listener_close(struct http *http);
+uint16_t listener_bound_port(const struct http *http);
+bool listener_is_loopback(const struct http *http);
+bool listener_is_wildcard(const struct http *http);
+uint32_t listener_connections(const struct http *http);
+bool listener_output_is_full(const struct http *http); /* too much is waiting for clients to read it */
+bool listener_certifies(const struct http *http, struct slice host); /* the TLS certificate is valid for this name */
+void connection_release(struct http_connection *connection);         /* its exchange has finished */
+void connection_abort(struct http_connection *connection);
+
+/* exchange.c */
+struct exchange *exchange_create(struct http *http, struct http_connection *connection, struct evhttp_request *request);
+void exchange_abandon(struct exchange *exchange); /* the client has gone */
+void exchange_defer(struct exchange *exchange, exchange_step *step);
+void exchanges_run(struct http *http);
+const char *exchange_header(const struct exchange *exchange, const char *name); /* NULL if absent */
+void exchange_set_header(struct exchange *exchange, const char *name, const char *value);
+void reply_bytes(struct exchange *exchange, int status, const char *content_type, struct slice body);
+void reply_json(struct exchange *exchange); /* 200, with what was written to exchange->json */
+/* A native_done that responds with the node's JSON payload, or with {} if there is none. */
+void reply_payload(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
+void reply_problem(struct exchange *exchange, int status, const char *code, const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
+void reply_invalid(struct exchange *exchange, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void reply_error(struct exchange *exchange, int code, const char *text); /* for an ERR_ code */
+/* Writes a problem object, but leaves it open for more members. */
+void problem_begin(struct json_writer *json, int status, const char *code, const char *detail);
+void problem_send(struct exchange *exchange, int status); /* closes that object in exchange->json and sends it */
+const char *status_reason(int status);
+/* A response of unknown length. stream_begin returns false if it has finished the exchange, for a HEAD request. */
+bool reply_stream_begin(struct exchange *exchange, const char *content_type);
+/* `drained` runs when the client has taken the bytes, which must not be empty. */
+void reply_stream_write(struct exchange *exchange, struct slice bytes, exchange_step *drained);
+void reply_stream_end(struct exchange *exchange);
+
+/* router.c */
+void router_dispatch(struct exchange *exchange);
+/* The value of a parameter that the route declares. The first two give "" and 0 if it is absent. */
+char *parameter_text(const struct exchange *exchange, const char *name);
+int64_t parameter_number(const struct exchange *exchange, const char *name);
+const struct parameter_value *parameter_find(const struct exchange *exchange, const char *name); /* NULL if absent */
+/* Converts each element of an array parameter, and returns the array of pointers. `read` returns NULL if it has
+ * responded with an error; native_send then does nothing. */
+void *parameter_array(struct exchange *exchange, const char *name, void *(*read)(struct exchange *, struct slice),
+                      size_t *ret_count);
+uint32_t page_limit(const struct exchange *exchange);
+char *unquote(struct exchange *exchange, struct slice string); /* a JSON string's text, in the arena */
+/* Reads a JSON object nested in the body into `values`, which has an element for each parameter. Returns false if it
+ * has responded with an error. */
+bool parameters_of_object(struct exchange *exchange, const struct parameter *parameters, struct slice object,
+                          struct parameter_value *values);
+/* The bytes of an item that has either text or base64. Returns false if it has responded with an error. */
+bool parameter_bytes(struct exchange *exchange, const struct parameter_value *text, const struct parameter_value *base64,
+                     ProtobufCBinaryData *ret_bytes);
+
+/* auth.c. The checks return false if they have responded with an error. */
+int auth_open(struct http *http, struct error *error);
+void auth_close(struct http *http);
+bool auth_check_origin(struct exchange *exchange);
+bool auth_check_token(struct exchange *exchange);
+
+/* native.c */
+void client_open(struct http *http);
+void client_close(struct http *http);
+void client_run(struct http *http);
+/* Starts a new request of this type in `native`, and returns its body, which is in the exchange's arena. */
+void *native_prepare(struct exchange *exchange, struct native *native, uint32_t type);
+/* Prepares the route's own request in exchange->native, with the parameters that name a field. */
+void *native_bind(struct exchange *exchange);
+void native_set_field(ProtobufCMessage *body, const char *name, const struct parameter_value *value);
+void native_send(struct native *native, struct slice payload, native_done *done);
+/* For a request that blocks. At `deadline` (or MSEC_NEVER) it is withdrawn, and `expired` runs. From there, native_send
+ * repeats a write with the same sequence number. */
+void native_wait(struct native *native, struct slice payload, native_done *done, msec deadline, exchange_step *expired);
+void native_finish(struct native *native);
+void handle_native(struct exchange *exchange); /* the handler of a route that needs only native_bind and reply_payload */
+
+/* rows.c */
+struct query {
+	struct buffer sql;
+	char *parameters[ROUTE_PARAMETERS_MAX];
+	size_t count;
+};
+struct query query_begin(const char *sql);
+/* Appends SQL with one `?`, which stands for the value. */
+void query_add_text(struct exchange *exchange, struct query *query, const char *sql, const char *value);
+void query_add_number(struct exchange *exchange, struct query *query, const char *sql, int64_t value);
+void query_filter(struct exchange *exchange, struct query *query, const char *sql, const char *parameter); /* if given */
+/* These three release the query. A list's cursor is its first column. */
+void query_send(struct exchange *exchange, struct query *query, uint32_t limit, native_done *done);
+void query_reply_list(struct exchange *exchange, struct query *query, const char *order);
+void query_reply_row(struct exchange *exchange, struct query *query, const char *what, const char *name);
+/* Responds with 404 unless the table has a row with the parameter `id`, which becomes exchange->id. */
+void query_require(struct exchange *exchange, const char *table, const char *what, exchange_step *next);
+void row_write(struct json_writer *json, const Clusterd__Wire__Rows *rows, struct slice row);
+bool row_first(struct slice rows, struct slice *ret_row);
+int64_t row_number(struct slice row, size_t index); /* 0 for null */
+
+/* routes_workflows.c, also for jobs and events */
+#define EVENT_COLUMNS "seq, instance, time_ms, kind, ref, process, args, result, error, detail"
+char *start_key(struct exchange *exchange);
+void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
+void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
+
+/* workers.c */
+void workers_open(struct http *http);
+void workers_close(struct http *http);
+void workers_run(struct http *http);
+uint32_t workers_count(const struct http *http);
+
+#endif

@@ -1,0 +1,78 @@
+/* The route table. A row says how to call a route and which native request it becomes. The router checks requests
+ * against the rows, and openapi.c generates the OpenAPI document from them. */
+#ifndef CLUSTERD_HTTP_ROUTE_H
+#define CLUSTERD_HTTP_ROUTE_H
+
+#include "proto/wire.pb-c.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define ROUTE_PARAMETERS_MAX 12
+
+struct exchange;
+
+enum parameter_place {
+	IN_PATH,
+	IN_QUERY,
+	IN_BODY, /* a member of the JSON object */
+};
+
+enum parameter_type {
+	AS_TEXT,
+	AS_NUMBER, /* a non-negative integer */
+	AS_OFFSET, /* the same, or -1 */
+	AS_BOOL,
+	AS_DURATION,
+	AS_ARRAY,
+	AS_JSON,
+};
+
+struct parameter {
+	const char *name; /* NULL ends a list */
+	enum parameter_place place;
+	enum parameter_type type;
+	const char *help;
+	const char *field; /* optional: the field of the native request that gets the value */
+	bool required;
+	const char *shape; /* of an AS_ARRAY parameter; see openapi.c */
+};
+
+struct route {
+	const char *method;
+	const char *path; /* {name} matches one segment, and {name*} the rest of the path */
+	const char *name; /* the OpenAPI operation id */
+	const char *summary;
+	void (*handle)(struct exchange *exchange);
+	/* The row of wire/request.c that the route stands for, which gives its kind and permission. 0: it has none. */
+	uint32_t request;
+	const struct parameter *parameters;
+	const char *body;     /* a shape or media type, if the handler reads the body itself */
+	const char *response; /* a shape or media type; NULL: an empty object */
+	bool is_public;       /* it needs no token */
+	bool any_host;        /* it reveals and changes nothing, so Host and Origin are not checked */
+};
+
+struct route_group {
+	const char *name;
+	const struct route *routes; /* a row without a method ends them */
+};
+
+extern const struct route_group route_groups[]; /* a row without a name ends them */
+extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],
+	job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[], openapi_routes[], ui_routes[];
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define PARAMETERS(...) ((const struct parameter[]){__VA_ARGS__, {.name = NULL}})
+/* After the description, a parameter may set .field, .required and .shape. */
+#define PATH(label, kind, ...) {.name = label, .place = IN_PATH, .type = kind, .required = true, .help = __VA_ARGS__}
+#define QUERY(label, kind, ...) {.name = label, .place = IN_QUERY, .type = kind, .help = __VA_ARGS__}
+#define MEMBER(label, kind, ...) {.name = label, .place = IN_BODY, .type = kind, .help = __VA_ARGS__}
+
+#define CONSISTENCY QUERY("consistency", AS_TEXT, "linearizable (the default), leader or local")
+#define WAIT QUERY("wait", AS_DURATION, "How long to wait, such as 30s; at most 10m")
+#define LIMIT QUERY("limit", AS_NUMBER, "The largest number of items, from 1 to 1000; default 100")
+#define PAGE(cursor_type) LIMIT, QUERY("after", cursor_type, "The `next` of the previous page"), CONSISTENCY
+#define LIST_OF(item) "{items:[" item "],next:any}"
+
+#endif

@@ -1,0 +1,264 @@
+/* The routes for the cluster itself: health, members, settings, SQL and backups. */
+#include "http/internal.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#define DRAIN_DEADLINE_MS (3600 * 1000)
+#define SNAPSHOT_CHUNK (256u << 10)
+
+static void get_health(struct exchange *exchange)
+{
+	if (node_ready(exchange->http->node))
+		reply_bytes(exchange, 200, "application/json", SLICE("{\"ready\":true}\n"));
+	else
+		reply_problem(exchange, 503, "unavailable", "the node is not ready; /v1/status says why");
+}
+
+/* --- members ------------------------------------------------------------------------------------------------------ */
+
+static struct slice member_of(struct slice object, const char *name)
+{
+	struct slice value = SLICE("null");
+	json_member(object, slice_of(name), &value);
+	return value;
+}
+
+static void write_names(struct json_writer *json, const char *key, struct slice members, bool leaders)
+{
+	struct json_iterator iterator;
+	struct slice unused;
+	struct slice member;
+	json_begin_array(json, key);
+	json_iterate(&iterator, members);
+	while (json_next(&iterator, &unused, &member)) {
+		struct slice state = member_of(member, "state");
+		bool is_live = slice_is(state, "\"alive\"") || slice_is(state, "\"suspect\"");
+		if (is_live && slice_is(member_of(member, "leader"), "true") == leaders)
+			json_write_raw(json, NULL, member_of(member, "name"));
+	}
+	json_end_array(json);
+}
+
+static void finish_info(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	write_names(&exchange->json, "primaries", payload, true);
+	write_names(&exchange->json, "secondaries", payload, false);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void begin_info(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	json_begin_object(&exchange->json, NULL);
+	json_write_uint(&exchange->json, "id", exchange->http->options.node_id);
+	json_write_raw(&exchange->json, "name", member_of(payload, "node"));
+	json_write_raw(&exchange->json, "cluster_id", member_of(payload, "cluster"));
+	json_write_raw(&exchange->json, "state", member_of(payload, "state"));
+	json_write_raw(&exchange->json, "term", member_of(payload, "term"));
+	Clusterd__Wire__Members *body = native_prepare(exchange, &exchange->native, BODY(MEMBERS));
+	body->follow = true; /* this node's own view, also on an agent */
+	native_send(&exchange->native, SLICE(""), finish_info);
+}
+
+static void get_info(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_send(&exchange->native, SLICE(""), begin_info);
+}
+
+static void reply_members(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	struct json_iterator members;
+	struct slice key;
+	struct slice member;
+	struct slice last = SLICE("null");
+	uint32_t room = page_limit(exchange);
+	bool is_after = parameter_find(exchange, "after") == NULL;
+	bool has_more = false;
+	json_begin_object(&exchange->json, NULL);
+	json_begin_array(&exchange->json, "items");
+	json_iterate(&members, payload);
+	while (!has_more && json_next(&members, &key, &member)) {
+		has_more = is_after && room == 0;
+		if (is_after && !has_more) {
+			json_write_raw(&exchange->json, NULL, member);
+			last = member_of(member, "id");
+			room--;
+		}
+		is_after = is_after || slice_is(member_of(member, "id"), parameter_text(exchange, "after"));
+	}
+	json_end_array(&exchange->json);
+	json_write_raw(&exchange->json, "next", has_more ? last : SLICE("null"));
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void list_members(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_send(&exchange->native, SLICE(""), reply_members);
+}
+
+static void list_nodes(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT node.*, coalesce(used.tasks, 0) AS tasks FROM node LEFT JOIN "
+	                                 "(SELECT node, count(*) AS tasks FROM allocation WHERE finished_ms IS NULL "
+	                                 "GROUP BY node) AS used ON used.node = node.id");
+	query_filter(exchange, &query, "WHERE id > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY id");
+}
+
+static void drain(struct exchange *exchange)
+{
+	Clusterd__Wire__DrainNode *body = native_bind(exchange);
+	if (parameter_find(exchange, "deadline") == NULL)
+		body->within_ms = DRAIN_DEADLINE_MS;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+/* A transfer is not in the log, so only one that names its target can be repeated safely. */
+static void transfer(struct exchange *exchange)
+{
+	if (exchange_header(exchange, "Idempotency-Key") != NULL && parameter_text(exchange, "member")[0] == '\0')
+		reply_invalid(exchange, "a transfer with an Idempotency-Key must name the member");
+	else
+		handle_native(exchange);
+}
+
+static void list_settings(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT name, value FROM setting");
+	query_filter(exchange, &query, "WHERE name > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY name");
+}
+
+/* --- SQL ---------------------------------------------------------------------------------------------------------- */
+
+static void reply_rows(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	json_begin_object(&exchange->json, NULL);
+	json_begin_array(&exchange->json, "columns");
+	for (size_t i = 0; i < response->rows->n_columns; i++)
+		json_write_string(&exchange->json, NULL, response->rows->columns[i]);
+	json_end_array(&exchange->json);
+	json_write_raw(&exchange->json, "rows", payload);
+	json_write_bool(&exchange->json, "truncated", response->rows->truncated);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void *read_sql_parameter(struct exchange *exchange, struct slice value)
+{
+	enum json_kind kind = json_kind(value);
+	if (kind == JSON_STRING)
+		return unquote(exchange, value);
+	if (kind == JSON_TRUE || kind == JSON_FALSE)
+		return arena_string(&exchange->arena, kind == JSON_TRUE ? SLICE("1") : SLICE("0"));
+	if (kind == JSON_NUMBER)
+		return arena_string(&exchange->arena, value);
+	reply_invalid(exchange, "an SQL parameter must be a string, a number or a boolean");
+	return NULL;
+}
+
+static void run_sql(struct exchange *exchange)
+{
+	Clusterd__Wire__Query *body = native_bind(exchange);
+	body->parameters = parameter_array(exchange, "parameters", read_sql_parameter, &body->n_parameters);
+	native_send(&exchange->native, SLICE(""), reply_rows);
+}
+
+/* --- backups ------------------------------------------------------------------------------------------------------ */
+
+static void close_snapshot(struct exchange *exchange)
+{
+	close(exchange->native.descriptor);
+}
+
+static void send_chunk(struct exchange *exchange)
+{
+	char *chunk = buffer_reserve(&exchange->out, SNAPSHOT_CHUNK);
+	ssize_t size = read(exchange->native.descriptor, chunk, SNAPSHOT_CHUNK);
+	if (size > 0)
+		reply_stream_write(exchange, (struct slice){chunk, (size_t)size}, send_chunk);
+	else if (size == 0)
+		reply_stream_end(exchange);
+	else
+		reply_error(exchange, ERR_IO, strerror(errno));
+}
+
+static void send_snapshot(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	(void)payload;
+	if (exchange->native.descriptor < 0) {
+		reply_error(exchange, ERR_IO, "cannot open the snapshot");
+		return;
+	}
+	exchange->cleanup = close_snapshot;
+	if (reply_stream_begin(exchange, "application/vnd.sqlite3"))
+		send_chunk(exchange);
+}
+
+static void get_snapshot(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_wait(&exchange->native, SLICE(""), send_snapshot, MSEC_NEVER, NULL);
+}
+
+#define MEMBER_NAME PATH("name", AS_TEXT, "The name or id of the member", .field = "member")
+
+/* clang-format off */
+const struct route cluster_routes[] = {
+	{"GET", "/v1/health", "getHealth", "200 if the node is ready, otherwise 503", get_health,
+	 .response = "{ready:boolean}", .is_public = true, .any_host = true},
+	{"GET", "/v1/cluster/info", "getClusterInfo", "Show this node's role, the leader and the other live members", get_info,
+	 .request = BODY(STATUS),
+	 .response = "{id:integer,name:string,cluster_id:string,state:string,term:integer,primaries:[string],secondaries:[string]}"},
+	{"GET", "/v1/status", "getStatus", "Show this node's state and counters", handle_native, .request = BODY(STATUS),
+	 .response = "{node:string,state:string,ready:boolean,role:string,leader:string,cluster:string,problem:string,term:integer}"},
+	{"GET", "/v1/members", "listMembers", "List the members as this node sees them", list_members, .request = BODY(MEMBERS),
+	 .response = LIST_OF("{id:integer,name:string,role:string,address:string,datacenter:string,state:string,seat:string,"
+	                     "leader:boolean,generation:integer,tags:object,drain:string}"),
+	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
+	{"GET", "/v1/nodes", "listNodes", "List the nodes with their capacity and number of tasks", list_nodes,
+	 .request = BODY(QUERY),
+	 .response = LIST_OF("{id:integer,name:string,role:string,state:string,cpu:integer?,memory:integer?,eligible:integer,"
+	                     "drain:string?,tasks:integer}"),
+	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
+	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
+	 .request = BODY(DRAIN_NODE),
+	 .parameters = PARAMETERS(MEMBER_NAME,
+		MEMBER("deadline", AS_DURATION, "How long batch tasks may continue; default 1h", .field = "within_ms"),
+		MEMBER("cancel", AS_BOOL, "Cancel the drain", .field = "cancel"))},
+	{"POST", "/v1/members/{name}/eligibility", "setEligibility", "Allow or forbid new tasks on a node", handle_native,
+	 .request = BODY(SET_ELIGIBLE),
+	 .parameters = PARAMETERS(MEMBER_NAME,
+		MEMBER("eligible", AS_BOOL, "Whether it gets new tasks", .field = "eligible", .required = true))},
+	{"POST", "/v1/members/{name}/promote", "promoteMember", "Make a server a voter", handle_native,
+	 .request = BODY(PROMOTE),
+	 .parameters = PARAMETERS(MEMBER_NAME, MEMBER("instead_of", AS_TEXT, "The voter to replace", .field = "instead_of"))},
+	{"DELETE", "/v1/members/{name}", "removeMember", "Remove a member that has failed permanently", handle_native,
+	 .request = BODY(REMOVE), .parameters = PARAMETERS(MEMBER_NAME)},
+	{"POST", "/v1/cluster/transfer", "transferLeadership", "Transfer leadership to another voter", transfer,
+	 .request = BODY(TRANSFER),
+	 .parameters = PARAMETERS(MEMBER("member", AS_TEXT, "Default: the most up-to-date voter", .field = "member"))},
+	{"GET", "/v1/settings", "listSettings", "List the cluster settings that have been changed", list_settings,
+	 .request = BODY(QUERY), .response = LIST_OF("{name:string,value:string}"), .parameters = PARAMETERS(PAGE(AS_TEXT))},
+	{"PUT", "/v1/settings/{name}", "setSetting", "Change a cluster setting", handle_native, .request = BODY(SET_SETTING),
+	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the setting", .field = "name"),
+		MEMBER("value", AS_TEXT, "The new value", .field = "value", .required = true))},
+	{"POST", "/v1/sql", "query", "Run a read-only SQL statement", run_sql,
+	 .request = BODY(QUERY), .response = "{columns:[string],rows:[[any]],truncated:boolean}",
+	 .parameters = PARAMETERS(CONSISTENCY,
+		MEMBER("sql", AS_TEXT, "One statement", .field = "sql", .required = true),
+		MEMBER("parameters", AS_ARRAY, "Values for ?1, ?2 and so on; they are bound as text", .shape = "[any]"),
+		MEMBER("limit", AS_NUMBER, "The largest number of rows; default 100000", .field = "row_limit"))},
+	{"GET", "/v1/snapshot", "getSnapshot", "Download a backup from a server", get_snapshot,
+	 .request = BODY(SAVE_SNAPSHOT), .response = "application/vnd.sqlite3", .parameters = PARAMETERS(CONSISTENCY)},
+	{.method = NULL},
+};
+/* clang-format on */

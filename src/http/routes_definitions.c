@@ -1,0 +1,241 @@
+/* The routes that register .flow files and show what is registered. Running or planning jobs is a registration, too. */
+#include "http/internal.h"
+#include "wire/content.h"
+#include "wire/message.h"
+
+#define BUNDLE_HELP "; the body is a .flow file, or a JSON object with files and attachments"
+#define DIAGNOSTICS "diagnostics:[{path:string,line:integer,column:integer,severity:string,message:string}]"
+#define DEFINITION "name:string,version:integer,kind:string,signature:string"
+
+/* --- diagnostics -------------------------------------------------------------------------------------------------- */
+
+/* Removes ":NUMBER" from the end of `text`. */
+static bool take_number(struct slice *text, long long *ret_number)
+{
+	const char *colon = memrchr(text->data, ':', text->size);
+	if (colon == NULL)
+		return false;
+	struct slice digits = {colon + 1, (size_t)(text->data + text->size - colon - 1)};
+	text->size -= digits.size + 1;
+	return json_integer(digits, 1, UINT32_MAX, ret_number) == 0;
+}
+
+/* The node sends diagnostics as text, in which each begins with a line "PATH:LINE:COLUMN: SEVERITY: MESSAGE". */
+static void write_diagnostic(struct json_writer *json, struct slice line, const char *severity, const char *marker)
+{
+	const char *found = memmem(line.data, line.size, marker, strlen(marker));
+	long long number;
+	long long column;
+	if (found == NULL || line.data[0] == ' ')
+		return;
+	struct slice path = {line.data, (size_t)(found - line.data)};
+	size_t message_at = path.size + strlen(marker);
+	if (!take_number(&path, &column) || !take_number(&path, &number))
+		return;
+	json_begin_object(json, NULL);
+	json_write_slice(json, "path", path);
+	json_write_int(json, "line", number);
+	json_write_int(json, "column", column);
+	json_write_string(json, "severity", severity);
+	json_write_slice(json, "message", (struct slice){line.data + message_at, line.size - message_at});
+	json_end_object(json);
+}
+
+static void write_diagnostics(struct json_writer *json, const char *text)
+{
+	json_begin_array(json, "diagnostics");
+	while (*text != '\0') {
+		struct slice line = {text, strcspn(text, "\n")};
+		write_diagnostic(json, line, "error", ": error: ");
+		write_diagnostic(json, line, "warning", ": warning: ");
+		text += line.size + (text[line.size] != '\0');
+	}
+	json_end_array(json);
+}
+
+static bool refused(struct exchange *exchange, const Clusterd__Wire__Error *error)
+{
+	if (strstr(error->text, ": error: ") == NULL)
+		return false;
+	problem_begin(&exchange->json, 400, "invalid", error->text);
+	write_diagnostics(&exchange->json, error->text);
+	problem_send(exchange, 400);
+	return true;
+}
+
+static void registered(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	struct buffer warnings = BUFFER_EMPTY;
+	struct json_iterator members;
+	struct slice name;
+	struct slice value;
+	json_begin_object(&exchange->json, NULL);
+	json_iterate(&members, payload);
+	while (json_next(&members, &name, &value)) {
+		if (slice_is(name, "diagnostics")) {
+			json_unquote(&warnings, value);
+		} else {
+			json_write_key(&exchange->json, name);
+			json_write_raw(&exchange->json, NULL, value);
+		}
+	}
+	write_diagnostics(&exchange->json, buffer_string(&warnings));
+	json_end_object(&exchange->json);
+	buffer_finish(&warnings);
+	reply_json(exchange);
+}
+
+/* --- registering -------------------------------------------------------------------------------------------------- */
+
+enum { ITEM_PATH, ITEM_TEXT, ITEM_BASE64, ITEM_EXECUTABLE, ITEM_MEMBERS };
+
+static const struct parameter *const item_members =
+	PARAMETERS(MEMBER("path", AS_TEXT, "", .required = true), MEMBER("text", AS_TEXT, ""),
+                   MEMBER("base64", AS_TEXT, ""), MEMBER("executable", AS_BOOL, ""));
+static const struct parameter *const bundle_members =
+	PARAMETERS(MEMBER("files", AS_ARRAY, "", .required = true), MEMBER("attachments", AS_ARRAY, ""));
+
+static void add_source(struct exchange *exchange, Clusterd__Wire__Register *body, const char *path,
+                       ProtobufCBinaryData text)
+{
+	Clusterd__Wire__SourceFile *file = arena_alloc(&exchange->arena, sizeof *file);
+	clusterd__wire__source_file__init(file);
+	file->path = (char *)(uintptr_t)path;
+	file->text = text;
+	body->files[body->n_files++] = file;
+}
+
+static void add_attachment(struct exchange *exchange, Clusterd__Wire__Register *body, const struct parameter_value *item,
+                           ProtobufCBinaryData content)
+{
+	Clusterd__Wire__Attachment *file = arena_alloc(&exchange->arena, sizeof *file);
+	clusterd__wire__attachment__init(file);
+	file->path = (char *)(uintptr_t)item[ITEM_PATH].text.data;
+	file->hash = arena_alloc(&exchange->arena, CONTENT_HASH_SIZE);
+	content_hash((struct slice){(const char *)content.data, content.len}, file->hash);
+	file->content = content;
+	file->executable = item[ITEM_EXECUTABLE].number != 0;
+	body->attachments[body->n_attachments++] = file;
+}
+
+static bool add_items(struct exchange *exchange, Clusterd__Wire__Register *body, struct slice array, bool are_sources)
+{
+	struct json_iterator items;
+	struct slice key;
+	struct slice object;
+	size_t count = json_count(array);
+	if (count > MESSAGE_ELEMENTS_MAX) {
+		reply_error(exchange, ERR_LIMIT, "the request has too many files");
+		return false;
+	}
+	void *pointers = arena_alloc(&exchange->arena, (count + 1) * sizeof(void *));
+	if (are_sources)
+		body->files = pointers;
+	else
+		body->attachments = pointers;
+	json_iterate(&items, array);
+	while (json_next(&items, &key, &object)) {
+		struct parameter_value item[ITEM_MEMBERS] = {0};
+		ProtobufCBinaryData bytes;
+		if (!parameters_of_object(exchange, item_members, object, item) ||
+		    !parameter_bytes(exchange, &item[ITEM_TEXT], &item[ITEM_BASE64], &bytes))
+			return false;
+		if (are_sources)
+			add_source(exchange, body, item[ITEM_PATH].text.data, bytes);
+		else
+			add_attachment(exchange, body, item, bytes);
+	}
+	return true;
+}
+
+static bool read_bundle(struct exchange *exchange, Clusterd__Wire__Register *body)
+{
+	struct parameter_value lists[2] = {0};
+	struct error error = {0};
+	if (json_check(exchange->body, &error) != 0) {
+		reply_invalid(exchange, "the request body is not valid JSON: %s", error.text);
+		return false;
+	}
+	return parameters_of_object(exchange, bundle_members, json_trim(exchange->body), lists) &&
+	       add_items(exchange, body, lists[0].text, true) &&
+	       (!lists[1].given || add_items(exchange, body, lists[1].text, false));
+}
+
+static void send_sources(struct exchange *exchange, bool are_jobs)
+{
+	Clusterd__Wire__Register *body = native_bind(exchange);
+	struct slice text = exchange->body;
+	const char *first = json_skip_space(text.data, text.data + text.size);
+	const char *path = parameter_text(exchange, "path");
+	body->run_jobs = are_jobs && !body->plan;
+	if (first == text.data + text.size) {
+		reply_invalid(exchange, "the request body is empty; send a .flow file, as with curl --data-binary @FILE");
+		return;
+	}
+	if (*first != '{') { /* No .flow file starts with a brace. */
+		body->files = arena_alloc(&exchange->arena, sizeof *body->files);
+		add_source(exchange, body, path[0] != '\0' ? path : "request.flow",
+		           (ProtobufCBinaryData){text.size, (uint8_t *)(uintptr_t)text.data});
+	} else if (!read_bundle(exchange, body)) {
+		return;
+	}
+	exchange->native.failed = refused;
+	native_send(&exchange->native, SLICE(""), registered);
+}
+
+static void register_definitions(struct exchange *exchange)
+{
+	send_sources(exchange, false);
+}
+
+static void run_jobs(struct exchange *exchange)
+{
+	send_sources(exchange, true);
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------------ */
+
+static void list_definitions(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT name, version, kind, signature, registered_ms FROM process AS p "
+	                                 "WHERE version = (SELECT max(version) FROM process WHERE name = p.name)");
+	query_filter(exchange, &query, "AND kind = ?", "kind");
+	query_filter(exchange, &query, "AND name > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY name");
+}
+
+static void get_definition(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT name, version, kind, signature, registered_ms, source FROM process");
+	query_filter(exchange, &query, "WHERE name = ?", "name");
+	if (parameter_number(exchange, "version") != 0)
+		query_filter(exchange, &query, "AND version = ?", "version");
+	buffer_append_string(&query.sql, " ORDER BY version DESC LIMIT 1");
+	query_reply_row(exchange, &query, parameter_number(exchange, "version") != 0 ? "such version of" : "definition",
+	                parameter_text(exchange, "name"));
+}
+
+#define SOURCE_PATH QUERY("path", AS_TEXT, "The file name to use in diagnostics")
+#define NAME PATH("name", AS_TEXT, "The name of the process, workflow or job")
+#define VERSION QUERY("version", AS_NUMBER, "The version; default: the newest")
+
+/* clang-format off */
+const struct route definition_routes[] = {
+	{"POST", "/v1/definitions", "register", "Register definitions" BUNDLE_HELP, register_definitions,
+	 .request = BODY(REGISTER), .body = "text/plain",
+	 .response = "{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}",
+	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
+	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,
+	 .request = BODY(QUERY), .response = LIST_OF("{" DEFINITION ",registered_ms:integer}"),
+	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job"), PAGE(AS_TEXT))},
+	{"GET", "/v1/definitions/{name}", "getDefinition", "Show a definition with its source", get_definition,
+	 .request = BODY(QUERY), .response = "{" DEFINITION ",registered_ms:integer,source:string?}",
+	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY)},
+	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,
+	 .request = BODY(REGISTER), .body = "text/plain",
+	 .response = "{jobs:[{id?:integer?,name:string,version:integer,change:string}]," DIAGNOSTICS "}",
+	 .parameters = PARAMETERS(QUERY("plan", AS_BOOL, "Only show what would change", .field = "plan"), SOURCE_PATH)},
+	{.method = NULL},
+};
+/* clang-format on */

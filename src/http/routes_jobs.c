@@ -1,0 +1,236 @@
+/* The routes for jobs, their allocations and their endpoints. routes_definitions.c has the one that runs a job file. */
+#include "base/utf8.h"
+#include "http/internal.h"
+
+#define JOB_SHAPE                                                                                                \
+	"{id:integer,key:string?,name:string,version:integer,type:string,state:string,args:any,error:string?,"   \
+	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"      \
+	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?}"
+#define ALLOCATION_SHAPE                                                                                          \
+	"{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?,"       \
+	"state:string,attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"        \
+	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?}"
+#define ALLOCATIONS                                                                                      \
+	"SELECT a.*, j.name, n.name AS node_name FROM allocation AS a LEFT JOIN job AS j ON j.id = a.job " \
+	"LEFT JOIN node AS n ON n.id = a.node"
+#define LOG_BYTES_DEFAULT (256u << 10)
+
+/* --- finding a job ------------------------------------------------------------------------------------------------ */
+
+static void job_found(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	struct slice row;
+	if (!row_first(payload, &row)) {
+		reply_problem(exchange, 404, "not_found", "there is no job %s", parameter_text(exchange, "job"));
+		return;
+	}
+	exchange->id = (uint64_t)row_number(row, 0);
+	exchange->then(exchange);
+}
+
+/* Sets exchange->id from the parameter `job`: an id, or the name of a job that is not a run of a periodic one. */
+static void find_job(struct exchange *exchange, exchange_step *then)
+{
+	long long id;
+	if (json_integer(slice_of(parameter_text(exchange, "job")), 0, INT64_MAX, &id) == 0) {
+		exchange->id = (uint64_t)id;
+		then(exchange);
+		return;
+	}
+	struct query query = query_begin("SELECT id FROM job");
+	query_filter(exchange, &query, "WHERE name = ? AND parent IS NULL ORDER BY id DESC LIMIT 1", "job");
+	exchange->then = then;
+	query_send(exchange, &query, 1, job_found);
+}
+
+static void send_for_job(struct exchange *exchange)
+{
+	native_set_field(native_bind(exchange), "job", &(struct parameter_value){.number = (int64_t)exchange->id});
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+/* The handler of a route whose native request has a field `job`. */
+static void handle_for_job(struct exchange *exchange)
+{
+	find_job(exchange, send_for_job);
+}
+
+/* --- jobs --------------------------------------------------------------------------------------------------------- */
+
+static void await_job(struct exchange *exchange, native_done *done, exchange_step *expired)
+{
+	Clusterd__Wire__AwaitJob *body = native_prepare(exchange, &exchange->native, BODY(AWAIT_JOB));
+	body->job = exchange->id;
+	native_wait(&exchange->native, SLICE(""), done, exchange->wait_until, expired);
+}
+
+static void reply_job_state(struct exchange *exchange)
+{
+	reply_state(exchange, "job");
+}
+
+static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)payload;
+	exchange->id = response->started->instance;
+	if (parameter_number(exchange, "wait") > 0)
+		await_job(exchange, reply_finished, reply_job_state);
+	else
+		reply_job_state(exchange);
+}
+
+static void dispatch(struct exchange *exchange)
+{
+	Clusterd__Wire__DispatchJob *body = native_bind(exchange);
+	body->key = start_key(exchange);
+	native_send(&exchange->native, exchange->body, dispatched);
+}
+
+static void list_jobs(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT * FROM job WHERE 1");
+	query_filter(exchange, &query, "AND state = ?", "state");
+	query_filter(exchange, &query, "AND name = ?", "name");
+	query_filter(exchange, &query, "AND type = ?", "type");
+	query_filter(exchange, &query, "AND parent = ?", "parent");
+	query_filter(exchange, &query, "AND id < ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY id DESC");
+}
+
+static void show_job(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT * FROM job");
+	query_add_number(exchange, &query, "WHERE id = ?", (int64_t)exchange->id);
+	query_reply_row(exchange, &query, "job", parameter_text(exchange, "job"));
+}
+
+static void show_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	(void)payload;
+	show_job(exchange);
+}
+
+static void await_and_show(struct exchange *exchange)
+{
+	await_job(exchange, show_finished, show_job);
+}
+
+static void get_job(struct exchange *exchange)
+{
+	find_job(exchange, parameter_number(exchange, "wait") > 0 ? await_and_show : show_job);
+}
+
+/* --- allocations -------------------------------------------------------------------------------------------------- */
+
+static void list_allocations(struct exchange *exchange)
+{
+	struct query query = query_begin(ALLOCATIONS " WHERE 1");
+	query_filter(exchange, &query, "AND a.job = ?", "job");
+	query_filter(exchange, &query, "AND n.name = ?", "node");
+	query_filter(exchange, &query, "AND a.state = ?", "state");
+	query_filter(exchange, &query, "AND a.id < ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY a.id DESC");
+}
+
+static void get_allocation(struct exchange *exchange)
+{
+	struct query query = query_begin(ALLOCATIONS);
+	query_filter(exchange, &query, "WHERE a.id = ?", "id");
+	query_reply_row(exchange, &query, "allocation with the id", parameter_text(exchange, "id"));
+}
+
+/* Leaves out a character that the chunk cuts in two, so that the next chunk starts with all of it. */
+static struct slice whole_characters(struct slice text)
+{
+	for (size_t back = 1; back <= 3 && back < text.size; back++) {
+		const char *at = text.data + text.size - back;
+		if ((*at & 0xC0) == 0xC0 && utf8_length(at, text.data + text.size) == 0)
+			return (struct slice){text.data, text.size - back};
+	}
+	return text;
+}
+
+static void reply_output(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	const Clusterd__Wire__Output *output = response->output;
+	struct slice text = output->ended ? payload : whole_characters(payload);
+	json_begin_object(&exchange->json, NULL);
+	json_write_slice(&exchange->json, "text", text);
+	json_write_uint(&exchange->json, "offset", output->offset);
+	json_write_uint(&exchange->json, "next", output->offset + text.size);
+	json_write_bool(&exchange->json, "ended", output->ended);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void read_output(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	struct slice row;
+	if (!row_first(payload, &row)) {
+		reply_problem(exchange, 404, "not_found", "there is no allocation with the id %s", parameter_text(exchange, "id"));
+		return;
+	}
+	Clusterd__Wire__ReadOutput *body = native_bind(exchange);
+	body->node = (uint64_t)row_number(row, 0);
+	body->standard_error = strcmp(parameter_text(exchange, "stream"), "stderr") == 0;
+	if (body->size == 0)
+		body->size = LOG_BYTES_DEFAULT;
+	native_send(&exchange->native, SLICE(""), reply_output);
+}
+
+static void get_logs(struct exchange *exchange)
+{
+	const char *stream = parameter_text(exchange, "stream");
+	if (stream[0] != '\0' && strcmp(stream, "stdout") != 0 && strcmp(stream, "stderr") != 0) {
+		reply_invalid(exchange, "stream must be stdout or stderr");
+		return;
+	}
+	struct query query = query_begin("SELECT node FROM allocation");
+	query_filter(exchange, &query, "WHERE id = ?", "id");
+	query_send(exchange, &query, 1, read_output);
+}
+
+#define JOB PATH("job", AS_TEXT, "The id of the job, or a name, which means the newest job of that name")
+#define ALLOCATION PATH("id", AS_NUMBER, "The id of the allocation", .field = "allocation")
+
+/* clang-format off */
+const struct route job_routes[] = {
+	{"GET", "/v1/jobs", "listJobs", "List jobs, newest first", list_jobs,
+	 .request = BODY(QUERY), .response = LIST_OF(JOB_SHAPE),
+	 .parameters = PARAMETERS(
+		QUERY("state", AS_TEXT, "Only jobs in this state"), QUERY("name", AS_TEXT, "Only jobs with this name"),
+		QUERY("type", AS_TEXT, "Only jobs of this type"),
+		QUERY("parent", AS_NUMBER, "Only runs of this periodic job"), PAGE(AS_NUMBER))},
+	{"GET", "/v1/jobs/{job}", "getJob", "Show a job, optionally after waiting for it to finish", get_job,
+	 .request = BODY(QUERY), .response = JOB_SHAPE, .parameters = PARAMETERS(JOB, WAIT, CONSISTENCY)},
+	{"POST", "/v1/jobs/{name}/dispatch", "dispatchJob", "Run a registered batch job with arguments", dispatch,
+	 .request = BODY(DISPATCH_JOB), .body = "object", .response = "{id:integer,state:string,error?:string}",
+	 .parameters = PARAMETERS(
+		PATH("name", AS_TEXT, "The name of the job", .field = "name"), WAIT,
+		QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"),
+		QUERY("key", AS_TEXT, "The job's unique key; default: the Idempotency-Key; empty: none"))},
+	{"GET", "/v1/jobs/{job}/explain", "explainJob", "Explain why tasks are waiting to be placed", handle_for_job,
+	 .request = BODY(EXPLAIN_JOB), .response = "{waiting:integer,why:string}", .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/scale", "scaleJob", "Change the number of tasks", handle_for_job, .request = BODY(SCALE_JOB),
+	 .parameters = PARAMETERS(JOB, MEMBER("count", AS_NUMBER, "The number of tasks", .field = "count", .required = true))},
+	{"POST", "/v1/jobs/{job}/stop", "stopJob", "Stop a job", handle_for_job,
+	 .request = BODY(STOP_JOB), .parameters = PARAMETERS(JOB)},
+	{"GET", "/v1/allocations", "listAllocations", "List allocations, newest first", list_allocations,
+	 .request = BODY(QUERY), .response = LIST_OF(ALLOCATION_SHAPE),
+	 .parameters = PARAMETERS(
+		QUERY("job", AS_NUMBER, "Only those of this job"), QUERY("node", AS_TEXT, "Only those on the node with this name"),
+		QUERY("state", AS_TEXT, "Only those in this state"), PAGE(AS_NUMBER))},
+	{"GET", "/v1/allocations/{id}", "getAllocation", "Show an allocation", get_allocation,
+	 .request = BODY(QUERY), .response = ALLOCATION_SHAPE, .parameters = PARAMETERS(ALLOCATION, CONSISTENCY)},
+	{"GET", "/v1/allocations/{id}/logs", "readTaskLogs", "Read a task's output", get_logs,
+	 .request = BODY(READ_OUTPUT), .response = "{text:string,offset:integer,next:integer,ended:boolean}",
+	 .parameters = PARAMETERS(ALLOCATION, QUERY("stream", AS_TEXT, "stdout (the default) or stderr"),
+		QUERY("offset", AS_OFFSET, "The first byte, such as the previous `next`; -1: the end", .field = "offset"),
+		QUERY("limit", AS_NUMBER, "The largest number of bytes; default 256 KiB, at most 1 MiB", .field = "size"),
+		CONSISTENCY)},
+	{.method = NULL},
+};
+/* clang-format on */

@@ -1,0 +1,230 @@
+/* The routes that start workflows, change their instances and show them. */
+#include "http/internal.h"
+
+#define INSTANCE_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
+#define INSTANCE_SHAPE                                                                                       \
+	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
+	"started_ms:integer,finished_ms:integer?}"
+#define CALL_SHAPE                                                                                          \
+	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
+	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
+	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?}"
+#define EVENT_SHAPE                                                                                            \
+	"{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:any," \
+	"error:string?,detail:any}"
+#define LOGS_SHAPE                                                                                           \
+	"{items:[{ref:integer,attempt:integer,process:string,node:string,time_ms:integer,skipped:integer," \
+	"text:string}],next:string,more:boolean,unavailable:[string]}"
+
+/* A start that waits is one native request, but the session cannot forget later responses while it is unanswered.
+ * After this time it is therefore split into a start and a wait. */
+#define COMBINED_START_MS 500
+
+/* --- starting ----------------------------------------------------------------------------------------------------- */
+
+char *start_key(struct exchange *exchange)
+{
+	const char *header = exchange_header(exchange, "Idempotency-Key");
+	if (parameter_find(exchange, "key") != NULL || header == NULL)
+		return parameter_text(exchange, "key");
+	return arena_string(&exchange->arena, slice_of(header));
+}
+
+static void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result,
+                          const char *error)
+{
+	json_begin_object(&exchange->json, NULL);
+	json_write_uint(&exchange->json, "id", id);
+	json_write_string(&exchange->json, "state", state);
+	if (result.size != 0)
+		json_write_raw(&exchange->json, "result", result);
+	if (error[0] != '\0')
+		json_write_string(&exchange->json, "error", error);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	reply_outcome(exchange, response->finished->instance, response->finished->state, payload, response->finished->error);
+}
+
+void reply_state(struct exchange *exchange, const char *table)
+{
+	struct query query = query_begin("SELECT id, state FROM ");
+	buffer_append_string(&query.sql, table);
+	query_add_number(exchange, &query, "WHERE id = ?", (int64_t)exchange->id);
+	query_reply_row(exchange, &query, "record any more of the earlier start of", parameter_text(exchange, "name"));
+}
+
+static void reply_running(struct exchange *exchange)
+{
+	reply_outcome(exchange, exchange->id, "running", SLICE(""), "");
+}
+
+static void await_instance(struct exchange *exchange, native_done *done, exchange_step *expired)
+{
+	Clusterd__Wire__Wait *body = native_prepare(exchange, &exchange->native, BODY(WAIT));
+	body->instance = exchange->id;
+	native_wait(&exchange->native, SLICE(""), done, exchange->wait_until, expired);
+}
+
+static void started(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED) {
+		reply_finished(exchange, response, payload);
+		return;
+	}
+	exchange->id = response->started->instance;
+	if (exchange->wait_until > loop_now(exchange->http->loop))
+		await_instance(exchange, reply_finished, reply_running);
+	else if (response->started->existed)
+		reply_state(exchange, "pi_instance");
+	else
+		reply_running(exchange);
+}
+
+/* The repeat has the same sequence number, so it learns the id of the instance and starts nothing. */
+static void split_start(struct exchange *exchange)
+{
+	exchange->native.message.start->wait = false;
+	native_send(&exchange->native, exchange->body, started);
+}
+
+static void start(struct exchange *exchange)
+{
+	Clusterd__Wire__Start *body = native_bind(exchange);
+	msec split_at = msec_earlier(exchange->wait_until, loop_now(exchange->http->loop) + COMBINED_START_MS);
+	body->key = start_key(exchange);
+	body->wait = parameter_number(exchange, "wait") > 0;
+	if (body->wait)
+		native_wait(&exchange->native, exchange->body, started, split_at, split_start);
+	else
+		native_send(&exchange->native, exchange->body, started);
+}
+
+/* --- instances ---------------------------------------------------------------------------------------------------- */
+
+/* Start times grow with ids, so a binary search turns a time into the first id that started then or later. */
+#define FIRST_ID_FROM                                                                                               \
+	"(WITH RECURSIVE t(ms) AS (SELECT CAST(? AS INTEGER)), b(low, high) AS ("                                   \
+	"SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL SELECT iif(" MIDDLE_IS_EARLIER ", " MIDDLE   \
+	" + 1, low), iif(" MIDDLE_IS_EARLIER ", high, " MIDDLE ") FROM b, t WHERE low < high) SELECT max(low) FROM b)"
+#define MIDDLE "(low + high) / 2"
+#define MIDDLE_IS_EARLIER "(SELECT started_ms FROM pi_instance WHERE id >= " MIDDLE " ORDER BY id LIMIT 1) < ms"
+
+static void list_instances(struct exchange *exchange)
+{
+	const char *state = parameter_text(exchange, "state");
+	struct query query = query_begin("SELECT " INSTANCE_COLUMNS " FROM pi_instance WHERE 1");
+	/* The redundant conditions select an index. */
+	if (strcmp(state, "running") == 0)
+		buffer_append_string(&query.sql, " AND finished_ms IS NULL");
+	else if (state[0] != '\0' && strcmp(state, "completed") != 0)
+		buffer_append_string(&query.sql, " AND state <> 'running' AND state <> 'completed'");
+	query_filter(exchange, &query, "AND state = ?", "state");
+	query_filter(exchange, &query, "AND process = ?", "process");
+	query_filter(exchange, &query, "AND key = ?", "key");
+	query_filter(exchange, &query, "AND id < ?", "after");
+	query_filter(exchange, &query, "AND id >= " FIRST_ID_FROM, "since");
+	query_filter(exchange, &query, "AND id < " FIRST_ID_FROM, "until");
+	query_reply_list(exchange, &query, "ORDER BY id DESC");
+}
+
+static void show_instance(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT " INSTANCE_COLUMNS " FROM pi_instance");
+	query_filter(exchange, &query, "WHERE id = ?", "id");
+	query_reply_row(exchange, &query, "workflow with the id", parameter_text(exchange, "id"));
+}
+
+static void show_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	(void)payload;
+	show_instance(exchange);
+}
+
+static void get_instance(struct exchange *exchange)
+{
+	exchange->id = (uint64_t)parameter_number(exchange, "id");
+	if (parameter_number(exchange, "wait") > 0)
+		await_instance(exchange, show_finished, show_instance);
+	else
+		show_instance(exchange);
+}
+
+static void list_calls(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT ref, instance, process, state, args, result, error, attempts, node, "
+	                                 "called_ms, returned_ms, kind, version, attempt, step, started_ms, due_ms "
+	                                 "FROM pi_call");
+	query_filter(exchange, &query, "WHERE instance = ?", "id");
+	query_filter(exchange, &query, "AND ref > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY ref");
+}
+
+static void list_history(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT " EVENT_COLUMNS " FROM pi_event");
+	query_filter(exchange, &query, "WHERE instance = ?", "id");
+	query_filter(exchange, &query, "AND seq > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY seq");
+}
+
+static void get_calls(struct exchange *exchange)
+{
+	query_require(exchange, "pi_instance", "workflow", list_calls);
+}
+
+static void get_history(struct exchange *exchange)
+{
+	query_require(exchange, "pi_instance", "workflow", list_history);
+}
+
+static void get_logs(struct exchange *exchange)
+{
+	query_require(exchange, "pi_instance", "workflow", handle_native);
+}
+
+#define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
+
+/* clang-format off */
+const struct route workflow_routes[] = {
+	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
+	 .request = BODY(START), .body = "object", .response = "{id:integer,state:string,result?:any,error?:string}",
+	 .parameters = PARAMETERS(
+		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT,
+		QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"),
+		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"))},
+	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
+	 .request = BODY(QUERY), .response = LIST_OF(INSTANCE_SHAPE),
+	 .parameters = PARAMETERS(
+		QUERY("state", AS_TEXT, "Only instances in this state"),
+		QUERY("process", AS_TEXT, "Only instances of this workflow"),
+		QUERY("key", AS_TEXT, "Only the instance with this key"),
+		QUERY("since", AS_NUMBER, "Only instances started at or after this time, in ms since 1970"),
+		QUERY("until", AS_NUMBER, "Only instances started before this time"), PAGE(AS_NUMBER))},
+	{"GET", "/v1/instances/{id}", "getInstance", "Show an instance, optionally after waiting for it to finish", get_instance,
+	 .request = BODY(QUERY), .response = INSTANCE_SHAPE, .parameters = PARAMETERS(INSTANCE, WAIT, CONSISTENCY)},
+	{"GET", "/v1/instances/{id}/calls", "listCalls", "List the calls of an instance", get_calls,
+	 .request = BODY(QUERY), .response = LIST_OF(CALL_SHAPE), .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
+	{"GET", "/v1/instances/{id}/history", "listHistory", "List the events of an instance", get_history,
+	 .request = BODY(QUERY), .response = LIST_OF(EVENT_SHAPE), .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
+	{"GET", "/v1/instances/{id}/logs", "readStepLogs", "Read what the steps of an instance have logged", get_logs,
+	 .request = BODY(READ_LOGS), .response = LOGS_SHAPE,
+	 .parameters = PARAMETERS(INSTANCE, QUERY("ref", AS_NUMBER, "Only this call", .field = "ref"),
+		QUERY("after", AS_TEXT, "The `next` of the previous response", .field = "after"), CONSISTENCY)},
+	{"POST", "/v1/instances/{id}/signals/{name}", "sendSignal", "Send a signal; the body is its value", handle_native,
+	 .request = BODY(SIGNAL), .body = "any",
+	 .parameters = PARAMETERS(INSTANCE, PATH("name", AS_TEXT, "The name of the signal", .field = "name"),
+		QUERY("key", AS_TEXT, "The signal's key, as JSON", .field = "key"))},
+	{"POST", "/v1/instances/{id}/cancel", "cancelInstance", "Cancel an instance", handle_native,
+	 .request = BODY(CANCEL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/retry", "retryInstance", "Resume a failed instance from its failed calls", handle_native,
+	 .request = BODY(RETRY),
+	 .parameters = PARAMETERS(INSTANCE,
+		MEMBER("same_versions", AS_BOOL, "Keep the versions that it started with", .field = "same_versions"))},
+	{.method = NULL},
+};
+/* clang-format on */

@@ -1,0 +1,66 @@
+/* Creates and destroys the HTTP server, and runs the work that its callbacks have queued. */
+#include "http/internal.h"
+
+#include <string.h>
+
+static void run(void *context)
+{
+	struct http *http = context;
+	client_run(http);
+	exchanges_run(http);
+	workers_run(http);
+}
+
+void http_wake(struct http *http)
+{
+	loop_task_queue(http->loop, LOOP_READY, &http->task);
+}
+
+static char *base_url(const struct http *http)
+{
+	const char *address = listener_is_wildcard(http) ? http->options.advertise : http->options.listen;
+	return mem_format("%s://%.*s:%u", http->options.tls_cert != NULL ? "https" : "http",
+	                  (int)(strrchr(address, ':') - address), address, listener_bound_port(http));
+}
+
+int http_create(struct loop *loop, struct node *node, const struct http_options *options, struct http **ret_http,
+                struct error *error)
+{
+	struct http *http = mem_zero(sizeof *http);
+	http->loop = loop;
+	http->node = node;
+	http->options = *options;
+	http->task = (struct loop_task){.call = run, .context = http};
+	TAILQ_INIT(&http->queue);
+	client_open(http);
+	workers_open(http);
+	int code = auth_open(http, error);
+	if (code == 0)
+		code = listener_open(http, error);
+	if (code != 0) {
+		http_destroy(http);
+		return code;
+	}
+	http->url = base_url(http);
+	*ret_http = http;
+	return 0;
+}
+
+void http_destroy(struct http *http)
+{
+	if (http == NULL)
+		return;
+	listener_close(http);
+	exchanges_run(http); /* All of them are abandoned now, so this only frees them. */
+	workers_close(http);
+	client_close(http);
+	auth_close(http);
+	loop_task_cancel(http->loop, LOOP_READY, &http->task);
+	mem_free(http->url);
+	mem_free(http);
+}
+
+const char *http_url(const struct http *http)
+{
+	return http->url;
+}

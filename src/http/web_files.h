@@ -1,0 +1,15 @@
+/* The files of the web UI, which embed_web.cmake compiles into the binary. */
+#ifndef CLUSTERD_HTTP_WEB_FILES_H
+#define CLUSTERD_HTTP_WEB_FILES_H
+
+#include <stddef.h>
+
+struct web_file {
+	const char *path; /* relative to web/; NULL ends the list */
+	const unsigned char *bytes;
+	size_t size;
+};
+
+extern const struct web_file web_files[];
+
+#endif

@@ -1,0 +1,535 @@
+/* Workers that poll over HTTP. The node sees each as a connected worker, and this file stands in for the connection:
+ * it turns a poll into an offer, results and heartbeats, and holds the node's frames until a poll can take them. A
+ * response may be lost, so a call is delivered again unless a later poll lists it as held. */
+#include "http/internal.h"
+#include "wire/content.h"
+#include "wire/message.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define WORKERS_MAX 1024
+#define NAME_MAX_BYTES 64
+#define CONCURRENCY_MAX 2000
+#define POLL_MAX_MS 60000
+#define SILENCE_MS 10000  /* without a poll, after which the worker is gone */
+#define BROKEN_MS 2000    /* the same, after the connection of a poll has closed */
+#define REDELIVER_MS 2000 /* without confirmation of a call */
+#define ACKNOWLEDGE_MS 100 /* acknowledgements wait this long for a call to share a response with */
+
+/* What a worker knows a call by. The receipt lets it continue on another node. */
+struct call_name {
+	uint64_t instance;
+	uint64_t ref;
+	uint64_t attempt;
+	uint64_t receipt;
+};
+
+#define CALL_KEY_SIZE offsetof(struct call_name, receipt)
+
+struct worker_call {
+	struct call_name name;
+	struct buffer assignment; /* as JSON, until the worker confirms it */
+	msec deliver_at;          /* MSEC_NEVER: confirmed */
+	UT_hash_handle hh;
+};
+
+struct worker {
+	struct http *http;
+	uint64_t id;
+	uint64_t connection;
+	struct buffer offer; /* the processes as last offered */
+	int64_t concurrency;
+	struct worker_call *calls;
+	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
+	struct buffer taken;
+	bool is_new;
+	bool changed; /* it is in the list of changed workers */
+	struct exchange *poll;
+	msec notify_at; /* when `cancel` and `taken` are due */
+	msec gone_at;   /* while there is no poll */
+	struct loop_timer *timer;
+	LIST_ENTRY(worker) link;
+	UT_hash_handle hh;
+	UT_hash_handle by_connection;
+};
+
+struct http_workers {
+	struct worker *by_id;
+	struct worker *by_connection;
+	LIST_HEAD(, worker) changed;
+	uint64_t last_connection;
+};
+
+/* --- calls -------------------------------------------------------------------------------------------------------- */
+
+static void write_name(struct json_writer *json, const char *key, struct call_name name)
+{
+	char text[96];
+	snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64 "-%" PRIu64 "-%" PRIu64, name.instance, name.ref, name.attempt,
+	         name.receipt);
+	json_write_string(json, key, text);
+}
+
+static void add_name(struct buffer *list, struct call_name name)
+{
+	write_name(&(struct json_writer){.out = list, .comma = list->size != 0}, NULL, name);
+}
+
+/* Returns NULL if it has responded with an error. */
+static void *read_name(struct exchange *exchange, struct slice json)
+{
+	struct call_name *name = arena_alloc(&exchange->arena, sizeof *name);
+	uint64_t *const fields[] = {&name->instance, &name->ref, &name->attempt, &name->receipt};
+	char *at = (char *)(uintptr_t)json.data;
+	bool valid = json_kind(json) == JSON_STRING;
+	for (size_t i = 0; i < 4 && valid; i++) {
+		valid = at[1] >= '0' && at[1] <= '9';
+		*fields[i] = strtoull(at + 1, &at, 10); /* The closing quote ends it at the latest. */
+		valid = valid && *at == (i < 3 ? '-' : '"');
+	}
+	if (valid && name->ref <= UINT32_MAX)
+		return name;
+	reply_invalid(exchange, "%.*s is not the id of a call", json.size < 100 ? (int)json.size : 100, json.data);
+	return NULL;
+}
+
+static struct worker_call *call_find(const struct worker *worker, const struct call_name *name)
+{
+	struct worker_call *call;
+	HASH_FIND(hh, worker->calls, name, CALL_KEY_SIZE, call);
+	return call;
+}
+
+static struct worker_call *call_add(struct worker *worker, const struct call_name *name)
+{
+	struct worker_call *call = call_find(worker, name);
+	if (call != NULL)
+		return call;
+	call = mem_zero(sizeof *call);
+	call->name = *name;
+	call->deliver_at = MSEC_NEVER;
+	HASH_ADD(hh, worker->calls, name, CALL_KEY_SIZE, call);
+	return call;
+}
+
+static void call_confirm(struct worker_call *call)
+{
+	call->deliver_at = MSEC_NEVER;
+	buffer_finish(&call->assignment);
+}
+
+static void call_remove(struct worker *worker, struct worker_call *call)
+{
+	HASH_DEL(worker->calls, call);
+	buffer_finish(&call->assignment);
+	mem_free(call);
+}
+
+/* --- responding --------------------------------------------------------------------------------------------------- */
+
+static void write_list(struct json_writer *json, const char *key, struct buffer *list)
+{
+	json_begin_array(json, key);
+	buffer_append_slice(json->out, buffer_slice(list));
+	json_end_array(json);
+	buffer_clear(list);
+}
+
+static void respond(struct worker *worker)
+{
+	struct exchange *poll = worker->poll;
+	struct json_writer *json = &poll->json;
+	msec now = loop_now(worker->http->loop);
+	bool confirms = parameter_find(poll, "held") != NULL;
+	worker->poll = NULL;
+	worker->gone_at = now + SILENCE_MS;
+	poll->cleanup = NULL;
+	if (poll->request == NULL) {
+		worker->gone_at = now + BROKEN_MS;
+		return;
+	}
+	json_begin_object(json, NULL);
+	json_begin_array(json, "calls");
+	for (struct worker_call *call = worker->calls; call != NULL && poll->out.size < HTTP_BODY_MAX; call = call->hh.next) {
+		if (call->deliver_at > now)
+			continue;
+		json_write_raw(json, NULL, buffer_slice(&call->assignment));
+		call->deliver_at = now + REDELIVER_MS;
+		if (!confirms)
+			call_confirm(call);
+	}
+	json_end_array(json);
+	write_list(json, "cancel", &worker->cancel);
+	write_list(json, "taken", &worker->taken);
+	json_write_bool(json, "reset", worker->is_new);
+	json_end_object(json);
+	worker->is_new = false;
+	worker->notify_at = MSEC_NEVER;
+	reply_json(poll);
+}
+
+static msec response_due(const struct worker *worker)
+{
+	msec due = msec_earlier(worker->poll->wait_until, worker->notify_at);
+	for (const struct worker_call *call = worker->calls; call != NULL; call = call->hh.next)
+		due = msec_earlier(due, call->deliver_at);
+	return due;
+}
+
+static void worker_destroy(struct worker *worker)
+{
+	struct http_workers *workers = worker->http->workers;
+	HASH_DEL(workers->by_id, worker);
+	HASH_DELETE(by_connection, workers->by_connection, worker);
+	if (worker->changed)
+		LIST_REMOVE(worker, link);
+	node_connection_closed(worker->http->node, worker->connection);
+	while (worker->calls != NULL)
+		call_remove(worker, worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
+	loop_timer_destroy(worker->timer);
+	buffer_finish(&worker->offer);
+	buffer_finish(&worker->cancel);
+	buffer_finish(&worker->taken);
+	mem_free(worker);
+}
+
+static void review(void *context)
+{
+	struct worker *worker = context;
+	msec now = loop_now(worker->http->loop);
+	msec due = worker->poll != NULL ? response_due(worker) : MSEC_NEVER;
+	if (due <= now)
+		respond(worker);
+	if (worker->poll == NULL && worker->gone_at <= now)
+		worker_destroy(worker);
+	else
+		loop_timer_set(worker->timer, worker->poll != NULL ? due : worker->gone_at);
+}
+
+static void mark_changed(struct worker *worker)
+{
+	if (!worker->changed)
+		LIST_INSERT_HEAD(&worker->http->workers->changed, worker, link);
+	worker->changed = true;
+	http_wake(worker->http);
+}
+
+void workers_run(struct http *http)
+{
+	struct worker *worker;
+	while ((worker = LIST_FIRST(&http->workers->changed)) != NULL) {
+		LIST_REMOVE(worker, link);
+		worker->changed = false;
+		review(worker);
+	}
+}
+
+/* --- frames from the node ----------------------------------------------------------------------------------------- */
+
+static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assignment, struct slice input)
+{
+	struct call_name name = {assignment->instance, assignment->ref, assignment->attempt, assignment->receipt};
+	struct worker_call *call = call_add(worker, &name);
+	struct json_writer json = {.out = &call->assignment};
+	buffer_clear(&call->assignment);
+	call->deliver_at = 0;
+	json_begin_object(&json, NULL);
+	write_name(&json, "call", name);
+	json_write_string(&json, "process", assignment->process);
+	json_write_int(&json, "version", assignment->version);
+	json_write_raw(&json, "input", input);
+	json_write_int(&json, "instance", (int64_t)assignment->instance);
+	json_write_int(&json, "ref", assignment->ref);
+	json_write_int(&json, "attempt", (int64_t)assignment->attempt);
+	json_write_int(&json, "timeout_ms", (int64_t)assignment->timeout_ms);
+	json_write_int(&json, "heartbeat_ms", (int64_t)assignment->heartbeat_ms);
+	json_end_object(&json);
+}
+
+static void notify(struct worker *worker, struct buffer *list, struct call_name name, msec delay)
+{
+	add_name(list, name);
+	worker->notify_at = msec_earlier(worker->notify_at, loop_now(worker->http->loop) + delay);
+}
+
+static void end_call(struct worker *worker, struct buffer *list, struct call_name name, msec delay)
+{
+	struct worker_call *call = call_find(worker, &name);
+	if (call == NULL)
+		return;
+	if (call->deliver_at != 0)
+		notify(worker, list, call->name, delay);
+	call_remove(worker, call);
+}
+
+void http_send_frame(struct http *http, uint64_t connection, int frame_type, const ProtobufCMessage *message,
+                     struct slice payload)
+{
+	struct worker *worker = NULL;
+	if (http != NULL)
+		HASH_FIND(by_connection, http->workers->by_connection, &connection, sizeof connection, worker);
+	if (worker == NULL)
+		return;
+	if (frame_type == FRAME_ASSIGNMENT) {
+		assign(worker, (const Clusterd__Wire__Assignment *)message, payload);
+	} else if (frame_type == FRAME_ABANDON) {
+		const Clusterd__Wire__Abandon *abandon = (const Clusterd__Wire__Abandon *)message;
+		end_call(worker, &worker->cancel, (struct call_name){abandon->instance, abandon->ref, abandon->attempt, 0}, 0);
+	} else if (frame_type == FRAME_RESULT_TAKEN) {
+		const Clusterd__Wire__Taken *taken = (const Clusterd__Wire__Taken *)message;
+		end_call(worker, &worker->taken, (struct call_name){taken->instance, taken->ref, taken->attempt, 0},
+		         ACKNOWLEDGE_MS);
+	}
+	mark_changed(worker);
+}
+
+/* --- reading a poll ----------------------------------------------------------------------------------------------- */
+
+struct result {
+	struct call_name name;
+	Clusterd__Wire__Result message;
+	struct slice payload;
+};
+
+struct poll {
+	Clusterd__Wire__OfferedProcess **processes;
+	struct call_name **held;
+	struct call_name **heartbeats;
+	struct result **results;
+	size_t process_count, held_count, heartbeat_count, result_count;
+};
+
+enum { RESULT_CALL, RESULT_OUTPUT, RESULT_ERROR, RESULT_RETRY, RESULT_METADATA, RESULT_MEMBERS };
+
+static const struct parameter *const result_members =
+	PARAMETERS(MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""),
+                   MEMBER("error", AS_TEXT, ""), MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""));
+
+static void *read_result(struct exchange *exchange, struct slice object)
+{
+	struct parameter_value members[RESULT_MEMBERS] = {0};
+	if (!parameters_of_object(exchange, result_members, object, members))
+		return NULL;
+	const struct call_name *name = read_name(exchange, members[RESULT_CALL].text);
+	if (name == NULL)
+		return NULL;
+	if (members[RESULT_OUTPUT].given == members[RESULT_ERROR].given) {
+		reply_invalid(exchange, "a result needs either an output or an error");
+		return NULL;
+	}
+	struct result *result = arena_alloc(&exchange->arena, sizeof *result);
+	struct slice metadata = members[RESULT_METADATA].text;
+	*result = (struct result){.name = *name, .message = CLUSTERD__WIRE__RESULT__INIT};
+	result->message.instance = name->instance;
+	result->message.ref = (uint32_t)name->ref;
+	result->message.attempt = name->attempt;
+	result->message.receipt = name->receipt;
+	result->message.failed = members[RESULT_ERROR].given;
+	result->message.final = result->message.failed && members[RESULT_RETRY].given && !members[RESULT_RETRY].number;
+	if (!slice_is(metadata, "null"))
+		result->message.metadata = (ProtobufCBinaryData){metadata.size, (uint8_t *)(uintptr_t)metadata.data};
+	result->payload = members[result->message.failed ? RESULT_ERROR : RESULT_OUTPUT].text;
+	if (message_fits(FRAME_RESULT, &result->message.base, result->payload))
+		return result;
+	reply_error(exchange, ERR_LIMIT, "a result is too large to be passed between nodes");
+	return NULL;
+}
+
+static void *read_process(struct exchange *exchange, struct slice json)
+{
+	if (json_kind(json) != JSON_STRING || json.size > 256) {
+		reply_invalid(exchange, "processes must be an array of process names");
+		return NULL;
+	}
+	Clusterd__Wire__OfferedProcess *process = arena_alloc(&exchange->arena, sizeof *process);
+	clusterd__wire__offered_process__init(process);
+	process->name = unquote(exchange, json);
+	return process;
+}
+
+/* Returns false if it has responded with an error. Nothing of such a poll takes effect. */
+static bool read_poll(struct exchange *exchange, struct poll *poll)
+{
+	size_t name_size = strlen(parameter_text(exchange, "worker"));
+	if (name_size == 0 || name_size > NAME_MAX_BYTES)
+		reply_invalid(exchange, "worker must be 1 to %d bytes", NAME_MAX_BYTES);
+	else if (parameter_number(exchange, "concurrency") > CONCURRENCY_MAX)
+		reply_invalid(exchange, "concurrency must be at most %d", CONCURRENCY_MAX);
+	else if (parameter_number(exchange, "wait") > POLL_MAX_MS)
+		reply_invalid(exchange, "wait must be at most 60s");
+	poll->processes = parameter_array(exchange, "processes", read_process, &poll->process_count);
+	poll->held = parameter_array(exchange, "held", read_name, &poll->held_count);
+	poll->heartbeats = parameter_array(exchange, "heartbeats", read_name, &poll->heartbeat_count);
+	poll->results = parameter_array(exchange, "results", read_result, &poll->result_count);
+	if (poll->result_count != 0 && node_workers_wait(exchange->http->node))
+		reply_error(exchange, ERR_BUSY, "too many results are waiting to be committed; try again later");
+	return exchange->request != NULL;
+}
+
+/* --- handling a poll ---------------------------------------------------------------------------------------------- */
+
+static struct worker *worker_create(struct http *http, uint64_t id)
+{
+	struct http_workers *workers = http->workers;
+	struct worker *worker = mem_zero(sizeof *worker);
+	worker->http = http;
+	worker->id = id;
+	worker->connection = ++workers->last_connection;
+	worker->is_new = true;
+	worker->notify_at = MSEC_NEVER;
+	worker->timer = loop_timer_create(http->loop, review, worker);
+	HASH_ADD(hh, workers->by_id, id, sizeof worker->id, worker);
+	HASH_ADD(by_connection, workers->by_connection, connection, sizeof worker->connection, worker);
+	return worker;
+}
+
+static void add_held(struct exchange *exchange, struct worker *worker, Clusterd__Wire__Offer *offer,
+                     const struct call_name *name)
+{
+	if (call_find(worker, name) != NULL)
+		return;
+	Clusterd__Wire__Held *held = arena_alloc(&exchange->arena, sizeof *held);
+	clusterd__wire__held__init(held);
+	held->instance = name->instance;
+	held->ref = (uint32_t)name->ref;
+	held->attempt = name->attempt;
+	held->receipt = name->receipt;
+	offer->held[offer->n_held++] = held;
+	call_add(worker, name);
+}
+
+/* Sends an offer if it has changed. The first one has the calls that the worker brings from another node. */
+static int offer(struct exchange *exchange, struct worker *worker, const struct poll *poll, struct error *error)
+{
+	Clusterd__Wire__Offer message = CLUSTERD__WIRE__OFFER__INIT;
+	struct slice processes = parameter_find(exchange, "processes")->text;
+	int64_t concurrency = parameter_number(exchange, "concurrency");
+	if (slice_equal(processes, buffer_slice(&worker->offer)) && concurrency == worker->concurrency)
+		return 0;
+	message.worker = worker->id;
+	message.credit = (uint32_t)concurrency;
+	message.processes = poll->processes;
+	message.n_processes = poll->process_count;
+	if (worker->offer.size == 0) {
+		message.held = arena_alloc(&exchange->arena, (poll->held_count + poll->result_count + 1) * sizeof(void *));
+		for (size_t i = 0; i < poll->held_count; i++)
+			add_held(exchange, worker, &message, poll->held[i]);
+		for (size_t i = 0; i < poll->result_count; i++)
+			add_held(exchange, worker, &message, &poll->results[i]->name);
+		if (message.n_held != 0)
+			worker->notify_at = 0; /* It needs to see `reset` soon. */
+	}
+	int code = node_worker_offer(worker->http->node, worker->connection, &message, error);
+	if (code == 0) {
+		buffer_clear(&worker->offer);
+		buffer_append_slice(&worker->offer, processes);
+		worker->concurrency = concurrency;
+	}
+	return code;
+}
+
+static void take_reports(struct worker *worker, const struct poll *poll)
+{
+	struct node *node = worker->http->node;
+	struct error error;
+	for (size_t i = 0; i < poll->held_count; i++) {
+		struct worker_call *call = call_find(worker, poll->held[i]);
+		if (call != NULL)
+			call_confirm(call);
+		else /* The response that ended it is on its way, or was lost. */
+			notify(worker, &worker->cancel, *poll->held[i], ACKNOWLEDGE_MS);
+	}
+	for (size_t i = 0; i < poll->heartbeat_count; i++) {
+		Clusterd__Wire__Heartbeat heartbeat = CLUSTERD__WIRE__HEARTBEAT__INIT;
+		heartbeat.instance = poll->heartbeats[i]->instance;
+		heartbeat.ref = (uint32_t)poll->heartbeats[i]->ref;
+		heartbeat.attempt = poll->heartbeats[i]->attempt;
+		node_worker_heartbeat(node, worker->connection, &heartbeat);
+	}
+	for (size_t i = 0; i < poll->result_count; i++) {
+		const struct result *result = poll->results[i];
+		call_confirm(call_add(worker, &result->name));
+		if (node_worker_result(node, worker->connection, &result->message, result->payload, &error) != 0)
+			end_call(worker, &worker->cancel, result->name, 0);
+	}
+}
+
+static void poll_abandoned(struct exchange *exchange)
+{
+	struct worker *worker = exchange->state;
+	respond(worker);
+	mark_changed(worker);
+}
+
+static void handle_poll(struct exchange *exchange)
+{
+	struct http *http = exchange->http;
+	struct poll poll = {0};
+	struct error error = {0};
+	struct worker *worker;
+	if (!read_poll(exchange, &poll))
+		return;
+	uint64_t id = content_receipt(slice_of(parameter_text(exchange, "worker")), &(uint64_t){0}, 1) | 1;
+	HASH_FIND(hh, http->workers->by_id, &id, sizeof id, worker);
+	if (worker == NULL && workers_count(http) >= WORKERS_MAX) {
+		reply_problem(exchange, 429, "busy", "this node already serves %d HTTP workers", WORKERS_MAX);
+		return;
+	}
+	if (worker == NULL)
+		worker = worker_create(http, id);
+	mark_changed(worker); /* A new worker whose offer is refused is destroyed from there. */
+	if (offer(exchange, worker, &poll, &error) != 0) {
+		reply_error(exchange, error.code, error.text);
+		return;
+	}
+	take_reports(worker, &poll);
+	if (worker->poll != NULL)
+		respond(worker);
+	worker->poll = exchange;
+	exchange->state = worker;
+	exchange->cleanup = poll_abandoned;
+	if (parameter_number(exchange, "leave")) {
+		respond(worker);
+		worker_destroy(worker);
+	}
+}
+
+void workers_open(struct http *http)
+{
+	http->workers = mem_zero(sizeof *http->workers);
+	http->workers->last_connection = HTTP_CONNECTION;
+}
+
+void workers_close(struct http *http)
+{
+	struct worker *worker;
+	struct worker *next;
+	HASH_ITER (hh, http->workers->by_id, worker, next)
+		worker_destroy(worker);
+	mem_free(http->workers);
+}
+
+uint32_t workers_count(const struct http *http)
+{
+	return HASH_COUNT(http->workers->by_id);
+}
+
+/* clang-format off */
+const struct route worker_routes[] = {
+	{"POST", "/v1/workers/poll", "poll", "Hand in results and heartbeats, and wait for calls and cancellations", handle_poll,
+	 .response = "{calls:[{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
+	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer}],cancel:[string],taken:[string],reset:boolean}",
+	 .parameters = PARAMETERS(
+		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
+		MEMBER("processes", AS_ARRAY, "The processes that it serves", .required = true, .shape = "[string]"),
+		MEMBER("concurrency", AS_NUMBER, "The number of calls that it may run in total", .required = true),
+		MEMBER("wait", AS_DURATION, "How long to wait for something to respond with; at most 60s"),
+		MEMBER("held", AS_ARRAY, "The calls received and not yet taken or cancelled", .shape = "[string]"),
+		MEMBER("heartbeats", AS_ARRAY, "The calls that are making progress", .shape = "[string]"),
+		MEMBER("results", AS_ARRAY, "The calls that have finished",
+		       .shape = "[{call:string,output?:any,metadata?:object,error?:string,retry?:boolean}]"),
+		MEMBER("leave", AS_BOOL, "This is the worker's last poll"))},
+	{.method = NULL},
+};
+/* clang-format on */
