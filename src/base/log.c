@@ -1,9 +1,11 @@
 #include "base/log.h"
 
 #include "base/error.h"
+#include "base/json_writer.h"
 #include "base/terminal.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -16,6 +18,7 @@
 static const char *const level_names[] = {"debug", "info", "warning", "error"};
 
 static int patience_ms;
+static bool as_json;
 static atomic_uint left_out; /* lines, since the last one that was written */
 
 /* Whoever reads this may stand still, and the process must not do so with him. A pipe that is ready takes PIPE_BUF bytes at once, which is
@@ -32,24 +35,49 @@ static bool put(const char *line, size_t size)
 	return written == (ssize_t)size;
 }
 
+static void append_line(struct buffer *out, const char *time, enum log_level level, const char *module, const char *text)
+{
+	struct json_writer json = {.out = out};
+	if (!as_json) {
+		buffer_format(out, "%s %s %s: %s\n", time, level_names[level], module, text);
+		return;
+	}
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "time", time);
+	json_write_string(&json, "level", level_names[level]);
+	json_write_string(&json, "module", module);
+	json_write_string(&json, "message", text);
+	json_end_object(&json);
+	buffer_append_char(out, '\n');
+}
+
 static void sink_stderr(enum log_level level, const char *module, const char *text)
 {
 	struct timespec now;
 	struct tm parts;
-	char stamp[32];
-	char gap[128] = "";
-	char line[1400];
+	char stamp[64];
+	char note[80];
+	struct buffer lines = BUFFER_EMPTY;
 	clock_gettime(CLOCK_REALTIME, &now);
 	gmtime_r(&now.tv_sec, &parts);
-	strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &parts);
-	long ms = now.tv_nsec / 1000000;
+	size_t size = strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &parts);
+	snprintf(stamp + size, sizeof stamp - size, ".%03ldZ", now.tv_nsec / 1000000);
 	unsigned missing = atomic_exchange(&left_out, 0);
-	if (missing > 0)
-		snprintf(gap, sizeof gap, "%s.%03ldZ warning log: dropped %u lines because stderr was not being read\n",
-		         stamp, ms, missing);
-	snprintf(line, sizeof line, "%s%s.%03ldZ %s %s: %s\n", gap, stamp, ms, level_names[level], module, text);
-	if (!put(line, strlen(line)))
+	if (missing > 0) {
+		snprintf(note, sizeof note, "dropped %u lines because stderr was not being read", missing);
+		append_line(&lines, stamp, LOG_WARNING, "log", note);
+	}
+	size_t start = lines.size;
+	append_line(&lines, stamp, level, module, text);
+	if (lines.size > PIPE_BUF) { /* JSON escapes take up to six bytes each. */
+		char shorter[PIPE_BUF / 8];
+		snprintf(shorter, sizeof shorter, "%s", text);
+		lines.size = start;
+		append_line(&lines, stamp, level, module, shorter);
+	}
+	if (!put(lines.data, lines.size))
 		atomic_fetch_add(&left_out, missing + 1);
+	buffer_finish(&lines);
 }
 
 static log_sink *current_sink = sink_stderr;
@@ -63,6 +91,11 @@ void log_set_sink(log_sink *sink)
 void log_set_level(enum log_level lowest)
 {
 	lowest_level = lowest;
+}
+
+void log_set_json(bool json)
+{
+	as_json = json;
 }
 
 void log_set_patience(int ms)

@@ -283,6 +283,8 @@ void host_reader_answered(void *context, const struct reader_answer *answer)
 		take_hash(host, answer);
 	else if (answer->code != 0)
 		respond_failed(host, answer);
+	else if (answer->copy_path != NULL && http_owns(answer->connection))
+		http_send_file(host->http, answer->stream, answer->copy_path);
 	else if (answer->copy_path != NULL)
 		service_send_file(network_service(host->network), answer->connection, answer->stream, answer->copy_path);
 	else

@@ -103,9 +103,11 @@ bool auth_check_origin(struct exchange *exchange)
 	const char *origin = exchange_header(exchange, "Origin");
 	if (host != NULL && !is_own_host(exchange->http, host_of(host)))
 		reply_problem(exchange, 403, "forbidden",
-		              "\"%.200s\" is not a name of this node; use its address, or add the name to --http-hosts", host);
+		              "\"%.200s\" is not a name of this node; use its address, or add the name to --http-hosts",
+		              host);
 	else if (origin != NULL && !is_same_origin(origin, host))
-		reply_problem(exchange, 403, "forbidden", "requests from the origin \"%.200s\" are not allowed", origin);
+		reply_problem(exchange, 403, "forbidden", "requests from the origin \"%.200s\" are not allowed",
+		              origin);
 	return exchange->request != NULL;
 }
 
@@ -139,8 +141,9 @@ bool auth_check_token(struct exchange *exchange)
 {
 	const char *header = exchange_header(exchange, "Authorization");
 	if (header == NULL || strncasecmp(header, "Bearer ", strlen("Bearer ")) != 0) {
-		reply_unauthorized(exchange, "a token is required: send \"Authorization: Bearer TOKEN\", where TOKEN is "
-		                             "in the file `token` in the node's data directory");
+		reply_unauthorized(exchange,
+		                   "a token is required: send \"Authorization: Bearer TOKEN\", where TOKEN is "
+		                   "in the file `token` in the node's data directory");
 		return false;
 	}
 	const char *token = header + strlen("Bearer");

@@ -22,8 +22,8 @@
 #define IDLE_MS 60000
 #define REQUEST_MS 10000 /* to send a request, plus one second for each BYTES_PER_SECOND received */
 #define BYTES_PER_SECOND (64 << 10)
-#define WRITE_MS 10000           /* without the client reading any of the response */
-#define BUFFERED_MAX (64u << 20) /* of all requests together; the same for all responses */
+#define WRITE_MS 10000            /* without the client reading any of the response */
+#define BUFFERED_MAX (64u << 20)  /* of all requests together; the same for all responses */
 #define SMALL_REQUEST (32u << 10) /* accepted even beyond BUFFERED_MAX */
 #define LINGER_MS 2000
 #define SWEEP_MS 500
@@ -270,7 +270,8 @@ static void inspect(evutil_socket_t descriptor, short what, void *context)
 	if (status == 413 || connection->received > HTTP_BODY_MAX + (1u << 20))
 		refuse(connection, 413, "too_large", "the request body exceeds the limit of 16 MiB");
 	else if (status != 0)
-		refuse(connection, 400, "invalid", "the request is not valid HTTP, or its headers exceed the limit of 16 KiB");
+		refuse(connection, 400, "invalid",
+		       "the request is not valid HTTP, or its headers exceed the limit of 16 KiB");
 	else if (has_too_much(connection))
 		refuse(connection, 429, "busy", "requests in progress already use 64 MiB of memory; try again later");
 }
@@ -322,7 +323,8 @@ static void check_times(struct http_connection *connection, msec now)
 		connection_abort(connection);
 	else if (connection->state == STATE_READING &&
 	         age > REQUEST_MS + (msec)connection->received * 1000 / BYTES_PER_SECOND)
-		refuse(connection, 408, "request_timeout", "the request was not received within 10 s plus 1 s per 64 KiB");
+		refuse(connection, 408, "request_timeout",
+		       "the request was not received within 10 s plus 1 s per 64 KiB");
 	else if (connection->state == STATE_HANDLING && !connection->watches_close)
 		watch_for_close(connection);
 }
@@ -424,11 +426,13 @@ static int bind_socket(struct http_listener *listener, const char *text, struct 
 		return code;
 	for (size_t i = 0; i < count && listener->socket == NULL; i++)
 		listener->socket = evconnlistener_new_bind(loop_base(listener->http->loop), NULL, NULL,
-		                                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_REUSEABLE,
+		                                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC |
+		                                                   LEV_OPT_REUSEABLE,
 		                                           SOMAXCONN, &addresses[i].any, (int)addresses[i].size);
 	if (listener->socket == NULL)
 		return error_set(error, errno == EADDRINUSE ? ERR_EXISTS : ERR_IO,
-		                 "cannot listen for HTTP on %s: %s; choose another address with --http", text, strerror(errno));
+		                 "cannot listen for HTTP on %s: %s; choose another address with --http", text,
+		                 strerror(errno));
 	int descriptor = evconnlistener_get_fd(listener->socket);
 	setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* Accepted sockets inherit it. */
 	listener->address.size = sizeof listener->address.storage;

@@ -143,7 +143,8 @@ static void send_response(struct exchange *exchange, int status, const char *con
 void reply_bytes(struct exchange *exchange, int status, const char *content_type, struct slice body)
 {
 	if (body.size > SMALL_RESPONSE && listener_output_is_full(exchange->http))
-		reply_problem(exchange, 429, "busy", "responses that clients have not read use 64 MiB; try again later");
+		reply_problem(exchange, 429, "busy",
+		              "responses that clients have not read use 64 MiB; try again later");
 	else
 		send_response(exchange, status, content_type, body);
 }

@@ -79,7 +79,7 @@ struct exchange {
 	exchange_step *next;     /* what to run when it is taken from the queue */
 	exchange_step *drained;
 	exchange_step *then; /* for the handler: what follows a lookup */
-	bool from_browser; /* authenticated by a login token */
+	bool from_browser;   /* authenticated by a login token */
 	bool streaming;
 	bool queued;
 	TAILQ_ENTRY(exchange) link;
@@ -110,7 +110,7 @@ uint16_t listener_bound_port(const struct http *http);
 bool listener_is_loopback(const struct http *http);
 bool listener_is_wildcard(const struct http *http);
 uint32_t listener_connections(const struct http *http);
-bool listener_output_is_full(const struct http *http); /* too much is waiting for clients to read it */
+bool listener_output_is_full(const struct http *http);               /* too much is waiting for clients to read it */
 bool listener_certifies(const struct http *http, struct slice host); /* the TLS certificate is valid for this name */
 void connection_release(struct http_connection *connection);         /* its exchange has finished */
 void connection_abort(struct http_connection *connection);
@@ -157,8 +157,8 @@ char *unquote(struct exchange *exchange, struct slice string); /* a JSON string'
 bool parameters_of_object(struct exchange *exchange, const struct parameter *parameters, struct slice object,
                           struct parameter_value *values);
 /* The bytes of an item that has either text or base64. Returns false if it has responded with an error. */
-bool parameter_bytes(struct exchange *exchange, const struct parameter_value *text, const struct parameter_value *base64,
-                     ProtobufCBinaryData *ret_bytes);
+bool parameter_bytes(struct exchange *exchange, const struct parameter_value *text,
+                     const struct parameter_value *base64, ProtobufCBinaryData *ret_bytes);
 
 /* auth.c. The checks return false if they have responded with an error. */
 int auth_open(struct http *http, struct error *error);
@@ -180,7 +180,8 @@ void native_send(struct native *native, struct slice payload, native_done *done)
  * repeats a write with the same sequence number. */
 void native_wait(struct native *native, struct slice payload, native_done *done, msec deadline, exchange_step *expired);
 void native_finish(struct native *native);
-void handle_native(struct exchange *exchange); /* the handler of a route that needs only native_bind and reply_payload */
+void handle_native(
+	struct exchange *exchange); /* the handler of a route that needs only native_bind and reply_payload */
 
 /* rows.c */
 struct query {
@@ -192,7 +193,8 @@ struct query query_begin(const char *sql);
 /* Appends SQL with one `?`, which stands for the value. */
 void query_add_text(struct exchange *exchange, struct query *query, const char *sql, const char *value);
 void query_add_number(struct exchange *exchange, struct query *query, const char *sql, int64_t value);
-void query_filter(struct exchange *exchange, struct query *query, const char *sql, const char *parameter); /* if given */
+void query_filter(struct exchange *exchange, struct query *query, const char *sql,
+                  const char *parameter); /* if given */
 /* These three release the query. A list's cursor is its first column. */
 void query_send(struct exchange *exchange, struct query *query, uint32_t limit, native_done *done);
 void query_reply_list(struct exchange *exchange, struct query *query, const char *order);

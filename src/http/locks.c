@@ -17,7 +17,8 @@ struct contender {
 static struct contender *contender_create(struct exchange *exchange)
 {
 	struct contender *contender = arena_alloc(&exchange->arena, sizeof *contender);
-	char *key = mem_format("lock/%s/%020" PRId64, parameter_text(exchange, "name"), parameter_number(exchange, "lease"));
+	char *key = mem_format("lock/%s/%020" PRId64, parameter_text(exchange, "name"),
+	                       parameter_number(exchange, "lease"));
 	contender->key = arena_string(&exchange->arena, slice_of(key));
 	contender->directory = arena_string(&exchange->arena, (struct slice){key, strlen(key) - 20});
 	mem_free(key);
@@ -77,7 +78,8 @@ static void watch_before(struct exchange *exchange)
 
 static void note_key(struct contender *contender, const Clusterd__Wire__Key *key)
 {
-	contender->seen = contender->seen || (strcmp(key->key, contender->key) == 0 && key->created == contender->token);
+	contender->seen = contender->seen ||
+	                  (strcmp(key->key, contender->key) == 0 && key->created == contender->token);
 	/* A deeper key belongs to another lock. */
 	if (strchr(key->key + strlen(contender->directory), '/') != NULL || key->created >= contender->token ||
 	    key->created <= contender->nearest)
@@ -99,7 +101,8 @@ static void take_page(struct exchange *exchange, const Clusterd__Wire__Response 
 	if (keys->truncated)
 		read_queue(exchange, keys->keys[keys->n_keys - 1]->key);
 	else if (!contender->seen)
-		reply_error(exchange, ERR_NOT_FOUND, "the place in the queue was lost: its lease ended, or it was released");
+		reply_error(exchange, ERR_NOT_FOUND,
+		            "the place in the queue was lost: its lease ended, or it was released");
 	else if (contender->nearest == 0 || exchange->wait_until <= loop_now(exchange->http->loop))
 		reply_standing(exchange, contender->nearest == 0);
 	else

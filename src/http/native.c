@@ -48,7 +48,8 @@ static char *fingerprint(struct exchange *exchange)
 	buffer_format(&head, "%s\n", exchange->route->name);
 	for (size_t i = 0; parameters != NULL && parameters[i].name != NULL; i++) {
 		struct slice text = exchange->values[i].text;
-		if (exchange->values[i].given && parameters[i].place != IN_BODY && strcmp(parameters[i].name, "wait") != 0)
+		if (exchange->values[i].given && parameters[i].place != IN_BODY &&
+		    strcmp(parameters[i].name, "wait") != 0)
 			buffer_format(&head, "%s=%zu:%.*s\n", parameters[i].name, text.size, SLICE_ARGS(text));
 	}
 	for (size_t i = 0; i < 2; i++) {
@@ -105,8 +106,8 @@ static void on_timer(void *context);
 
 void *native_prepare(struct exchange *exchange, struct native *native, uint32_t type)
 {
-	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(&clusterd__wire__request__descriptor,
-	                                                                                type);
+	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(
+		&clusterd__wire__request__descriptor, type);
 	const ProtobufCMessageDescriptor *descriptor = field->descriptor;
 	const char *level = parameter_text(exchange, "consistency");
 	void *body = arena_alloc(&exchange->arena, descriptor->sizeof_message);
@@ -276,7 +277,8 @@ static void on_timer(void *context)
 	if (native->expired != NULL)
 		native->expired(exchange);
 	else
-		reply_error(exchange, ERR_TIMEOUT, "timed out waiting for the leader; the request may still take effect");
+		reply_error(exchange, ERR_TIMEOUT,
+		            "timed out waiting for the leader; the request may still take effect");
 }
 
 /* --- receiving ---------------------------------------------------------------------------------------------------- */

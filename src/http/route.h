@@ -60,14 +60,24 @@ struct route_group {
 
 extern const struct route_group route_groups[]; /* a row without a name ends them */
 extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],
-	job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[], openapi_routes[], ui_routes[];
+	job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[], openapi_routes[],
+	ui_routes[];
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARAMETERS(...) ((const struct parameter[]){__VA_ARGS__, {.name = NULL}})
 /* After the description, a parameter may set .field, .required and .shape. */
-#define PATH(label, kind, ...) {.name = label, .place = IN_PATH, .type = kind, .required = true, .help = __VA_ARGS__}
-#define QUERY(label, kind, ...) {.name = label, .place = IN_QUERY, .type = kind, .help = __VA_ARGS__}
-#define MEMBER(label, kind, ...) {.name = label, .place = IN_BODY, .type = kind, .help = __VA_ARGS__}
+#define PATH(label, kind, ...)                                                                       \
+	{                                                                                            \
+		.name = label, .place = IN_PATH, .type = kind, .required = true, .help = __VA_ARGS__ \
+	}
+#define QUERY(label, kind, ...)                                                     \
+	{                                                                           \
+		.name = label, .place = IN_QUERY, .type = kind, .help = __VA_ARGS__ \
+	}
+#define MEMBER(label, kind, ...)                                                   \
+	{                                                                          \
+		.name = label, .place = IN_BODY, .type = kind, .help = __VA_ARGS__ \
+	}
 
 #define CONSISTENCY QUERY("consistency", AS_TEXT, "linearizable (the default), leader or local")
 #define WAIT QUERY("wait", AS_DURATION, "How long to wait, such as 30s; at most 10m")

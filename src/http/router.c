@@ -35,7 +35,8 @@ static struct slice percent_decode(struct arena *arena, struct slice text, bool 
 	size_t size = 0;
 	for (size_t i = 0; i < text.size; i++) {
 		const char *at = text.data + i;
-		if (*at == '%' && i + 2 < text.size && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
+		if (*at == '%' && i + 2 < text.size && isxdigit((unsigned char)at[1]) &&
+		    isxdigit((unsigned char)at[2])) {
 			plain[size++] = (char)strtol((char[]){at[1], at[2], '\0'}, NULL, 16);
 			i += 2;
 		} else {
@@ -65,9 +66,11 @@ static const char *parse_text(enum parameter_type type, struct parameter_value *
 		return NULL;
 	case AS_BOOL:
 		value->number = slice_is(value->text, "true") || slice_is(value->text, "1") || value->text.size == 0;
-		return value->number || slice_is(value->text, "false") || slice_is(value->text, "0") ? NULL : "true or false";
+		return value->number || slice_is(value->text, "false") || slice_is(value->text, "0") ? NULL
+		                                                                                     : "true or false";
 	case AS_DURATION:
-		return parse_duration(value->text, &value->number) ? NULL : "a duration such as \"500ms\", \"30s\" or \"5m\"";
+		return parse_duration(value->text, &value->number) ? NULL
+		                                                   : "a duration such as \"500ms\", \"30s\" or \"5m\"";
 	case AS_ARRAY:
 		return json_kind(value->text) == JSON_ARRAY ? NULL : "an array";
 	case AS_TEXT:
@@ -121,8 +124,8 @@ static int find_parameter(struct exchange *exchange, const struct parameter *par
 {
 	for (int i = 0; parameters != NULL && parameters[i].name != NULL; i++) {
 		const struct parameter *parameter = &parameters[i];
-		if (parameter->place == place &&
-		    (place == IN_BODY ? json_key_equal(name, slice_of(parameter->name)) : slice_is(name, parameter->name)))
+		if (parameter->place == place && (place == IN_BODY ? json_key_equal(name, slice_of(parameter->name))
+		                                                   : slice_is(name, parameter->name)))
 			return i;
 	}
 	struct buffer allowed = BUFFER_EMPTY;
@@ -163,8 +166,8 @@ bool parameters_of_object(struct exchange *exchange, const struct parameter *par
 	return true;
 }
 
-bool parameter_bytes(struct exchange *exchange, const struct parameter_value *text, const struct parameter_value *base64,
-                     ProtobufCBinaryData *ret_bytes)
+bool parameter_bytes(struct exchange *exchange, const struct parameter_value *text,
+                     const struct parameter_value *base64, ProtobufCBinaryData *ret_bytes)
 {
 	if (!base64->given) {
 		*ret_bytes = (ProtobufCBinaryData){text->text.size, (uint8_t *)(uintptr_t)text->text.data};
@@ -177,7 +180,8 @@ bool parameter_bytes(struct exchange *exchange, const struct parameter_value *te
 	assert(decoder != NULL);
 	EVP_DecodeInit(decoder);
 	bool valid = strchr(base64->text.data, '-') == NULL && /* OpenSSL would stop there and report success. */
-	             EVP_DecodeUpdate(decoder, bytes, &size, (const uint8_t *)base64->text.data, (int)base64->text.size) >= 0 &&
+	             EVP_DecodeUpdate(decoder, bytes, &size, (const uint8_t *)base64->text.data,
+	                              (int)base64->text.size) >= 0 &&
 	             EVP_DecodeFinal(decoder, bytes + size, &rest) == 1;
 	EVP_ENCODE_CTX_free(decoder);
 	if (!valid || text->given) {
@@ -246,7 +250,8 @@ static bool read_query(struct exchange *exchange, const char *query)
 		size_t name_size = strcspn(query, "=&");
 		size_t value_at = name_size < size ? name_size + 1 : size;
 		struct slice name = percent_decode(&exchange->arena, (struct slice){query, name_size}, true);
-		struct slice text = percent_decode(&exchange->arena, (struct slice){query + value_at, size - value_at}, true);
+		struct slice text = percent_decode(&exchange->arena, (struct slice){query + value_at, size - value_at},
+		                                   true);
 		query += size + (query[size] == '&');
 		if (size == 0)
 			continue;
@@ -333,7 +338,8 @@ static const char *method_of(const struct exchange *exchange)
 }
 
 /* If there is no route for this method, `allowed` has the methods that the path does have. */
-static const struct route *find_route(const char *method, const char *path, struct slice *segments, struct buffer *allowed)
+static const struct route *find_route(const char *method, const char *path, struct slice *segments,
+                                      struct buffer *allowed)
 {
 	for (const struct route_group *group = route_groups; group->name != NULL; group++) {
 		for (const struct route *route = group->routes; route->method != NULL; route++) {
@@ -356,14 +362,16 @@ static void run_route(struct exchange *exchange, const struct slice *segments, c
 			return;
 	}
 	/* Browsers and load balancers add query parameters of their own to the public routes. */
-	if ((exchange->route->is_public || read_query(exchange, query)) && read_body(exchange) && check_common(exchange))
+	if ((exchange->route->is_public || read_query(exchange, query)) && read_body(exchange) &&
+	    check_common(exchange))
 		exchange->route->handle(exchange);
 }
 
 static void reply_no_route(struct exchange *exchange, const char *path, struct buffer *allowed)
 {
 	if (allowed->size == 0) {
-		reply_problem(exchange, 404, "not_found", "there is no route %.200s; /openapi.json lists the routes", path);
+		reply_problem(exchange, 404, "not_found", "there is no route %.200s; /openapi.json lists the routes",
+		              path);
 		return;
 	}
 	exchange_set_header(exchange, "Allow", buffer_string(allowed));

@@ -90,11 +90,11 @@ static void registered(struct exchange *exchange, const Clusterd__Wire__Response
 
 enum { ITEM_PATH, ITEM_TEXT, ITEM_BASE64, ITEM_EXECUTABLE, ITEM_MEMBERS };
 
-static const struct parameter *const item_members =
-	PARAMETERS(MEMBER("path", AS_TEXT, "", .required = true), MEMBER("text", AS_TEXT, ""),
-                   MEMBER("base64", AS_TEXT, ""), MEMBER("executable", AS_BOOL, ""));
-static const struct parameter *const bundle_members =
-	PARAMETERS(MEMBER("files", AS_ARRAY, "", .required = true), MEMBER("attachments", AS_ARRAY, ""));
+static const struct parameter *const item_members = PARAMETERS(
+	MEMBER("path", AS_TEXT, "", .required = true), MEMBER("text", AS_TEXT, ""), MEMBER("base64", AS_TEXT, ""),
+	MEMBER("executable", AS_BOOL, ""));
+static const struct parameter *const bundle_members = PARAMETERS(MEMBER("files", AS_ARRAY, "", .required = true),
+                                                                 MEMBER("attachments", AS_ARRAY, ""));
 
 static void add_source(struct exchange *exchange, Clusterd__Wire__Register *body, const char *path,
                        ProtobufCBinaryData text)
@@ -106,8 +106,8 @@ static void add_source(struct exchange *exchange, Clusterd__Wire__Register *body
 	body->files[body->n_files++] = file;
 }
 
-static void add_attachment(struct exchange *exchange, Clusterd__Wire__Register *body, const struct parameter_value *item,
-                           ProtobufCBinaryData content)
+static void add_attachment(struct exchange *exchange, Clusterd__Wire__Register *body,
+                           const struct parameter_value *item, ProtobufCBinaryData content)
 {
 	Clusterd__Wire__Attachment *file = arena_alloc(&exchange->arena, sizeof *file);
 	clusterd__wire__attachment__init(file);
@@ -170,7 +170,8 @@ static void send_sources(struct exchange *exchange, bool are_jobs)
 	const char *path = parameter_text(exchange, "path");
 	body->run_jobs = are_jobs && !body->plan;
 	if (first == text.data + text.size) {
-		reply_invalid(exchange, "the request body is empty; send a .flow file, as with curl --data-binary @FILE");
+		reply_invalid(exchange,
+		              "the request body is empty; send a .flow file, as with curl --data-binary @FILE");
 		return;
 	}
 	if (*first != '{') { /* No .flow file starts with a brace. */

@@ -65,8 +65,8 @@ static void upload_chunk(struct exchange *exchange, uint64_t upload, uint64_t of
 	body->upload = upload;
 	body->offset = offset;
 	/* Storing the last chunk of a large file includes syncing all of it. */
-	native_wait(&exchange->native, (struct slice){bytes.data, bytes.size < CHUNK ? bytes.size : CHUNK}, chunk_stored,
-	            MSEC_NEVER, NULL);
+	native_wait(&exchange->native, (struct slice){bytes.data, bytes.size < CHUNK ? bytes.size : CHUNK},
+	            chunk_stored, MSEC_NEVER, NULL);
 }
 
 static struct transfer *transfer_create(struct exchange *exchange)
@@ -90,7 +90,8 @@ static void upload(struct exchange *exchange)
 	transfer->size = in_parts ? (uint64_t)parameter_number(exchange, "size") : exchange->body.size;
 	transfer->offset = (uint64_t)parameter_number(exchange, "offset");
 	if ((in_parts && transfer->hash[0] == '\0') || (id == 0 && transfer->offset != 0)) {
-		reply_invalid(exchange, "an upload in parts needs size and sha256, and after the first part upload and offset");
+		reply_invalid(exchange,
+		              "an upload in parts needs size and sha256, and after the first part upload and offset");
 		return;
 	}
 	if (transfer->hash[0] == '\0') {

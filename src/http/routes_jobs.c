@@ -2,15 +2,15 @@
 #include "base/utf8.h"
 #include "http/internal.h"
 
-#define JOB_SHAPE                                                                                                \
-	"{id:integer,key:string?,name:string,version:integer,type:string,state:string,args:any,error:string?,"   \
-	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"      \
+#define JOB_SHAPE                                                                                              \
+	"{id:integer,key:string?,name:string,version:integer,type:string,state:string,args:any,error:string?," \
+	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"    \
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?}"
-#define ALLOCATION_SHAPE                                                                                          \
-	"{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?,"       \
-	"state:string,attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"        \
+#define ALLOCATION_SHAPE                                                                                    \
+	"{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
+	"state:string,attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"  \
 	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?}"
-#define ALLOCATIONS                                                                                      \
+#define ALLOCATIONS                                                                                        \
 	"SELECT a.*, j.name, n.name AS node_name FROM allocation AS a LEFT JOIN job AS j ON j.id = a.job " \
 	"LEFT JOIN node AS n ON n.id = a.node"
 #define LOG_BYTES_DEFAULT (256u << 10)
@@ -122,6 +122,43 @@ static void get_job(struct exchange *exchange)
 	find_job(exchange, parameter_number(exchange, "wait") > 0 ? await_and_show : show_job);
 }
 
+static void send_rollout(struct exchange *exchange)
+{
+	static const char *const actions[] = {"/promote", "/revert", "/restart"}; /* as RolloutJob numbers them */
+	Clusterd__Wire__RolloutJob *body = native_bind(exchange);
+	body->job = exchange->id;
+	while (strcmp(strrchr(exchange->route->path, '/'), actions[body->action]) != 0)
+		body->action++;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+static void change_rollout(struct exchange *exchange)
+{
+	find_job(exchange, send_rollout);
+}
+
+static void show_rollout(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT * FROM rollout");
+	query_add_number(exchange, &query, "WHERE job = ?", (int64_t)exchange->id);
+	query_reply_row(exchange, &query, "rollout of the job", parameter_text(exchange, "job"));
+}
+
+static void get_rollout(struct exchange *exchange)
+{
+	find_job(exchange, show_rollout);
+}
+
+/* An allocation has a row for each port, so the cursor is the row's position. */
+static void list_endpoints(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT * FROM (SELECT row_number() OVER (ORDER BY allocation, port_name) "
+	                                 "AS position, * FROM endpoint");
+	query_filter(exchange, &query, "WHERE job = ?)", "job");
+	query_filter(exchange, &query, "WHERE position > CAST(? AS INTEGER)", "after");
+	query_reply_list(exchange, &query, "ORDER BY position");
+}
+
 /* --- allocations -------------------------------------------------------------------------------------------------- */
 
 static void list_allocations(struct exchange *exchange)
@@ -170,7 +207,8 @@ static void read_output(struct exchange *exchange, const Clusterd__Wire__Respons
 	(void)response;
 	struct slice row;
 	if (!row_first(payload, &row)) {
-		reply_problem(exchange, 404, "not_found", "there is no allocation with the id %s", parameter_text(exchange, "id"));
+		reply_problem(exchange, 404, "not_found", "there is no allocation with the id %s",
+		              parameter_text(exchange, "id"));
 		return;
 	}
 	Clusterd__Wire__ReadOutput *body = native_bind(exchange);
@@ -218,6 +256,21 @@ const struct route job_routes[] = {
 	 .parameters = PARAMETERS(JOB, MEMBER("count", AS_NUMBER, "The number of tasks", .field = "count", .required = true))},
 	{"POST", "/v1/jobs/{job}/stop", "stopJob", "Stop a job", handle_for_job,
 	 .request = BODY(STOP_JOB), .parameters = PARAMETERS(JOB)},
+	{"GET", "/v1/jobs/{job}/rollout", "getRollout", "Show the latest rollout of an active job", get_rollout,
+	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, CONSISTENCY),
+	 .response = "{job:integer,kind:string,state:string,version:integer,previous_version:integer?,reason:string?,"
+	             "started_ms:integer,finished_ms:integer?,promoted:integer}"},
+	{"POST", "/v1/jobs/{job}/promote", "promoteJob", "Promote the canaries of a rollout", change_rollout,
+	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,
+	 .request = BODY(ROLLOUT_JOB),
+	 .parameters = PARAMETERS(JOB, MEMBER("version", AS_NUMBER, "Default: the previous version", .field = "version"))},
+	{"POST", "/v1/jobs/{job}/restart", "restartJob", "Replace all tasks in a rollout", change_rollout,
+	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
+	{"GET", "/v1/endpoints/{job}", "listEndpoints", "List the addresses of a job's healthy tasks", list_endpoints,
+	 .request = BODY(QUERY), .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name of the job"), PAGE(AS_NUMBER)),
+	 .response = LIST_OF("{job:string,node:string,address:string,port_name:string?,port:integer?,job_id:integer,"
+	                     "task:integer,allocation:integer,version:integer}")},
 	{"GET", "/v1/allocations", "listAllocations", "List allocations, newest first", list_allocations,
 	 .request = BODY(QUERY), .response = LIST_OF(ALLOCATION_SHAPE),
 	 .parameters = PARAMETERS(

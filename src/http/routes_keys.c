@@ -59,7 +59,8 @@ static bool read_condition(struct exchange *exchange, protobuf_c_boolean *ret_co
 	long long version;
 	if (digits.size >= 2 && digits.data[0] == '"' && digits.data[digits.size - 1] == '"')
 		digits = (struct slice){digits.data + 1, digits.size - 2};
-	if (json_integer(digits, 0, INT64_MAX, &version) != 0 || (none != NULL && (match != NULL || strcmp(none, "*") != 0))) {
+	if (json_integer(digits, 0, INT64_MAX, &version) != 0 ||
+	    (none != NULL && (match != NULL || strcmp(none, "*") != 0))) {
 		reply_invalid(exchange, "a condition is either If-Match with one version, or If-None-Match: *");
 		return false;
 	}
@@ -173,11 +174,11 @@ static void watch_keys(struct exchange *exchange)
 
 enum { PART_KEY, PART_VALUE, PART_BASE64, PART_DELETE, PART_LEASE, PART_MEMBERS, PART_VERSION = 1 };
 
-static const struct parameter *const comparison_members =
-	PARAMETERS(MEMBER("key", AS_TEXT, "", .required = true), MEMBER("version", AS_NUMBER, "", .required = true));
-static const struct parameter *const write_members =
-	PARAMETERS(MEMBER("key", AS_TEXT, "", .required = true), MEMBER("value", AS_TEXT, ""),
-                   MEMBER("base64", AS_TEXT, ""), MEMBER("delete", AS_BOOL, ""), MEMBER("lease", AS_NUMBER, ""));
+static const struct parameter *const comparison_members = PARAMETERS(
+	MEMBER("key", AS_TEXT, "", .required = true), MEMBER("version", AS_NUMBER, "", .required = true));
+static const struct parameter *const write_members = PARAMETERS(
+	MEMBER("key", AS_TEXT, "", .required = true), MEMBER("value", AS_TEXT, ""), MEMBER("base64", AS_TEXT, ""),
+	MEMBER("delete", AS_BOOL, ""), MEMBER("lease", AS_NUMBER, ""));
 
 /* Each of these returns NULL if it has responded with an error. */
 static void *read_comparison(struct exchange *exchange, struct slice object)

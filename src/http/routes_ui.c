@@ -2,9 +2,9 @@
 #include "http/internal.h"
 #include "http/web_files.h"
 
-#define POLICY                                                                                                     \
-	"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; "         \
-	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                        \
+#define POLICY                                                                                             \
+	"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " \
+	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                \
 	"require-trusted-types-for 'script'"
 
 static const char *media_type(const char *path)

@@ -2,17 +2,17 @@
 #include "http/internal.h"
 
 #define INSTANCE_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
-#define INSTANCE_SHAPE                                                                                       \
+#define INSTANCE_SHAPE                                                                                           \
 	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
 	"started_ms:integer,finished_ms:integer?}"
 #define CALL_SHAPE                                                                                          \
 	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
 	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
 	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?}"
-#define EVENT_SHAPE                                                                                            \
+#define EVENT_SHAPE                                                                                                   \
 	"{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:any," \
 	"error:string?,detail:any}"
-#define LOGS_SHAPE                                                                                           \
+#define LOGS_SHAPE                                                                                         \
 	"{items:[{ref:integer,attempt:integer,process:string,node:string,time_ms:integer,skipped:integer," \
 	"text:string}],next:string,more:boolean,unavailable:[string]}"
 
@@ -46,7 +46,8 @@ static void reply_outcome(struct exchange *exchange, uint64_t id, const char *st
 
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
-	reply_outcome(exchange, response->finished->instance, response->finished->state, payload, response->finished->error);
+	reply_outcome(exchange, response->finished->instance, response->finished->state, payload,
+	              response->finished->error);
 }
 
 void reply_state(struct exchange *exchange, const char *table)
@@ -106,9 +107,9 @@ static void start(struct exchange *exchange)
 /* --- instances ---------------------------------------------------------------------------------------------------- */
 
 /* Start times grow with ids, so a binary search turns a time into the first id that started then or later. */
-#define FIRST_ID_FROM                                                                                               \
-	"(WITH RECURSIVE t(ms) AS (SELECT CAST(? AS INTEGER)), b(low, high) AS ("                                   \
-	"SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL SELECT iif(" MIDDLE_IS_EARLIER ", " MIDDLE   \
+#define FIRST_ID_FROM                                                                                             \
+	"(WITH RECURSIVE t(ms) AS (SELECT CAST(? AS INTEGER)), b(low, high) AS ("                                 \
+	"SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL SELECT iif(" MIDDLE_IS_EARLIER ", " MIDDLE \
 	" + 1, low), iif(" MIDDLE_IS_EARLIER ", high, " MIDDLE ") FROM b, t WHERE low < high) SELECT max(low) FROM b)"
 #define MIDDLE "(low + high) / 2"
 #define MIDDLE_IS_EARLIER "(SELECT started_ms FROM pi_instance WHERE id >= " MIDDLE " ORDER BY id LIMIT 1) < ms"

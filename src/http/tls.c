@@ -21,7 +21,8 @@ static int load(SSL_CTX *context, const char *cert_path, const char *key_path, s
 	if (access(key_path, R_OK) != 0)
 		return error_set(error, ERR_INVALID, "cannot read tls-key %s: %s", key_path, strerror(errno));
 	if (SSL_CTX_use_certificate_chain_file(context, cert_path) != 1)
-		return error_set(error, ERR_INVALID, "tls-cert %s is not a usable certificate in PEM format", cert_path);
+		return error_set(error, ERR_INVALID, "tls-cert %s is not a usable certificate in PEM format",
+		                 cert_path);
 	if (SSL_CTX_use_PrivateKey_file(context, key_path, SSL_FILETYPE_PEM) != 1 ||
 	    SSL_CTX_check_private_key(context) != 1)
 		return error_set(error, ERR_INVALID, "tls-key %s is not the unencrypted PEM key of the certificate %s",
@@ -67,5 +68,6 @@ struct bufferevent *tls_accept(struct tls *tls, struct event_base *base)
 
 bool tls_certifies(const struct tls *tls, struct slice host)
 {
-	return host.size != 0 && X509_check_host(SSL_CTX_get0_certificate(tls->context), host.data, host.size, 0, NULL) == 1;
+	return host.size != 0 &&
+	       X509_check_host(SSL_CTX_get0_certificate(tls->context), host.data, host.size, 0, NULL) == 1;
 }

@@ -12,10 +12,11 @@
 #define NAME_MAX_BYTES 64
 #define CONCURRENCY_MAX 2000
 #define POLL_MAX_MS 60000
-#define SILENCE_MS 10000  /* without a poll, after which the worker is gone */
-#define BROKEN_MS 2000    /* the same, after the connection of a poll has closed */
-#define REDELIVER_MS 2000 /* without confirmation of a call */
-#define ACKNOWLEDGE_MS 100 /* acknowledgements wait this long for a call to share a response with */
+#define SILENCE_MS 10000           /* without a poll, after which the worker is gone */
+#define BROKEN_MS 2000             /* the same, after the connection of a poll has closed */
+#define REDELIVER_MS 2000          /* without confirmation of a call */
+#define ACKNOWLEDGE_MS 100         /* acknowledgements wait this long for a call to share a response with */
+#define ATTEMPT_NUMBER_MASK 0xFFFF /* the higher bits of an attempt are the term of the leader */
 
 /* What a worker knows a call by. The receipt lets it continue on another node. */
 struct call_name {
@@ -66,8 +67,8 @@ struct http_workers {
 static void write_name(struct json_writer *json, const char *key, struct call_name name)
 {
 	char text[96];
-	snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64 "-%" PRIu64 "-%" PRIu64, name.instance, name.ref, name.attempt,
-	         name.receipt);
+	snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64 "-%" PRIu64 "-%" PRIu64, name.instance, name.ref,
+	         name.attempt, name.receipt);
 	json_write_string(json, key, text);
 }
 
@@ -151,7 +152,8 @@ static void respond(struct worker *worker)
 	}
 	json_begin_object(json, NULL);
 	json_begin_array(json, "calls");
-	for (struct worker_call *call = worker->calls; call != NULL && poll->out.size < HTTP_BODY_MAX; call = call->hh.next) {
+	for (struct worker_call *call = worker->calls; call != NULL && poll->out.size < HTTP_BODY_MAX;
+	     call = call->hh.next) {
 		if (call->deliver_at > now)
 			continue;
 		json_write_raw(json, NULL, buffer_slice(&call->assignment));
@@ -186,7 +188,8 @@ static void worker_destroy(struct worker *worker)
 		LIST_REMOVE(worker, link);
 	node_connection_closed(worker->http->node, worker->connection);
 	while (worker->calls != NULL)
-		call_remove(worker, worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
+		call_remove(worker,
+		            worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
 	loop_timer_destroy(worker->timer);
 	buffer_finish(&worker->offer);
 	buffer_finish(&worker->cancel);
@@ -241,7 +244,7 @@ static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assi
 	json_write_raw(&json, "input", input);
 	json_write_int(&json, "instance", (int64_t)assignment->instance);
 	json_write_int(&json, "ref", assignment->ref);
-	json_write_int(&json, "attempt", (int64_t)assignment->attempt);
+	json_write_int(&json, "attempt", (int64_t)(assignment->attempt & ATTEMPT_NUMBER_MASK));
 	json_write_int(&json, "timeout_ms", (int64_t)assignment->timeout_ms);
 	json_write_int(&json, "heartbeat_ms", (int64_t)assignment->heartbeat_ms);
 	json_end_object(&json);
@@ -275,7 +278,8 @@ void http_send_frame(struct http *http, uint64_t connection, int frame_type, con
 		assign(worker, (const Clusterd__Wire__Assignment *)message, payload);
 	} else if (frame_type == FRAME_ABANDON) {
 		const Clusterd__Wire__Abandon *abandon = (const Clusterd__Wire__Abandon *)message;
-		end_call(worker, &worker->cancel, (struct call_name){abandon->instance, abandon->ref, abandon->attempt, 0}, 0);
+		end_call(worker, &worker->cancel,
+		         (struct call_name){abandon->instance, abandon->ref, abandon->attempt, 0}, 0);
 	} else if (frame_type == FRAME_RESULT_TAKEN) {
 		const Clusterd__Wire__Taken *taken = (const Clusterd__Wire__Taken *)message;
 		end_call(worker, &worker->taken, (struct call_name){taken->instance, taken->ref, taken->attempt, 0},
@@ -302,9 +306,9 @@ struct poll {
 
 enum { RESULT_CALL, RESULT_OUTPUT, RESULT_ERROR, RESULT_RETRY, RESULT_METADATA, RESULT_MEMBERS };
 
-static const struct parameter *const result_members =
-	PARAMETERS(MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""),
-                   MEMBER("error", AS_TEXT, ""), MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""));
+static const struct parameter *const result_members = PARAMETERS(
+	MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""), MEMBER("error", AS_TEXT, ""),
+	MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""));
 
 static void *read_result(struct exchange *exchange, struct slice object)
 {
@@ -412,7 +416,8 @@ static int offer(struct exchange *exchange, struct worker *worker, const struct 
 	message.processes = poll->processes;
 	message.n_processes = poll->process_count;
 	if (worker->offer.size == 0) {
-		message.held = arena_alloc(&exchange->arena, (poll->held_count + poll->result_count + 1) * sizeof(void *));
+		message.held = arena_alloc(&exchange->arena,
+		                           (poll->held_count + poll->result_count + 1) * sizeof(void *));
 		for (size_t i = 0; i < poll->held_count; i++)
 			add_held(exchange, worker, &message, poll->held[i]);
 		for (size_t i = 0; i < poll->result_count; i++)

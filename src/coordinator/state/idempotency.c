@@ -11,7 +11,8 @@ int idempotency_find(struct machine *machine, struct slice key, struct slice fin
 	if (found != 1)
 		return found;
 	if (!slice_equal(row.fingerprint, fingerprint)) {
-		*ret_answer = answer_error(ERR_REUSED, "idempotency key \"%.*s\" was already used for a different request",
+		*ret_answer = answer_error(ERR_REUSED,
+		                           "idempotency key \"%.*s\" was already used for a different request",
 		                           SLICE_ARGS(key));
 		return 1;
 	}

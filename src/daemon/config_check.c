@@ -1,0 +1,79 @@
+/* Checks that the options of a node are valid together, and safe. config.c has checked each of them alone. */
+#include "daemon/config.h"
+#include "discovery/discovery.h"
+#include "net/address.h"
+
+#include <string.h>
+
+/* Whether it can only be of this machine, as far as can be told without asking a name server. */
+static bool is_loopback(const char *text)
+{
+	struct address address;
+	if (address_parse(text, &address))
+		return address_is_loopback(&address);
+	return strncmp(text, "localhost:", strlen("localhost:")) == 0;
+}
+
+/* Whoever can connect can have commands run: so clients of other machines need a token, other nodes the secret. */
+static int check_secret(const struct config *config, struct error *error)
+{
+	if (config->secret_file != NULL)
+		return 0;
+	if (!is_loopback(config->listen))
+		return error_set(error, ERR_INVALID,
+		                 "listen is \"%s\": listening on an address other than loopback (127.0.0.1:PORT, "
+		                 "[::1]:PORT) requires "
+		                 "the cluster secret; set secret-file",
+		                 config->listen);
+	if (config->advertise != NULL && !is_loopback(config->advertise))
+		return error_set(
+			error, ERR_INVALID,
+			"advertise is \"%s\": a non-loopback address requires the cluster secret; set secret-file",
+			config->advertise);
+	for (size_t i = 0; i < config->join_count; i++) {
+		if (!discovery_is_local(config->join[i]))
+			return error_set(error, ERR_INVALID,
+			                 "join is \"%s\": joining nodes on other hosts requires the cluster secret; "
+			                 "set secret-file",
+			                 config->join[i]);
+	}
+	return 0;
+}
+
+static int check_http(const struct config *config, struct error *error)
+{
+	if ((config->tls_cert != NULL) != (config->tls_key != NULL))
+		return error_set(error, ERR_INVALID, "tls-cert and tls-key must be given together");
+	if (config->http == NULL || strcmp(config->http, "off") == 0)
+		return 0;
+	int code = address_check(config->http, error);
+	if (code == 0 && !is_loopback(config->http) && config->tls_cert == NULL && !config->http_insecure)
+		return error_set(error, ERR_INVALID,
+		                 "http is \"%s\": plain HTTP would expose the token on the network; set tls-cert and "
+		                 "tls-key, or http-insecure",
+		                 config->http);
+	return code;
+}
+
+int config_check(const struct config *config, struct error *error)
+{
+	int code = address_check(config->listen, error);
+	if (code == 0)
+		code = check_http(config, error);
+	if (code == 0 && config->advertise != NULL)
+		code = address_check(config->advertise, error);
+	if (code == 0 && config->dns != NULL)
+		code = address_check(config->dns, error);
+	if (code != 0)
+		return code;
+	if (strlen(config->listen) > CONFIG_ADDRESS_MAX ||
+	    (config->advertise != NULL && strlen(config->advertise) > CONFIG_ADDRESS_MAX))
+		return error_set(error, ERR_LIMIT, "listen and advertise must be at most %d bytes long",
+		                 CONFIG_ADDRESS_MAX);
+	if (config->agent && config->expect != 0)
+		return error_set(error, ERR_INVALID, "an agent cannot bootstrap a cluster; expect is only for servers");
+	if (config->agent && config->join_count == 0)
+		return error_set(error, ERR_INVALID,
+		                 "an agent needs a cluster to join; set join to the address of one of its nodes");
+	return check_secret(config, error);
+}

@@ -1,0 +1,196 @@
+"""Starts real nodes for the HTTP tests, and checks every response against the node's OpenAPI document."""
+
+from __future__ import annotations
+
+import http.client
+import json
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+from typing import Any, Callable, NamedTuple
+
+CLUSTERD = os.environ["CLUSTERD"]
+CLUSTERCTL = os.environ["CLUSTERCTL"]
+TYPES = {"string": str, "integer": int, "boolean": bool, "object": dict, "array": list, "null": type(None)}
+
+succeeded: set[str] = set()  # the operations that have returned 200 or a redirect
+
+
+def until(condition: Callable[[], Any], seconds: float = 30) -> Any:
+    """Returns the first true result of the condition."""
+    deadline = time.monotonic() + seconds
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise AssertionError(f"the condition was still false after {seconds} s")
+        time.sleep(0.02)
+    return result
+
+
+def check_schema(value: Any, schema: dict[str, Any], where: str) -> None:
+    """Checks the keywords that the generated document uses."""
+    names = schema.get("type", list(TYPES))
+    allowed = [TYPES[name] for name in ([names] if isinstance(names, str) else names)]
+    assert "type" not in schema or type(value) in allowed, f"{where}: {value!r} is not {names}"
+    for name in schema.get("required", []):
+        assert name in value, f"{where}: {name} is missing from {value!r}"
+    for name, member in schema.get("properties", {}).items():
+        if name in value:
+            check_schema(value[name], member, f"{where}.{name}")
+    for item in value if "items" in schema else []:
+        check_schema(item, schema["items"], f"{where}[]")
+
+
+class Response(NamedTuple):
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+
+    @property
+    def json(self) -> Any:
+        return json.loads(self.body)
+
+    @property
+    def problem(self) -> tuple[int, str]:
+        return self.status, self.json.get("code")
+
+
+class Node:
+    def __init__(self, root: Path, name: str, *options: str) -> None:
+        self.name = name
+        self.directory = root / name
+        self.log = root / f"{name}.log"
+        arguments = ["--data-dir", str(self.directory), "--name", name, "--secret-file", str(root / "secret")]
+        with self.log.open("ab") as log:
+            self.process = subprocess.Popen(
+                [CLUSTERD, *arguments, "--listen", "127.0.0.1:0", *options], stdout=log, stderr=log
+            )
+        self.document: Any = None
+
+    def line(self, file: str) -> str:
+        until(lambda: (self.directory / file).exists() or self.process.poll() is not None)
+        assert self.process.poll() is None, self.log.read_text()
+        return (self.directory / file).read_text().splitlines()[0]
+
+    @property
+    def port(self) -> int:
+        return int(self.line("http-endpoint").rsplit(":", 1)[1])
+
+    @property
+    def authorization(self) -> dict[str, str]:
+        return {"Authorization": f"Bearer {self.line('token')}"}
+
+    def send(self, method: str, path: str, body: Any = None, headers: Any = None) -> http.client.HTTPConnection:
+        """Sends a request without waiting for its response. A header whose value is None is left out."""
+        if body is not None and not isinstance(body, (bytes, str)):
+            body = json.dumps(body)
+        headers = {name: value for name, value in {**self.authorization, **(headers or {})}.items() if value is not None}
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        connection.request(method, path, body.encode() if isinstance(body, str) else body, headers)
+        return connection
+
+    def request(self, method: str, path: str, body: Any = None, headers: Any = None) -> Response:
+        response = receive(self.send(method, path, body, headers))
+        if self.document is None:
+            self.document = receive(self.send("GET", "/openapi.json")).json
+        self.check(method, path.split("?")[0], response)
+        return response
+
+    def check(self, method: str, path: str, response: Response) -> None:
+        if response.status >= 400:
+            content = self.document["components"]["responses"]["Problem"]["content"]
+            check_schema(response.json, content[response.headers["Content-Type"]]["schema"], path)
+            assert response.json["status"] == response.status
+            assert response.status not in (429, 503) or response.headers["Retry-After"]
+            return
+        operations = [
+            methods[method.lower()]
+            for pattern, methods in self.document["paths"].items()
+            if method.lower() in methods
+            and re.fullmatch(re.sub(r"{\w+}", "[^/]+", re.sub(r"{(key|path)}$", ".+", pattern)), path)
+        ]
+        assert len(operations) == 1, f"{method} {path} is in the document {len(operations)} times"
+        succeeded.add(operations[0]["operationId"])
+        content = operations[0]["responses"]["200"]["content"]
+        if "application/json" in content:
+            check_schema(response.json, content[response.headers["Content-Type"]]["schema"], path)
+
+    def ok(self, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
+        response = self.request(method, path, body, headers)
+        assert response.status == 200, f"{method} {path}: {response.body!r}"
+        return response.json
+
+    def get(self, path: str) -> Any:
+        return self.ok("GET", path)
+
+    def post(self, path: str, body: Any = None, key: str | None = None) -> Any:
+        return self.ok("POST", path, body, {"Idempotency-Key": key})
+
+    def sql(self, statement: str) -> Any:
+        return self.post("/v1/sql", {"sql": statement})["rows"]
+
+    def ctl(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        command = [CLUSTERCTL, "--data-dir", str(self.directory), *arguments]
+        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+
+    def await_ready(self) -> None:
+        until(lambda: self.request("GET", "/v1/health").status == 200)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+def receive(connection: http.client.HTTPConnection) -> Response:
+    try:
+        response = connection.getresponse()
+        return Response(response.status, response.headers, response.read())
+    finally:
+        connection.close()
+
+
+class NodeTest(unittest.TestCase):
+    """The nodes of a class are stopped after its last test, and must exit cleanly."""
+
+    root: Path
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.root = Path(tempfile.mkdtemp(prefix="clusterd-http."))
+        cls.addClassCleanup(shutil.rmtree, cls.root, ignore_errors=True)
+        (cls.root / "secret").touch(0o600)
+        (cls.root / "secret").write_text(os.urandom(24).hex())
+
+    @classmethod
+    def start(cls, name: str, *options: str) -> Node:
+        node = Node(cls.root, name, "--drain-timeout", "1s", *options)
+        cls.addClassCleanup(stop, node)
+        return node
+
+    @classmethod
+    def start_three(cls) -> list[Node]:
+        first = cls.start("a", "--expect", "3")
+        nodes = [first] + [cls.start(name, "--expect", "3", "--join", first.line("endpoint")) for name in "bc"]
+        for node in nodes:
+            node.await_ready()
+        return nodes
+
+
+def stop(node: Node) -> None:
+    node.process.terminate()
+    try:
+        code = node.process.wait(30)
+    finally:
+        node.kill()
+    assert code in (0, -9), f"{node.name} exited with {code}:\n{node.log.read_text()[-3000:]}"
+
+
+def leader_of(nodes: list[Node]) -> Node:
+    primaries = until(lambda: [node for node in nodes if node.get("/v1/cluster/info")["state"] == "primary"])
+    leader: Node = primaries[0]
+    return leader

@@ -1,0 +1,345 @@
+"""Every route, against one node. The last test fails if the OpenAPI document has an operation that was not used."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+import time
+import unittest
+from typing import Any
+
+import harness
+from harness import Node, NodeTest, receive, until
+
+FLOWS = """
+process Greet(name: Text) -> Text { exec = ["sh", "-c", "echo working >&2; echo hello, $0", name]  stdout = text }
+workflow Hello(name: Text) -> Text { Greet(name) }
+workflow Same(value: Json) -> Json { value }
+workflow Approve() -> Text { signal("answer") as Text }
+process Break() -> Text { exec = ["false"]  retries = 0 }
+workflow Broken() -> Text { Break() }
+process Double(n: Number) -> Number { retries = 0 }
+workflow Twice(n: Number) -> Number { Double(n) }
+"""
+SERVICE = """job web { type = service  exec = ["sh", "-c", "echo %s; exec sleep 600"]  ports = ["http"]
+  update = {canary: 1, min_healthy: 1ms} }"""
+
+
+def read_events(text: bytes) -> list[dict[str, str]]:
+    events = []
+    for block in text.decode().split("\n\n"):
+        event: dict[str, str] = {}
+        for name, _, value in (line.partition(": ") for line in block.split("\n")):
+            event[name] = event[name] + "\n" + value if name in event else value
+        if "data" in event:
+            events.append(event)
+    return events
+
+
+class Api(NodeTest):
+    node: Node
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.node = cls.start("solo", "--http-hosts", "proxy.test")
+        cls.node.await_ready()
+        cls.node.post("/v1/definitions", FLOWS)
+
+    def refused(self, status: int, code: str, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
+        response = self.node.request(method, path, body, headers)
+        self.assertEqual(response.problem, (status, code), response.body)
+        return response.json
+
+    def begin(self, workflow: str, arguments: Any = None) -> Any:
+        return self.node.post(f"/v1/workflows/{workflow}/start", arguments)["id"]
+
+    def poll(self, worker: str, **members: Any) -> Any:
+        return self.node.post("/v1/workers/poll", {"worker": worker, "processes": ["Double"], "concurrency": 4, **members})
+
+    def test_cluster(self) -> None:
+        info = self.node.get("/v1/cluster/info")
+        self.assertEqual((info["state"], info["primaries"], info["secondaries"]), ("primary", ["solo"], []))
+        self.assertEqual(self.node.get("/v1/status")["cluster"], info["cluster_id"])
+        self.assertEqual([member["id"] for member in self.node.get("/v1/members")["items"]], [info["id"]])
+        self.node.post("/v1/members/solo/eligibility", {"eligible": False})
+        self.assertEqual(self.node.get("/v1/nodes")["items"][0]["eligible"], 0)
+        self.node.post("/v1/members/solo/drain", {"deadline": "1m"})
+        self.assertIn(self.node.get("/v1/nodes")["items"][0]["drain"], ("draining", "drained"))
+        self.node.post("/v1/members/solo/drain", {"cancel": True})
+        self.node.post("/v1/members/solo/eligibility", {"eligible": True})
+        self.node.post("/v1/members/solo/promote")
+        self.node.post("/v1/cluster/transfer", {"member": "solo"})
+        self.refused(409, "conflict", "DELETE", "/v1/members/solo")
+        self.node.ok("PUT", "/v1/settings/retention", {"value": "30d"})
+        self.assertEqual(self.node.get("/v1/settings")["items"], [{"name": "retention", "value": "30d"}])
+
+    def test_a_token_is_required_and_get_changes_nothing(self) -> None:
+        before = self.node.sql("SELECT count(*) FROM pi_instance")
+        for path, methods in self.node.get("/openapi.json")["paths"].items():
+            url = path.replace("{", "").replace("}", "")
+            for method, operation in methods.items():
+                for token in (None, "Bearer wrong") if operation.get("security") != [] else ():
+                    self.refused(401, "unauthorized", method.upper(), url, headers={"Authorization": token})
+            if "get" not in methods:
+                self.assertEqual(self.node.request("GET", url).problem, (405, "method_not_allowed"), url)
+        self.assertEqual(self.node.sql("SELECT count(*) FROM pi_instance"), before)
+
+    def test_foreign_origin_or_host_changes_nothing(self) -> None:
+        own = f"127.0.0.1:{self.node.port}"
+        for headers in (
+            {"Origin": "http://other.test"},
+            {"Origin": "null"},
+            {"Origin": "http://127.0.0.1:1"},
+            {"Host": "other.test"},
+            {"Host": "localhost.other.test"},
+            {"Host": "192.0.2.1"},
+            {"Host": "other.test", "Origin": "http://other.test"},
+        ):
+            self.refused(403, "forbidden", "PUT", "/v1/kv/origin", b"x", headers)
+            self.refused(403, "forbidden", "GET", "/ui/", None, headers)
+        self.refused(404, "not_found", "GET", "/v1/kv/origin")
+        for headers in ({"Origin": f"http://{own}"}, {"Host": "LOCALHOST:1"}, {"Host": "[::1]:1"}, {"Host": "proxy.test"}):
+            self.node.ok("GET", "/v1/status", None, headers)
+
+    def test_login(self) -> None:
+        anonymous = {"Authorization": None}
+        code = self.node.post("/v1/login/codes")
+        self.assertEqual(code["url"], f"{self.node.line('http-endpoint')}/ui/#code={code['code']}")
+        self.refused(401, "unauthorized", "POST", "/v1/login", {"code": ""}, anonymous)
+        self.refused(403, "forbidden", "POST", "/v1/login", {"code": code["code"]}, {"Origin": "http://other.test"})
+        token = self.node.ok("POST", "/v1/login", {"code": code["code"]}, anonymous)["token"]
+        self.refused(401, "unauthorized", "POST", "/v1/login", {"code": code["code"]}, anonymous)
+        self.node.ok("GET", "/v1/status", None, {"Authorization": f"Bearer {token}"})
+        self.refused(403, "forbidden", "POST", "/v1/login/codes", None, {"Authorization": f"Bearer {token}"})
+        self.refused(401, "unauthorized", "GET", "/v1/status", None, {"Authorization": f"Bearer ui.9{token[3:]}"})
+
+    def test_static_files(self) -> None:
+        for path in ("/", "/ui"):
+            self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).headers["Location"], "/ui/")
+        self.refused(404, "not_found", "GET", "/ui/../CMakeLists.txt")
+
+    def test_definitions(self) -> None:
+        problem = self.refused(400, "invalid", "POST", "/v1/definitions?path=a.flow", "\nworkflow W() -> Text { Nope() }")
+        first = problem["diagnostics"][0]
+        self.assertEqual((first["path"], first["line"], first["column"], first["severity"]), ("a.flow", 2, 24, "error"))
+        self.node.post("/v1/definitions?check=true", "workflow Checked() -> Number { 1 }")
+        self.refused(404, "not_found", "GET", "/v1/definitions/Checked")
+        source = 'process Run() -> Number { exec = ["./a.sh"]  files = ["a.sh"] }\nworkflow Script() -> Number { Run() }'
+        script = {"path": "a.sh", "base64": "IyEvYmluL3NoCmVjaG8gNDIK", "executable": True}
+        self.node.post("/v1/definitions", {"files": [{"path": "b.flow", "text": source}], "attachments": [script]})
+        self.assertEqual(self.node.post("/v1/workflows/Script/start?wait=30s")["result"], 42)
+        self.assertIn("Run()", self.node.get("/v1/definitions/Script")["source"])
+        page = self.node.get("/v1/definitions?kind=workflow&limit=1&after=Approve")
+        self.assertEqual(([item["name"] for item in page["items"]], page["next"]), (["Broken"], "Broken"))
+
+    def test_workflow(self) -> None:
+        started = self.node.post("/v1/workflows/Hello/start?wait=30s&key=a+b", {"name": "Ada"})
+        self.assertEqual((started["state"], started["result"]), ("completed", "hello, Ada"))
+        path = f"/v1/instances/{started['id']}"
+        self.assertEqual(self.node.get(path)["args"], {"name": "Ada"})
+        self.assertEqual([item["id"] for item in self.node.get("/v1/instances?key=a%20b")["items"]], [started["id"]])
+        self.assertEqual(self.node.get(f"{path}/calls")["items"][0]["result"], "hello, Ada")
+        self.assertEqual(self.node.get(f"{path}/history")["items"][-1]["kind"], "result")
+        self.assertEqual(until(lambda: self.node.get(f"{path}/logs")["items"])[0]["text"], "working\n")
+        for suffix in ("", "/calls", "/history", "/logs", "?wait=1s"):
+            self.refused(404, "not_found", "GET", f"/v1/instances/999999{suffix}")
+        self.refused(404, "not_found", "POST", "/v1/workflows/Nope/start")
+        self.refused(400, "type_mismatch", "POST", "/v1/workflows/Hello/start", {"name": 1})
+
+    def test_values_are_embedded_byte_for_byte(self) -> None:
+        value = '[1.10, 12345678901234567890123,\n "\\u00e9<b>"]'
+        response = self.node.request("POST", "/v1/workflows/Same/start?wait=30s", '{"value":' + value + "}")
+        self.assertIn(value.encode(), response.body)
+        self.assertIn(value.encode(), self.node.request("GET", f"/v1/instances/{response.json['id']}").body)
+        events = read_events(self.node.request("GET", f"/v1/events?instance={response.json['id']}").body)
+        self.assertIn(value, events[0]["data"])
+
+    def test_waiting_signals_cancel_and_retry(self) -> None:
+        count = self.node.sql("SELECT count(*) FROM pi_instance")[0][0]
+        waiting = self.node.post("/v1/workflows/Approve/start?wait=700ms")
+        self.assertEqual(waiting["state"], "running")
+        self.assertEqual(self.node.sql("SELECT count(*) FROM pi_instance"), [[count + 1]])
+        path = f"/v1/instances/{waiting['id']}"
+        self.assertEqual(self.node.get(f"{path}?wait=10ms")["state"], "running")
+        pending = self.node.send("GET", f"{path}?wait=30s")
+        self.node.post(f"{path}/signals/answer", '"yes"')
+        self.assertEqual(receive(pending).json["result"], "yes")
+        path = f"/v1/instances/{self.begin('Approve')}"
+        self.node.post(f"{path}/cancel")
+        self.assertEqual(self.node.get(f"{path}?wait=30s")["state"], "cancelled")
+        failed = self.node.post("/v1/workflows/Broken/start?wait=30s")
+        self.assertEqual((failed["state"], "error" in failed), ("failed", True))
+        self.node.post(f"/v1/instances/{failed['id']}/retry", {"same_versions": True})
+        self.assertEqual(self.node.get(f"/v1/instances/{failed['id']}?wait=30s")["state"], "failed")
+        self.assertEqual(self.node.get("/v1/instances?state=failed&process=Broken")["items"][0]["id"], failed["id"])
+
+    def test_list_pages_and_times(self) -> None:
+        self.node.post("/v1/definitions", "workflow Paged() -> Number { 1 }")
+        ids = []
+        for _ in range(5):
+            ids.insert(0, self.begin("Paged"))
+            time.sleep(0.003)
+        first = self.node.get("/v1/instances?process=Paged&limit=3")
+        second = self.node.get(f"/v1/instances?process=Paged&limit=3&after={first['next']}")
+        items = first["items"] + second["items"]
+        self.assertEqual(([item["id"] for item in items], second["next"]), (ids, None))
+        between = self.node.get(f"/v1/instances?since={items[3]['started_ms']}&until={items[0]['started_ms']}")
+        self.assertEqual([item["id"] for item in between["items"]], ids[1:4])
+
+    def test_events(self) -> None:
+        connection = self.node.send("GET", "/v1/events")
+        everything = connection.getresponse()
+        instance = self.begin("Approve")
+        single = self.node.send("GET", f"/v1/events?instance={instance}")
+        self.node.post(f"/v1/instances/{instance}/signals/answer", '"ok"')
+        *events, end = read_events(receive(single).body)
+        history = self.node.get(f"/v1/instances/{instance}/history")["items"]
+        self.assertEqual(([json.loads(event["data"]) for event in events], end["event"]), (history, "end"))
+        resumed = self.node.request("GET", f"/v1/events?instance={instance}", None, {"Last-Event-ID": events[0]["id"]})
+        self.assertEqual(read_events(resumed.body), [*events[1:], end])
+        text = b""
+        while f"id: {events[-1]['id']}\n".encode() not in text or not text.endswith(b"\n\n"):
+            text += everything.readline()
+        connection.close()
+        self.assertEqual(read_events(text), events)
+        self.refused(404, "not_found", "GET", "/v1/events?instance=999999")
+
+    def test_idempotency(self) -> None:
+        instance = self.node.post("/v1/workflows/Approve/start?key=", None, "start")["id"]
+        signal = f"/v1/instances/{instance}/signals/answer"
+        self.refused(400, "type_mismatch", "POST", signal, "1", {"Idempotency-Key": "signal"})
+        self.node.post(signal, '"once"', "signal")
+        self.node.post(signal, '"once"', "signal")
+        self.refused(409, "conflict", "POST", signal, '"once"')
+        self.refused(409, "idempotency_conflict", "POST", signal, '"twice"', {"Idempotency-Key": "signal"})
+        repeat = self.node.post("/v1/workflows/Approve/start?key=", None, "start")
+        self.assertEqual(repeat, {"id": instance, "state": "completed"})
+        self.assertEqual(self.node.post("/v1/workflows/Approve/start?key=&wait=5s", None, "start")["result"], "once")
+        self.refused(400, "invalid", "POST", "/v1/leases", {"ttl": "1m"}, {"Idempotency-Key": "k" * 257})
+
+    def test_worker(self) -> None:
+        pending = self.node.send("POST", "/v1/workflows/Twice/start?wait=30s", {"n": 21})
+        call = self.poll("w", wait="30s", held=[])["calls"][0]
+        self.assertEqual((call["process"], call["input"], call["attempt"]), ("Double", {"n": 21}, 1))
+        self.assertEqual(self.poll("w", wait="30s", held=[])["calls"], [call], "an unconfirmed call comes again")
+        held = [call["call"]]
+        self.poll("w", held=held, heartbeats=held)
+        self.assertEqual(self.poll("w", wait="30s", held=held, results=[{"call": held[0], "output": 42}])["taken"], held)
+        self.assertEqual(receive(pending).json["result"], 42)
+
+        instance = self.begin("Twice", {"n": 1})
+        held = [self.poll("w", wait="30s")["calls"][0]["call"]]
+        self.node.post(f"/v1/instances/{instance}/cancel")
+        self.assertEqual(self.poll("w", wait="30s", held=held)["cancel"][0], held[0])
+
+        instance = self.begin("Twice", {"n": 2})
+        call = self.poll("w", wait="30s")["calls"][0]
+        self.poll("w", results=[{"call": call["call"], "error": "too hard", "retry": False}], leave=True)
+        self.assertIn("too hard", self.node.get(f"/v1/instances/{instance}?wait=30s")["error"])
+        for members in ({"held": ["1-2"]}, {"results": [{"call": call["call"]}]}, {"processes": ["Twice"]}):
+            body = {"worker": "bad", "processes": [], "concurrency": 1, **members}
+            self.refused(400, "invalid", "POST", "/v1/workers/poll", body)
+
+    def test_keys(self) -> None:
+        version = self.node.ok("PUT", "/v1/kv/dir/a%20b", b"\xff\0", {"If-None-Match": "*"})["version"]
+        response = self.node.request("GET", "/v1/kv/dir/a%20b?consistency=local")
+        self.assertEqual((response.body, response.headers["ETag"]), (b"\xff\0", f'"{version}"'))
+        self.refused(412, "precondition_failed", "PUT", "/v1/kv/dir/a%20b", b"", {"If-None-Match": "*"})
+        self.refused(412, "precondition_failed", "DELETE", "/v1/kv/dir/a%20b", None, {"If-Match": '"1"'})
+        watch = self.node.send("GET", f"/v1/watch?prefix=dir/&from={version + 1}&wait=30s")
+        transaction = {"if": [{"key": "dir/c", "version": 0}], "then": [{"key": "dir/c", "value": "é"}]}
+        self.assertTrue(self.node.post("/v1/transactions", transaction)["succeeded"])
+        self.assertFalse(self.node.post("/v1/transactions", transaction)["succeeded"])
+        self.assertEqual(receive(watch).json["items"][0]["value"], "é")
+        page = self.node.get("/v1/kv?prefix=dir/&limit=1")
+        self.assertEqual((page["items"][0]["base64"], page["next"]), ("/wA=", "dir/a b"))
+        deleted = self.node.ok("DELETE", "/v1/kv/dir/a%20b", None, {"If-Match": f'"{version}"'})["version"]
+        self.assertTrue(self.node.get(f"/v1/watch?key=dir/a%20b&from={deleted}")["items"][0]["deleted"])
+        self.assertEqual(self.node.get("/v1/watch?key=dir/c")["items"], [])
+
+    def test_leases_and_locks(self) -> None:
+        first, second = ({"lease": self.node.post("/v1/leases", {"ttl": "1m"})["id"]} for _ in range(2))
+        self.assertEqual(self.node.post(f"/v1/leases/{first['lease']}/renew")["ttl_ms"], 60000)
+        self.assertIn(first["lease"], [lease["id"] for lease in self.node.get("/v1/leases")["items"]])
+        holder = self.node.post("/v1/locks/backup/acquire", first)
+        self.assertTrue(holder["held"])
+        self.assertEqual(self.node.post("/v1/locks/backup/acquire", first), holder)
+        self.assertFalse(self.node.post("/v1/locks/backup/acquire?wait=50ms", second)["held"])
+        self.assertNotEqual(self.node.ctl("lock", "backup", "--wait", "200ms", "--", "true").returncode, 0)
+        pending = self.node.send("POST", "/v1/locks/backup/acquire?wait=30s", second)
+        self.node.post("/v1/locks/backup/release", first)
+        self.assertGreater(receive(pending).json["token"], holder["token"])
+        self.node.ok("DELETE", f"/v1/leases/{second['lease']}")
+        self.refused(404, "not_found", "POST", "/v1/locks/backup/acquire", second)
+        self.assertEqual(self.node.ctl("lock", "backup", "--wait", "10s", "--", "true").returncode, 0)
+
+    def test_sql_and_snapshot(self) -> None:
+        result = self.node.post("/v1/sql", {"sql": "SELECT ?1 AS a, ?2 + 1 AS b", "parameters": ["it's", 2]})
+        self.assertEqual(result, {"columns": ["a", "b"], "rows": [["it's", 3]], "truncated": False})
+        self.refused(400, "invalid", "POST", "/v1/sql", {"sql": "DELETE FROM kv"})
+        self.node.ok("PUT", "/v1/kv/saved", b"x" * 600_000)
+        (self.root / "backup").write_bytes(self.node.request("GET", "/v1/snapshot").body)
+        database = sqlite3.connect(self.root / "backup")
+        self.assertEqual(database.execute("SELECT length(value) FROM kv WHERE key = 'saved'").fetchall(), [(600_000,)])
+        database.close()
+
+    def test_batch_job(self) -> None:
+        source = 'job greet { parameters = {name: Text}  exec = ["echo", "é", name] }'
+        self.node.post("/v1/definitions", source)
+        job = self.node.post("/v1/jobs/greet/dispatch?wait=30s", {"name": "Ada"})
+        self.assertEqual(job["state"], "completed")
+        self.assertEqual(self.node.get("/v1/jobs/greet?wait=1s")["args"], {"name": "Ada"})
+        self.assertEqual([item["id"] for item in self.node.get("/v1/jobs?name=greet")["items"]], [job["id"]])
+        (allocation,) = self.node.get(f"/v1/allocations?job={job['id']}&node=solo")["items"]
+        path = f"/v1/allocations/{allocation['id']}"
+        self.assertEqual(self.node.get(path), allocation)
+        start = self.node.get(f"{path}/logs?limit=2")
+        self.assertEqual(start["text"] + self.node.get(f"{path}/logs?offset={start['next']}")["text"], "é Ada\n")
+        self.refused(404, "not_found", "POST", "/v1/jobs/nope/stop")
+
+    def test_service(self) -> None:
+        def versions() -> list[int]:
+            return [endpoint["version"] for endpoint in self.node.get("/v1/endpoints/web")["items"]]
+
+        def settled() -> bool:
+            return self.node.get("/v1/jobs/web/rollout")["finished_ms"] is not None
+
+        self.assertEqual(len(self.node.post("/v1/jobs?plan=true", SERVICE % "one")["jobs"]), 1)
+        self.refused(404, "not_found", "GET", "/v1/jobs/web")
+        job = self.node.post("/v1/jobs", SERVICE % "one")["jobs"][0]["id"]
+        until(lambda: versions() == [1] and settled())
+        self.assertEqual(self.node.get("/v1/jobs/web/explain")["waiting"], 0)
+        self.node.post("/v1/jobs", SERVICE % "two")
+        until(lambda: self.node.request("POST", "/v1/jobs/web/promote").status == 200)
+        until(lambda: versions() == [2] and settled())
+        self.node.post("/v1/jobs/web/revert", {"version": 1})
+        self.assertEqual(self.node.get("/v1/jobs/web/rollout")["kind"], "revert")
+        until(settled)
+        self.node.post("/v1/jobs/web/restart")
+        self.assertEqual(self.node.get("/v1/jobs/web/rollout")["kind"], "restart")
+        self.node.post(f"/v1/jobs/{job}/scale", {"count": 2})
+        self.assertEqual(self.node.get("/v1/jobs/web")["count"], 2)
+        self.node.post("/v1/jobs/web/stop")
+        self.assertEqual(self.node.get("/v1/jobs/web?wait=30s")["state"], "stopped")
+
+    def test_bad_parameters(self) -> None:
+        for query in ("limit=0", "limit=1001", "limit=x", "stat=failed", "consistency=weak", "key=%ff", "key=a&key=b"):
+            self.refused(400, "invalid", "GET", f"/v1/instances?{query}")
+        self.refused(400, "invalid", "GET", "/v1/instances/1?wait=11m")
+        self.refused(400, "invalid", "GET", "/v1/kv/a%00b")
+        for body in ("{", "[]", '{"sql":1}', "{}", '{"sql":"SELECT 1","x":1}', '{"sql":"SELECT ?","parameters":[[]]}'):
+            self.refused(400, "invalid", "POST", "/v1/sql", body)
+        self.refused(400, "invalid", "POST", "/v1/transactions", {"then": [{"key": "a", "base64": "!"}]})
+        self.refused(413, "too_large", "PUT", "/v1/kv/large", b"x" * (2 << 20))
+        self.refused(404, "not_found", "GET", "/v2/anything")
+
+    def test_zz_every_operation_was_used(self) -> None:
+        paths = self.node.get("/openapi.json")["paths"]
+        documented = {operation["operationId"] for methods in paths.values() for operation in methods.values()}
+        # Removing a member needs a second node: test_cluster.py does it.
+        self.assertEqual(documented - harness.succeeded, {"removeMember", "getUi", "getUiFile", "uploadFile", "downloadFile"})
+
+
+if __name__ == "__main__":
+    unittest.main()
