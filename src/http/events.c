@@ -8,6 +8,35 @@
 #define PAUSE_MS 100 /* between queries that found the end, because each query commits the catalog */
 #define COMMENT_MS 15000
 
+/* clang-format off */
+#define EVENTS_OF_ONE "SELECT " EVENT_COLUMNS " FROM pi_event WHERE seq > ?1 AND instance = ?2 ORDER BY seq"
+
+/* The first ?2 events after ?1. The history has no index on seq, which would slow down every workflow. Instead, a binary
+ * search finds the first instance that started after event ?1. The events can only belong to instances that were still
+ * unfinished when the one before it started, and that are at most ?2 instances later. */
+#define MIDDLE "(low + high) / 2"
+#define MIDDLE_IS_EARLIER \
+	"(SELECT (SELECT min(seq) FROM pi_history WHERE instance = i.id) FROM pi_instance AS i" \
+	" WHERE id >= " MIDDLE " AND state <> 'expired' ORDER BY id LIMIT 1) <= CAST(?1 AS INTEGER)"
+#define EVENTS_OF_ALL \
+	"WITH RECURSIVE search(low, high) AS (SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL" \
+	"  SELECT iif(" MIDDLE_IS_EARLIER ", " MIDDLE " + 1, low), iif(" MIDDLE_IS_EARLIER ", high, " MIDDLE ")" \
+	"  FROM search WHERE low < high)," \
+	" later(id) AS MATERIALIZED (SELECT max(low) FROM search)," \
+	" bounds(since, last) AS MATERIALIZED (SELECT" \
+	"  coalesce((SELECT started_ms FROM pi_instance WHERE id < later.id ORDER BY id DESC LIMIT 1), 0)," \
+	"  (SELECT max(id) FROM (SELECT id FROM pi_instance WHERE id >= later.id - 1 AND state <> 'expired'" \
+	"   ORDER BY id LIMIT ?2 + 1)) FROM later)," \
+	" candidate(id) AS (" \
+	"  SELECT id FROM pi_instance INDEXED BY pi_instance_finished WHERE finished_ms IS NULL" \
+	"   AND id <= coalesce((SELECT last FROM bounds), id) UNION ALL" \
+	"  SELECT id FROM pi_instance INDEXED BY pi_instance_finished WHERE finished_ms >= (SELECT since FROM bounds)" \
+	"   AND id <= coalesce((SELECT last FROM bounds), id))," \
+	" page(id, position) AS MATERIALIZED (SELECT id, seq FROM candidate CROSS JOIN pi_history" \
+	"  WHERE instance = id AND seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2)" \
+	" SELECT " EVENT_COLUMNS " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position ORDER BY seq"
+/* clang-format on */
+
 struct event_stream {
 	struct native watch;
 	Clusterd__Wire__Watch body;
@@ -54,6 +83,7 @@ static void write_page(struct exchange *exchange, const Clusterd__Wire__Response
 	struct event_stream *stream = exchange->state;
 	struct buffer page = BUFFER_EMPTY;
 	struct buffer event = BUFFER_EMPTY;
+	msec now = loop_now(exchange->http->loop);
 	struct json_iterator rows;
 	struct slice key;
 	struct slice row;
@@ -67,7 +97,7 @@ static void write_page(struct exchange *exchange, const Clusterd__Wire__Response
 	if (response->rows->truncated)
 		stream->unread = true;
 	else
-		stream->next_query = loop_now(exchange->http->loop) + PAUSE_MS;
+		stream->next_query = now + PAUSE_MS + 4 * (now - exchange->native.sent); /* Slow queries get rarer. */
 	if (page.size != 0)
 		write_text(exchange, buffer_slice(&page));
 	else if (response->rows->truncated)
@@ -81,12 +111,10 @@ static void write_page(struct exchange *exchange, const Clusterd__Wire__Response
 static void read_page(struct exchange *exchange)
 {
 	struct event_stream *stream = exchange->state;
-	struct query query = query_begin("SELECT " EVENT_COLUMNS " FROM pi_event");
+	struct query query = query_begin("");
 	arena_reset(&exchange->arena); /* It holds only the previous query. */
-	query_add_number(exchange, &query, "WHERE seq > ?", stream->last_seq);
-	if (stream->instance != 0)
-		query_add_number(exchange, &query, "AND instance = ?", (int64_t)stream->instance);
-	buffer_append_string(&query.sql, " ORDER BY seq");
+	query_add_number(exchange, &query, stream->instance != 0 ? EVENTS_OF_ONE : EVENTS_OF_ALL, stream->last_seq);
+	query_add_number(exchange, &query, "", stream->instance != 0 ? (int64_t)stream->instance : PAGE_EVENTS + 1);
 	stream->busy = true;
 	stream->unread = false;
 	query_send(exchange, &query, PAGE_EVENTS, write_page);
@@ -194,7 +222,8 @@ static void found_position(struct exchange *exchange, const Clusterd__Wire__Resp
 static void get_events(struct exchange *exchange)
 {
 	bool all = parameter_find(exchange, "instance") == NULL;
-	struct query query = query_begin(all ? "SELECT max(seq) FROM pi_history" : "SELECT 0 FROM pi_instance");
+	struct query query = query_begin(all ? "SELECT max(value) FROM meta WHERE key = 'history_seq'"
+	                                     : "SELECT 0 FROM pi_instance");
 	query_filter(exchange, &query, "WHERE id = ?", "instance");
 	query_send(exchange, &query, 1, found_position);
 }

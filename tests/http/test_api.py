@@ -205,6 +205,20 @@ class Api(NodeTest):
         self.assertEqual(read_events(text), events)
         self.refused(404, "not_found", "GET", "/v1/events?instance=999999")
 
+    def test_events_of_all_instances_resume_anywhere(self) -> None:
+        slow = self.begin("Approve")
+        for pending in [self.node.send("POST", "/v1/workflows/Same/start", {"value": n}) for n in range(600)]:
+            receive(pending)
+        self.node.post(f"/v1/instances/{slow}/signals/answer", '"late"')
+        expected = [seq for (seq,) in self.node.sql("SELECT seq FROM pi_history ORDER BY seq")]
+        for after in (0, expected[-700], expected[-2]):
+            connection = self.node.send("GET", f"/v1/events?after={after}")
+            stream, seen = connection.getresponse(), [after]
+            while seen[-1] < expected[-1]:
+                seen += [int(line[4:]) for line in [stream.readline()] if line.startswith(b"id: ")]
+            connection.close()
+            self.assertEqual(seen[1:], [seq for seq in expected if seq > after])
+
     def test_idempotency(self) -> None:
         instance = self.node.post("/v1/workflows/Approve/start?key=", None, "start")["id"]
         signal = f"/v1/instances/{instance}/signals/answer"
