@@ -135,6 +135,9 @@ void native_set_field(ProtobufCMessage *body, const char *name, const struct par
 		memcpy(place, &value->text.data, sizeof value->text.data);
 	else if (field->type == PROTOBUF_C_TYPE_UINT32 || field->type == PROTOBUF_C_TYPE_BOOL)
 		memcpy(place, &narrow, sizeof narrow);
+	else if (field->type == PROTOBUF_C_TYPE_SINT32)
+		memcpy(place, &(int32_t){value->number < INT32_MAX ? (int32_t)value->number : INT32_MAX},
+		       sizeof(int32_t));
 	else if (field->type == PROTOBUF_C_TYPE_UINT64 || field->type == PROTOBUF_C_TYPE_SINT64)
 		memcpy(place, &value->number, sizeof value->number);
 	else

@@ -61,7 +61,7 @@ static const char *write_shape(struct json_writer *json, const char *shape)
 static const char *shape_of(const struct parameter *parameter)
 {
 	static const char *const shapes[] = {
-		[AS_TEXT] = "string",     [AS_NUMBER] = "integer", [AS_OFFSET] = "integer", [AS_BOOL] = "boolean",
+		[AS_TEXT] = "string",     [AS_NUMBER] = "integer", [AS_SIGNED] = "integer", [AS_BOOL] = "boolean",
 		[AS_DURATION] = "string", [AS_ARRAY] = "[any]",    [AS_JSON] = "any",
 	};
 	return parameter->shape != NULL ? parameter->shape : shapes[parameter->type];

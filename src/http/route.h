@@ -21,7 +21,7 @@ enum parameter_place {
 enum parameter_type {
 	AS_TEXT,
 	AS_NUMBER, /* a non-negative integer */
-	AS_OFFSET, /* the same, or -1 */
+	AS_SIGNED,
 	AS_BOOL,
 	AS_DURATION,
 	AS_ARRAY,

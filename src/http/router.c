@@ -59,9 +59,9 @@ static const char *parse_text(enum parameter_type type, struct parameter_value *
 	long long number = 0;
 	switch (type) {
 	case AS_NUMBER:
-	case AS_OFFSET:
-		if (json_integer(value->text, type == AS_OFFSET ? -1 : 0, INT64_MAX, &number) != 0)
-			return type == AS_OFFSET ? "a non-negative integer or -1" : "a non-negative integer";
+	case AS_SIGNED:
+		if (json_integer(value->text, type == AS_SIGNED ? INT32_MIN : 0, INT64_MAX, &number) != 0)
+			return type == AS_SIGNED ? "an integer" : "a non-negative integer";
 		value->number = number;
 		return NULL;
 	case AS_BOOL:

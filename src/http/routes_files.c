@@ -2,6 +2,7 @@
  * whole request, so a file larger than a request body is uploaded in several requests. */
 #include "http/internal.h"
 #include "wire/digest.h"
+#include "workflow/file_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,6 +87,10 @@ static void upload(struct exchange *exchange)
 	bool in_parts = parameter_find(exchange, "size") != NULL;
 	if (transfer == NULL)
 		return;
+	if (!file_name_is_valid(slice_of(file_name(exchange)))) {
+		reply_invalid(exchange, "name must be a file name without a directory");
+		return;
+	}
 	uint64_t id = strtoull(parameter_text(exchange, "upload"), NULL, 16);
 	transfer->size = in_parts ? (uint64_t)parameter_number(exchange, "size") : exchange->body.size;
 	transfer->offset = (uint64_t)parameter_number(exchange, "offset");

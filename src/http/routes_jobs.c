@@ -281,7 +281,7 @@ const struct route job_routes[] = {
 	{"GET", "/v1/allocations/{id}/logs", "readTaskLogs", "Read a task's output", get_logs,
 	 .request = BODY(READ_OUTPUT), .response = "{text:string,offset:integer,next:integer,ended:boolean}",
 	 .parameters = PARAMETERS(ALLOCATION, QUERY("stream", AS_TEXT, "stdout (the default) or stderr"),
-		QUERY("offset", AS_OFFSET, "The first byte, such as the previous `next`; -1: the end", .field = "offset"),
+		QUERY("offset", AS_SIGNED, "The first byte, such as the previous `next`; -1: the end", .field = "offset"),
 		QUERY("limit", AS_NUMBER, "The largest number of bytes; default 256 KiB, at most 1 MiB", .field = "size"),
 		CONSISTENCY)},
 	{.method = NULL},

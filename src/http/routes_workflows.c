@@ -1,14 +1,14 @@
 /* The routes that start workflows, change their instances and show them. */
 #include "http/internal.h"
 
-#define INSTANCE_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
+#define INSTANCE_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms, priority"
 #define INSTANCE_SHAPE                                                                                           \
 	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
-	"started_ms:integer,finished_ms:integer?}"
+	"started_ms:integer,finished_ms:integer?,priority:integer}"
 #define CALL_SHAPE                                                                                          \
 	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
 	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
-	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?}"
+	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer}"
 #define EVENT_SHAPE                                                                                                   \
 	"{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:any," \
 	"error:string?,detail:any}"
@@ -70,8 +70,18 @@ static void await_instance(struct exchange *exchange, native_done *done, exchang
 	native_wait(&exchange->native, SLICE(""), done, exchange->wait_until, expired);
 }
 
+static bool has_other_arguments(const Clusterd__Wire__Response *response)
+{
+	bool finished = response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED;
+	return finished ? response->finished->other_arguments : response->started->other_arguments;
+}
+
 static void started(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
+	if (has_other_arguments(response)) {
+		reply_error(exchange, ERR_REUSED, "an instance with this key was already started with other arguments");
+		return;
+	}
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED) {
 		reply_finished(exchange, response, payload);
 		return;
@@ -157,9 +167,10 @@ static void get_instance(struct exchange *exchange)
 
 static void list_calls(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT ref, instance, process, state, args, result, error, attempts, node, "
-	                                 "called_ms, returned_ms, kind, version, attempt, step, started_ms, due_ms "
-	                                 "FROM pi_call");
+	struct query query = query_begin(
+		"SELECT ref, instance, process, state, args, result, error, attempts, node, "
+		"called_ms, returned_ms, kind, version, attempt, step, started_ms, due_ms, lost "
+		"FROM pi_call");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND ref > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY ref");
@@ -188,6 +199,19 @@ static void get_logs(struct exchange *exchange)
 	query_require(exchange, "pi_instance", "workflow", handle_native);
 }
 
+static void control(struct exchange *exchange)
+{
+	const char *action = strrchr(exchange->route->path, '/');
+	Clusterd__Wire__Control *body = native_bind(exchange);
+	if (strcmp(action, "/pause") == 0)
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE;
+	else if (strcmp(action, "/resume") == 0)
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME;
+	else
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
 #define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
 
 /* clang-format off */
@@ -197,6 +221,7 @@ const struct route workflow_routes[] = {
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT,
 		QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"),
+		QUERY("priority", AS_SIGNED, "From -1000 to 1000; higher ones run first", .field = "priority"),
 		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"))},
 	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
 	 .request = BODY(QUERY), .response = LIST_OF(INSTANCE_SHAPE),
@@ -222,6 +247,15 @@ const struct route workflow_routes[] = {
 		QUERY("key", AS_TEXT, "The signal's key, as JSON", .field = "key"))},
 	{"POST", "/v1/instances/{id}/cancel", "cancelInstance", "Cancel an instance", handle_native,
 	 .request = BODY(CANCEL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/terminate", "terminateInstance", "Cancel an instance without running its undo steps", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/pause", "pauseInstance", "Start no more steps of an instance", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"POST", "/v1/instances/{id}/resume", "resumeInstance", "Resume a paused instance", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
+	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}]}",
+	 .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/retry", "retryInstance", "Resume a failed instance from its failed calls", handle_native,
 	 .request = BODY(RETRY),
 	 .parameters = PARAMETERS(INSTANCE,

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
+import os
 import sqlite3
 import time
 import unittest
@@ -20,6 +22,8 @@ process Break() -> Text { exec = ["false"]  retries = 0 }
 workflow Broken() -> Text { Break() }
 process Double(n: Number) -> Number { retries = 0 }
 workflow Twice(n: Number) -> Number { Double(n) }
+process Count(f: File) -> Number { exec = ["sh", "-c", "wc -c <$0", f] }
+workflow Size(f: File) -> Number { Count(f) }
 """
 SERVICE = """job web { type = service  exec = ["sh", "-c", "echo %s; exec sleep 600"]  ports = ["http"]
   update = {canary: 1, min_healthy: 1ms} }"""
@@ -145,6 +149,7 @@ class Api(NodeTest):
         for suffix in ("", "/calls", "/history", "/logs", "?wait=1s"):
             self.refused(404, "not_found", "GET", f"/v1/instances/999999{suffix}")
         self.refused(404, "not_found", "POST", "/v1/workflows/Nope/start")
+        self.refused(409, "idempotency_conflict", "POST", "/v1/workflows/Hello/start?key=a+b", {"name": "Grace"})
         self.refused(400, "type_mismatch", "POST", "/v1/workflows/Hello/start", {"name": 1})
 
     def test_values_are_embedded_byte_for_byte(self) -> None:
@@ -173,6 +178,28 @@ class Api(NodeTest):
         self.node.post(f"/v1/instances/{failed['id']}/retry", {"same_versions": True})
         self.assertEqual(self.node.get(f"/v1/instances/{failed['id']}?wait=30s")["state"], "failed")
         self.assertEqual(self.node.get("/v1/instances?state=failed&process=Broken")["items"][0]["id"], failed["id"])
+
+    def test_pause_resume_and_terminate(self) -> None:
+        path = f"/v1/instances/{self.node.post('/v1/workflows/Approve/start?priority=-5')['id']}"
+        self.assertEqual(self.node.get(f"{path}/waiting")["calls"][0]["reason"], "signal")
+        for action, state in (("pause", "paused"), ("resume", "running"), ("terminate", "cancelled")):
+            self.node.post(f"{path}/{action}")
+            self.assertEqual([self.node.get(path)[name] for name in ("state", "priority")], [state, -5])
+
+    def test_files(self) -> None:
+        content = os.urandom(2_500_000)
+        value = self.node.post("/v1/files?name=a.bin", content)
+        self.assertEqual(value, {"name": "a.bin", "size": len(content), "sha256": hashlib.sha256(content).hexdigest()})
+        self.assertEqual(self.node.request("GET", f"/v1/files/{value['sha256']}").body, content)
+        self.assertEqual(self.node.post("/v1/workflows/Size/start?wait=30s", {"f": value})["result"], len(content))
+        empty = self.node.post("/v1/files", b"")
+        self.assertEqual(self.node.request("GET", f"/v1/files/{empty['sha256']}").body, b"")
+        path = f"/v1/files?size=6&sha256={hashlib.sha256(b'abcdef').hexdigest()}"
+        part = self.node.post(path, b"abc")
+        self.assertEqual(self.node.post(f"{path}&upload={part['upload']}&offset={part['offset']}", b"def")["size"], 6)
+        self.refused(413, "too_large", "POST", f"/v1/files?size={1 << 50}&sha256={'0' * 64}")
+        self.refused(400, "invalid", "POST", "/v1/files?name=../a", b"a")
+        self.refused(404, "not_found", "GET", f"/v1/files/{'0' * 64}")
 
     def test_list_pages_and_times(self) -> None:
         self.node.post("/v1/definitions", "workflow Paged() -> Number { 1 }")
@@ -352,7 +379,7 @@ class Api(NodeTest):
         paths = self.node.get("/openapi.json")["paths"]
         documented = {operation["operationId"] for methods in paths.values() for operation in methods.values()}
         # Removing a member needs a second node: test_cluster.py does it.
-        self.assertEqual(documented - harness.succeeded, {"removeMember", "getUi", "getUiFile", "uploadFile", "downloadFile"})
+        self.assertEqual(documented - harness.succeeded, {"removeMember", "getUi", "getUiFile"})
 
 
 if __name__ == "__main__":

@@ -36,7 +36,8 @@ int idempotency_record(struct machine *machine, const struct command *command, c
 		/* To a repeated start, the instance is one that already exists. */
 		.existed = answer->existed || command->kind == COMMAND_START || command->kind == COMMAND_DISPATCH_JOB,
 	};
-	if (answer->text != NULL)
+	/* With `existed`, the warning of a start would mean that its arguments differ. */
+	if (answer->text != NULL && (command->kind != COMMAND_START || answer->existed))
 		row.text = text_slice(answer->text);
 	return catalog_idempotency_insert(machine->catalog, &row, machine->now - IDEMPOTENCY_KEPT_MS,
 	                                  IDEMPOTENCY_KEPT_COUNT);
