@@ -14,6 +14,7 @@ import harness
 from harness import Node, NodeTest, receive, until
 
 FLOWS = """
+import File
 process Greet(name: Text) -> Text { exec = ["sh", "-c", "echo working >&2; echo hello, $0", name]  stdout = text }
 workflow Hello(name: Text) -> Text { Greet(name) }
 workflow Same(value: Json) -> Json { value }
@@ -191,7 +192,8 @@ class Api(NodeTest):
         value = self.node.post("/v1/files?name=a.bin", content)
         self.assertEqual(value, {"name": "a.bin", "size": len(content), "sha256": hashlib.sha256(content).hexdigest()})
         self.assertEqual(self.node.request("GET", f"/v1/files/{value['sha256']}").body, content)
-        self.assertEqual(self.node.post("/v1/workflows/Size/start?wait=30s", {"f": value})["result"], len(content))
+        outcome = self.node.post("/v1/workflows/Size/start?wait=30s", {"f": value})
+        self.assertEqual(outcome.get("result"), len(content), outcome)
         empty = self.node.post("/v1/files", b"")
         self.assertEqual(self.node.request("GET", f"/v1/files/{empty['sha256']}").body, b"")
         path = f"/v1/files?size=6&sha256={hashlib.sha256(b'abcdef').hexdigest()}"
