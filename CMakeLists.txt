@@ -7,7 +7,7 @@ include(clusterd)
 
 add_subdirectory(proto)
 foreach(directory base lang cron workflow election membership catalog store wire net process client discovery coordinator node
-    executor daemon)
+    executor http daemon)
   add_subdirectory(src/${directory})
 endforeach()
 add_subdirectory(tools/clusterctl)

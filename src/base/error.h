@@ -26,6 +26,7 @@ enum {
 	ERR_DENIED = -16,
 	ERR_UNSUPPORTED = -17,
 	ERR_COMPACTED = -18,  /* what is asked for is so old that it is not kept any more */
+	ERR_REUSED = -19,     /* the idempotency key belongs to a different request */
 };
 
 #define ERROR_TEXT_SIZE 480

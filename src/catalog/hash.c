@@ -21,6 +21,7 @@ static const char *const tables[] = {
 	"SELECT * FROM sent_signal ORDER BY instance, key",
 	"SELECT * FROM rate_window ORDER BY process, time_ms",
 	"SELECT * FROM session ORDER BY id",
+	"SELECT * FROM idempotency_key ORDER BY id",
 	"SELECT * FROM node ORDER BY id",
 	"SELECT * FROM kv ORDER BY key",
 	"SELECT * FROM kv_change ORDER BY seq",

@@ -297,6 +297,17 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 4. Servers migrate at different log positions, so a new column keeps its default, and a new table stays empty,
 	 * until the cluster uses state machine version 3. */
+	/* Idempotency keys. */
+	"CREATE TABLE idempotency_key ("
+	"  id INTEGER PRIMARY KEY,"
+	"  key TEXT NOT NULL UNIQUE,"
+	"  fingerprint TEXT NOT NULL,"
+	"  created_ms INTEGER NOT NULL,"
+	"  number INTEGER NOT NULL," /* this and the next two columns are the response */
+	"  existed INTEGER NOT NULL,"
+	"  text TEXT"
+	") STRICT;"
+
 	/* Jobs. Rows of rollout and job_port exist only while their job is active. */
 	"CREATE TABLE rollout ("
 	"  job INTEGER PRIMARY KEY,"

@@ -100,6 +100,11 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_SESSION_DELETE] = "DELETE FROM session WHERE id = ?1",
 	[STATEMENT_SESSIONS] = "SELECT id, opened_ms, answered_below, answers, ttl_ms, proof FROM session ORDER BY id",
+	[STATEMENT_IDEMPOTENCY_READ] = "SELECT fingerprint, created_ms, number, existed, text FROM idempotency_key WHERE key = ?1",
+	[STATEMENT_IDEMPOTENCY_INSERT] = "INSERT INTO idempotency_key (key, fingerprint, created_ms, number, existed, text)"
+					 " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id <= (SELECT min(id) + 1 FROM idempotency_key)"
+					 " AND (created_ms < ?1 OR id <= (SELECT max(id) FROM idempotency_key) - ?2)",
 	[STATEMENT_NODE_PUT] = "INSERT INTO node (" NODE_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)"
 			       " ON CONFLICT (id) DO UPDATE SET name = ?2, role = ?3, address = ?4, datacenter = ?5, state = ?6,"
 			       " generation = ?7, tags = ?8, cpu = ?9, memory = ?10, port_low = ?11, port_high = ?12",

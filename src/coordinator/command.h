@@ -193,6 +193,8 @@ struct command {
 	uint64_t session;        /* 0: the node itself */
 	uint64_t sequence;
 	uint64_t answered_below;
+	struct slice idempotency_key; /* empty: none; see state/idempotency.h */
+	struct slice fingerprint;
 	union {
 		struct {
 			msec ttl;           /* 0: it lives as long as a connection it is used on, and for the setting session_ttl */

@@ -5,7 +5,8 @@ clusterd_library(restore
 
 clusterd_library(daemon
   EXCEPT main.c storage/restore.c
-  USES clusterd_node clusterd_executor clusterd_net clusterd_dns_server clusterd_discovery clusterd_lang clusterd_client)
+  USES clusterd_node clusterd_http clusterd_executor clusterd_net clusterd_dns_server clusterd_discovery
+       clusterd_lang clusterd_client)
 
 add_executable(clusterd main.c)
 target_compile_definitions(clusterd PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")

@@ -8,7 +8,6 @@
 #include "executor/tasks/allocations.h"
 #include "lang/parser.h"
 #include "discovery/discovery.h"
-#include "net/address.h"
 #include "workflow/quantity.h"
 #include "base/suggest.h"
 
@@ -21,7 +20,8 @@
 #include <unistd.h>
 
 enum option_kind {
-	OPTION_TEXT, OPTION_NUMBER, OPTION_SIZE, OPTION_DURATION, OPTION_LEVEL, OPTION_TAG, OPTION_ROLE, OPTION_JOIN, OPTION_PORTS
+	OPTION_TEXT, OPTION_NUMBER, OPTION_SIZE, OPTION_DURATION, OPTION_LEVEL, OPTION_TAG, OPTION_ROLE, OPTION_JOIN, OPTION_PORTS,
+	OPTION_SWITCH, OPTION_LOG_FORMAT
 };
 
 struct option {
@@ -43,6 +43,15 @@ static const struct option options[] = {
          "address that others use to reach this node (default: the listen address; detected if that is 0.0.0.0 or [::])"},
 	{"dns", OPTION_TEXT, offsetof(struct config, dns), 0, 0, "HOST:PORT",
          "answer DNS queries for JOB.service.clusterd on this UDP address; port 0 picks a free port (default: no DNS server)"},
+	{"http", OPTION_TEXT, offsetof(struct config, http), 0, 0, "HOST:PORT|off",
+         "address of the HTTP API, metrics and web UI (default 127.0.0.1:9180; a free port if that one is taken or "
+         "--listen has port 0)"},
+	{"http-hosts", OPTION_TEXT, offsetof(struct config, http_hosts), 0, 0, "NAME,…",
+         "more host names by which HTTP clients reach this node; * accepts any name"},
+	{"http-insecure", OPTION_SWITCH, offsetof(struct config, http_insecure), 0, 0, "[true|false]",
+         "allow plain HTTP on an address other than loopback"},
+	{"tls-cert", OPTION_TEXT, offsetof(struct config, tls_cert), 0, 0, "FILE", "serve HTTPS with this PEM certificate chain"},
+	{"tls-key", OPTION_TEXT, offsetof(struct config, tls_key), 0, 0, "FILE", "PEM private key for --tls-cert"},
 	{"join", OPTION_JOIN, 0, 0, 0, "WHERE",
          "where to find the cluster: HOST:PORT, dns:NAME:PORT (all addresses of NAME), file:PATH (one IP:PORT per line) or "
          "k8s:SERVICE[.NAMESPACE][:PORT]; may be repeated"},
@@ -85,6 +94,8 @@ static const struct option options[] = {
 	{"salvage", OPTION_TEXT, offsetof(struct config, salvage), 0, 0, "FILE",
          "write a stopped node's catalog and Raft log to FILE for `clusterctl snapshot restore`, then exit"},
 	{"log-level", OPTION_LEVEL, 0, 0, 0, "LEVEL", "debug, info, warning or error (default info)"},
+	{"log-format", OPTION_LOG_FORMAT, offsetof(struct config, log_json), 0, 0, "text|json",
+         "format of the log on standard error; json writes one object per line (default text)"},
 };
 
 #define OPTION_COUNT (sizeof options / sizeof options[0])
@@ -260,6 +271,15 @@ static int put_role(struct config *config, struct slice text, struct error *erro
 	return 0;
 }
 
+static int put_choice(const struct option *option, struct slice text, const char *off, const char *on, bool *ret,
+                      struct error *error)
+{
+	*ret = slice_is(text, on);
+	if (!*ret && !slice_is(text, off))
+		return error_set(error, ERR_INVALID, "%s must be %s or %s, not \"%.*s\"", option->name, off, on, SLICE_ARGS(text));
+	return 0;
+}
+
 static int option_put(struct config *config, const struct option *option, struct slice text, struct error *error)
 {
 	char *place = (char *)config + option->offset;
@@ -288,6 +308,12 @@ static int option_put(struct config *config, const struct option *option, struct
 		if (log_level_parse(buffer_string(&plain), &config->log_level) != 0)
 			code = error_set(error, ERR_INVALID, "log-level must be debug, info, warning or error, not \"%.*s\"",
 			                 SLICE_ARGS(text));
+		break;
+	case OPTION_SWITCH:
+		code = put_choice(option, text, "false", "true", (bool *)place, error);
+		break;
+	case OPTION_LOG_FORMAT:
+		code = put_choice(option, text, "text", "json", (bool *)place, error);
 		break;
 	case OPTION_PORTS:
 		code = put_ports(config, text, error);
@@ -491,6 +517,9 @@ static int argument_value(int argc, char **argv, int *at, struct slice *ret_name
 		*ret_value = SLICE("");
 	} else if (!slice_is(*ret_name, "config") && option_find(*ret_name, '-') == NULL) {
 		return no_such_option(*ret_name, error);
+	} else if (!slice_is(*ret_name, "config") && option_find(*ret_name, '-')->kind == OPTION_SWITCH &&
+	           (*at + 1 >= argc || argv[*at + 1][0] == '-')) {
+		*ret_value = SLICE("true");
 	} else if (*at + 1 >= argc) {
 		return error_set(error, ERR_INVALID, "%s needs a value", argument);
 	} else {
@@ -540,58 +569,6 @@ static int config_arguments(struct config *config, int argc, char **argv, bool o
 	return 0;
 }
 
-/* Whether it can only be of this machine, as far as can be told without asking a name server. */
-static bool is_loopback(const char *text)
-{
-	struct address address;
-	if (address_parse(text, &address))
-		return address_is_loopback(&address);
-	return strncmp(text, "localhost:", strlen("localhost:")) == 0;
-}
-
-/* Whoever can connect can have commands run: so clients of other machines need a token, other nodes the secret. */
-static int check_secret(const struct config *config, struct error *error)
-{
-	if (config->secret_file != NULL)
-		return 0;
-	if (!is_loopback(config->listen))
-		return error_set(error, ERR_INVALID,
-		                 "listen is \"%s\": listening on an address other than loopback (127.0.0.1:PORT, [::1]:PORT) requires "
-		                 "the cluster secret; set secret-file",
-		                 config->listen);
-	if (config->advertise != NULL && !is_loopback(config->advertise))
-		return error_set(
-			error, ERR_INVALID,
-			"advertise is \"%s\": a non-loopback address requires the cluster secret; set secret-file",
-			config->advertise);
-	for (size_t i = 0; i < config->join_count; i++) {
-		if (!discovery_is_local(config->join[i]))
-			return error_set(error, ERR_INVALID,
-			                 "join is \"%s\": joining nodes on other hosts requires the cluster secret; set secret-file",
-			                 config->join[i]);
-	}
-	return 0;
-}
-
-static int check(const struct config *config, struct error *error)
-{
-	int code = address_check(config->listen, error);
-	if (code == 0 && config->advertise != NULL)
-		code = address_check(config->advertise, error);
-	if (code == 0 && config->dns != NULL)
-		code = address_check(config->dns, error);
-	if (code != 0)
-		return code;
-	if (strlen(config->listen) > CONFIG_ADDRESS_MAX ||
-	    (config->advertise != NULL && strlen(config->advertise) > CONFIG_ADDRESS_MAX))
-		return error_set(error, ERR_LIMIT, "listen and advertise must be at most %d bytes long", CONFIG_ADDRESS_MAX);
-	if (config->agent && config->expect != 0)
-		return error_set(error, ERR_INVALID, "an agent cannot bootstrap a cluster; expect is only for servers");
-	if (config->agent && config->join_count == 0)
-		return error_set(error, ERR_INVALID, "an agent needs a cluster to join; set join to the address of one of its nodes");
-	return check_secret(config, error);
-}
-
 static void config_defaults(struct config *config)
 {
 	char host[256] = "node";
@@ -638,7 +615,7 @@ int config_read(int argc, char **argv, struct config *ret_config, struct error *
 	if (code == 0)
 		code = config_arguments(&config, argc, argv, false, error);
 	if (code == 0)
-		code = check(&config, error);
+		code = config_check(&config, error);
 	if (code != 0) {
 		config_finish(&config);
 		return code;
@@ -678,6 +655,10 @@ void config_finish(struct config *config)
 	mem_free(config->name);
 	mem_free(config->listen);
 	mem_free(config->advertise);
+	mem_free(config->http);
+	mem_free(config->http_hosts);
+	mem_free(config->tls_cert);
+	mem_free(config->tls_key);
 	mem_free(config->dns);
 	mem_free(config->datacenter);
 	mem_free(config->tags);

@@ -21,6 +21,12 @@ struct config {
 	char *listen;      /* HOST:PORT */
 	char *advertise;   /* NULL: as it listens */
 	char *dns;         /* HOST:PORT of the DNS server; NULL: none */
+	char *http;        /* HOST:PORT or "off"; NULL: the default */
+	char *http_hosts;  /* NULL: none */
+	bool http_insecure;
+	char *tls_cert;    /* NULL: plain HTTP */
+	char *tls_key;
+	bool log_json;
 	bool agent;        /* only runs work */
 	char **join;       /* where nodes of the cluster are, as discovery.h has it */
 	size_t join_count;
@@ -54,6 +60,7 @@ struct config {
 
 /* Reads all of it. ERR_INVALID: wrong usage, the text says what. */
 int config_read(int argc, char **argv, struct config *ret_config, struct error *error);
+int config_check(const struct config *config, struct error *error); /* the last step of config_read */
 void config_finish(struct config *config);
 /* Reads the file again for what may change while running: log_level and tag. On failure all is as it was. */
 int config_reload(struct config *config, struct error *error);

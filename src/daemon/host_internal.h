@@ -23,6 +23,7 @@
 #include "daemon/storage/upkeep.h"
 #include "daemon/zones.h"
 #include "discovery/discovery.h"
+#include "http/http.h"
 #include "net/loop.h"
 
 struct host {
@@ -42,6 +43,7 @@ struct host {
 	struct snapshots *snapshots;
 	struct network *network;
 	struct discovery *discovery;
+	struct http *http; /* NULL with --http off */
 	struct dns *dns; /* NULL without --dns */
 	struct zones *zones;
 	struct node *node;
@@ -70,6 +72,11 @@ struct host {
 /* host_open.c */
 int host_open(struct host *host, struct error *error);
 void host_close(struct host *host);
+
+/* host_http.c */
+int host_open_http(struct host *host, uint64_t node_id, struct error *error);
+void host_close_http(struct host *host);
+void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream);
 
 /* host_wishes.c */
 extern const struct node_host host_wishes;

@@ -60,6 +60,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 	struct host *host = context;
 	if (connection == NODE_HOST_CONNECTION)
 		programs_answered(host->programs, stream, response, payload);
+	else if (http_owns(connection))
+		http_respond(host->http, stream, response, payload);
 	else if (connection == DNS_CONNECTION)
 		dns_answered(host->dns, stream, response, payload);
 	else if (connection == LOG_SERVICE_CONNECTION)
@@ -80,7 +82,11 @@ static void host_respond(void *context, uint64_t connection, uint32_t stream, co
 static void host_send(void *context, uint64_t connection, int frame_type, const ProtobufCMessage *message,
                       struct slice payload)
 {
-	service_send(network_service(((struct host *)context)->network), connection, frame_type, message, payload);
+	struct host *host = context;
+	if (http_owns(connection))
+		http_send_frame(host->http, connection, frame_type, message, payload);
+	else
+		service_send(network_service(host->network), connection, frame_type, message, payload);
 }
 
 /* The node has asked for it and must not be called now, whoever the answer is for. */
@@ -230,6 +236,9 @@ static void host_local(void *context, uint64_t connection, uint32_t stream, cons
 	case CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS:
 		if (log_service_request(host->logs, connection, stream, request->read_logs) != 0)
 			host_refuse_busy(host, connection, stream);
+		break;
+	case CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE:
+		host_create_login_code(host, connection, stream);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
 	case CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC:

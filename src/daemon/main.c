@@ -78,6 +78,7 @@ int main(int argc, char **argv)
 		puts("clusterd " CLUSTERD_VERSION);
 	} else {
 		log_set_level(config.log_level);
+		log_set_json(config.log_json);
 		status = config.salvage != NULL ? write_salvage(&config) : run(&config);
 	}
 	config_finish(&config);

@@ -257,6 +257,8 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	encoder.entry.session = command->session;
 	encoder.entry.sequence = command->sequence;
 	encoder.entry.answered_below = command->answered_below;
+	encoder.entry.idempotency_key = to_bytes(command->idempotency_key);
+	encoder.entry.fingerprint = to_bytes(command->fingerprint);
 	encoder.entry.command_case = cases[command->kind];
 	switch (command->kind) {
 	case COMMAND_REGISTER:
@@ -524,6 +526,8 @@ int command_decode(struct slice body, struct arena *arena, struct command *ret_c
 		.session = entry->session,
 		.sequence = entry->sequence,
 		.answered_below = entry->answered_below,
+		.idempotency_key = to_slice(entry->idempotency_key),
+		.fingerprint = to_slice(entry->fingerprint),
 	};
 	int code = decode_body(entry, arena, &command, error);
 	if (code == 0)

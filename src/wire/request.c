@@ -78,6 +78,7 @@ static const struct request_type types[] = {
 	/* The cluster */
 	[BODY(STATUS)]           = {"status",         REQUEST_READ,    ROUTE_THIS_NODE,  status_blocks,  PERMISSION_READ},
 	[BODY(MEMBERS)]          = {"members",        REQUEST_READ,    ROUTE_THIS_NODE,  members_blocks, PERMISSION_READ},
+	[BODY(CREATE_LOGIN_CODE)] = {"create_login_code", REQUEST_CONTROL, ROUTE_THIS_NODE, never,       PERMISSION_ADMIN},
 	[BODY(LEAVE)]            = {"leave",          REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
 	[BODY(REMOVE)]           = {"remove",         REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(PROMOTE)]          = {"promote",        REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},

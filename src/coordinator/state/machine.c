@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/idempotency.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -620,7 +621,14 @@ static int execute_alone(struct machine *machine, const struct command *command,
 static int execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
                    struct error *error)
 {
+	int known = idempotency_find(machine, command->idempotency_key, command->fingerprint, ret_answer);
+	if (known < 0)
+		return error_set(error, known, "the catalog cannot be read: %s", catalog_error(machine->catalog));
+	if (known == 1)
+		return 0;
 	int code = execute_alone(machine, command, ret_answer, error);
+	if (code == 0 && (code = idempotency_record(machine, command, ret_answer)) != 0)
+		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	return code == 0 ? job_calls_settle(machine, error) : code;
 }
 

@@ -352,6 +352,11 @@ void network_close(struct network *network)
 	mem_free(network);
 }
 
+const char *network_token(const struct network *network)
+{
+	return network->token;
+}
+
 struct service *network_service(const struct network *network)
 {
 	return network->service;

@@ -112,6 +112,10 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 {
 	uint64_t leader = destination(node, parked);
 	Clusterd__Wire__Request head = *message;
+	if (!request_key_understood(node, message, leader)) {
+		parked_waits(&node->api->forwarding->parking, parked, node->host->clock.now(node->context));
+		return;
+	}
 	head.timeout_ms = time_left(node, parked);
 	if (parked->member != leader)
 		cancel_at(node, parked);
@@ -277,6 +281,8 @@ void forward_request(const struct request *request)
 		request_refuse(request, ERR_NOT_LEADER, "this node is not the leader");
 		return;
 	}
+	if (request_key_unsupported(request, leader))
+		return;
 	uint32_t stream = new_stream(forwarding);
 	msec now = node->host->clock.now(node->context);
 	struct parked *parked = parked_add(&forwarding->parking, stream, request->connection, request->stream,

@@ -46,6 +46,7 @@ static const struct request_handler handlers[] = {
 	/* The cluster */
 	[BODY(STATUS)] = {.handle = request_status, .via = request_read},
 	[BODY(MEMBERS)] = {.handle = request_members, .intercept = request_members_forwarded},
+	[BODY(CREATE_LOGIN_CODE)] = {.handle = request_local},
 	[BODY(LEAVE)] = {.handle = request_leave},
 	[BODY(REMOVE)] = {.handle = request_remove},
 	[BODY(PROMOTE)] = {.handle = request_promote},

@@ -60,6 +60,12 @@ bool request_files_ready(const struct request *request, struct slice shape, stru
 bool request_value_ready(const struct request *request, const struct type *type, struct slice json);
 bool request_attachments_ready(const struct request *request);
 
+/* idempotency.c. Each has responded to the request if it returns true. */
+bool request_is_repeat(const struct request *request, enum answer_form form); /* or its idempotency key is refused */
+bool request_key_unsupported(const struct request *request, uint64_t leader);
+/* False if the request has an idempotency key and the member runs a version that would ignore it. */
+bool request_key_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member);
+
 /* requests_jobs.c */
 void await_job(const struct request *request, uint64_t id, bool running);
 /* The answer to a registration that is only planned. On the leader. */

@@ -24,6 +24,8 @@ void request_propose(const struct request *request, struct command *command)
 	command->session = request->message->session;
 	command->sequence = request->message->sequence;
 	command->answered_below = request->message->answered_below;
+	command->idempotency_key = slice_of(request->message->idempotency_key);
+	command->fingerprint = slice_of(request->message->fingerprint);
 	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form_of(request->message));
 	node_propose(request->node, command, true);
 }
@@ -288,6 +290,6 @@ static bool admit(const struct request *request)
 
 void request_change(const struct request *request)
 {
-	if (admit(request))
+	if (admit(request) && !request_is_repeat(request, form_of(request->message)))
 		request_handler_of(request->message)->handle(request);
 }

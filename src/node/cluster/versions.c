@@ -44,6 +44,12 @@ bool versions_suffice(const struct node *node, const struct gossip_member *membe
 	return version_of(member) >= versions_current(node);
 }
 
+bool versions_is_older(const struct node *node, uint64_t id, uint32_t version)
+{
+	struct gossip_member member;
+	return gossip_find(node->gossip, id, &member) && version_of(&member) < version;
+}
+
 bool versions_left_behind(const struct node *node)
 {
 	struct gossip_member member;
