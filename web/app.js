@@ -1,0 +1,94 @@
+// The entry point of the web UI: logs in, then shows the page that the address names.
+import { isLoggedIn, logIn, messageOf, session } from "./lib/api.js";
+import { replace } from "./lib/dom.js";
+import { View, currentAddress, href } from "./lib/view.js";
+import { toasts } from "./components/dialog.js";
+import { shell } from "./components/shell.js";
+import { applyTheme } from "./components/theme.js";
+import { empty, link, pageHeader } from "./components/widgets.js";
+import { definitionPage, definitionsPage } from "./pages/definitions.js";
+import { instancePage } from "./pages/instance.js";
+import { instancesPage } from "./pages/instances.js";
+import { jobPage } from "./pages/job.js";
+import { jobsPage, schedulesPage } from "./pages/jobs.js";
+import { keysPage } from "./pages/keys.js";
+import { loginPage } from "./pages/login.js";
+import { overviewPage } from "./pages/overview.js";
+import { sqlPage } from "./pages/sql.js";
+import { startPage } from "./pages/start.js";
+
+/** @typedef {(view: View, id: string) => import("./lib/dom.js").Content} Page */
+
+/** By the first part of the path; "/*" stands for a second part. @type {Map<string, Page>} */
+const PAGES = new Map([
+  ["", overviewPage],
+  ["workflows", instancesPage],
+  ["workflows/*", instancePage],
+  ["start", startPage],
+  ["start/*", startPage],
+  ["definitions", definitionsPage],
+  ["definitions/*", definitionPage],
+  ["jobs", jobsPage],
+  ["jobs/*", jobPage],
+  ["schedules", schedulesPage],
+  ["keys", keysPage],
+  ["sql", sqlPage],
+]);
+
+/** @type {Page} */
+const missingPage = () => [
+  pageHeader("Not found"),
+  empty("search", "There is no page at this address", link(href([]), "Go to the overview")),
+];
+
+/** @type {{view: View, main: HTMLElement} | null} The frame around the pages, while the user is logged in. */
+let frame = null;
+/** @type {{view: View, path: string} | null} */
+let page = null;
+
+/** @param {string} [problem] Why the last login failed. */
+function show(problem) {
+  if (!isLoggedIn()) {
+    frame?.view.close();
+    page?.view.close();
+    frame = page = null;
+    replace(
+      document.body,
+      loginPage(problem, () => show()),
+    );
+    return;
+  }
+  if (frame === null) {
+    const view = new View();
+    const { element, main } = shell(view);
+    frame = { view, main };
+    replace(document.body, element, toasts);
+  }
+  const { parts } = currentAddress();
+  const path = href(parts);
+  if (page?.path === path) return page.view.refresh();
+  page?.view.close();
+  page = { view: new View(), path };
+  const build = PAGES.get(parts.map((part, i) => (i === 0 ? part : "*")).join("/")) ?? missingPage;
+  frame.main.focus({ preventScroll: true });
+  replace(frame.main, build(page.view, parts[1] ?? ""));
+  scrollTo(0, 0);
+}
+
+/** `clusterctl ui` opens the page with "#code=CODE". The code is removed from the address before it is used. */
+async function route() {
+  const code = /^#code=(.*)$/.exec(location.hash)?.[1];
+  if (code === undefined) return show();
+  history.replaceState(null, "", href([]));
+  show(await logIn(code).then(() => undefined, messageOf));
+}
+
+applyTheme();
+addEventListener("hashchange", route);
+// Logging in or out in one tab applies to all of them.
+addEventListener("storage", () => {
+  applyTheme();
+  if (isLoggedIn() !== (frame !== null)) show();
+});
+session.addEventListener("logout", () => show());
+route();

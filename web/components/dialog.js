@@ -1,0 +1,93 @@
+// Modal dialogs, forms that report their errors, and short confirmations of what happened.
+import { messageOf } from "../lib/api.js";
+import { h, replace } from "../lib/dom.js";
+import { capitalize } from "../lib/format.js";
+import { icon } from "./icons.js";
+import { button, notice } from "./widgets.js";
+
+/** @typedef {import("../lib/dom.js").Content} Content */
+
+/** Holds the messages of `toast`. */
+export const toasts = h("div", { class: "toasts", role: "status" });
+
+/** @param {string} message @param {"good" | "bad"} [tone] */
+export function toast(message, tone = "good") {
+  const element = h("div", { class: `toast ${tone}` }, icon(tone), message);
+  toasts.append(element);
+  setTimeout(() => element.remove(), tone === "good" ? 3000 : 8000);
+}
+
+/**
+ * Runs an action that needs no confirmation, and reports its outcome.
+ * @param {() => Promise<unknown>} action @param {string} success
+ */
+export const perform = (action, success) =>
+  action().then(
+    () => toast(success),
+    (error) => toast(capitalize(messageOf(error)), "bad"),
+  );
+
+/** @param {string} label @param {HTMLElement} control @param {Content} [hint] */
+export const field = (label, control, hint) =>
+  h("div", { class: "field" }, h("label", {}, h("span", {}, label), control), hint && h("small", {}, hint));
+
+/**
+ * A form that submits once at a time, and keeps its input if `submit` throws.
+ * @param {{body: Content, label: string, submit: () => Promise<unknown>, danger?: boolean, others?: Content}} options
+ */
+export function form({ body, label, submit, danger, others }) {
+  const problem = h("div", { class: "contents" });
+  const confirm = h("button", { class: `button ${danger ? "destructive" : "primary"}` }, label);
+  const element = h("form", { class: "form" }, body, problem, h("div", { class: "actions" }, others, confirm));
+  element.onsubmit = async (event) => {
+    event.preventDefault();
+    if (confirm.ariaBusy === "true") return;
+    confirm.ariaBusy = "true";
+    replace(problem);
+    try {
+      await submit();
+    } catch (error) {
+      replace(problem, notice("bad", capitalize(messageOf(error))));
+    }
+    confirm.ariaBusy = "false";
+  };
+  element.onkeydown = (event) => {
+    if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    element.requestSubmit();
+  };
+  return element;
+}
+
+/** @param {string} title @param {(close: () => void) => Content} build */
+export function openDialog(title, build) {
+  const dialog = h("dialog", { "aria-label": title }, h("h2", {}, title));
+  dialog.onclose = () => dialog.remove();
+  dialog.append(
+    h(
+      "div",
+      { class: "stack" },
+      build(() => dialog.close()),
+    ),
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+/**
+ * Asks for confirmation or input, runs `action`, and refreshes the view.
+ * @param {import("../lib/view.js").View} view
+ * @param {{title: string, body: Content, label: string, action: () => Promise<unknown>, success: string, danger?: boolean}} options
+ */
+export function confirmAction(view, { title, body, label, action, success, danger }) {
+  openDialog(title, (close) => {
+    view.signal.addEventListener("abort", close);
+    const submit = async () => {
+      await action();
+      close();
+      toast(success);
+      view.refresh();
+    };
+    return form({ body, label, danger, submit, others: button("Close", null, close) });
+  });
+}

@@ -1,0 +1,132 @@
+// Draws the data flow of a workflow.
+import { consistency, get, path } from "../lib/api.js";
+import { h, svg } from "../lib/dom.js";
+import { count, shorten } from "../lib/format.js";
+import { layOut } from "../lib/layout.js";
+import { iconPath } from "./icons.js";
+import { empty } from "./widgets.js";
+
+/** @typedef {{id: string | number, kind: string, label: string, group: string | number | null}} GraphNode */
+/**
+ * @typedef {{name: string, nodes: GraphNode[], edges: {from: GraphNode["id"], to: GraphNode["id"], label: string | null}[],
+ *   groups: {id: GraphNode["id"], label: string}[]}} Graph
+ */
+/** @typedef {{tone?: import("./widgets.js").Tone | "unreached", detail?: string, address?: string}} Decoration */
+/** @typedef {import("../lib/layout.js").Box} Box */
+
+const NODES_MAX = 300;
+const EDGES_MAX = 1000;
+/** @type {Map<string, import("./icons.js").IconName>} The kinds of nodes that do work. */
+const STEP_ICONS = new Map([
+  ["process", "job"],
+  ["workflow", "workflow"],
+  ["sleep", "waiting"],
+  ["signal", "send"],
+]);
+
+/** @param {string} name @param {number} version 0 for the newest. @returns {Promise<Graph>} */
+export const loadGraph = (name, version) =>
+  get(path`definitions/${name}/graph`, { version: version || null, ...consistency() });
+
+/** @param {GraphNode} node */
+export const isStep = ({ kind }) => STEP_ICONS.has(kind);
+
+/** @param {GraphNode} node @param {Decoration} decoration @param {string | undefined} group The label of its group. */
+function shape({ kind, label }, { tone, detail, address }, group) {
+  const text = shorten(label || kind, 32);
+  const name = STEP_ICONS.get(kind);
+  const second = detail ?? kind;
+  const width = name ? Math.max(8.2 * text.length, 6.4 * second.length) + 48 : 7.4 * text.length + 24;
+  const height = name ? 48 : 26;
+  const parts = [
+    svg("title", {}, `${kind} ${label}`, group && `, in ${group}`),
+    svg("rect", { width, height, rx: name ? 9 : 13 }),
+    name
+      ? [
+          svg("path", { d: iconPath(tone && tone !== "unreached" ? tone : name), transform: "translate(11 16)" }),
+          svg("text", { x: 35, y: 21 }, text),
+          svg("text", { class: "detail", x: 35, y: 37 }, second),
+        ]
+      : svg("text", { x: width / 2, y: 17 }, text),
+  ];
+  /** @param {number} x @param {number} y The center. */
+  const draw = (x, y) => {
+    const transform = `translate(${x - width / 2} ${y - height / 2})`;
+    return svg(
+      address ? "a" : "g",
+      { class: `node ${name ? (tone ?? "") : "minor"}`, href: address, transform },
+      parts,
+    );
+  };
+  return { width, height, draw };
+}
+
+/** @param {Box[]} route @param {string | null} label @param {(along: number, across: number) => number[]} point */
+function arrow(route, label, point) {
+  const sign = Math.sign(route[1].along - route[0].along);
+  const exit = (/** @type {Box} */ box) => box.along + (sign * box.length) / 2;
+  const curves = route.slice(1).map((box, i) => {
+    const last = i === route.length - 2;
+    const entry = box.along - sign * (box.length / 2 + (last ? 6 : 0));
+    const middle = (exit(route[i]) + entry) / 2;
+    const curve = `C${point(middle, route[i].across)} ${point(middle, box.across)} ${point(entry, box.across)}`;
+    return last ? curve : `${curve}L${point(exit(box), box.across)}`;
+  });
+  const d = `M${point(exit(route[0]), route[0].across)}${curves.join("")}`;
+  const entry = route[1].along - (sign * route[1].length) / 2;
+  const [x, y] = point((exit(route[0]) + entry) / 2, (route[0].across + route[1].across) / 2);
+  return {
+    line: svg("path", { class: "edge", d, "marker-end": "url(#arrow)" }),
+    text: label && svg("text", { class: "edge-label", x, y: y + 3 }, shorten(label, 14)),
+  };
+}
+
+/** The graph runs from left to right if that fits the page, and downwards otherwise. @param {Graph} graph @param {(node: GraphNode) => Decoration} decorate */
+export function drawGraph({ name, nodes, edges, groups }, decorate) {
+  if (nodes.length === 0) return empty("workflow", "This workflow has no steps");
+  if (nodes.length > NODES_MAX || edges.length > EDGES_MAX)
+    return empty(
+      "workflow",
+      `The graph is too large to draw (${count(nodes.length)} nodes)`,
+      `Export it with clusterctl workflow graph ${name}.`,
+    );
+  const index = new Map(nodes.map(({ id }, i) => [id, i]));
+  const links = edges.filter(({ from, to }) => from !== to);
+  const pairs = links.map(({ from, to }) => /** @type {[number, number]} */ ([index.get(from), index.get(to)]));
+  const shapes = nodes.map((node) => shape(node, decorate(node), groups.find(({ id }) => id === node.group)?.label));
+  const sideways = layOut(
+    shapes.map(({ width, height }) => ({ length: width, breadth: height })),
+    pairs,
+  );
+  const available = (document.querySelector("main")?.clientWidth ?? 0) - 44;
+  const horizontal = sideways.length * 0.85 <= available;
+  const { boxes, routes, length, breadth } = horizontal
+    ? sideways
+    : layOut(
+        shapes.map(({ width, height }) => ({ length: height, breadth: width })),
+        pairs,
+      );
+  const point = (/** @type {number} */ along, /** @type {number} */ across) =>
+    horizontal ? [along, across] : [across, along];
+  const [width, height] = point(length, breadth);
+  const scale = Math.max(0.7, Math.min(1, available / width));
+  const arrows = routes.map((route, i) => arrow(route, links[i].label, point));
+  const head = {
+    id: "arrow",
+    markerWidth: 8,
+    markerHeight: 8,
+    refX: 1,
+    refY: 4,
+    orient: "auto",
+    markerUnits: "userSpaceOnUse",
+  };
+  const drawing = svg(
+    "svg",
+    { width: width * scale, height: height * scale, viewBox: `0 0 ${width} ${height}` },
+    svg("marker", head, svg("path", { d: "M0 0.5 7 4 0 7.5z" })),
+    arrows.map(({ line }) => line),
+    arrows.map(({ text }) => text),
+    shapes.map(({ draw }, i) => draw(.../** @type {[number, number]} */ (point(boxes[i].along, boxes[i].across)))),
+  );
+  return h("div", { class: "graph", tabindex: 0, role: "group", "aria-label": `Graph of ${name}` }, drawing);
+}

@@ -1,0 +1,140 @@
+// The frame around every page: navigation, the state of the connection, and keyboard shortcuts.
+import { get, logOut, messageOf, readLocally } from "../lib/api.js";
+import { h, patch } from "../lib/dom.js";
+import { capitalize } from "../lib/format.js";
+import { currentAddress, href, navigate } from "../lib/view.js";
+import { openDialog } from "./dialog.js";
+import { icon } from "./icons.js";
+import { toggleTheme } from "./theme.js";
+import { button, iconButton, notice } from "./widgets.js";
+
+/** @typedef {import("../lib/view.js").View} View */
+
+/** @type {{path: string, label: string, icon: import("./icons.js").IconName, key: string}[]} */
+const SECTIONS = [
+  { path: "", label: "Overview", icon: "overview", key: "o" },
+  { path: "workflows", label: "Workflows", icon: "workflow", key: "w" },
+  { path: "jobs", label: "Jobs", icon: "job", key: "j" },
+  { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
+  { path: "definitions", label: "Definitions", icon: "code", key: "d" },
+  { path: "keys", label: "Keys", icon: "key", key: "k" },
+  { path: "sql", label: "SQL", icon: "database", key: "q" },
+];
+
+/** @type {[keys: string[], meaning: string][]} */
+const SHORTCUTS = [
+  [["/"], "Search or filter"],
+  [["j"], "Next row"],
+  [["k"], "Previous row"],
+  [["Enter"], "Open the row"],
+  [["n"], "Start a workflow"],
+  [["Ctrl", "Enter"], "Submit a form or query"],
+  [["t"], "Switch the theme"],
+  [["?"], "Show this list"],
+];
+
+function showShortcuts() {
+  const places = SECTIONS.map(({ key, label }) => /** @type {const} */ ([["g", key], `Go to ${label}`]));
+  const rows = [...places, ...SHORTCUTS].map(([keys, meaning]) =>
+    h(
+      "li",
+      {},
+      meaning,
+      h(
+        "span",
+        {},
+        keys.map((key) => h("kbd", {}, key)),
+      ),
+    ),
+  );
+  openDialog("Keyboard shortcuts", (close) => [
+    h("ul", { class: "shortcuts" }, rows),
+    h("div", { class: "actions end" }, button("Close", null, close)),
+  ]);
+}
+
+/** @param {number} step */
+function focusRow(step) {
+  const rows = /** @type {HTMLElement[]} */ ([...document.querySelectorAll("main .row-link")]);
+  const current = rows.findIndex((row) => row === document.activeElement);
+  rows[Math.max(0, Math.min(rows.length - 1, current + step))]?.focus();
+}
+
+/** @param {View} view */
+function listenToKeys(view) {
+  /** @type {Record<string, () => void>} */
+  const actions = {
+    "/": () => /** @type {HTMLElement | null} */ (document.querySelector("main [type=search], main textarea"))?.focus(),
+    "?": showShortcuts,
+    j: () => focusRow(1),
+    k: () => focusRow(-1),
+    n: () => navigate(href(["start"])),
+    t: toggleTheme,
+  };
+  let previous = "";
+  const onKey = (/** @type {KeyboardEvent} */ event) => {
+    const typing = event.target instanceof HTMLElement && event.target.matches("input, textarea, select");
+    if (document.querySelector("dialog") || event.ctrlKey || event.metaKey || event.altKey) return;
+    if (typing && event.key === "Escape") document.querySelector("main")?.focus({ preventScroll: true });
+    if (typing) return;
+    const section = previous === "g" && SECTIONS.find(({ key }) => key === event.key);
+    const action = section ? () => navigate(href([section.path])) : actions[event.key];
+    previous = event.key;
+    if (!action) return;
+    event.preventDefault();
+    action();
+  };
+  addEventListener("keydown", onKey, { signal: view.signal });
+}
+
+/** Polls the node's status. @param {View} view @param {HTMLElement} indicator @param {HTMLElement} banner */
+async function watchConnection(view, indicator, banner) {
+  /** @param {import("./widgets.js").Tone} tone @param {string} title @param {string} detail */
+  const indicate = (tone, title, detail) =>
+    patch(indicator, h("i", { class: `dot ${tone}` }), h("div", {}, h("strong", {}, title), h("span", {}, detail)));
+  while (!view.signal.aborted) {
+    try {
+      const { node, state, leader, problem } = await get("status");
+      const leaderless = state === "inactive";
+      const effect = "Changes are not possible, and the data comes from this node's own copy.";
+      readLocally(leaderless);
+      indicate(leaderless ? "waiting" : "good", `Connected to ${node}`, leaderless ? "No leader" : `Leader: ${leader}`);
+      patch(banner, leaderless && notice("waiting", "This node has no leader", [effect, h("br"), capitalize(problem)]));
+    } catch (error) {
+      const help = "The page keeps trying. If the node is down, run clusterctl ui on another one.";
+      indicate("bad", "Disconnected", "Reconnecting…");
+      patch(banner, notice("bad", capitalize(messageOf(error)), help));
+    }
+    await view.pause(1000);
+  }
+}
+
+/** Returns the frame, and the element in it that holds the page. @param {View} view */
+export function shell(view) {
+  const main = h("main", { tabindex: -1 });
+  const navigation = h("nav", { "aria-label": "Sections" });
+  const indicator = h("div", { class: "connection" });
+  const banner = h("div", { class: "banner" });
+  const markSection = () => {
+    const [first = ""] = currentAddress().parts;
+    const current = first === "start" ? "workflows" : first;
+    const links = SECTIONS.map(({ path, label, icon: name }) =>
+      h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
+    );
+    patch(navigation, links);
+  };
+  addEventListener("hashchange", markSection, { signal: view.signal });
+  markSection();
+  listenToKeys(view);
+  watchConnection(view, indicator, banner);
+  const tools = h(
+    "div",
+    { class: "tools" },
+    iconButton("Switch the theme", "theme", toggleTheme),
+    iconButton("Keyboard shortcuts", "keyboard", showShortcuts),
+    iconButton("Log out", "logout", logOut),
+  );
+  const brand = h("a", { class: "brand", href: href([]) }, h("img", { src: "icon.svg", alt: "" }), "clusterd");
+  const sidebar = h("aside", { class: "sidebar" }, brand, navigation, indicator, tools);
+  return { element: h("div", { class: "app" }, sidebar, h("div", { class: "content" }, banner, main)), main };
+}

@@ -1,0 +1,192 @@
+// The client for the HTTP API of the node that served the page, and the browser's login session.
+
+/** @typedef {Record<string, any>} Row */
+/** @typedef {Record<string, string | number | boolean | null | undefined | typeof EMPTY>} Query */
+
+/** The value of a query parameter that is sent although it is empty. */
+export const EMPTY = Symbol("empty");
+
+const TOKEN_KEY = "clusterd.token";
+const WRITE_ATTEMPTS = 4;
+const READ_TIMEOUT_MS = 20_000;
+
+/** Emits "logout" when the node no longer accepts the token. */
+export const session = new EventTarget();
+
+let clockOffset = 0;
+let localReads = false;
+
+export class ApiError extends Error {
+  /** @param {number} status The HTTP status, or 0 if the node did not respond. @param {string} message */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** Whether the same request can succeed later. @param {unknown} error */
+export const isTransient = (error) => error instanceof ApiError && [0, 429, 503].includes(error.status);
+
+/** @param {unknown} error */
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
+/** The time on the node's clock. */
+export const now = () => Date.now() + clockOffset;
+
+/** Without a leader, only the node's own copy of the catalog can be read. @param {boolean} local */
+export function readLocally(local) {
+  localReads = local;
+}
+
+/** The query parameter for reads of the catalog. */
+export const consistency = () => ({ consistency: localReads ? "local" : null });
+
+export const isLoggedIn = () => localStorage.getItem(TOKEN_KEY) !== null;
+
+export function logOut() {
+  localStorage.removeItem(TOKEN_KEY);
+  session.dispatchEvent(new Event("logout"));
+}
+
+/** Exchanges a single-use code for a token. @param {string} code */
+export async function logIn(code) {
+  const response = await send("POST", "login", {}, { body: JSON.stringify({ code }) });
+  localStorage.setItem(TOKEN_KEY, (await response.json()).token);
+}
+
+/** Formats a query string, leaving out empty values. @param {Query} query */
+export function queryString(query) {
+  const pairs = Object.entries(query)
+    .filter(([, value]) => value !== null && value !== undefined && value !== "")
+    .map(([name, value]) => `${encodeURIComponent(name)}=${value === EMPTY ? "" : encodeURIComponent(String(value))}`);
+  return pairs.length > 0 ? `?${pairs.join("&")}` : "";
+}
+
+/** A template tag that percent-encodes its values. @param {TemplateStringsArray} texts @param {unknown[]} values */
+export const path = (texts, ...values) => String.raw(texts, ...values.map((v) => encodeURIComponent(String(v))));
+
+/**
+ * Keeps integers beyond 2^53 exact, for JSON.stringify to print again, in browsers that support it.
+ * @param {string} _ @param {unknown} value @param {{source?: string}} [context]
+ */
+function keepLargeIntegers(_, value, context) {
+  const inexact = typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return inexact && context?.source ? /** @type {any} */ (JSON).rawJSON(context.source) : value;
+}
+
+/** @param {string} method @param {string} route @param {Query} query @param {RequestInit} options */
+async function send(method, route, query, options) {
+  const token = route === "login" ? null : localStorage.getItem(TOKEN_KEY);
+  const headers = new Headers(options.headers);
+  if (token !== null) headers.set("Authorization", `Bearer ${token}`);
+  const url = `../v1/${route}${queryString(query)}`;
+  const response = await fetch(url, { ...options, method, headers, cache: "no-store" }).catch(() => {
+    throw new ApiError(0, "The node does not respond.");
+  });
+  // The Date header has whole seconds, so it only corrects a clock that is clearly wrong.
+  const offset = Date.parse(response.headers.get("Date") ?? "") + 500 - Date.now();
+  if (Math.abs(offset - clockOffset) > 5000) clockOffset = offset;
+  if (response.ok) return response;
+  if (response.status === 401 && route !== "login" && token === localStorage.getItem(TOKEN_KEY)) logOut();
+  const problem = await response.json().catch(() => ({}));
+  throw new ApiError(response.status, problem.detail ?? `${response.status} ${response.statusText}`);
+}
+
+/** @param {Response} response @returns {Promise<any>} */
+async function readJson(response) {
+  const text = await response.text().catch(() => {
+    throw new ApiError(0, "The connection to the node was interrupted.");
+  });
+  return /\d{16}/.test(text) ? JSON.parse(text, keepLargeIntegers) : JSON.parse(text);
+}
+
+/** @param {string} route Relative to /v1/. @param {Query} [query] */
+export async function get(route, query = {}) {
+  return readJson(await send("GET", route, query, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }));
+}
+
+/** Returns the items of all pages of a list. @param {string} route @returns {Promise<Row[]>} */
+export async function getAll(route) {
+  const items = [];
+  let after = null;
+  do {
+    const page = await get(route, { after });
+    items.push(...page.items);
+    after = page.next;
+  } while (after !== null);
+  return items;
+}
+
+/**
+ * Makes a change. If the outcome is unknown, as during a leader change, the request is repeated with the same
+ * idempotency key, so it takes effect once.
+ * @param {string} route @param {string} [body] JSON text. @param {Query} [query]
+ */
+export async function post(route, body = "", query = {}) {
+  const headers = { "Idempotency-Key": `ui-${crypto.getRandomValues(new Uint32Array(4)).join("-")}` };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await readJson(await send("POST", route, query, { body, headers }));
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      if (attempt === WRITE_ATTEMPTS)
+        throw new ApiError(503, `${messageOf(error)} (The change may or may not have been made.)`);
+      await new Promise((resolve) => setTimeout(resolve, 500 * attempt));
+    }
+  }
+}
+
+/** Stores a file and returns its File value. @param {File} file */
+export async function upload(file) {
+  return readJson(await send("POST", "files", { name: file.name }, { body: file }));
+}
+
+/** @param {string} sha256 */
+export async function download(sha256) {
+  return (await send("GET", path`files/${sha256}`, {}, {})).blob();
+}
+
+/**
+ * Runs a read-only query. Parameters are bound as text.
+ * @param {string} statement @param {(string | number)[]} parameters @param {number} limit
+ * @returns {Promise<{columns: string[], rows: any[][], truncated: boolean}>}
+ */
+export async function runSql(statement, parameters, limit) {
+  const body = JSON.stringify({ sql: statement, parameters, limit });
+  return readJson(await send("POST", "sql", consistency(), { body, signal: AbortSignal.timeout(READ_TIMEOUT_MS) }));
+}
+
+/**
+ * Runs a query and returns its rows as objects.
+ * @param {string} statement @param {(string | number)[]} parameters @returns {Promise<Row[]>}
+ */
+export async function sql(statement, ...parameters) {
+  const { columns, rows } = await runSql(statement, parameters, 10_000);
+  return rows.map((row) => Object.fromEntries(columns.map((name, i) => [name, row[i]])));
+}
+
+/**
+ * Returns the first row of a query.
+ * @param {string} missing The error message if there is none.
+ * @param {string} statement @param {(string | number)[]} parameters
+ */
+export async function sqlRow(missing, statement, ...parameters) {
+  const [row] = await sql(statement, ...parameters);
+  if (!row) throw new ApiError(404, missing);
+  return row;
+}
+
+/**
+ * Returns a function like `sqlRow` for large values that rarely change. It repeats the query only if `stamp` differs
+ * from that of its previous call.
+ * @param {string} statement @param {(string | number)[]} parameters @returns {(stamp: unknown) => Promise<Row>}
+ */
+export function cachedRow(statement, ...parameters) {
+  /** @type {{stamp: unknown, row: Row} | undefined} */
+  let cache;
+  return async (stamp) => {
+    if (!cache || cache.stamp !== stamp)
+      cache = { stamp, row: await sqlRow("It was deleted.", statement, ...parameters) };
+    return cache.row;
+  };
+}

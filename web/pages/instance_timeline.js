@@ -1,0 +1,201 @@
+// The calls of an instance on a time axis. One page of calls is loaded at a time, so large instances stay fast.
+import { ApiError, get, now, path, sql, sqlRow } from "../lib/api.js";
+import { h, svg } from "../lib/dom.js";
+import { tokenize } from "../lib/flow.js";
+import { capitalize, count, duration, elapsed, relative, sum } from "../lib/format.js";
+import { icon } from "../components/icons.js";
+import { live } from "../components/live.js";
+import { numberedPager, pageOffset, table } from "../components/table.js";
+import * as ui from "../components/widgets.js";
+
+/** @typedef {import("../lib/api.js").Row} Row */
+/** @typedef {import("../lib/view.js").View} View */
+
+const PAGE_SIZE = 100;
+/** SQL for the state of a call, with all kinds of waiting as one. */
+export const STATE_GROUP = `CASE WHEN state IN ('ready', 'backoff') OR state = 'running' AND kind <> 'process' THEN 'waiting' ELSE state END`;
+const MATCHING = "FROM pi_call WHERE instance = ?1 AND (?2 = '' OR process = ?2)";
+
+/** The state of a call for display: a sleep or a signal wait does not run, it waits. @param {Row} call */
+export const callState = ({ state, kind }) => (state === "running" && kind !== "process" ? "waiting" : state);
+
+/**
+ * Why each open call waits, by `ref`. Only the leader knows, so the reasons are missing while there is none.
+ * @param {string} id @returns {Promise<Map<number, string>>}
+ */
+export async function waitingReasons(id) {
+  const request = get(path`instances/${id}/waiting`).catch((error) => {
+    if (!(error instanceof ApiError)) throw error;
+  });
+  const response = await Promise.race([request, new Promise((resolve) => setTimeout(resolve, 1000))]);
+  return new Map(response?.calls.map((/** @type {Row} */ call) => [call.ref, call.message]));
+}
+
+/** @param {View} view @param {string} id */
+async function load(view, id) {
+  const process = view.get("process");
+  const [instance, groups, calls] = await Promise.all([
+    sqlRow("There is no such instance.", "SELECT started_ms, finished_ms FROM pi_instance WHERE id = ?1", id),
+    sql(`SELECT ${STATE_GROUP} AS name, count(*) AS total ${MATCHING} GROUP BY 1`, id, process),
+    sql(
+      `SELECT ref, process, kind, state, attempts, node, called_ms, started_ms, returned_ms, due_ms, substr(args, 1, 200) AS args
+        ${MATCHING} AND (?3 = '' OR ${STATE_GROUP} = ?3) ORDER BY ref LIMIT ${PAGE_SIZE} OFFSET ?4`,
+      id,
+      process,
+      view.get("state"),
+      pageOffset(view, PAGE_SIZE),
+    ),
+  ]);
+  const retried = calls.filter(({ attempts, state }) => attempts > 1 || state === "backoff").map(({ ref }) => ref);
+  const [failures, reasons] = await Promise.all([
+    retried.length === 0
+      ? []
+      : sql(
+          `SELECT ref, time_ms FROM pi_history WHERE instance = ?1 AND kind IN ('attempt_failed', 'attempt_lost', 'call_failed')
+            AND ref IN (SELECT value FROM json_each(?2)) ORDER BY seq DESC LIMIT 1000`,
+          id,
+          JSON.stringify(retried),
+        ),
+    calls.some(({ state }) => state === "ready") ? waitingReasons(id) : new Map(),
+  ]);
+  for (const call of calls) {
+    call.failures = failures.filter(({ ref }) => ref === call.ref).map(({ time_ms }) => time_ms);
+    call.reason = reasons.get(call.ref);
+  }
+  return { instance, groups, calls };
+}
+
+/** Round times from `start` to `end`, about five of them. @param {number} start @param {number} end */
+function ticks(start, end) {
+  const units = [1, 10, 100, 1000].flatMap((unit) => [unit, 2 * unit, 5 * unit]);
+  const seconds = [10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400];
+  const least = (end - start) / 5;
+  const step =
+    [...units, ...seconds.map((s) => s * 1000)].find((s) => s >= least) ?? Math.ceil(least / 86_400_000) * 86_400_000;
+  const first = Math.ceil(start / step);
+  return Array.from({ length: Math.floor(end / step) - first + 1 }, (_, i) => (first + i) * step);
+}
+
+/** Draws the axis and the bars for a set of calls. @param {Row} instance @param {Row[]} calls */
+function timeScale(instance, calls) {
+  const endOf = (/** @type {Row} */ call) => call.returned_ms ?? instance.finished_ms ?? now();
+  const start = Math.min(...calls.map((call) => call.called_ms));
+  const end = Math.max(start + 5, ...calls.map(endOf));
+  const x = (/** @type {number} */ time) => Math.max(0, (99 * (time - start)) / (end - start));
+  const marks = ticks(start - instance.started_ms, end - instance.started_ms).map((offset) => ({
+    offset,
+    at: x(instance.started_ms + offset),
+  }));
+  const grid = () => marks.map(({ at }) => svg("line", { x1: `${at}%`, x2: `${at}%`, y1: 0, y2: "100%" }));
+  /** @param {string} classes @param {number} from @param {number} to @param {number} height */
+  const span = (classes, from, to, height) =>
+    svg("rect", {
+      class: classes,
+      x: `${x(from)}%`,
+      width: `${Math.max(x(to) - x(from), 0.6)}%`,
+      y: 17 - height / 2,
+      height,
+      rx: Math.min(3, height / 2),
+    });
+
+  const labels = marks
+    .filter(({ at }) => at < 92)
+    .map(({ offset, at }) => svg("text", { x: `${at}%`, dx: 4, y: 21 }, offset === 0 ? "0" : duration(offset)));
+  const bar = (/** @type {Row} */ call) => {
+    const tone = ui.toneOf(callState(call));
+    const ran = call.kind === "process" && call.started_ms !== null && tone !== "waiting";
+    return svg(
+      "svg",
+      { class: "lane", "aria-hidden": "true" },
+      grid(),
+      span(`wait ${ran ? "neutral" : tone}`, call.called_ms, ran ? call.started_ms : endOf(call), ran ? 4 : 8),
+      ran && span(tone, call.started_ms, endOf(call), 14),
+      call.failures.map((/** @type {number} */ time) =>
+        svg("circle", { class: "bad", cx: `${x(time)}%`, cy: 17, r: 4 }),
+      ),
+    );
+  };
+  return {
+    axis: svg("svg", { class: "lane", role: "img", "aria-label": "Time since the start" }, grid(), labels),
+    bar,
+    endOf,
+  };
+}
+
+/** @param {Row} call */
+function callName(call) {
+  const tone = ui.toneOf(callState(call));
+  return [
+    h(
+      "span",
+      { class: `state ${tone}`, role: "img", "aria-label": callState(call), title: callState(call) },
+      icon(tone),
+    ),
+    call.kind === "signal" && ui.muted("signal "),
+    call.process,
+    call.attempts > 1 && h("span", { class: "chip waiting" }, `${call.attempts} attempts`),
+  ];
+}
+
+/** Why a call waits, or else its arguments. @param {Row} call */
+function callNote({ kind, state, args, due_ms, reason }) {
+  if (state === "backoff") return h("span", { class: "state waiting" }, `next attempt ${relative(due_ms)}`);
+  if (state === "ready" && reason) return h("span", { class: "state waiting", title: reason }, reason);
+  if (kind === "sleep") return ui.muted(state === "running" ? `ends ${relative(due_ms)}` : duration(Number(args)));
+  if (args === null || args === "null") return null;
+  // The names of parameters are the same in every call of a process, so only the values tell calls apart.
+  const values = tokenize(args).filter(
+    ({ kind }, i, all) => kind !== "mark" && kind !== "space" && all[i + 1]?.text !== ":",
+  );
+  return h("code", { class: "muted", title: args }, values.map(({ text }) => text).join(" "));
+}
+
+/** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
+function render(view, { instance, groups, calls }) {
+  const all = sum(groups, ({ total }) => total);
+  const totalOf = (/** @type {string} */ state) => groups.find(({ name }) => name === state)?.total ?? 0;
+  const states = ["running", "waiting", "failed", "done", "cancelled"].filter(
+    (s) => totalOf(s) > 0 || s === view.get("state"),
+  );
+  const choices = states.map((s) => /** @type {[string, string, number]} */ ([s, capitalize(s), totalOf(s)]));
+  const filters = h(
+    "div",
+    { class: "toolbar" },
+    ui.choiceLinks(view, "segments", "state", [["", "All", all], ...choices], ["page"]),
+    view.get("process") &&
+      ui.linkButton(`Only ${view.get("process")}`, "close", view.link({ process: null, page: null })),
+    numberedPager(view, PAGE_SIZE, view.get("state") ? totalOf(view.get("state")) : all),
+  );
+  if (calls.length === 0)
+    return [
+      filters,
+      ui.card(
+        null,
+        ui.empty("workflow", all > 0 ? `None of the ${count(all)} calls is in this selection` : "No calls"),
+      ),
+    ];
+  const { axis, bar, endOf } = timeScale(instance, calls);
+  /** @type {import("../components/table.js").Column[]} */
+  const columns = [
+    ["Call", callName],
+    ["Details", callNote, "note optional"],
+    [axis, bar, "bars"],
+    ["Node", ({ node }) => ui.muted(node ?? ""), "optional"],
+    ["Time", (call) => elapsed(call.called_ms, endOf(call)), "number"],
+  ];
+  const rows = table(calls, columns, {
+    key: ({ ref }) => ref,
+    address: ({ ref }) => view.link({ call: ref }),
+    selected: ({ ref }) => ref === view.number("call"),
+  });
+  return [filters, h("section", { class: "card timeline" }, rows)];
+}
+
+/** @param {View} view @param {string} id */
+export const timeline = (view, id) =>
+  live(
+    view,
+    () => load(view, id),
+    (data) => render(view, data),
+    ({ instance }) => (instance.finished_ms === null ? 1000 : 30_000),
+  );

@@ -1,0 +1,229 @@
+// One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
+import { ApiError, get, path, post, sql, sqlRow } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { settingsOf } from "../lib/flow.js";
+import { capitalize, count, elapsed, plural, shorten, timestamp } from "../lib/format.js";
+import { href } from "../lib/view.js";
+import { codeBlock } from "../components/code.js";
+import { confirmAction, field } from "../components/dialog.js";
+import { addressed, dependent, live, once } from "../components/live.js";
+import * as ui from "../components/widgets.js";
+import { cursorPager } from "../components/table.js";
+import { taskPanel, tasks } from "./job_tasks.js";
+import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
+
+/** @typedef {import("../lib/api.js").Row} Row */
+/** @typedef {import("../lib/view.js").View} View */
+
+const UNFINISHED = "FROM allocation AS a WHERE a.job = r.job AND a.finished_ms IS NULL";
+const CURRENT = "a.version = j.version AND NOT (r.restart AND a.id < r.first_allocation)";
+
+/** @param {string} id A number, or a name for the newest job that has it. */
+const loadJob = (id) =>
+  sqlRow(
+    `There is no job ${id}.`,
+    `SELECT j.*, p.source FROM job AS j LEFT JOIN process AS p USING (name, version)
+      WHERE ${/^\d+$/.test(id) ? "j.id = ?1" : "j.name = ?1 AND j.parent IS NULL"} ORDER BY j.id DESC LIMIT 1`,
+    id,
+  );
+
+/** @param {number} id */
+async function load(id) {
+  const [job, [rollout]] = await Promise.all([
+    loadJob(String(id)),
+    sql(
+      `SELECT r.*, (SELECT count(DISTINCT a.task) ${UNFINISHED} AND NOT a.stopping AND ${CURRENT}) AS updated,
+        (SELECT count(DISTINCT e.task) FROM endpoint AS e JOIN allocation AS a ON a.id = e.allocation
+          WHERE e.job_id = r.job AND ${CURRENT}) AS healthy,
+        (SELECT count(*) ${UNFINISHED} AND NOT (${CURRENT})) AS outdated
+        FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = ?1`,
+      id,
+    ),
+  ]);
+  const short = job.finished_ms === null && job.type !== "periodic" && job.running + job.completed < job.count;
+  /** @type {Row | undefined} */
+  const waiting = short ? await get(`jobs/${id}/explain`).catch(ignoreApiError) : undefined;
+  return { job, rollout, waiting };
+}
+
+/** @param {unknown} error */
+function ignoreApiError(error) {
+  if (!(error instanceof ApiError)) throw error;
+}
+
+/** @param {View} view @param {Row} job */
+function scaleDialog(view, { id, name, count: current }) {
+  const input = h("input", { type: "number", min: 0, step: 1, required: true, value: current });
+  confirmAction(view, {
+    title: `Scale ${name}`,
+    body: field(
+      "Number of tasks",
+      input,
+      `It has ${plural(current, "task")} now. Those that remain are not restarted.`,
+    ),
+    label: "Scale job",
+    success: `Scaling ${name}`,
+    action: () => post(`jobs/${id}/scale`, JSON.stringify({ count: input.valueAsNumber })),
+  });
+}
+
+/** @param {View} view @param {Row} job @param {Row} rollout */
+function revertDialog(view, { id, name, version }, { previous_version }) {
+  const suggested = previous_version !== null && previous_version !== version ? previous_version : version - 1;
+  const input = h("input", { type: "number", min: 1, step: 1, required: true, value: suggested });
+  confirmAction(view, {
+    title: `Revert ${name}`,
+    body: field("Version", input, `It is at version ${version} now. Tasks are replaced as in any update.`),
+    label: "Revert job",
+    success: `Reverting ${name}`,
+    action: () => post(`jobs/${id}/revert`, JSON.stringify({ version: input.valueAsNumber })),
+  });
+}
+
+/** @param {View} view @param {Row} job @param {Row | undefined} rollout */
+function actions(view, job, rollout) {
+  const { id, name, type, version, state, finished_ms } = job;
+  if (finished_ms !== null || state === "stopping") return null;
+  /** @param {string} verb @param {string} text @param {string} success */
+  const ask = (verb, text, success) => () =>
+    confirmAction(view, {
+      title: `${capitalize(verb)} ${name}?`,
+      body: h("p", {}, text),
+      label: `${capitalize(verb)} job`,
+      danger: verb === "stop",
+      success: `${success} ${name}`,
+      action: () => post(path`jobs/${id}/${verb}`),
+    });
+  const stopText = type === "periodic" ? "No more runs are started." : "All of its tasks are stopped.";
+  return [
+    rollout?.state === "paused" &&
+      ui.button(
+        "Promote",
+        "good",
+        ask("promote", "The remaining tasks are updated to the version of the canaries.", "Promoted"),
+        "primary",
+      ),
+    type === "service" && ui.button("Scale", "scale", () => scaleDialog(view, job)),
+    rollout && ui.button("Restart", "retry", ask("restart", "Its tasks are replaced as in an update.", "Restarting")),
+    rollout &&
+      (version > 1 || rollout.previous_version !== null) &&
+      ui.button("Revert", "revert", () => revertDialog(view, job, rollout)),
+    ui.button("Stop", "stop", ask("stop", stopText, "Stopping"), "danger"),
+  ];
+}
+
+/** @param {Row} job @param {Row} rollout */
+function rolloutCard(
+  job,
+  { kind, state, version, previous_version, reason, started_ms, finished_ms, updated, healthy, outdated },
+) {
+  const desired = job.type === "system" ? job.running : job.count;
+  const change =
+    previous_version === null || kind === "restart" ? `Version ${version}` : `Version ${previous_version} → ${version}`;
+  const label = `${count(healthy)} of ${plural(desired, "task")} of version ${job.version} healthy`;
+  const body = h(
+    "div",
+    { class: "padded stack rollout" },
+    ui.facts([
+      [capitalize(kind), change],
+      ["Started", ui.time(started_ms)],
+      ["Duration", elapsed(started_ms, finished_ms)],
+      ["Updated", `${count(updated)} of ${count(desired)}`],
+      ["Healthy", count(healthy)],
+      ["Outdated", count(outdated)],
+    ]),
+    ui.meter(
+      [
+        ["good", healthy],
+        [state === "failed" ? "bad" : "active", Math.max(0, updated - healthy)],
+      ],
+      desired,
+      label,
+    ),
+    reason && h("p", { class: `state ${ui.toneOf(state)}` }, capitalize(reason)),
+  );
+  return ui.card("Rollout", body, ui.badge(state));
+}
+
+/** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
+function summary(view, { job, rollout, waiting }) {
+  const { id, name, version, type, state, error, parent, instance, ref, submitted_ms, started_ms, finished_ms } = job;
+  const periodic = type === "periodic";
+  const settings = settingsOf(job.source ?? "");
+  /** @type {[string, string]} */
+  const list = periodic ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
+  return [
+    ui.pageHeader(`${name} #${id}`, { parent: list, beside: ui.badge(state), actions: actions(view, job, rollout) }),
+    ui.facts([
+      ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
+      ["Type", capitalize(type)],
+      ["Schedule", periodic && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`]],
+      ["Next run", job.next_ms !== null && finished_ms === null && ui.time(job.next_ms)],
+      ["Run of", parent !== null && ui.link(href(["jobs", parent]), `schedule #${parent}`)],
+      ["Workflow", instance !== null && ui.link(href(["workflows", instance], { call: ref }), `#${instance}`)],
+      ["Submitted", timestamp(submitted_ms).slice(0, 19)],
+      ["Duration", !periodic && started_ms !== null && elapsed(started_ms, finished_ms)],
+      ["Tasks", !periodic && taskProgress(job)],
+      ["Failed attempts", job.failed > 0 && count(job.failed)],
+      ["Lost attempts", job.lost > 0 && count(job.lost)],
+    ]),
+    error &&
+      ui.notice(
+        "bad",
+        state === "failed" ? "The job failed" : "The job has a problem",
+        h("code", {}, shorten(error, 2000)),
+      ),
+    waiting?.waiting > 0 &&
+      ui.notice("waiting", `${plural(waiting?.waiting, "task")} waiting`, capitalize(waiting?.why ?? "")),
+    rollout && !(rollout.kind === "start" && rollout.state === "completed") && rolloutCard(job, rollout),
+  ];
+}
+
+/** @param {View} view @param {Row} job */
+function tab(view, { id, type }) {
+  if (view.get("tab") === "definition")
+    return live(
+      view,
+      () => loadJob(String(id)),
+      ({ source, args }) => [
+        args && args !== "{}" && ui.card("Arguments", codeBlock(args, "json")),
+        ui.card(null, codeBlock(source ?? "", "source")),
+      ],
+      10_000,
+    );
+  if (type !== "periodic") return tasks(view, id);
+  return live(
+    view,
+    () => loadJobs(view, "parent = ?2", id),
+    ({ jobs, next }) => [
+      ui.card(null, jobs.length > 0 ? jobsTable(jobs) : ui.empty("calendar", "No run has started yet")),
+      cursorPager(view, next),
+    ],
+  );
+}
+
+/** @param {View} view @param {string} id */
+export function jobPage(view, id) {
+  return once(
+    view,
+    () => loadJob(id),
+    (job) => {
+      /** @type {[string, string][]} */
+      const tabs = [
+        ["", job.type === "periodic" ? "Runs" : "Tasks"],
+        ["definition", "Definition"],
+      ];
+      return [
+        live(
+          view,
+          () => load(job.id),
+          (data) => summary(view, data),
+          ({ job }) => (job.finished_ms === null ? 1000 : 30_000),
+        ),
+        addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["page", "after", "task"])),
+        dependent(view, ["tab"], (child) => tab(child, job)),
+        dependent(view, ["task"], (child) => child.number("task") > 0 && taskPanel(child, child.number("task"))),
+      ];
+    },
+  );
+}

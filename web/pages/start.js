@@ -1,0 +1,95 @@
+// The form that starts a workflow, or dispatches a job. Its fields follow from the types of the parameters.
+import { EMPTY, messageOf, path, post, sql } from "../lib/api.js";
+import { h, replace } from "../lib/dom.js";
+import { parametersOf } from "../lib/flow.js";
+import { href, navigate } from "../lib/view.js";
+import { codeBlock } from "../components/code.js";
+import { field, form, toast } from "../components/dialog.js";
+import { jsonField, recordField } from "../components/fields.js";
+import { live, once } from "../components/live.js";
+import * as ui from "../components/widgets.js";
+import { definitionsTable, loadDefinition, loadDefinitions, noDefinitions } from "./definitions.js";
+
+/** @typedef {import("../lib/api.js").Row} Row */
+/** @typedef {import("../lib/view.js").View} View */
+
+/** Fields for the parameters, and a switch to plain JSON and back. @param {Row} definition @param {string} [value] */
+function argumentsEditor({ kind, signature, source }, value) {
+  const parameters = parametersOf({ kind, signature, source });
+  const slot = h("div", { class: "contents" });
+  const toggle = ui.button("Edit as JSON", null, () => switchMode(), "small");
+  let asJson = parameters === null;
+  /** @type {(json: string | undefined) => import("../components/fields.js").Field} */
+  const build = (json) =>
+    parameters === null || asJson
+      ? jsonField({ label: "arguments", value: json ?? "{}" })
+      : recordField(parameters, { label: "", value: json });
+  let current = build(value);
+  const switchMode = () => {
+    let json;
+    try {
+      json = (current.draft ?? current.read)() ?? "{}";
+    } catch (error) {
+      return toast(messageOf(error), "bad");
+    }
+    asJson = !asJson;
+    current = build(json);
+    replace(slot, current.element);
+    replace(toggle, asJson ? "Edit as form" : "Edit as JSON");
+  };
+  replace(slot, parameters?.length === 0 ? ui.muted("There are no parameters.") : current.element);
+  return { element: slot, toggle: parameters?.length ? toggle : null, read: () => current.read() ?? "{}" };
+}
+
+/** @param {Row} definition @param {string | undefined} value The initial arguments. */
+function startForm(definition, value) {
+  const { name, version, kind, source } = definition;
+  const isJob = kind === "job";
+  const editor = argumentsEditor(definition, value);
+  const key = h("input", { autocomplete: "off", placeholder: "Optional" });
+  const submit = async () => {
+    const route = isJob ? path`jobs/${name}/dispatch` : path`workflows/${name}/start`;
+    const { id } = await post(route, editor.read(), { version, key: key.value.trim() || EMPTY });
+    navigate(href([isJob ? "jobs" : "workflows", id]));
+  };
+  const hint = "Starting again with the same key returns the first run instead of creating another.";
+  const body = [editor.element, h("hr"), field("Idempotency key", key, hint)];
+  return [
+    ui.pageHeader(`Start ${name}`, {
+      parent: ["Definitions", href(["definitions"])],
+      beside: h("span", { class: "chip" }, `version ${version}`),
+    }),
+    h(
+      "div",
+      { class: "columns top" },
+      ui.card(
+        "Arguments",
+        h("div", { class: "padded" }, form({ body, label: isJob ? "Start job" : "Start workflow", submit })),
+        editor.toggle,
+      ),
+      source && ui.card("Source", codeBlock(source, "source")),
+    ),
+  ];
+}
+
+/** @param {View} view */
+function chooser(view) {
+  const render = (/** @type {Row[]} */ rows) =>
+    ui.card(null, rows.length > 0 ? definitionsTable(rows, ({ name }) => href(["start", name])) : noDefinitions(view));
+  return [
+    ui.pageHeader("Start a workflow", { parent: ["Workflows", href(["workflows"])] }),
+    h("div", { class: "toolbar" }, ui.searchBox(view, "name", "Filter by name")),
+    live(view, () => loadDefinitions("workflow", view.get("name")), render, 10_000),
+  ];
+}
+
+/** The parameter `from` copies the arguments of an instance. @param {View} view @param {string} name */
+export function startPage(view, name) {
+  if (name === "") return chooser(view);
+  const load = () =>
+    Promise.all([
+      loadDefinition(name, view.number("version")),
+      sql("SELECT args FROM pi_instance WHERE id = ?1", view.number("from")),
+    ]);
+  return once(view, load, ([definition, [earlier]]) => startForm(definition, earlier?.args ?? undefined));
+}
