@@ -86,7 +86,7 @@ void machine_fixture_reload(struct machine_fixture *fixture)
 
 static void print_effect(struct machine_fixture *fixture, const struct effect *effect)
 {
-	static const char *const words[] = {"answer",   "ready", "withdrawn", "closed", "abandoned", "finished",
+	static const char *const words[] = {"answer",   "ready", "withdrawn", "closed", "abandoned", "pause", "finished",
 	                                    "grown",    "applied", "session",    "timers", "registered", "changed", "granted", "ending",
 	                                    "ended",    "job",   "placed",    "told",   "over",      "refused",  "node"};
 	struct buffer *out = &fixture->effects;
