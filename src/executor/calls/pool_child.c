@@ -51,8 +51,11 @@ static void write_on_one_line(struct pool_child *child, struct slice *parts, siz
 
 void pool_child_send(struct pool_child *child, struct pool_call *call)
 {
-	char start[40];
-	int size = snprintf(start, sizeof start, "{\"call\":%llu", (unsigned long long)call->id);
+	char start[128];
+	const struct executor_key *key = &call->call.key;
+	int size = snprintf(start, sizeof start, "{\"call\":%llu,\"instance\":%llu,\"ref\":%u,\"attempt\":%u",
+	                    (unsigned long long)call->id, (unsigned long long)key->instance, key->ref,
+	                    (unsigned)(key->attempt & EXECUTOR_ATTEMPT_MASK));
 	struct slice parts[] = {{start, (size_t)size}, child->pool->head, text_slice(call->call.args), SLICE("}\n")};
 	struct buffer end = BUFFER_EMPTY;
 	if (call->call.directory != NULL) {

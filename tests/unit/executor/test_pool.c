@@ -26,7 +26,8 @@ static void pool_child_reads_the_documented_lines(void **state)
 	init_shell_pool(&pool, "echo \"{\\\"call\\\":$id,\\\"output\\\":$line,\\\"metadata\\\":{\\\"tokens\\\":3}}\"");
 	start_with(1, &pool, "{\"text\":\n\"a\",\r\n\"json\":1}");
 	wait_for(1);
-	assert_value(1, "{\"call\":1,\"process\":\"Pool\",\"input\":{\"text\": \"a\",  \"json\":1}}");
+	assert_value(1, "{\"call\":1,\"instance\":7,\"ref\":1,\"attempt\":3,\"process\":\"Pool\","
+	                "\"input\":{\"text\": \"a\",  \"json\":1}}");
 	assert_string_equal(fixture.outcomes[1].metadata, "{\"tokens\":3}");
 }
 
