@@ -1,0 +1,104 @@
+"""Cluster-wide locks. Each acquisition has its own lease, which a thread renews."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+
+from .errors import Error
+from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, quote, with_query
+
+POLL_SECONDS = 20.0
+
+
+class Lock:
+    """Waits in the same queue as `clusterctl lock`.
+
+    A holder that is paused or partitioned for `ttl` seconds loses the lock. Check `held`, and pass the fencing `token`
+    to the resource that the lock protects.
+    """
+
+    def __init__(self, transport: Transport, name: str, ttl: float, timeout: float | None) -> None:
+        self.name = name
+        self.token: int | None = None
+        self._transport = transport
+        self._ttl = ttl
+        self._timeout = timeout
+        self._lease: _Lease | None = None
+
+    @property
+    def held(self) -> bool:
+        return self.token is not None and self._lease is not None and self._lease.is_valid()
+
+    def acquire(self) -> None:
+        """Blocks until the lock is held. Raises TimeoutError after the lock's `timeout`."""
+        if self._lease is not None:
+            raise Error(f"lock {self.name} is already acquired")
+        deadline = time.monotonic() + (float("inf") if self._timeout is None else self._timeout)
+        self._lease = _Lease(self._transport, self._ttl)
+        try:
+            while self.token is None:
+                wait = max(min(POLL_SECONDS, deadline - time.monotonic()), 0)
+                path = with_query(f"/v1/locks/{quote(self.name)}/acquire", wait=duration(wait))
+                response = self._transport.request("POST", path, encode({"lease": self._lease.id}), wait=wait)
+                if response["held"]:
+                    self.token = response["token"]
+                elif time.monotonic() >= deadline:
+                    raise TimeoutError(f"lock {self.name} is held by another client")
+        except BaseException:
+            self.release()
+            raise
+
+    def release(self) -> None:
+        lease, self._lease, self.token = self._lease, None, None
+        if lease is not None:
+            lease.revoke()
+
+    def __enter__(self) -> Lock:
+        self.acquire()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+
+def _now() -> float:
+    """A lease also expires while this machine is suspended, so prefer the clock that counts that time."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
+
+
+class _Lease:
+    def __init__(self, transport: Transport, ttl: float) -> None:
+        self._transport = transport
+        self._ttl = ttl
+        self._revoked = threading.Event()
+        # The cluster counts from the arrival of a request, so counting from its sending is safe.
+        self._valid_until = _now() + ttl
+        self.id: int = transport.write("POST", "/v1/leases", encode({"ttl": duration(ttl)}))["id"]
+        threading.Thread(target=self._renew, name=f"clusterd lease {self.id}", daemon=True).start()
+
+    def is_valid(self) -> bool:
+        return _now() < self._valid_until
+
+    def _renew(self) -> None:
+        failures = 0
+        while not self._revoked.wait(backoff(failures) if failures else self._valid_until - _now() - self._ttl * 2 / 3):
+            node, sent = self._transport.node, _now()
+            try:
+                with self._transport.open(
+                    node, "POST", f"/v1/leases/{self.id}/renew", timeout=self._ttl / 4
+                ) as response:
+                    response.read()
+                self._valid_until, failures = sent + self._ttl, 0
+            except FAILURES as error:
+                if not is_temporary(error):
+                    self._valid_until = 0.0
+                    return
+                self._transport.fail_over(node)
+                failures += 1
+
+    def revoke(self) -> None:
+        self._revoked.set()
+        with contextlib.suppress(Error):  # Then the lease has expired, or soon will.
+            self._transport.write("DELETE", f"/v1/leases/{self.id}")

@@ -1,0 +1,179 @@
+"""Serves calls as a connected worker, with POST /v1/workers/poll.
+
+One poll is always open. When there is something to report, a second poll is sent, and the node responds to the first.
+A result is kept until the node has committed it, and is sent again after a failure.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+import time
+import uuid
+from typing import Any, Callable, Mapping
+
+from .calls import Runner, failure, in_thread, log
+from .client import Client
+from .errors import APIError
+from .transport import FAILURES, Node, backoff, duration, encode, is_temporary, read_json
+
+WAIT_SECONDS = 4.0
+TIMEOUT_SECONDS = 7.0
+BATCH_BYTES = 1 << 20
+
+
+@dataclasses.dataclass
+class _Held:
+    heartbeat_every: float  # Infinite if the process needs no heartbeats.
+    heartbeat_at: float
+    result: bytes | None = None
+    sent: bool = False
+    alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
+    replaced: bool = False  # The result itself was refused, and was replaced by an error.
+
+
+class Poller:
+    def __init__(self, functions: Mapping[str, Callable[..., Any]], concurrency: int, client: Client) -> None:
+        self._runner = Runner(functions, concurrency, client, self._finished)
+        self._transport = client.transport
+        self._offer = {"worker": uuid.uuid4().hex, "processes": list(functions), "concurrency": concurrency}
+        self._held: dict[str, _Held] = {}
+        self._polls: dict[asyncio.Future[Any], tuple[Node, list[str]]] = {}
+        self._wake = asyncio.Event()
+        self._offer_changed = False
+        self._stops = 0
+        self._failures = 0
+
+    def stop(self) -> None:
+        """The first call lets running calls finish. The second abandons them."""
+        self._stops += 1
+        self._offer["concurrency"] = 0
+        self._offer_changed = True
+        self._wake.set()
+
+    def _finished(self, call_id: str, result: bytes) -> None:
+        if call_id in self._held:
+            self._held[call_id].result = result
+            self._held[call_id].heartbeat_at = float("inf")
+            self._wake.set()
+
+    async def serve(self) -> None:
+        try:
+            while self._stops == 0 or (self._stops == 1 and self._held):
+                self._wake.clear()
+                delay = self._send_if_needed()
+                timer = asyncio.get_running_loop().call_later(min(delay, WAIT_SECONDS), self._wake.set)
+                await self._wake.wait()
+                timer.cancel()
+                for poll in [poll for poll in self._polls if poll.done()]:
+                    await self._handle(poll)
+        finally:
+            self._runner.cancel_all()
+            self._forget_polls()
+            with contextlib.suppress(*FAILURES):  # Otherwise the node notices the silence.
+                await self._post(self._transport.node, encode({**self._offer, "concurrency": 0, "leave": True}), 2.0)
+
+    def _post(self, node: Node, body: bytes, timeout: float) -> asyncio.Future[Any]:
+        def attempt() -> Any:
+            with self._transport.open(node, "POST", "/v1/workers/poll", body, timeout=timeout) as response:
+                return read_json(response)
+
+        return in_thread(attempt)
+
+    def _next_batch(self) -> list[str]:
+        batch: list[str] = []
+        size = 0
+        for call_id, held in self._held.items():
+            if held.result is None or held.sent:
+                continue
+            size += len(held.result)
+            if batch and (held.alone or size > BATCH_BYTES):
+                break
+            batch.append(call_id)
+            if held.alone:
+                break
+        return batch
+
+    def _send_if_needed(self) -> float:
+        """Returns the seconds until a heartbeat is due."""
+        if len(self._polls) >= 2:
+            return WAIT_SECONDS
+        now = time.monotonic()
+        batch = self._next_batch()
+        if batch or self._offer_changed or not self._polls or any(h.heartbeat_at <= now for h in self._held.values()):
+            self._send(batch, now)
+        return min((held.heartbeat_at - now for held in self._held.values()), default=WAIT_SECONDS)
+
+    def _send(self, batch: list[str], now: float) -> None:
+        heartbeats = [call_id for call_id, held in self._held.items() if held.heartbeat_at != float("inf")]
+        for call_id in heartbeats:
+            self._held[call_id].heartbeat_at = now + self._held[call_id].heartbeat_every
+        for call_id in batch:
+            self._held[call_id].sent = True
+        wait = duration(0 if self._next_batch() else WAIT_SECONDS)
+        head = encode({**self._offer, "wait": wait, "held": list(self._held), "heartbeats": heartbeats})
+        results = b",".join(self._held[call_id].result or b"" for call_id in batch)
+        node = self._transport.node
+        poll = self._post(node, head[:-1] + b',"results":[' + results + b"]}", TIMEOUT_SECONDS)
+        poll.add_done_callback(lambda _: self._wake.set())
+        self._polls[poll] = node, batch
+        self._offer_changed = False
+
+    def _forget_polls(self) -> None:
+        for poll in self._polls:
+            if not poll.cancel():
+                poll.exception()  # Marks it as retrieved.
+        self._polls.clear()
+
+    def _send_results_again(self) -> None:
+        for held in self._held.values():
+            held.sent = False
+
+    async def _handle(self, poll: asyncio.Future[Any]) -> None:
+        if poll not in self._polls:
+            return
+        node, batch = self._polls.pop(poll)
+        try:
+            response = poll.result()
+        except FAILURES as error:
+            if is_temporary(error):
+                await self._recover(node, error)
+            elif not (isinstance(error, APIError) and self._isolate(batch, error)):
+                raise
+            return
+        self._failures = 0
+        if response["reset"]:
+            self._send_results_again()
+        for call_id in response["taken"] + response["cancel"]:
+            self._held.pop(call_id, None)
+            self._runner.cancel(call_id)
+        for assignment in response["calls"]:
+            if assignment["call"] not in self._held and assignment["call"] not in self._runner.running:
+                every = assignment["heartbeat_ms"] / 3000 or float("inf")
+                self._held[assignment["call"]] = _Held(every, time.monotonic() + every)
+                self._runner.start(assignment)
+
+    async def _recover(self, node: Node, error: Exception) -> None:
+        if self._failures == 0:
+            log.warning("polling %s failed, retrying: %s", node.url, error)
+        if not (isinstance(error, APIError) and error.status == 429):
+            self._transport.fail_over(node)
+            self._forget_polls()
+        self._send_results_again()
+        await asyncio.sleep(backoff(self._failures))
+        self._failures += 1
+
+    def _isolate(self, batch: list[str], error: APIError) -> bool:
+        """One bad result must not stop the worker or fail other calls. Returns False if no result was the cause."""
+        suspects = {call_id: self._held[call_id] for call_id in batch if call_id in self._held}
+        if error.status not in (400, 413) or not batch or any(held.replaced for held in suspects.values()):
+            return False
+        for call_id, held in suspects.items():
+            held.sent, held.alone = False, True
+            if len(batch) == 1:
+                held.result, held.replaced = (
+                    failure(call_id, f"the node refused the result: {error}", retry=False),
+                    True,
+                )
+        return True

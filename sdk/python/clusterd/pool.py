@@ -1,0 +1,51 @@
+"""Serves calls as a pool program: one JSON object per line, on standard input and output."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import sys
+from typing import Any, Callable, Mapping
+
+from .calls import Runner, in_thread
+from .transport import encode
+
+HEARTBEAT_SECONDS = 0.2  # A pool program is not told the process's heartbeat setting.
+
+
+class PoolServer:
+    def __init__(self, functions: Mapping[str, Callable[..., Any]], concurrency: int) -> None:
+        self._runner = Runner(functions, concurrency, None, lambda _, result: self._send(result))
+        # The protocol gets private descriptors, so that the functions and their child processes cannot disturb it.
+        sys.stdout.flush()
+        self._input = os.fdopen(os.dup(0), "rb")
+        self._output = os.fdopen(os.dup(1), "wb")
+        with open(os.devnull, "rb") as nothing:
+            os.dup2(nothing.fileno(), 0)
+        os.dup2(2, 1)
+
+    def _send(self, line: bytes) -> None:
+        self._output.write(line + b"\n")
+        self._output.flush()
+
+    def _receive(self, message: Mapping[str, Any]) -> None:
+        if message.get("cancel"):
+            self._runner.cancel(message["call"])
+        else:
+            self._runner.start(message)
+
+    async def serve(self) -> None:
+        """Returns when the node has closed standard input and the last call has finished."""
+        loop = asyncio.get_running_loop()
+
+        def read() -> None:
+            for line in self._input:
+                loop.call_soon_threadsafe(self._receive, json.loads(line))
+
+        reader = in_thread(read)
+        while not reader.done() or self._runner.running:
+            await asyncio.wait([loop.create_future() if reader.done() else reader], timeout=HEARTBEAT_SECONDS)
+            for call_id in self._runner.running:
+                self._send(encode({"call": call_id, "heartbeat": True}))
+        reader.result()

@@ -1,0 +1,206 @@
+"""Sends HTTP requests to a cluster. It reuses connections, and retries on the next address when a node fails."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import random
+import socket
+import ssl
+import threading
+import time
+import urllib.parse
+import uuid
+from typing import Any, BinaryIO, Callable, Iterator, Mapping, Sequence, TypeVar
+
+from .errors import APIError, UnavailableError
+
+T = TypeVar("T")
+
+CONNECT_SECONDS = 3.0
+RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it responds.
+IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
+IDLE_CONNECTIONS = 16
+FAILURES = (OSError, http.client.HTTPException, APIError)
+
+
+def encode(value: Any) -> bytes:
+    return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode()
+
+
+def quote(segment: str | int) -> str:
+    return urllib.parse.quote(str(segment), safe="")
+
+
+def with_query(path: str, **parameters: Any) -> str:
+    given = {name: value for name, value in parameters.items() if value is not None}
+    return f"{path}?{urllib.parse.urlencode(given, quote_via=urllib.parse.quote)}" if given else path
+
+
+def duration(seconds: float) -> str:
+    return f"{max(round(seconds * 1000), 0)}ms"
+
+
+def is_temporary(error: Exception) -> bool:
+    if isinstance(error, APIError):
+        return error.status in (429, 503)
+    return isinstance(error, FAILURES) and not isinstance(error, ssl.SSLCertVerificationError)
+
+
+def backoff(failures: int) -> float:
+    """Returns the seconds to wait after this number of consecutive failures."""
+    return min(0.02 * (1 << min(failures, 6)), 1.0) * random.uniform(0.5, 1.0)
+
+
+def read_json(response: http.client.HTTPResponse) -> Any:
+    return json.loads(response.read())
+
+
+def _refusal(response: http.client.HTTPResponse) -> APIError:
+    try:
+        problem = read_json(response)
+    except ValueError:
+        problem = None
+    return APIError(response.status, problem if isinstance(problem, dict) else {})
+
+
+class Node:
+    """One address, with its idle connections."""
+
+    def __init__(self, url: str, context: ssl.SSLContext | None) -> None:
+        self.url = url if "://" in url else f"http://{url}"
+        parts = urllib.parse.urlsplit(self.url)
+        if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
+            raise ValueError(f"{url!r} is not an http or https URL")
+        self.prefix = parts.path.rstrip("/")
+        self._host = parts.netloc
+        self._context = (context or ssl.create_default_context()) if parts.scheme == "https" else None
+        self._idle: list[tuple[http.client.HTTPConnection, float]] = []
+        self._lock = threading.Lock()
+
+    def connect(self, timeout: float) -> http.client.HTTPConnection:
+        with self._lock:
+            while self._idle:
+                connection, since = self._idle.pop()
+                if time.monotonic() - since < IDLE_SECONDS:
+                    return connection
+                connection.close()
+        if self._context:
+            connection = http.client.HTTPSConnection(self._host, timeout=timeout, context=self._context)
+        else:
+            connection = http.client.HTTPConnection(self._host, timeout=timeout)
+        connection.connect()
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return connection
+
+    def release(self, connection: http.client.HTTPConnection) -> None:
+        with self._lock:
+            if connection.sock is not None and len(self._idle) < IDLE_CONNECTIONS:
+                self._idle.append((connection, time.monotonic()))
+            else:
+                connection.close()
+
+    def close(self) -> None:
+        with self._lock:
+            while self._idle:
+                self._idle.pop()[0].close()
+
+
+class Transport:
+    """Safe for use by several threads. Requests go to one node until it fails."""
+
+    def __init__(self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None) -> None:
+        if not urls:
+            raise ValueError("at least one URL is required")
+        self.retry_for = retry_for
+        self._nodes = [Node(url, context) for url in urls]
+        self.node = self._nodes[0]
+        self._token = token
+
+    def close(self) -> None:
+        for node in self._nodes:
+            node.close()
+
+    def fail_over(self, failed: Node) -> None:
+        failed.close()
+        if self.node is failed:
+            self.node = self._nodes[(self._nodes.index(failed) + 1) % len(self._nodes)]
+
+    @contextlib.contextmanager
+    def open(
+        self,
+        node: Node,
+        method: str,
+        path: str,
+        body: bytes | BinaryIO | None = None,
+        headers: Mapping[str, str] | None = None,
+        timeout: float = RESPONSE_SECONDS,
+    ) -> Iterator[http.client.HTTPResponse]:
+        """Makes one attempt, and yields a successful response."""
+        connection = node.connect(min(timeout, CONNECT_SECONDS))
+        try:
+            connection.sock.settimeout(timeout)
+            all_headers = {"Authorization": f"Bearer {self._token}", **(headers or {})}
+            # A node that refuses a large body closes the connection, and its response gives the reason.
+            with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+                connection.request(method, node.prefix + path, body, all_headers)
+            response = connection.getresponse()
+            if response.status != 200:
+                raise _refusal(response)
+            yield response
+        except BaseException:
+            connection.close()
+            raise
+        if not response.isclosed():
+            connection.close()
+        node.release(connection)
+
+    def retry(self, attempt: Callable[[Node], T]) -> T:
+        """Calls `attempt` until it succeeds or fails permanently, for up to `retry_for` seconds of failures."""
+        deadline = None
+        failures = 0
+        while True:
+            node = self.node
+            try:
+                return attempt(node)
+            except FAILURES as error:
+                if not is_temporary(error):
+                    raise
+                self.fail_over(node)
+                deadline = deadline or time.monotonic() + self.retry_for
+                failures += 1
+                if time.monotonic() >= deadline and failures >= len(self._nodes):
+                    raise UnavailableError(
+                        f"no node is available; the last one tried was {node.url}: {error}"
+                    ) from error
+                time.sleep(backoff(failures // len(self._nodes)))
+
+    def request(
+        self,
+        method: str,
+        path: str,
+        body: bytes | None = None,
+        headers: Mapping[str, str] | None = None,
+        *,
+        wait: float = 0.0,
+        read: Callable[[http.client.HTTPResponse], Any] = read_json,
+    ) -> Any:
+        """Sends a request that is safe to repeat. `wait` is the time for which it asks the node to block."""
+
+        def attempt(node: Node) -> Any:
+            with self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS) as response:
+                return read(response)
+
+        return self.retry(attempt)
+
+    def write(
+        self,
+        method: str,
+        path: str,
+        body: bytes | None = None,
+        headers: Mapping[str, str] | None = None,
+        wait: float = 0.0,
+    ) -> Any:
+        """Sends a request that changes something. Its idempotency key makes it take effect once."""
+        return self.request(method, path, body, {"Idempotency-Key": uuid.uuid4().hex, **(headers or {})}, wait=wait)

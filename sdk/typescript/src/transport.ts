@@ -1,0 +1,188 @@
+// Sends HTTP requests to a cluster. It reuses connections, and retries on the next address when a node fails.
+import { randomUUID } from "node:crypto";
+import http from "node:http";
+import https from "node:https";
+import { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
+
+const CONNECT_MS = 3000;
+const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
+const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
+
+/** A connection failed, or a node was silent for too long. */
+export class NetworkError extends ClusterdError {}
+
+export interface Request {
+  method: string;
+  path: string;
+  body?: string | Uint8Array | Readable;
+  headers?: Record<string, string>;
+  /** How long the request asks the node to block. */
+  waitMs?: number;
+  /** The longest silence to accept, instead of the default. */
+  timeoutMs?: number;
+}
+
+export interface Node {
+  url: URL;
+  agent: http.Agent;
+}
+
+/** A template tag that percent-encodes the values of a path. */
+export function route(parts: TemplateStringsArray, ...values: (string | number)[]): string {
+  return String.raw(parts, ...values.map((value) => encodeURIComponent(value)));
+}
+
+export function withQuery(path: string, parameters: Record<string, string | number | undefined>): string {
+  const given = Object.entries(parameters).filter(([, value]) => value !== undefined);
+  return given.length === 0 ? path : `${path}?${given.map(([name, value]) => route`${name}=${value!}`).join("&")}`;
+}
+
+export function duration(ms: number): string {
+  return `${Math.max(Math.round(ms), 0)}ms`;
+}
+
+/** Unlike JSON.stringify, this refuses NaN and Infinity instead of turning them into null. */
+export function encode(value: unknown): string {
+  const text = JSON.stringify(value ?? null) ?? "null";
+  if (text.includes("null")) {
+    JSON.stringify(value, (_, member: unknown) => {
+      if (typeof member === "number" && !Number.isFinite(member)) throw new TypeError(`${member} is not valid JSON`);
+      return member;
+    });
+  }
+  return text;
+}
+
+export function isTemporary(error: unknown): error is Error {
+  return error instanceof NetworkError || (error instanceof ApiError && [429, 503].includes(error.status));
+}
+
+/** The milliseconds to wait after this number of consecutive failures. */
+export function backoff(failures: number): number {
+  return Math.min(20 * 2 ** failures, 1000) * (0.5 + Math.random() / 2);
+}
+
+/** The body of a response. A broken connection is reported as a NetworkError. */
+export async function* chunks(response: http.IncomingMessage): AsyncGenerator<Buffer> {
+  try {
+    yield* response;
+  } catch (error) {
+    throw new NetworkError((error as Error).message, { cause: error });
+  }
+}
+
+export function readBytes(response: http.IncomingMessage): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const parts: Buffer[] = [];
+    response.on("data", (part: Buffer) => parts.push(part));
+    response.on("end", () => resolve(Buffer.concat(parts)));
+    response.on("error", (error) => reject(new NetworkError(error.message, { cause: error })));
+  });
+}
+
+export async function readJson<T>(response: http.IncomingMessage): Promise<T> {
+  return JSON.parse((await readBytes(response)).toString()) as T;
+}
+
+function createNode(address: string, tls: https.AgentOptions | undefined): Node {
+  const url = new URL(address.includes("://") ? address : `http://${address}`);
+  if (url.protocol !== "http:" && url.protocol !== "https:")
+    throw new TypeError(`${address} is not an http or https URL`);
+  const options = { keepAlive: true, noDelay: true, timeout: 30000 }; // A node closes idle connections after 60 s.
+  return { url, agent: url.protocol === "https:" ? new https.Agent({ ...options, ...tls }) : new http.Agent(options) };
+}
+
+/** Requests go to one node until it fails. */
+export class Transport {
+  node: Node;
+  readonly #nodes: Node[];
+  readonly #authorization: string;
+
+  constructor(
+    urls: string[],
+    token: string,
+    readonly retryForMs: number,
+    tls?: https.AgentOptions,
+  ) {
+    this.#nodes = urls.map((url) => createNode(url, tls));
+    if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
+    this.node = this.#nodes[0];
+    this.#authorization = `Bearer ${token}`;
+  }
+
+  close(): void {
+    for (const node of this.#nodes) node.agent.destroy();
+  }
+
+  failOver(failed: Node): void {
+    if (this.node === failed) this.node = this.#nodes[(this.#nodes.indexOf(failed) + 1) % this.#nodes.length]!;
+  }
+
+  /** Makes one attempt, and returns a successful response. */
+  async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+    const response = await this.#send(node, request, signal);
+    if (response.statusCode === 200) return response;
+    const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
+    throw new ApiError(response.statusCode ?? 0, problem ?? {});
+  }
+
+  #send(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+    const { body } = request;
+    const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
+    return new Promise((resolve, reject) => {
+      const outgoing = (node.url.protocol === "https:" ? https : http).request(node.url, {
+        agent: node.agent,
+        method: request.method,
+        path: node.url.pathname.replace(/\/$/, "") + request.path,
+        headers: { authorization: this.#authorization, ...request.headers },
+        timeout: Math.min(timeoutMs, CONNECT_MS),
+        signal,
+      });
+      outgoing.setTimeout(timeoutMs); // Takes effect when the connection is open.
+      outgoing.on("timeout", () => outgoing.destroy(new Error("the node did not respond")));
+      outgoing.on("response", resolve);
+      outgoing.on("error", (error: NodeJS.ErrnoException) => {
+        reject(CERTIFICATE_PROBLEM.test(error.code ?? "") ? error : new NetworkError(error.message, { cause: error }));
+      });
+      if (body instanceof Readable) {
+        body.on("error", (error) => (reject(error), outgoing.destroy()));
+        outgoing.on("close", () => body.destroy());
+        body.pipe(outgoing);
+      } else {
+        outgoing.end(body);
+      }
+    });
+  }
+
+  /** Calls `attempt` until it succeeds or fails permanently, or for `retryForMs` after its first failure. */
+  async retry<T>(attempt: (node: Node) => Promise<T>): Promise<T> {
+    let deadline: number | undefined;
+    for (let failures = 1; ; failures++) {
+      const node = this.node;
+      try {
+        return await attempt(node);
+      } catch (error) {
+        if (!isTemporary(error)) throw error;
+        this.failOver(node);
+        deadline ??= performance.now() + this.retryForMs;
+        if (performance.now() >= deadline && failures >= this.#nodes.length) {
+          const message = `no node is available; the last one tried was ${node.url.origin}: ${error.message}`;
+          throw new UnavailableError(message, { cause: error });
+        }
+        await sleep(backoff(Math.floor(failures / this.#nodes.length)));
+      }
+    }
+  }
+
+  /** Sends a request that is safe to repeat. */
+  request<T>(request: Request): Promise<T> {
+    return this.retry(async (node) => readJson<T>(await this.open(node, request)));
+  }
+
+  /** Sends a request that changes something. Its idempotency key makes it take effect once. */
+  write<T>(request: Request): Promise<T> {
+    return this.request({ ...request, headers: { "idempotency-key": randomUUID(), ...request.headers } });
+  }
+}

@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# The parts that the tests of both SDKs share. The arguments of the sourcing script are CLUSTERD and CLUSTERCTL.
+# shellcheck disable=SC2034,SC2154 # variables shared with node.sh, nodes.sh and the sourcing script
+CLUSTERD=$1 CLUSTERCTL=$2
+tests=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+root=$(cd "$tests/../.." && pwd)
+# shellcheck source=/dev/null
+. "$root/tests/cluster/node.sh"
+# shellcheck source=/dev/null
+. "$root/tests/cluster/nodes.sh"
+
+skip() {
+	[ -z "${CI:-}" ] || fail "$1"
+	echo "skipped: $1"
+	exit 77
+}
+
+quietly() { "$@" >"$work/output" 2>&1 || { cat "$work/output" && fail "$*"; }; }
+
+# Points the SDKs at the cluster, with the leader first.
+start_cluster() {
+	local name
+	start a --expect 3
+	for name in b c; do start "$name" --expect 3 --join "$(address_of a)"; done
+	until_true "a leader is elected" agree a b c
+	until_true "all three vote" voters_are 3 a
+	export_urls
+}
+
+export_urls() {
+	local name
+	CLUSTERD_URL=$(head -n 1 "$work/$leader/http-endpoint")
+	for name in $(others_of "$leader"); do CLUSTERD_URL+=,$(head -n 1 "$work/$name/http-endpoint"); done
+	CLUSTERD_TOKEN=$(cat "$work/a/token")
+	export CLUSTERD_URL CLUSTERD_TOKEN
+}
+
+has_results() { [ "$(wc -l <"$work/results")" -ge 3 ]; }
+
+# run_example INTERPRETER EXTENSION: runs examples/sdk, copied to the current directory, while the leader is killed.
+run_example() {
+	local worker client survivor
+	cp "$root"/examples/sdk/* .
+	until_true "the nodes agree on the leader" agree a b c
+	export_urls
+	: >"$work/results"
+	quietly of a process register words.flow
+	"$1" "worker.$2" 2>"$work/worker.log" &
+	worker=$!
+	"$1" "client.$2" 25 >"$work/results" &
+	client=$!
+	until_true "the example produces results" has_results
+	kill -0 $client || fail "the example finished before the leader was killed"
+	kill_member "$leader"
+	wait $client || fail "the client failed"
+	same "every result is right" "$(cat "$work/results")" "$(seq 3 27)"
+	survivor=$(others_of "$leader" | cut -d ' ' -f 1)
+	same "each workflow was started once" \
+		"$(of "$survivor" sql "SELECT count(*) AS n FROM pi_instance WHERE process = 'TotalWords'" -o jsonl)" '{"n":25}'
+	kill -TERM $worker
+	wait $worker || fail "the worker did not stop cleanly: $(cat "$work/worker.log")"
+	ok "the worker stops on SIGTERM"
+}

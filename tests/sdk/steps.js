@@ -1,0 +1,34 @@
+// The worker program of the tests. It serves steps.flow.
+import { once } from "node:events";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { NonRetryableError, Worker } from "clusterd";
+
+await new Worker({ concurrency: 8 })
+  .process("Double", ({ n }) => {
+    process.stdout.write('{"call": "printed by the function"');
+    return 2 * n;
+  })
+  .process("Flaky", async (_, { attempt }) => {
+    if (attempt < 2) throw new Error("not yet");
+    return attempt;
+  })
+  .process("Fatal", () => {
+    throw new NonRetryableError("no \0 way \ud800");
+  })
+  .process("Slow", ({ ms }, call) => sleep(ms, `${call.instance}/${call.ref}`))
+  .process("Block", async ({ marker }, { signal }) => {
+    const aborted = once(signal, "abort");
+    await writeFile(marker, "started");
+    await aborted;
+    await writeFile(marker, "cancelled");
+    return "done";
+  })
+  .process("Bad", ({ kind }) => (kind === "huge" ? "x".repeat(40_000_000) : { nan: NaN, nul: "\0" }[kind]))
+  .process("Upper", async ({ file }, call) => {
+    const result = join(await call.directory(), "upper.txt");
+    await writeFile(result, (await readFile(await call.inputFile(file), "utf8")).toUpperCase());
+    return call.outputFile(result);
+  })
+  .run();

@@ -1,0 +1,171 @@
+"""Tests of the Python SDK against the cluster that python.sh has started."""
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import clusterd
+import pytest
+
+HERE = Path(__file__).parent
+STEPS = (HERE / "steps.flow").read_text()
+
+
+def until(condition):
+    deadline = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+def start_worker():
+    return subprocess.Popen([sys.executable, HERE / "steps.py"], stdout=subprocess.DEVNULL)
+
+
+@pytest.fixture(scope="module")
+def client(tmp_path_factory):
+    script = tmp_path_factory.mktemp("files") / "exists.sh"
+    script.write_text('#!/bin/sh\ncat "$1"\n')
+    with clusterd.Client() as client:
+        client.register((HERE / "client.flow").read_text(), files={"exists.sh": script})
+        yield client
+
+
+def test_a_mistake_in_the_source_has_a_position(client):
+    with pytest.raises(clusterd.APIError) as error:
+        client.register("\nworkflow W() -> Text { Missing() }")
+    assert error.value.problem["diagnostics"][0]["line"] == 2
+
+
+def test_signal_key_timeout_and_events(client):
+    instance = client.start("Answer", key="a key&more")
+    assert client.start("Answer", key="a key&more") == instance
+    with pytest.raises(TimeoutError):
+        client.wait(instance, timeout=0.05)
+    client.signal(instance, "an/swer?", "yes\nü")
+    assert client.wait(instance) == "yes\nü"
+    events = list(client.events(instance))
+    assert (events[0]["kind"], events[-1]["result"]) == ("start", "yes\nü")
+    assert list(client.events(instance, after=events[0]["seq"])) == events[1:]
+    assert next(client.events(after=events[0]["seq"] - 1)) == events[0]
+
+
+def test_cancel_and_retry(client, tmp_path):
+    instance = client.start("Answer")
+    client.cancel(instance)
+    with pytest.raises(clusterd.WorkflowError) as error:
+        client.wait(instance)
+    assert error.value.state == client.instance(instance)["state"] == "cancelled"
+    with pytest.raises(clusterd.WorkflowError, match="No such file") as error:
+        client.run("Check", {"path": str(tmp_path / "late")})
+    (tmp_path / "late").write_text("here")
+    client.retry(error.value.instance)
+    assert client.wait(error.value.instance) == "here"
+
+
+def test_keys_and_sql(client):
+    key = "odd/ ?#%ü"
+    assert client.get(key) is None
+    version = client.put(key, b"\xff\0", if_version=0)
+    assert client.get(key) == (key, b"\xff\0", version)
+    with pytest.raises(clusterd.APIError) as error:
+        client.put(key, "other", if_version=0)
+    assert error.value.code == "precondition_failed"
+    client.put("odd/z", "text")
+    assert [entry.value for entry in client.entries("odd/")] == [b"\xff\0", b"text"]
+    assert client.sql("SELECT version FROM kv WHERE key = ?1", key) == [{"version": version}]
+    client.delete(key, if_version=version)
+    assert client.get(key) is None
+
+
+def test_a_lock_excludes_others_and_notices_its_loss(client):
+    with client.lock("a/lock", ttl=3) as lock:
+        first = lock.token
+        with pytest.raises(TimeoutError):
+            client.lock("a/lock", timeout=3.2).acquire()
+        assert lock.held
+    with client.lock("a/lock", ttl=3) as lock:
+        assert lock.token > first
+        lease = client.sql("SELECT max(id) AS id FROM lease")[0]["id"]
+        client.transport.write("DELETE", f"/v1/leases/{lease}")
+        until(lambda: not lock.held)
+
+
+def test_failover_and_refusals():
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        dead = "http://127.0.0.1:%d" % closed.getsockname()[1]
+        assert clusterd.Client(f"{dead}, {os.environ['CLUSTERD_URL']}").sql("SELECT 1 AS n") == [{"n": 1}]
+        with pytest.raises(clusterd.UnavailableError):
+            clusterd.Client(dead, retry_for=0.05).get("key")
+    with pytest.raises(clusterd.APIError) as error:
+        clusterd.Client(token="wrong").get("key")
+    assert error.value.status == 401
+
+
+def test_graceful_shutdown_finishes_running_calls(client):
+    client.register(STEPS)
+    with start_worker() as worker:
+        instance = client.start("RunSlow", {"ms": 700})
+        until(lambda: client.sql("SELECT 1 FROM pi_call WHERE instance = ?1 AND state = 'running'", instance))
+        worker.send_signal(signal.SIGTERM)
+        assert worker.wait(30) == 0
+    assert client.wait(instance, timeout=30) == f"{instance}/1"
+
+
+@pytest.fixture(scope="module", params=["worker", "pool"])
+def mode(request, client):
+    if request.param == "pool":
+        command = json.dumps([sys.executable, str(HERE / "steps.py")])
+        settings = f'pool = {command}  env = {{PYTHONPATH: "{os.environ["PYTHONPATH"]}"}}  retries ='
+        client.register(STEPS.replace("retries =", settings))
+        yield request.param
+    else:
+        client.register(STEPS)
+        with start_worker() as worker:
+            yield request.param
+            worker.kill()
+
+
+def test_many_calls(client, mode):
+    assert client.run("Doubles", {"ns": list(range(100))}) == list(range(0, 200, 2))
+
+
+def test_retries_and_non_retryable_errors(client, mode):
+    assert client.run("RunFlaky") == 2
+    with pytest.raises(clusterd.WorkflowError, match="no . way") as error:
+        client.run("RunFatal")
+    assert client.sql("SELECT attempts FROM pi_call WHERE instance = ?1", error.value.instance) == [{"attempts": 1}]
+
+
+def test_heartbeats_keep_a_slow_call_alive(client, mode):
+    instance = client.start("RunSlow", {"ms": 1600})
+    assert client.wait(instance) == f"{instance}/1"
+
+
+def test_cancellation_reaches_the_function(client, mode, tmp_path):
+    marker = tmp_path / "marker"
+    instance = client.start("RunBlock", {"marker": str(marker)})
+    until(marker.exists)
+    client.cancel(instance)
+    until(lambda: marker.read_text() == "cancelled")
+
+
+def test_a_bad_result_fails_only_its_own_call(client, mode):
+    good = client.start("RunSlow", {"ms": 300})
+    for instance in [client.start("RunBad", {"kind": kind}) for kind in ("nan", "nul", "huge")]:
+        with pytest.raises(clusterd.WorkflowError):
+            client.wait(instance, timeout=60)
+    assert client.wait(good) == f"{good}/1"
+
+
+def test_files(client, mode, tmp_path):
+    (tmp_path / "in.txt").write_text("abc" * 500_000)
+    result = client.run("RunUpper", {"file": client.upload(tmp_path / "in.txt")})
+    assert result["name"] == "upper.txt"
+    assert client.download(result, tmp_path / "out.txt").read_text() == "ABC" * 500_000

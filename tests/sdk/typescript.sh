@@ -1,0 +1,23 @@
+#!/bin/bash
+# Tests the TypeScript SDK as installed from its npm package, and runs its example.
+# shellcheck source=sdk_lib.sh
+. "$(dirname "$0")/sdk_lib.sh"
+hash node npm 2>/dev/null || skip "run tools/bootstrap --node"
+quietly "$root/tools/npm-install"
+cd "${work:?}" || exit 1
+export npm_config_cache=$work/npm npm_config_update_notifier=false npm_config_audit=false npm_config_offline=true
+
+mkdir build app
+cp -r "$root/sdk/typescript" build/
+ln -s "$root/node_modules" build/
+quietly npm pack ./build/typescript
+cd app && echo '{"type": "module"}' >package.json || exit 1
+quietly npm install ../clusterd-*.tgz
+[ -f node_modules/clusterd/dist/index.d.ts ] || fail "the package has no type declarations"
+ok "the package installs"
+
+start_cluster
+cp "$tests"/*.js "$tests"/*.flow .
+node --test sdk.test.js || fail "node --test"
+run_example node mjs
+finish
