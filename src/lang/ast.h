@@ -34,9 +34,11 @@ enum syntax_value_kind {
 	SYNTAX_VALUE_UPPER,    /* text; only as a value of settings */
 	SYNTAX_VALUE_LIST,     /* items */
 	SYNTAX_VALUE_OBJECT,   /* entries; no key twice */
+	SYNTAX_VALUE_EXPR,     /* expr: a member or an f-string; only as a value of settings */
 };
 
 struct syntax_value;
+struct syntax_expr;
 
 struct syntax_entry {
 	struct syntax_name key;
@@ -49,6 +51,7 @@ struct syntax_value {
 	struct slice text; /* as it stands in the source */
 	union {
 		int64_t duration_ms; /* 0 … DURATION_MAX_MS */
+		struct syntax_expr *expr;
 		struct {
 			struct syntax_value **items;
 			uint32_t item_count;
@@ -134,8 +137,6 @@ struct syntax_ref {
 	uint32_t version;
 };
 
-struct syntax_expr;
-
 /* pattern = value [undo undo] */
 struct syntax_binding {
 	struct span span;
@@ -156,6 +157,7 @@ struct syntax_arm {
 	struct span span;
 	struct syntax_name label;       /* also left, right, true, false; `_` when any is set */
 	bool any;                       /* _ -> expr */
+	struct syntax_value *literal;   /* a STRING or NUMBER in place of the label; else NULL */
 	struct syntax_pattern *pattern; /* NULL: none */
 	struct syntax_expr *body;
 };
@@ -204,6 +206,7 @@ enum syntax_expr_kind {
 	SYNTAX_EXPR_UNIT,    /* () */
 	SYNTAX_EXPR_PAIR,    /* parts; (a, b, c) is (a, (b, c)) */
 	SYNTAX_EXPR_RECORD,  /* record: at least one field, no key twice */
+	SYNTAX_EXPR_OPERATION, /* operation: an operator, a function, an index or an f-string */
 };
 
 /* An expression in parentheses is the expression itself. */
@@ -221,6 +224,7 @@ struct syntax_expr {
 			struct syntax_expr *subject;
 			struct syntax_arm *arms; /* at least one */
 			uint32_t arm_count;
+			bool is_if; /* written as if … else: the arms are true and false */
 		} choice;
 		struct {
 			struct syntax_expr *each; /* race each …: a SYNTAX_EXPR_EACH, and no arms; else NULL */
@@ -276,6 +280,12 @@ struct syntax_expr {
 			struct syntax_field *fields;
 			uint32_t count;
 		} record;
+		struct {
+			/* The operator or function as written; "[]" for an index, "f" for the parts of an f-string. */
+			struct syntax_name name;
+			struct syntax_expr **operands;
+			uint32_t count;
+		} operation;
 	};
 };
 

@@ -7,9 +7,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-#define ARITHMETIC_HINT "workflows only coordinate: let a process compute it"
-#define COMPARISON_HINT "let a process compare, and take its answer apart with case"
-#define DECISION_HINT "let a process decide, and take its answer apart with case"
+#define FORMAT_DEPTH_MAX 8 /* f-strings in the holes of f-strings */
 
 static void begin_line(struct lexer *lexer, uint32_t offset)
 {
@@ -25,7 +23,7 @@ void lexer_init(struct lexer *lexer, const struct source *source, uint32_t begin
                 struct diagnostics *diagnostics)
 {
 	assert(begin <= end && end <= source->text.size && end <= SYNTAX_SOURCE_SIZE_MAX);
-	*lexer = (struct lexer){source, diagnostics, begin, end, 0, 0};
+	*lexer = (struct lexer){.source = source, .diagnostics = diagnostics, .at = begin, .end = end};
 	if (begin == 0 && end >= source_begin(source))
 		lexer->at = source_begin(source);
 	begin_line(lexer, lexer->at);
@@ -220,6 +218,64 @@ static struct token read_string(struct lexer *lexer)
 	return token_make(lexer, TOKEN_STRING, (uint32_t)text.size);
 }
 
+static size_t hole_size(struct slice text, unsigned depth);
+
+/* The size of the string that `text` starts with, from quote to quote; 0 if it is not closed on its line. */
+static size_t quoted_size(struct slice text, bool format, unsigned depth)
+{
+	size_t at = 1;
+	while (at < text.size && text.data[at] != '"' && text.data[at] != '\n') {
+		bool has_next = at + 1 < text.size && text.data[at + 1] != '\n';
+		size_t size = 1;
+		if (has_next && (text.data[at] == '\\' || (text.data[at] == '{' && text.data[at + 1] == '{')))
+			size = 2;
+		else if (format && text.data[at] == '{')
+			size = hole_size((struct slice){text.data + at, text.size - at}, depth + 1);
+		if (size == 0)
+			return 0;
+		at += size;
+	}
+	return at < text.size && text.data[at] == '"' ? at + 1 : 0;
+}
+
+static size_t hole_size(struct slice text, unsigned depth)
+{
+	size_t open = 0;
+	for (size_t at = 0; at < text.size && text.data[at] != '\n' && depth <= FORMAT_DEPTH_MAX; at++) {
+		if (text.data[at] == '{') {
+			open++;
+		} else if (text.data[at] == '}' && --open == 0) {
+			return at + 1;
+		} else if (text.data[at] == '"') {
+			bool format = text.data[at - 1] == 'f' && !literal_is_word(text.data[at - 2]);
+			size_t size = quoted_size((struct slice){text.data + at, text.size - at}, format, depth);
+			if (size == 0)
+				return 0;
+			at += size - 1;
+		}
+	}
+	return 0;
+}
+
+size_t lexer_hole_size(struct slice text)
+{
+	return hole_size(text, 1);
+}
+
+/* The parser checks what is inside. */
+static struct token read_format(struct lexer *lexer)
+{
+	struct slice text = rest(lexer);
+	size_t size = quoted_size((struct slice){text.data + 1, text.size - 1}, true, 0);
+	if (size != 0)
+		return token_make(lexer, TOKEN_FORMAT, (uint32_t)size + 1);
+	const char *end = memchr(text.data, '\n', text.size);
+	size = end != NULL ? (size_t)(end - text.data) : text.size;
+	report(lexer, lexer->at, size, "close each { with } and the string with \"; write {{ for a literal brace",
+	       "this f-string is not closed");
+	return token_make(lexer, TOKEN_BAD, (uint32_t)size);
+}
+
 /* 'text' or `text`: given as the string it was meant to be. */
 static struct token read_foreign_string(struct lexer *lexer)
 {
@@ -307,10 +363,6 @@ static struct token read_number(struct lexer *lexer)
 			break;
 	}
 	text.size = size;
-	if (text.data[0] == '-' && touches_operand(lexer)) {
-		report(lexer, lexer->at, size, ARITHMETIC_HINT, "there is no arithmetic");
-		return token_make(lexer, TOKEN_BAD, (uint32_t)size);
-	}
 	if (!literal_is_number(text)) {
 		if (literal_is_size(text))
 			return token_make(lexer, TOKEN_SIZE, (uint32_t)size);
@@ -332,19 +384,7 @@ static const struct slip {
 	{"=>", TOKEN_ARROW, "an arrow is written ->", "write -> instead of =>"},
 	{"\xE2\x86\x92", TOKEN_ARROW, "an arrow is written ->", "write -> instead of \xE2\x86\x92"},
 	{"::", TOKEN_COLON, "a type follows one colon", "write : instead of ::"},
-	{"==", TOKEN_BAD, "there is no comparison", COMPARISON_HINT},
-	{"!=", TOKEN_BAD, "there is no comparison", COMPARISON_HINT},
-	{"<=", TOKEN_BAD, "there is no comparison", COMPARISON_HINT},
-	{">=", TOKEN_BAD, "there is no comparison", COMPARISON_HINT},
-	{"<", TOKEN_BAD, "there is no comparison", COMPARISON_HINT},
-	{">", TOKEN_BAD, "there is no comparison", COMPARISON_HINT},
-	{"&&", TOKEN_BAD, "there are no logical operators", DECISION_HINT},
-	{"||", TOKEN_BAD, "there are no logical operators", DECISION_HINT},
-	{"!", TOKEN_BAD, "there are no logical operators", DECISION_HINT},
-	{"-", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
-	{"/", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
-	{"%", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
-	{"^", TOKEN_BAD, "there is no arithmetic", ARITHMETIC_HINT},
+	{"^", TOKEN_BAD, "there is no power operator", "let a process compute it"},
 	{"\xE2\x80\x9C", TOKEN_BAD, "strings are written in plain double quotes", "write \" instead of \xE2\x80\x9C"},
 	{"\xE2\x80\x9D", TOKEN_BAD, "strings are written in plain double quotes", "write \" instead of \xE2\x80\x9D"},
 	{"?", TOKEN_BAD, "there are no optional values", "give a default with =, or use the type A + ()"},
@@ -369,20 +409,29 @@ static bool stands_alone(enum token_kind mark)
 	return mark != TOKEN_BAD && mark != TOKEN_COLON && mark != TOKEN_EQUAL && mark != TOKEN_BAR;
 }
 
+static const struct operator_token {
+	const char *text;
+	enum token_kind kind;
+} operators[] = {
+	{"->", TOKEN_ARROW},     {"==", TOKEN_COMPARISON}, {"!=", TOKEN_COMPARISON}, {"<=", TOKEN_COMPARISON},
+	{">=", TOKEN_COMPARISON}, {"<", TOKEN_COMPARISON},  {">", TOKEN_COMPARISON},  {"&&", TOKEN_AND},
+	{"||", TOKEN_OR},        {"!", TOKEN_NOT},         {"-", TOKEN_MINUS},       {"/", TOKEN_SLASH},
+	{"%", TOKEN_PERCENT},
+};
+
 static struct token read_mark(struct lexer *lexer)
 {
 	enum token_kind kind = mark_kind(byte_at(lexer, 0));
 	if (stands_alone(kind))
 		return token_make(lexer, kind, 1);
-	if (rest_begins(lexer, "->"))
-		return token_make(lexer, TOKEN_ARROW, 2);
+	for (size_t i = 0; i < sizeof operators / sizeof operators[0] && !rest_begins(lexer, "<- "); i++) {
+		if (rest_begins(lexer, operators[i].text))
+			return token_make(lexer, operators[i].kind, (uint32_t)strlen(operators[i].text));
+	}
 	for (size_t i = 0; i < sizeof slips / sizeof slips[0]; i++) {
 		if (slips[i].text[0] != byte_at(lexer, 0) || !rest_begins(lexer, slips[i].text))
 			continue;
-		bool in_name = slips[i].text[0] == '-' && touches_operand(lexer) &&
-		               literal_is_letter(byte_at(lexer, 1));
-		report(lexer, lexer->at, strlen(slips[i].text),
-		       in_name ? "a name has no \"-\": write _ instead" : slips[i].hint, "%s", slips[i].message);
+		report(lexer, lexer->at, strlen(slips[i].text), slips[i].hint, "%s", slips[i].message);
 		return token_make(lexer, slips[i].kind, (uint32_t)strlen(slips[i].text));
 	}
 	if (kind != TOKEN_BAD)
@@ -394,6 +443,28 @@ static struct token read_mark(struct lexer *lexer)
 	return token_make(lexer, TOKEN_BAD, (uint32_t)size);
 }
 
+/* Whether the minus sign before a digit belongs to the number. It does at the start of a line and in the label of an
+ * arm, where the operand before it ends another expression. */
+static bool minus_is_sign(const struct lexer *lexer)
+{
+	if (touches_operand(lexer))
+		return false;
+	if (lexer->basic || !lexer->after_operand || lexer->at == lexer->line + lexer->indent)
+		return true;
+	uint32_t ahead = 1;
+	while (literal_is_word(byte_at(lexer, ahead)) || byte_at(lexer, ahead) == '.')
+		ahead++;
+	while (byte_at(lexer, ahead) == ' ' || byte_at(lexer, ahead) == '\t')
+		ahead++;
+	return byte_at(lexer, ahead) == '-' && byte_at(lexer, ahead + 1) == '>';
+}
+
+static bool ends_operand(enum token_kind kind)
+{
+	return (kind >= TOKEN_UPPER && kind <= TOKEN_FORMAT) || kind == TOKEN_PAREN_CLOSE ||
+	       kind == TOKEN_BRACKET_CLOSE || kind == TOKEN_BRACE_CLOSE;
+}
+
 static struct token read_token(struct lexer *lexer)
 {
 	if (lexer->at == lexer->end)
@@ -403,9 +474,11 @@ static struct token read_token(struct lexer *lexer)
 	char next = byte_at(lexer, 1);
 	if (byte == '"')
 		return read_string(lexer);
+	if (byte == 'f' && next == '"' && !lexer->basic)
+		return read_format(lexer);
 	if (byte == '\'' || byte == '`')
 		return read_foreign_string(lexer);
-	if (literal_is_digit(byte) || (byte == '-' && literal_is_digit(next)))
+	if (literal_is_digit(byte) || (byte == '-' && literal_is_digit(next) && minus_is_sign(lexer)))
 		return read_number(lexer);
 	if (literal_is_letter(byte) || (byte == '_' && literal_is_word(next)) || foreign_letter(rest(lexer)) != 0)
 		return read_name(lexer);
@@ -423,6 +496,8 @@ struct token lexer_next(struct lexer *lexer)
 		begin_line(lexer, (uint32_t)(newline + 1 - text));
 	struct token token = read_token(lexer);
 	token.faulty = lexer->diagnostics != NULL && lexer->diagnostics->error_count != errors;
+	lexer->after_operand = lexer->after_dot || ends_operand(token.kind);
+	lexer->after_dot = token.kind == TOKEN_DOT;
 	return token;
 }
 
@@ -439,6 +514,7 @@ const char *token_describe(const struct source *source, struct token token, char
 		snprintf(description, TOKEN_DESCRIPTION_SIZE, "the end of the file");
 		break;
 	case TOKEN_STRING:
+	case TOKEN_FORMAT:
 		snprintf(description, TOKEN_DESCRIPTION_SIZE, "a string");
 		break;
 	case TOKEN_NUMBER:

@@ -14,6 +14,7 @@ enum token_kind {
 	TOKEN_SIZE, /* 256M: only as the value of a setting */
 	TOKEN_NUMBER,
 	TOKEN_DURATION,
+	TOKEN_FORMAT, /* f"…", with all its holes */
 	/* reserved words */
 	TOKEN_CASE,
 	TOKEN_EACH,
@@ -49,6 +50,13 @@ enum token_kind {
 	TOKEN_STAR,
 	TOKEN_DOT,
 	TOKEN_AT,
+	TOKEN_MINUS,
+	TOKEN_SLASH,
+	TOKEN_PERCENT,
+	TOKEN_NOT,
+	TOKEN_AND,
+	TOKEN_OR,
+	TOKEN_COMPARISON, /* == != < <= > >= */
 	TOKEN_ANY, /* _ */
 };
 
@@ -72,6 +80,9 @@ struct lexer {
 	uint32_t end;
 	uint32_t line; /* where the line begins */
 	uint32_t indent;
+	bool basic;         /* the grammar without expressions: f"…" is a name and a string, and x -1 a name and a number */
+	bool after_operand; /* the last token can end an operand, so a minus sign after it subtracts */
+	bool after_dot;
 };
 
 /* Reads a part of a source; the text up to `end` is at most SYNTAX_SOURCE_SIZE_MAX. */
@@ -81,6 +92,9 @@ void lexer_init(struct lexer *lexer, const struct source *source, uint32_t begin
  * given as what it was meant to be, so that what follows it is read as usual. `faulty` when it, or what was skipped
  * before it, had an error. */
 struct token lexer_next(struct lexer *lexer);
+
+/* The size of the hole of an f-string that `text` starts with, including both braces; 0 if it is not closed. */
+size_t lexer_hole_size(struct slice text);
 
 struct span token_span(const struct source *source, struct token token);
 struct slice token_text(const struct source *source, struct token token);

@@ -84,15 +84,8 @@ struct diagnostic *parse_error(struct parser *p, uint32_t index, const char *for
 static const char *hint_for(const struct parser *p)
 {
 	switch (parse_kind(p, 0)) {
-	case TOKEN_PLUS:
-	case TOKEN_STAR:
-		return "there is no arithmetic: let a process compute it";
-	case TOKEN_NUMBER:
-		if (parse_token_text(p, p->at).data[0] == '-')
-			return "there is no arithmetic: let a process compute it";
-		return NULL;
 	case TOKEN_ELSE:
-		return "else belongs to a try: try … else failure -> …";
+		return "else belongs to an if or a try: if … { … } else { … }, try … else failure -> …";
 	case TOKEN_SIZE:
 		return "a size with a unit is only valid as a setting; elsewhere, write it in quotes";
 	case TOKEN_UNDO:

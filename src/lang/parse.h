@@ -25,8 +25,16 @@ struct parser {
 	bool failed;         /* an error was found since the declaration began */
 	bool end_faulty;     /* an error was reported at the end */
 	bool hopeless;       /* too deep: nothing more is reported of it */
+	bool basic;          /* the grammar without expressions, see parser_parse */
 	struct buffer scratch; /* a stack of siblings of unknown number */
 };
+
+/* Splits a part of a source into tokens. */
+void parse_init(struct parser *p, const struct source *source, uint32_t begin, uint32_t end, bool basic,
+                struct arena *arena, struct diagnostics *diagnostics);
+void parse_finish(struct parser *p);
+/* Matches the brackets from the next token up to token `end`, which then ends what is parsed. */
+void parse_begin_segment(struct parser *p, uint32_t end);
 
 /* --- tokens --- */
 
@@ -126,6 +134,24 @@ bool parse_is_habit(struct slice name);
 /* {arm} and {rarm} with their braces. */
 bool parse_arms(struct parser *p, struct syntax_arm **ret_arms, uint32_t *ret_count);
 bool parse_race_arms(struct parser *p, struct syntax_race_arm **ret_arms, uint32_t *ret_count);
+/* A node that spans from token `first` to the last one read. */
+struct syntax_expr *parse_new_expr(struct parser *p, enum syntax_expr_kind kind, uint32_t first);
+/* An expression without operators around it. */
+struct syntax_expr *parse_operand(struct parser *p);
+struct syntax_expr *parse_postfix(struct parser *p);
+/* A block or a record. */
+struct syntax_expr *parse_braces(struct parser *p);
+/* For parse_items: pushes an expression on p->scratch. */
+bool parse_expr_item(struct parser *p, void *context);
+
+/* parse_operation.c */
 struct syntax_expr *parse_expr(struct parser *p);
+bool parse_starts_if(const struct parser *p);
+struct syntax_expr *parse_if(struct parser *p);
+bool parse_starts_function(const struct parser *p);
+struct syntax_expr *parse_function(struct parser *p);
+bool parse_starts_index(const struct parser *p);
+struct syntax_expr *parse_index(struct parser *p, struct syntax_expr *list, uint32_t first);
+struct syntax_expr *parse_format(struct parser *p);
 
 #endif

@@ -131,8 +131,7 @@ static const struct habit {
 	{"const", "a binding needs no keyword", "write name = …", true},
 	{"return", "there is no \"return\": the last expression of a block is its value", "leave \"return\" out", true},
 	{"await", "there is no \"await\": a step starts as soon as its inputs are available", "leave \"await\" out", true},
-	{"if", "there is no \"if\"",
-	 "let a process decide, and take its answer apart: case Check(x) { true -> …  false -> … }", false},
+	{"if", "\"if\" needs a condition and a block", "write if condition { … } else { … }", false},
 	{"switch", "there is no \"switch\"", "write case x { label -> … }", false},
 	{"match", "there is no \"match\"", "write case x { label -> … }", false},
 	{"for", "there is no \"for\"", "write each item in items { … }", false},
@@ -164,7 +163,6 @@ static bool report_trailing(struct parser *p, uint32_t first, const struct synta
 		return habit->skip;
 	}
 	enum token_kind kind = parse_kind(p, 0);
-	bool operator = kind == TOKEN_PLUS || kind == TOKEN_STAR || kind == TOKEN_NUMBER;
 	if (kind == TOKEN_UNDO) {
 		parse_error(p, p->at, "the value of a block cannot be undone: bind it to a name first");
 		return false;
@@ -178,10 +176,10 @@ static bool report_trailing(struct parser *p, uint32_t first, const struct synta
 	diagnostics_note(p->diagnostics, diagnostic, value->span, "this is the value of the block");
 	if (kind == TOKEN_COMMA)
 		diagnostics_hint(p->diagnostics, diagnostic, "a record is written {a: a, b: b}, a pair (a, b)");
-	else if (diagnostic->hint == NULL && !operator)
+	else if (diagnostic->hint == NULL)
 		diagnostics_hint(p->diagnostics, diagnostic,
 		                 "a block ends with its value; bind earlier expressions to names: a = …");
-	return !operator;
+	return true;
 }
 
 static void report_no_value(struct parser *p, uint32_t open, const struct syntax_binding *last)
@@ -271,6 +269,9 @@ static bool parse_arm(struct parser *p, struct syntax_arm *ret_arm)
 	if (ret_arm->any || kind == TOKEN_LEFT || kind == TOKEN_RIGHT || kind == TOKEN_TRUE || kind == TOKEN_FALSE) {
 		ret_arm->label = (struct syntax_name){parse_token_text(p, p->at), parse_token_span(p, p->at)};
 		p->at++;
+	} else if (!p->basic && (kind == TOKEN_STRING || kind == TOKEN_NUMBER)) {
+		ret_arm->literal = parse_literal(p);
+		ret_arm->label = (struct syntax_name){ret_arm->literal->text, ret_arm->literal->span};
 	} else if (kind == TOKEN_ELSE) {
 		struct diagnostic *diagnostic = parse_error(p, first, "the arm for all other labels begins with _");
 		diagnostics_hint(p->diagnostics, diagnostic, "write _ -> …");

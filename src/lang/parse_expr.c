@@ -3,7 +3,7 @@
 
 #include "lang/parser.h"
 
-static struct syntax_expr *expr_make(struct parser *p, enum syntax_expr_kind kind, uint32_t first)
+struct syntax_expr *parse_new_expr(struct parser *p, enum syntax_expr_kind kind, uint32_t first)
 {
 	struct syntax_expr *expr = arena_alloc(p->arena, sizeof *expr);
 	expr->kind = kind;
@@ -11,7 +11,7 @@ static struct syntax_expr *expr_make(struct parser *p, enum syntax_expr_kind kin
 	return expr;
 }
 
-static bool expr_item(struct parser *p, void *context)
+bool parse_expr_item(struct parser *p, void *context)
 {
 	(void)context;
 	struct syntax_expr *expr = parse_expr(p);
@@ -83,7 +83,7 @@ static struct syntax_expr *parse_call(struct parser *p, uint32_t first, struct s
 	}
 	if (!parse_args(p, &args, &arg_count))
 		return NULL;
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_CALL, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_CALL, first);
 	expr->call.ref = ref;
 	expr->call.args = args;
 	expr->call.arg_count = arg_count;
@@ -124,7 +124,7 @@ static struct syntax_expr *parse_label(struct parser *p, uint32_t first, struct 
 		if (payload == NULL)
 			return NULL;
 	}
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_LABEL, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_LABEL, first);
 	expr->label.type = type;
 	expr->label.label = label;
 	expr->label.payload = payload;
@@ -157,7 +157,7 @@ static struct syntax_expr *parse_lower(struct parser *p)
 		if (!parse_args(p, &args, &arg_count))
 			return NULL;
 	}
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_NAME, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_NAME, first);
 	expr->name = name;
 	return expr;
 }
@@ -174,7 +174,7 @@ static struct syntax_expr *parse_sleep(struct parser *p)
 	if (duration != NULL && p->at != scope.close)
 		parse_unexpected(p, "\")\"");
 	parse_close(p, &scope);
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_SLEEP, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_SLEEP, first);
 	expr->operand = duration;
 	return duration != NULL ? expr : NULL;
 }
@@ -204,7 +204,7 @@ static struct syntax_expr *parse_signal(struct parser *p)
 	if (good && p->at != scope.close)
 		parse_unexpected(p, "\")\"");
 	parse_close(p, &scope);
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_SIGNAL, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_SIGNAL, first);
 	if (!good)
 		return NULL;
 	expr->signal.name = name;
@@ -220,9 +220,9 @@ static struct syntax_expr *parse_list(struct parser *p)
 	size_t mark = p->scratch.size;
 	if (!parse_enter(p))
 		return NULL;
-	parse_items(p, &scope, expr_item, NULL);
+	parse_items(p, &scope, parse_expr_item, NULL);
 	parse_leave(p);
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_LIST, scope.open);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_LIST, scope.open);
 	expr->list.items = parse_collect(p, mark, sizeof *expr->list.items, &expr->list.count);
 	return expr;
 }
@@ -234,7 +234,7 @@ static bool tuple_item(struct parser *p, void *context)
 	if (!parse_enter(p))
 		return false;
 	(*entered)++;
-	return expr_item(p, NULL);
+	return parse_expr_item(p, NULL);
 }
 
 static struct syntax_expr *parse_tuple(struct parser *p)
@@ -249,12 +249,12 @@ static struct syntax_expr *parse_tuple(struct parser *p)
 		parse_leave(p);
 	struct syntax_expr **items = parse_collect(p, mark, sizeof *items, &count);
 	if (empty)
-		return expr_make(p, SYNTAX_EXPR_UNIT, scope.open);
+		return parse_new_expr(p, SYNTAX_EXPR_UNIT, scope.open);
 	if (count == 0)
 		return NULL;
 	struct syntax_expr *expr = items[count - 1];
 	for (uint32_t i = count - 1; i-- > 0;) {
-		struct syntax_expr *pair = expr_make(p, SYNTAX_EXPR_PAIR, scope.open);
+		struct syntax_expr *pair = parse_new_expr(p, SYNTAX_EXPR_PAIR, scope.open);
 		if (i > 0)
 			pair->span = span_join(items[i]->span, items[count - 1]->span);
 		pair->parts[0] = items[i];
@@ -286,19 +286,19 @@ static struct syntax_expr *parse_record(struct parser *p)
 		return NULL;
 	parse_items(p, &scope, record_field, NULL);
 	parse_leave(p);
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_RECORD, scope.open);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_RECORD, scope.open);
 	expr->record.fields = parse_collect(p, mark, sizeof *expr->record.fields, &expr->record.count);
 	parse_refuse_twice(p, expr->record.fields, expr->record.count, sizeof *expr->record.fields, "this key");
 	return expr;
 }
 
-static struct syntax_expr *parse_braces(struct parser *p)
+struct syntax_expr *parse_braces(struct parser *p)
 {
 	uint32_t first = p->at;
 	if (token_is_key(parse_kind(p, 1)) && parse_kind(p, 2) == TOKEN_COLON)
 		return parse_record(p);
 	struct syntax_block *block = parse_block(p, "a block");
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_BLOCK, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_BLOCK, first);
 	expr->block = block;
 	return block != NULL ? expr : NULL;
 }
@@ -308,7 +308,9 @@ static struct syntax_expr *parse_primary(struct parser *p)
 	uint32_t first = p->at;
 	switch (parse_kind(p, 0)) {
 	case TOKEN_LOWER:
-		return parse_lower(p);
+		return parse_starts_function(p) ? parse_function(p) : parse_lower(p);
+	case TOKEN_FORMAT:
+		return parse_format(p);
 	case TOKEN_UPPER:
 		return parse_upper(p);
 	case TOKEN_BRACE_OPEN:
@@ -332,7 +334,7 @@ static struct syntax_expr *parse_primary(struct parser *p)
 		parse_unexpected(p, "an expression");
 		return NULL;
 	}
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_LITERAL, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_LITERAL, first);
 	expr->literal = literal;
 	return expr;
 }
@@ -380,26 +382,27 @@ static struct syntax_expr *parse_suffix(struct parser *p, struct syntax_expr *op
 	}
 	if (!good)
 		return NULL;
-	struct syntax_expr *expr = expr_make(p, suffix.kind, first);
+	struct syntax_expr *expr = parse_new_expr(p, suffix.kind, first);
 	suffix.span = expr->span;
 	*expr = suffix;
 	return expr;
 }
 
-static struct syntax_expr *parse_postfix(struct parser *p)
+struct syntax_expr *parse_postfix(struct parser *p)
 {
 	uint32_t first = p->at;
 	uint32_t outer = parse_subtree_begin(p);
 	struct syntax_expr *expr = parse_primary(p);
 	while (expr != NULL) {
 		enum token_kind kind = parse_kind(p, 0);
-		if (kind != TOKEN_DOT && kind != TOKEN_WITH && kind != TOKEN_AFTER && kind != TOKEN_AS)
+		bool index = parse_starts_index(p);
+		if (kind != TOKEN_DOT && kind != TOKEN_WITH && kind != TOKEN_AFTER && kind != TOKEN_AS && !index)
 			break;
 		if (!parse_subtree_wrap(p) || !parse_enter(p)) {
 			expr = NULL;
 			break;
 		}
-		expr = parse_suffix(p, expr, first);
+		expr = index ? parse_index(p, expr, first) : parse_suffix(p, expr, first);
 		parse_leave(p);
 	}
 	parse_subtree_end(p, outer);
@@ -414,7 +417,7 @@ static struct syntax_expr *parse_prefix(struct parser *p, enum syntax_expr_kind 
 	struct syntax_expr *operand = parse_expr(p);
 	if (operand == NULL)
 		return NULL;
-	struct syntax_expr *expr = expr_make(p, kind, first);
+	struct syntax_expr *expr = parse_new_expr(p, kind, first);
 	expr->operand = operand;
 	return expr;
 }
@@ -440,7 +443,7 @@ static struct syntax_expr *parse_try(struct parser *p)
 		if (handler == NULL)
 			return NULL;
 	}
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_TRY, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_TRY, first);
 	expr->attempt.body = body;
 	expr->attempt.pattern = pattern;
 	expr->attempt.handler = handler;
@@ -455,7 +458,7 @@ static struct syntax_expr *parse_case(struct parser *p)
 	struct syntax_expr *subject = parse_expr(p);
 	if (subject == NULL || !parse_arms(p, &arms, &arm_count))
 		return NULL;
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_CASE, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_CASE, first);
 	expr->choice.subject = subject;
 	expr->choice.arms = arms;
 	expr->choice.arm_count = arm_count;
@@ -482,7 +485,7 @@ static struct syntax_expr *parse_each(struct parser *p)
 	struct syntax_block *body = parse_block(p, "\"{\" and the body of the loop");
 	if (body == NULL)
 		return NULL;
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_EACH, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_EACH, first);
 	expr->each.pattern = pattern;
 	expr->each.list = list;
 	expr->each.limit = limit;
@@ -507,7 +510,7 @@ static struct syntax_expr *parse_race(struct parser *p)
 	} else if (!parse_race_arms(p, &arms, &arm_count)) {
 		return NULL;
 	}
-	struct syntax_expr *expr = expr_make(p, SYNTAX_EXPR_RACE, first);
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_RACE, first);
 	expr->race.each = each;
 	expr->race.arms = arms;
 	expr->race.arm_count = arm_count;
@@ -529,16 +532,18 @@ static struct syntax_expr *parse_word(struct parser *p)
 		return parse_case(p);
 	case TOKEN_RACE:
 		return parse_race(p);
-	default:
+	case TOKEN_EACH:
 		return parse_each(p);
+	default:
+		return parse_if(p);
 	}
 }
 
-struct syntax_expr *parse_expr(struct parser *p)
+struct syntax_expr *parse_operand(struct parser *p)
 {
 	enum token_kind kind = parse_kind(p, 0);
 	if (kind != TOKEN_LEFT && kind != TOKEN_RIGHT && kind != TOKEN_FAIL && kind != TOKEN_TRY &&
-	    kind != TOKEN_CASE && kind != TOKEN_RACE && kind != TOKEN_EACH)
+	    kind != TOKEN_CASE && kind != TOKEN_RACE && kind != TOKEN_EACH && !parse_starts_if(p))
 		return parse_postfix(p);
 	if (!parse_enter(p))
 		return NULL;

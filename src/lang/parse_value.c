@@ -138,6 +138,26 @@ static struct syntax_value *parse_size(struct parser *p)
 	return value;
 }
 
+/* r.name, xs[0] or f"…" */
+static bool starts_word_expr(const struct parser *p)
+{
+	enum token_kind next = parse_kind(p, 1);
+	if (p->basic || parse_kind(p, 0) != TOKEN_LOWER)
+		return parse_kind(p, 0) == TOKEN_FORMAT;
+	return next == TOKEN_DOT || (next == TOKEN_BRACKET_OPEN && parse_touches(p, p->at + 1));
+}
+
+static struct syntax_value *parse_word_expr(struct parser *p)
+{
+	uint32_t first = p->at;
+	struct syntax_expr *expr = parse_postfix(p);
+	if (expr == NULL)
+		return NULL;
+	struct syntax_value *value = value_make(p, SYNTAX_VALUE_EXPR, first);
+	value->expr = expr;
+	return value;
+}
+
 static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 {
 	struct syntax_value *value = flavour == FLAVOUR_SETTING ? parse_size(p) : NULL;
@@ -150,6 +170,8 @@ static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 		return parse_list(p, flavour);
 	if (kind == TOKEN_BRACE_OPEN)
 		return parse_object(p, flavour);
+	if (flavour == FLAVOUR_SETTING && starts_word_expr(p))
+		return parse_word_expr(p);
 	if (flavour == FLAVOUR_SETTING && (kind == TOKEN_LOWER || kind == TOKEN_UPPER)) {
 		p->at++;
 		return value_make(p, kind == TOKEN_LOWER ? SYNTAX_VALUE_LOWER : SYNTAX_VALUE_UPPER, p->at - 1);

@@ -301,7 +301,7 @@ static uint32_t segment_end(const struct parser *p, uint32_t first, bool balance
 	return i;
 }
 
-static void begin_segment(struct parser *p, uint32_t end)
+void parse_begin_segment(struct parser *p, uint32_t end)
 {
 	bool reported;
 	p->end = end;
@@ -318,7 +318,7 @@ static void parse_file(struct parser *p, struct syntax_file *file)
 {
 	bool balanced = brackets_balance(p);
 	while (p->at < p->count) {
-		begin_segment(p, segment_end(p, p->at, balanced));
+		parse_begin_segment(p, segment_end(p, p->at, balanced));
 		parse_segment(p);
 	}
 	file->source = p->source;
@@ -328,14 +328,15 @@ static void parse_file(struct parser *p, struct syntax_file *file)
 
 /* --- the door --- */
 
-static void parser_init(struct parser *p, const struct source *source, struct arena *arena,
-                        struct diagnostics *diagnostics)
+void parse_init(struct parser *p, const struct source *source, uint32_t begin, uint32_t end, bool basic,
+                struct arena *arena, struct diagnostics *diagnostics)
 {
 	size_t capacity = 0;
 	size_t count = 0;
 	struct lexer lexer;
-	*p = (struct parser){.source = source, .arena = arena, .diagnostics = diagnostics};
-	lexer_init(&lexer, source, 0, (uint32_t)source->text.size, diagnostics);
+	*p = (struct parser){.source = source, .arena = arena, .diagnostics = diagnostics, .basic = basic};
+	lexer_init(&lexer, source, begin, end, diagnostics);
+	lexer.basic = basic;
 	do {
 		mem_grow(p->tokens, capacity, count + 1);
 		p->tokens[count] = lexer_next(&lexer);
@@ -343,10 +344,19 @@ static void parser_init(struct parser *p, const struct source *source, struct ar
 	p->count = (uint32_t)count - 1;
 }
 
-static void parser_finish(struct parser *p)
+void parse_finish(struct parser *p)
 {
 	buffer_finish(&p->scratch);
 	mem_free(p->tokens);
+}
+
+static void parse_source(const struct source *source, bool basic, struct arena *arena, struct diagnostics *diagnostics,
+                         struct syntax_file *ret_file)
+{
+	struct parser p;
+	parse_init(&p, source, 0, (uint32_t)source->text.size, basic, arena, diagnostics);
+	parse_file(&p, ret_file);
+	parse_finish(&p);
 }
 
 static int check_size(const struct source *source, struct error *error)
@@ -377,10 +387,13 @@ int parser_parse(const struct source *sources, size_t source_count, struct synta
 	*ret_syntax = (struct syntax){.file_count = source_count};
 	ret_syntax->files = arena_alloc(&ret_syntax->arena, source_count * sizeof *ret_syntax->files);
 	for (size_t i = 0; i < source_count; i++) {
-		struct parser p;
-		parser_init(&p, &sources[i], &ret_syntax->arena, diagnostics);
-		parse_file(&p, &ret_syntax->files[i]);
-		parser_finish(&p);
+		/* Nothing separates bindings, so { a = x[1] } and { a = f"b" } were valid before there were expressions:
+		 * a binding followed by the value of the block. A file that is valid that way keeps its meaning. */
+		struct diagnostics basic = {.count = 0};
+		parse_source(&sources[i], true, &ret_syntax->arena, &basic, &ret_syntax->files[i]);
+		if (basic.error_count > 0)
+			parse_source(&sources[i], false, &ret_syntax->arena, diagnostics, &ret_syntax->files[i]);
+		diagnostics_finish(&basic);
 	}
 	return result_of(diagnostics, errors_before, error);
 }
@@ -394,11 +407,11 @@ int parser_parse_settings(const struct source *source, struct arena *arena, stru
 	int result = check_size(source, error);
 	if (result < 0)
 		return result;
-	parser_init(&p, source, arena, diagnostics);
-	begin_segment(&p, p.count);
+	parse_init(&p, source, 0, (uint32_t)source->text.size, true, arena, diagnostics);
+	parse_begin_segment(&p, p.count);
 	parse_settings_entries(&p, p.count, &settings);
 	settings.span = (struct span){source, 0, (uint32_t)source->text.size};
-	parser_finish(&p);
+	parse_finish(&p);
 	result = result_of(diagnostics, errors_before, error);
 	if (result == 0)
 		*ret_settings = settings;

@@ -1,1 +1,1 @@
-clusterd_library(workflow USES clusterd_base clusterd_lang clusterd_cron PkgConfig::XXHASH)
+clusterd_library(workflow USES clusterd_base clusterd_lang clusterd_cron PkgConfig::XXHASH m)
