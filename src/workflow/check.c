@@ -140,7 +140,7 @@ struct target check_ref(struct checker *checker, const struct syntax_ref *ref)
 	if (ref->version_kind == SYNTAX_VERSION_NUMBER)
 		return find_version(checker, ref);
 	if (ref->version_kind == SYNTAX_VERSION_LATEST)
-		check_refuse(checker, ref->span, "`@latest`");
+		check_needs_version(checker, 3, ref->span, "`@latest`");
 	HASH_FIND(hh, checker->by_name, ref->name.data, ref->name.size, target.declared);
 	target.definition = target.declared != NULL ? target.declared->definition
 	                                            : registry_find(checker->registry, ref->name, 0);
@@ -253,6 +253,12 @@ static bool take_base(struct checker *checker, struct declared *declared)
 		                  SLICE_ARGS(ref->name), definition_kind_name(base.definition->kind));
 		return false;
 	}
+	if (ref->version_kind == SYNTAX_VERSION_LATEST) {
+		diagnostics_hint(checker->diagnostics,
+		                 diagnostics_error(checker->diagnostics, ref->span, "`@latest` belongs at a call"),
+		                 "a variant copies the settings of its base when it is registered");
+		return false;
+	}
 	if (base.declared != NULL && base.declared->state == DECLARED_UNDER_WAY) {
 		diagnostics_error(checker->diagnostics, ref->span, "`%.*s` is a variant of itself",
 		                  SLICE_ARGS(definition->name));
@@ -341,6 +347,26 @@ static void check_body(struct checker *checker, struct declared *declared)
 	checker->current = NULL;
 }
 
+/* Registering them would succeed without any effect. */
+static void warn_of_empty_files(struct checker *checker, const struct syntax *syntax)
+{
+	for (size_t i = 0; i < syntax->file_count && checker->diagnostics->error_count == 0; i++) {
+		const struct syntax_file *file = &syntax->files[i];
+		struct slice text = file->source->text;
+		if (file->declaration_count > 0 && checker->declared_count > 0)
+			continue;
+		struct diagnostic *diagnostic =
+			diagnostics_warning(checker->diagnostics, (struct span){file->source, source_begin(file->source), 0},
+		                            "this file declares no process, workflow or job");
+		if (file->declaration_count > 0)
+			diagnostics_hint(checker->diagnostics, diagnostic,
+			                 "types are visible only in the files that are registered together");
+		else if (memchr(text.data, '\r', text.size) != NULL && memchr(text.data, '\n', text.size) == NULL)
+			diagnostics_hint(checker->diagnostics, diagnostic,
+			                 "its lines end in CR, so a comment extends to the end of the file; use LF or CR LF");
+	}
+}
+
 void checker_init(struct checker *checker, struct unit *unit, const struct registry *registry,
                   struct diagnostics *diagnostics)
 {
@@ -359,6 +385,8 @@ void checker_run(struct checker *checker, const struct syntax *syntax)
 			check_body(checker, &checker->declared[i]);
 	check_recursion(checker);
 	check_signals(checker);
+	if (checker->version >= 3)
+		warn_of_empty_files(checker, syntax);
 }
 
 void checker_finish(struct checker *checker)

@@ -7,7 +7,10 @@
  *   check_expression.c  expressions
  *   check_value.c       values that are put together
  *   check_call.c        calls, sleep, signal, after
- *   check_choice.c      case, try, race
+ *   check_choice.c      case, if
+ *   check_failure.c     try, race, undo, fail
+ *   check_operation.c   operators, functions, f-strings
+ *   check_word.c        expressions in `exec` and `env`; `with`
  *   check_graph.c       rules about workflows that call one another */
 #ifndef CLUSTERD_WORKFLOW_CHECK_H
 #define CLUSTERD_WORKFLOW_CHECK_H
@@ -23,6 +26,7 @@
 #define CHECK_SIGNATURES_SIZE_MAX (8u << 20) /* bytes, of all of a unit together */
 #define CHECK_DEFAULT_SIZE_MAX (64u << 10)   /* bytes of a default */
 #define CHECK_SIGNALS_MAX 64u                /* of a workflow and those it calls */
+#define CHECK_ARMS_MAX 1000u                 /* of a race, or of a case on literals */
 #define CHECK_NODES_MAX 1000000u             /* core expressions of a unit */
 
 /* A call, or the base of a variant. */
@@ -65,6 +69,7 @@ struct checked_signal {
 };
 
 struct alias;
+struct expected;
 struct type_info;
 struct type_class;
 
@@ -101,6 +106,8 @@ struct checker {
 	size_t unused_count;
 	size_t unused_capacity;
 	uint32_t guards; /* how many arms, bodies, … are around */
+	bool in_word;    /* in a word of `exec` or `env`, which cannot make calls */
+	uint32_t foreign_types; /* one bit for each type name of another language that was warned about */
 };
 
 /* Checks all; what is wrong is in the diagnostics. `syntax` may have broken declarations. */
@@ -160,8 +167,9 @@ bool check_params(struct checker *checker, struct span span, const struct syntax
 /* `settings` may be NULL. What is there already (a variant's base) stays unless it is set. */
 void check_settings(struct checker *checker, struct declared *declared, const struct syntax_settings *settings);
 void check_settings_default(struct process_settings *settings);
-/* Names only: of `with`. */
-void check_with(struct checker *checker, const struct syntax_settings *settings);
+
+/* check_word.c */
+struct core *check_with(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 
 /* check_command.c */
 /* What is wrong with a path of `files`; NULL: nothing. */
@@ -244,8 +252,21 @@ struct checked_signal *check_signal_add(struct checker *checker, struct declared
 
 /* check_choice.c */
 struct core *check_case(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+/* The label of the arm with this index, in a case on literals or on the outcome of scopes. */
+struct slice check_arm_label(struct checker *checker, uint32_t index);
+
+/* check_failure.c */
 struct core *check_try(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 struct core *check_race(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+struct core *check_fail(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+/* Binds the pattern of a binding with an `undo`, whose value is checked already. False after an error. */
+bool check_undo(struct checker *checker, const struct syntax_binding *from, struct core_binding *binding);
+
+/* check_operation.c */
+struct core *check_operation(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+/* `second` may be NULL. */
+struct core *check_new_operation(struct checker *checker, enum operation kind, const struct type *type, struct span span,
+                                 struct core *first, struct core *second);
 
 /* check_graph.c */
 /* Refuses cycles of calls that nothing guards. */

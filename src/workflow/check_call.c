@@ -110,6 +110,16 @@ static void fill_args(struct checker *checker, struct call_args *args, const str
 	}
 }
 
+static void take_latest(struct checker *checker, const struct syntax_ref *ref, struct core *call)
+{
+	if (call->call.target.definition->kind != DEFINITION_PROCESS)
+		diagnostics_hint(checker->diagnostics,
+		                 diagnostics_error(checker->diagnostics, ref->span, "`@latest` applies to processes only"),
+		                 "an instance keeps the versions of its workflows, because recovery replays them");
+	call->call.options = arena_alloc(&checker->unit->arena, sizeof *call->call.options);
+	call->call.options->latest = true;
+}
+
 struct core *check_call(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
 {
 	struct target target = check_ref(checker, &expr->call.ref);
@@ -139,6 +149,8 @@ struct core *check_call(struct checker *checker, const struct syntax_expr *expr,
 	core->call.target = target;
 	core->call.args = args.values;
 	core->call.count = args.callee->param_count;
+	if (expr->call.ref.version_kind == SYNTAX_VERSION_LATEST)
+		take_latest(checker, &expr->call.ref, core);
 	core = check_conform(checker, core, expected);
 	return args.fine ? core : NULL;
 }

@@ -32,6 +32,7 @@ struct case_check {
 	struct core_arm *arms;
 	uint32_t guide;                  /* the arm that was checked first and says the type; UINT32_MAX: none */
 	bool any;                        /* an arm covers all */
+	bool literals;                   /* the arms are for texts or numbers */
 	bool labels_fine;
 	bool fine;
 };
@@ -75,6 +76,11 @@ static bool take_label(struct checker *checker, struct case_check *check, const 
 	return true;
 }
 
+struct slice check_arm_label(struct checker *checker, uint32_t index)
+{
+	return slice_of(check_format(checker, "%u", index));
+}
+
 static void check_arm(struct checker *checker, struct case_check *check, uint32_t index)
 {
 	const struct syntax_arm *from = &check->expr->choice.arms[index];
@@ -88,7 +94,9 @@ static void check_arm(struct checker *checker, struct case_check *check, uint32_
 		diagnostics_error(checker->diagnostics, from->label.span, "`_` matches everything, so it must be the last arm");
 		check->fine = false;
 	}
-	if (!from->any && check->type != NULL) {
+	if (check->literals) {
+		arm->label = check_arm_label(checker, index);
+	} else if (!from->any && check->type != NULL) {
 		if (!take_label(checker, check, from, &label)) {
 			check->labels_fine = false;
 			check->fine = false;
@@ -154,23 +162,94 @@ static void check_guide(struct checker *checker, struct case_check *check)
 	check->expected = *EXPECTED_UNKNOWN;
 	if (check->arms[guide].body != NULL)
 		check->expected = (struct expected){.type = check->arms[guide].body->type,
-		                                    .why = "this arm",
+		                                    .why = check->expr->choice.is_if ? "this branch" : "this arm",
 		                                    .span = arms[guide].body->span};
+}
+
+/* `seen` has the canonical forms of the literals of the arms before this one. */
+static bool check_literal_arm(struct checker *checker, const struct syntax_arm *arm, const struct type *type,
+                              struct slice *seen, uint32_t index)
+{
+	enum syntax_value_kind kind = type->kind == TYPE_TEXT ? SYNTAX_VALUE_STRING : SYNTAX_VALUE_NUMBER;
+	struct buffer canonical = BUFFER_EMPTY;
+	if (arm->literal == NULL || arm->pattern != NULL || (arm->literal->kind != kind && !check_takes_anything(type))) {
+		diagnostics_error(checker->diagnostics, arm->label.span, "expected a literal of type %s or `_`, then `->`",
+		                  check_show(checker, type));
+		return false;
+	}
+	operation_canonical(arm->literal->text, &canonical);
+	seen[index] = (struct slice){arena_string(&checker->arena, buffer_slice(&canonical)), canonical.size};
+	buffer_finish(&canonical);
+	for (uint32_t i = 0; i < index; i++) {
+		if (!slice_equal(seen[i], seen[index]))
+			continue;
+		diagnostics_error(checker->diagnostics, arm->label.span, "`%.*s` is covered twice", SLICE_ARGS(arm->label.text));
+		return false;
+	}
+	return true;
+}
+
+/* Turns the subject of a case on literals into the label of the arm that matches. NULL after an error. */
+static struct core *check_literals(struct checker *checker, const struct syntax_expr *expr, struct core *subject)
+{
+	const struct syntax_arm *arms = expr->choice.arms;
+	uint32_t count = expr->choice.arm_count;
+	struct span head = check_head(expr->span, 4);
+	struct buffer list = BUFFER_EMPTY;
+	check_needs_version(checker, 3, head, "`case` on literals");
+	if (count > CHECK_ARMS_MAX) {
+		diagnostics_error(checker->diagnostics, head, "this `case` has %u arms; the limit is %u", count, CHECK_ARMS_MAX);
+		return NULL;
+	}
+	bool fine = true;
+	struct slice *seen = arena_alloc(&checker->arena, count * sizeof *seen);
+	uint32_t i = 0;
+	for (; i < count && !arms[i].any; i++) {
+		fine = check_literal_arm(checker, &arms[i], subject->type, seen, i) && fine;
+		buffer_format(&list, "%s%.*s", i > 0 ? "," : "", SLICE_ARGS(arms[i].label.text));
+	}
+	if (i == count && fine)
+		diagnostics_hint(checker->diagnostics,
+		                 diagnostics_error(checker->diagnostics, head, "not every value is covered"),
+		                 "end with `_ -> …`");
+	const char *json = check_format(checker, "[%s]", buffer_string(&list));
+	buffer_finish(&list);
+	if (!fine || i == count)
+		return NULL;
+	return check_new_operation(checker, OPERATION_MATCH, &check_type_text, subject->span, subject,
+	                           check_constant(checker, &check_type_json, slice_of(json), head));
+}
+
+static struct core *check_subject(struct checker *checker, struct case_check *check)
+{
+	const struct syntax_expr *expr = check->expr;
+	if (expr->choice.is_if) {
+		const struct expected condition = {.type = &check_type_bool, .why = "the condition of `if`"};
+		check_needs_version(checker, 3, check_head(expr->span, 2), "`if`");
+		return check_expression(checker, expr->choice.subject, &condition);
+	}
+	struct core *subject = check_expression(checker, expr->choice.subject, EXPECTED_NONE);
+	check->literals = subject != NULL && expr->choice.arms[0].literal != NULL &&
+	                  (subject->type->kind == TYPE_TEXT || subject->type->kind == TYPE_NUMBER ||
+	                   check_takes_anything(subject->type));
+	return check->literals ? check_literals(checker, expr, subject) : subject;
 }
 
 struct core *check_case(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
 {
-	struct core *subject = check_expression(checker, expr->choice.subject, EXPECTED_NONE);
 	struct case_check check = {.expr = expr, .expected = *expected, .guide = UINT32_MAX};
+	struct core *subject = check_subject(checker, &check);
 	check.labels_fine = true;
 	check.fine = subject != NULL;
-	if (subject != NULL)
+	if (subject != NULL && !check.literals)
 		check.type = subject->type;
 	if (check.type != NULL && check.type->kind != TYPE_SUM && check.type->kind != TYPE_CHOICE &&
 	    check.type->kind != TYPE_BOOL) {
-		diagnostics_error(checker->diagnostics, subject->span,
-		                  "`case` takes a sum, a choice or a Bool, and this is %s",
-		                  check_show(checker, check.type));
+		struct diagnostic *diagnostic = diagnostics_error(checker->diagnostics, subject->span,
+		                                                  "`case` takes a sum, a choice or a Bool, and this is %s",
+		                                                  check_show(checker, check.type));
+		if (check.type->kind == TYPE_TEXT || check.type->kind == TYPE_NUMBER)
+			diagnostics_hint(checker->diagnostics, diagnostic, "to compare it with values, write literals as labels");
 		check.type = NULL;
 		check.fine = false;
 	}
@@ -191,77 +270,4 @@ struct core *check_case(struct checker *checker, const struct syntax_expr *expr,
 	core->choice.arms = check.arms;
 	core->choice.count = expr->choice.arm_count;
 	return core;
-}
-
-/* What is refused is checked as far as names and types go, so that all errors are told at once. */
-struct core *check_try(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
-{
-	struct expected body = *expected;
-	check_refuse(checker, check_head(expr->span, 3), "`try`");
-	if (expr->attempt.handler == NULL && expected->type != NULL && expected->type->kind == TYPE_SUM) {
-		body = check_part(expected, expected->type->parts[0]);
-	} else if (expr->attempt.handler == NULL && expected->type != NULL) {
-		if (expected->type->kind != TYPE_JSON)
-			check_mismatch(checker, check_head(expr->span, 3), expected, NULL, "a sum with Failure");
-		body = check_synthesizes(checker, expr->attempt.body) ? *EXPECTED_NONE : *EXPECTED_UNKNOWN;
-	}
-	struct core *core = check_expression(checker, expr->attempt.body, &body);
-	const struct type *type = expected->type;
-	if (type == NULL && core != NULL)
-		type = expr->attempt.handler != NULL ? core->type
-		                                     : check_sum_type(checker, core->type, &check_type_failure);
-	if (expr->attempt.handler != NULL) {
-		struct expected handled = *expected;
-		if (expected->type == NULL)
-			handled = (struct expected){.type = type, .unknown = type == NULL};
-		size_t mark = check_scope_enter(checker);
-		checker->guards++;
-		check_pattern(checker, expr->attempt.pattern, &check_type_failure);
-		check_expression(checker, expr->attempt.handler, &handled);
-		checker->guards--;
-		check_scope_leave(checker, mark);
-	}
-	return type != NULL ? check_new(checker, CORE_REFUSED, type, expr->span) : NULL;
-}
-
-static const struct type *check_race_arm(struct checker *checker, const struct syntax_race_arm *arm,
-                                         const struct expected *expected)
-{
-	size_t mark = check_scope_enter(checker);
-	/* `d = signal("decision") -> d`: the signal has the type of what follows, which is not looked for here. */
-	struct core *contender =
-		check_expression(checker, arm->contender,
-	                         check_synthesizes(checker, arm->contender) ? EXPECTED_NONE : EXPECTED_UNKNOWN);
-	checker->guards++;
-	if (arm->pattern != NULL)
-		check_pattern(checker, arm->pattern, contender != NULL ? contender->type : NULL);
-	struct core *body = check_expression(checker, arm->body, expected);
-	checker->guards--;
-	check_scope_leave(checker, mark);
-	return body != NULL ? body->type : NULL;
-}
-
-struct core *check_race(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
-{
-	const struct type *type = expected->type;
-	check_refuse(checker, check_head(expr->span, 4), "`race`");
-	if (expr->race.each != NULL) {
-		struct expected list = *expected;
-		if (type != NULL)
-			list.type = check_list_type(checker, type);
-		struct core *each = check_expression(checker, expr->race.each, &list);
-		if (type == NULL && each != NULL)
-			type = each->type->parts[0];
-	}
-	for (uint32_t i = 0; i < expr->race.arm_count; i++) {
-		struct expected arm = *expected;
-		if (type != NULL)
-			arm.type = type;
-		else if (!check_synthesizes(checker, expr->race.arms[i].body))
-			arm = *EXPECTED_UNKNOWN;
-		const struct type *found = check_race_arm(checker, &expr->race.arms[i], &arm);
-		if (type == NULL)
-			type = found;
-	}
-	return type != NULL ? check_new(checker, CORE_REFUSED, type, expr->span) : NULL;
 }

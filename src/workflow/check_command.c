@@ -33,11 +33,13 @@ static bool take_word(const struct setting_context *context, const struct syntax
 	*word = (struct command_word){.param = -1};
 	if (value->kind == SYNTAX_VALUE_LOWER && params)
 		return take_param(context, value, word);
+	if (value->kind == SYNTAX_VALUE_EXPR && params)
+		return setting_expression(context, value, word);
 	if (value->kind == SYNTAX_VALUE_NUMBER) {
 		word->literal = unit_keep(context->checker->unit, value->text);
 		return true;
 	}
-	const char *due = params ? "strings, numbers and names of parameters"
+	const char *due = params ? "strings, f-strings, numbers, parameters and their members"
 	                  : slice_is(key->text, "pool")
 	                          ? "strings and numbers: pool processes read their inputs from stdin"
 	                          : "strings and numbers";
@@ -106,6 +108,32 @@ static void warn_of_variable(const struct setting_context *context, const struct
 	diagnostics_hint(diagnostics, diagnostic, "let a shell do it: exec = [\"sh\", \"-c\", \"PORT=$CLUSTERD_PORT_HTTP exec ./server\"]");
 }
 
+static bool take_variable(const struct setting_context *context, const struct syntax_name *key,
+                          const struct syntax_value *value, struct process_variable *variable)
+{
+	if (value->kind != SYNTAX_VALUE_LOWER && value->kind != SYNTAX_VALUE_EXPR)
+		return setting_text(context, key, value, "strings, f-strings, parameters and their members as values",
+		                    &variable->value);
+	struct command_word *word = arena_alloc(&context->checker->unit->arena, sizeof *word);
+	if (value->kind == SYNTAX_VALUE_LOWER)
+		check_needs_version(context->checker, 3, value->span, "a parameter in `env`");
+	variable->value = value->text;
+	variable->word = word;
+	return take_word(context, key, value, true, word);
+}
+
+void settings_check_pool_env(const struct setting_context *context)
+{
+	const struct process_settings *settings = &context->definition->settings;
+	const struct syntax_setting *env = settings_get(context, "env");
+	const struct syntax_setting *set = env != NULL ? env : settings_get(context, "pool");
+	for (uint32_t i = 0; set != NULL && settings->pool_count > 0 && i < settings->env_count; i++)
+		if (settings->env[i].word != NULL)
+			diagnostics_error(context->checker->diagnostics, set->key.span,
+			                  "`%.*s` in `env` depends on the arguments, but one `pool` process serves many calls",
+			                  SLICE_ARGS(settings->env[i].name));
+}
+
 void setting_env(const struct setting_context *context, const struct syntax_setting *setting,
                  struct process_variable **ret_env, uint32_t *ret_count)
 {
@@ -127,8 +155,9 @@ void setting_env(const struct setting_context *context, const struct syntax_sett
 			                  "the name of a variable cannot be empty or contain `=`");
 			fine = false;
 		}
-		fine = setting_text(context, &setting->key, entry->value, "strings as values", &env[i].value) && fine;
-		warn_of_variable(context, entry->value, env[i].value);
+		fine = take_variable(context, &setting->key, entry->value, &env[i]) && fine;
+		if (env[i].word == NULL)
+			warn_of_variable(context, entry->value, env[i].value);
 	}
 	if (!fine)
 		return;

@@ -36,6 +36,7 @@ void check_render_value(const struct syntax_value *value, struct buffer *out)
 		break;
 	case SYNTAX_VALUE_LOWER:
 	case SYNTAX_VALUE_UPPER:
+	case SYNTAX_VALUE_EXPR:
 		json_quote(out, value->text);
 		break;
 	case SYNTAX_VALUE_DURATION:

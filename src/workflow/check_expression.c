@@ -252,12 +252,9 @@ static bool check_binding(struct checker *checker, const struct syntax_binding *
 		fine = false;
 	}
 	binding->value = check_expression(checker, from->value, EXPECTED_NONE);
+	if (from->undo != NULL)
+		return check_undo(checker, from, binding) && fine;
 	binding->pattern = check_pattern(checker, from->pattern, binding->value != NULL ? binding->value->type : NULL);
-	if (from->undo != NULL) {
-		check_refuse(checker, from->undo->span, "`undo`");
-		check_expression(checker, from->undo,
-		                 check_synthesizes(checker, from->undo) ? EXPECTED_NONE : EXPECTED_UNKNOWN);
-	}
 	return fine && binding->value != NULL && binding->pattern != NULL;
 }
 
@@ -278,17 +275,6 @@ struct core *check_block(struct checker *checker, const struct syntax_block *blo
 	return block->binding_count == 0 ? core->block.result : core;
 }
 
-static struct core *check_fail(struct checker *checker, const struct syntax_expr *expr,
-                               const struct expected *expected)
-{
-	check_refuse(checker, check_head(expr->span, 4), "`fail`");
-	check_expression(checker, expr->operand,
-	                 check_synthesizes(checker, expr->operand) ? EXPECTED_NONE : EXPECTED_UNKNOWN);
-	if (expected->type == NULL)
-		return check_needs_type(checker, expr, expected, "`fail`");
-	return check_new(checker, CORE_REFUSED, expected->type, expr->span);
-}
-
 bool check_synthesizes(struct checker *checker, const struct syntax_expr *expr)
 {
 	bool some = false;
@@ -300,7 +286,8 @@ bool check_synthesizes(struct checker *checker, const struct syntax_expr *expr)
 	case SYNTAX_EXPR_SIGNAL:
 		return check_signal_find(checker->current, expr->signal.name.text) != NULL;
 	case SYNTAX_EXPR_TRY:
-		return check_synthesizes(checker, expr->attempt.body);
+		return check_synthesizes(checker, expr->attempt.body) ||
+		       (expr->attempt.handler != NULL && check_synthesizes(checker, expr->attempt.handler));
 	case SYNTAX_EXPR_CASE:
 		for (uint32_t i = 0; i < expr->choice.arm_count && !some; i++)
 			some = check_synthesizes(checker, expr->choice.arms[i].body);
@@ -338,11 +325,23 @@ bool check_synthesizes(struct checker *checker, const struct syntax_expr *expr)
 static struct core *check_open(struct checker *checker, const struct syntax_expr *expr,
                                const struct expected *expected);
 
+/* A word is evaluated on the node that runs the command, where no call can be made. */
+static bool is_allowed_here(struct checker *checker, const struct syntax_expr *expr)
+{
+	enum syntax_expr_kind kind = expr->kind;
+	if (!checker->in_word || (kind != SYNTAX_EXPR_CALL && kind != SYNTAX_EXPR_SLEEP && kind != SYNTAX_EXPR_SIGNAL &&
+	                          kind != SYNTAX_EXPR_TRY && kind != SYNTAX_EXPR_RACE))
+		return true;
+	diagnostics_error(checker->diagnostics, expr->span,
+	                  "a word of a command cannot contain a call, `sleep`, `signal`, `try` or `race`");
+	return false;
+}
+
 struct core *check_expression(struct checker *checker, const struct syntax_expr *expr,
                               const struct expected *expected)
 {
 	/* Reported where the limit was passed; what comes after it is not looked at. */
-	if (checker->node_count >= CHECK_NODES_MAX)
+	if (checker->node_count >= CHECK_NODES_MAX || !is_allowed_here(checker, expr))
 		return NULL;
 	if (expected->type != NULL && expected->type->kind == TYPE_OPEN &&
 	    (expr->kind == SYNTAX_EXPR_LIST || expr->kind == SYNTAX_EXPR_PAIR || expr->kind == SYNTAX_EXPR_RECORD))
@@ -364,9 +363,9 @@ struct core *check_expression(struct checker *checker, const struct syntax_expr 
 	case SYNTAX_EXPR_MEMBER:
 		return check_member(checker, expr, expected);
 	case SYNTAX_EXPR_WITH:
-		check_refuse(checker, expr->with.settings->span, "`with`");
-		check_with(checker, expr->with.settings);
-		return check_expression(checker, expr->with.operand, expected);
+		return check_with(checker, expr, expected);
+	case SYNTAX_EXPR_OPERATION:
+		return check_operation(checker, expr, expected);
 	case SYNTAX_EXPR_AFTER:
 		return check_after(checker, expr, expected);
 	case SYNTAX_EXPR_AS:

@@ -37,7 +37,7 @@ static void report_cycle(struct checker *checker, const uint32_t *cycle, uint32_
 	struct diagnostic *diagnostic = diagnostics_error(checker->diagnostics, link->span,
 	                                                  "these calls would never end: %s", buffer_string(&chain));
 	diagnostics_hint(checker->diagnostics, diagnostic,
-	                 "a cycle of calls has to pass an arm of a `case`, the body of an `each` or an `after`");
+	                 "a cycle of calls has to pass a `case`, `if`, `race`, `else`, `each` or `after`");
 	buffer_finish(&chain);
 }
 
@@ -129,6 +129,20 @@ static void merge_component(struct checker *checker, const struct components *co
 	}
 }
 
+/* A workflow is scoped if any workflow that runs in its instances is. */
+static void inherit_scoped(struct checker *checker, const struct components *components, uint32_t component)
+{
+	bool scoped = false;
+	for (uint32_t i = components->first[component]; i < components->first[component + 1]; i++) {
+		const struct declared *member = &checker->declared[components->members[i]];
+		scoped = scoped || member->definition->scoped;
+		for (const struct link *link = member->links; link != NULL; link = link->next)
+			scoped = scoped || link->target.definition->scoped;
+	}
+	for (uint32_t i = components->first[component]; i < components->first[component + 1]; i++)
+		checker->declared[components->members[i]].definition->scoped = scoped;
+}
+
 void check_signals(struct checker *checker)
 {
 	struct graph graph;
@@ -136,8 +150,10 @@ void check_signals(struct checker *checker)
 	graph_of_calls(checker, false, &graph);
 	components_init(&components, &graph);
 	/* Callees have the smaller numbers, so that theirs are complete. */
-	for (uint32_t i = 0; i < components.count; i++)
+	for (uint32_t i = 0; i < components.count; i++) {
 		merge_component(checker, &components, i);
+		inherit_scoped(checker, &components, i);
+	}
 	components_finish(&components);
 	graph_finish(&graph);
 }

@@ -325,7 +325,32 @@ bool check_type_named(struct checker *checker, struct slice name, const struct t
 	return alias != NULL || *ret_type != NULL;
 }
 
-static const struct type *resolve_name(struct checker *checker, struct slice name)
+/* Names that other languages give to what is built in here. Undeclared, they are open types and accept any value. */
+static const struct {
+	const char *name;
+	const char *meant;
+} foreign_types[] = {
+	{"String", "Text"},    {"Str", "Text"},      {"Char", "Text"},     {"Int", "Number"},   {"Integer", "Number"},
+	{"Int32", "Number"},   {"Int64", "Number"},  {"Long", "Number"},   {"Float", "Number"}, {"Float64", "Number"},
+	{"Double", "Number"},  {"Decimal", "Number"}, {"Num", "Number"},   {"Boolean", "Bool"}, {"JSON", "Json"},
+	{"Any", "Json"},       {"Object", "Json"},   {"Dict", "Json"},     {"Map", "Json"},     {"Array", "[Json]"},
+	{"List", "[Json]"},    {"Void", "()"},       {"Unit", "()"},       {"None", "()"},      {"Null", "()"},
+};
+
+static void warn_of_foreign_type(struct checker *checker, struct slice name, struct span span)
+{
+	_Static_assert(sizeof foreign_types / sizeof foreign_types[0] <= 32, "one bit for each");
+	for (size_t i = 0; checker->version >= 3 && i < sizeof foreign_types / sizeof foreign_types[0]; i++) {
+		if (!slice_is(name, foreign_types[i].name) || (checker->foreign_types & 1u << i) != 0)
+			continue;
+		checker->foreign_types |= 1u << i;
+		struct diagnostic *diagnostic = diagnostics_warning(
+			checker->diagnostics, span, "type `%s` is not declared, so it accepts any value", foreign_types[i].name);
+		diagnostics_hint(checker->diagnostics, diagnostic, "did you mean `%s`?", foreign_types[i].meant);
+	}
+}
+
+static const struct type *resolve_name(struct checker *checker, struct slice name, struct span span)
 {
 	struct alias *alias = find_alias(checker, name);
 	if (alias != NULL)
@@ -333,6 +358,7 @@ static const struct type *resolve_name(struct checker *checker, struct slice nam
 	const struct type *found = find_built_in(name);
 	if (found != NULL)
 		return found;
+	warn_of_foreign_type(checker, name, span);
 	struct type *open = new_type(checker, TYPE_OPEN);
 	open->name = unit_keep(checker->unit, name);
 	return open;
@@ -386,7 +412,7 @@ static const struct type *resolve(struct checker *checker, const struct syntax_t
 	case SYNTAX_TYPE_NAME:
 		type = check_imported(checker, syntax);
 		if (type == NULL)
-			type = resolve_name(checker, syntax->name);
+			type = resolve_name(checker, syntax->name, syntax->span);
 		break;
 	case SYNTAX_TYPE_UNIT:
 		type = &check_type_unit;

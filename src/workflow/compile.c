@@ -1,17 +1,21 @@
 #include "workflow/compile.h"
 
 #include "base/json.h"
+#include "base/utf8.h"
 #include "workflow/draft.h"
+#include "workflow/overrides.h"
 
 #include <assert.h>
 
 struct compiler {
 	struct checker *checker;
-	const struct declared *declared;
+	struct slice name; /* of the definition */
 	uint32_t each_count;
+	uint32_t scope_count;
 	bool failed; /* reported */
 };
 
+#define SOURCE_SHOWN_MAX 60 /* bytes of an expression in a message */
 #define NO_NAME ((struct slice){NULL, 0})
 
 /* Constants. */
@@ -201,41 +205,87 @@ static void lower_after(struct compiler *compiler, struct block_draft *block, co
 	draft_term1(block, TERM_AFTER, gate, 0, guarded->index);
 }
 
-static void lower_each(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)
+/* Compiles a program of its own, and adds the channels that it captures to the operands of the next term of `block`.
+ * Returns its index among the bodies. */
+static uint32_t lower_body(struct compiler *compiler, struct block_draft *block, const char *word, uint32_t number,
+                           struct core_body from)
 {
 	struct checker *checker = compiler->checker;
 	struct draft body;
-	uint32_t list = lower(compiler, block, core->each.list);
-	struct buffer name = BUFFER_EMPTY;
-	buffer_format(&name, "%.*s/each%u", SLICE_ARGS(compiler->declared->definition->name), ++compiler->each_count);
-	draft_init(&body, checker->unit, &checker->arena,
-	           (struct slice){arena_string(&checker->unit->arena, buffer_slice(&name)), name.size});
-	buffer_finish(&name);
+	const char *name = check_format(checker, "%.*s/%s%u", SLICE_ARGS(compiler->name), word, number);
+	draft_init(&body, checker->unit, &checker->arena, unit_keep(checker->unit, slice_of(name)));
 	struct block_draft *root = draft_block(&body);
-	uint32_t element = draft_param(&body, NO_NAME);
+	uint32_t element = from.pattern != NULL ? draft_param(&body, NO_NAME) : TERM_NO_CHANNEL;
 	uint32_t result = draft_channel(&body, NO_NAME);
-	lower_pattern(root, core->each.pattern, element);
-	lower_to(compiler, root, core->each.body, result);
+	if (from.pattern != NULL)
+		lower_pattern(root, from.pattern, element);
+	lower_to(compiler, root, from.value, result);
 	draft_close(root);
-	/* The captured channels are the last operands. */
-	struct draft *draft = block->draft;
-	size_t first = draft_operand(draft, out);
-	draft_operand(draft, core->each.limit);
 	draft_capture_params(block, root);
 	struct program *program = body.full ? NULL : draft_program(&body, result);
-	if (program == NULL)
-		draft->full = true;
-	else
-		draft_term(block, TERM_EACH, list, draft_body(draft, program), first);
 	draft_finish(&body);
+	if (program == NULL) {
+		block->draft->full = true;
+		return 0;
+	}
+	program->is_timer = from.pattern == NULL && from.value->kind == CORE_SLEEP;
+	return draft_body(block->draft, program);
+}
+
+static void lower_each(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)
+{
+	uint32_t list = lower(compiler, block, core->each.list);
+	size_t first = draft_operand(block->draft, out);
+	draft_operand(block->draft, core->each.limit);
+	uint32_t body = lower_body(compiler, block, "each", ++compiler->each_count,
+	                           (struct core_body){core->each.pattern, core->each.body});
+	draft_term(block, TERM_EACH, list, body, first);
+}
+
+static void lower_scopes(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)
+{
+	struct draft *draft = block->draft;
+	uint32_t list = core->scopes.list != NULL ? lower(compiler, block, core->scopes.list) : TERM_NO_CHANNEL;
+	uint32_t value = draft_channel(draft, NO_NAME);
+	uint32_t index = (uint32_t)draft->body_count;
+	size_t first = draft_operand(draft, value);
+	draft_operand(draft, core->scopes.kind == TERM_RACE ? core->scopes.count : core->scopes.limit);
+	if (core->scopes.list != NULL)
+		draft_operand(draft, list);
+	for (uint32_t i = 0; i < core->scopes.count; i++) {
+		const char *word = core->scopes.kind == TERM_TRY ? "try" : core->scopes.kind != TERM_UNDO ? "arm"
+		                   : i == 0                      ? "do"  : "undo";
+		lower_body(compiler, block, word, ++compiler->scope_count, core->scopes.bodies[i]);
+	}
+	draft_term(block, core->scopes.kind, out, index, first);
+	draft_bind(block, core->scopes.outcome, value);
+}
+
+static void lower_operation(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)
+{
+	struct slice source = span_text(core->span);
+	struct slice shown = utf8_cut(source, SOURCE_SHOWN_MAX);
+	const char *line_end = memchr(shown.data, '\n', shown.size);
+	if (line_end != NULL)
+		shown.size = (size_t)(line_end - shown.data);
+	if (shown.size < source.size)
+		shown = slice_of(check_format(compiler->checker, "%.*s…", SLICE_ARGS(json_trim(shown))));
+	lower_items(compiler, block, TERM_OPERATION,
+	            term_operation_index(core->operation.kind, draft_name(block->draft, shown)), core->operation.operands,
+	            core->operation.count, out);
 }
 
 static void lower_call(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)
 {
 	const struct target *target = &core->call.target;
 	const struct definition *callee = target->declared != NULL ? target->declared->resolved : target->definition;
-	lower_items(compiler, block, TERM_CALL, draft_callee(block->draft, callee), core->call.args, core->call.count,
-	            out);
+	const struct call_options *options = core->call.options;
+	if (options != NULL && options->overrides != NULL) {
+		options->overrides->next = compiler->checker->unit->overrides;
+		compiler->checker->unit->overrides = options->overrides;
+	}
+	lower_items(compiler, block, TERM_CALL, draft_callee(block->draft, callee, options), core->call.args,
+	            core->call.count, out);
 }
 
 static void lower_bindings(struct compiler *compiler, struct block_draft *block, const struct core *core)
@@ -297,6 +347,12 @@ static void lower_to(struct compiler *compiler, struct block_draft *block, const
 		lower_items(compiler, block, TERM_SIGNAL, draft_name(draft, core->signal.name), &core->signal.key,
 		            core->signal.key != NULL ? 1 : 0, out);
 		break;
+	case CORE_OPERATION:
+		lower_operation(compiler, block, core, out);
+		break;
+	case CORE_SCOPES:
+		lower_scopes(compiler, block, core, out);
+		break;
 	default:
 		assert(core->kind == CORE_BLOCK);
 		lower_bindings(compiler, block, core);
@@ -317,21 +373,21 @@ static uint32_t lower(struct compiler *compiler, struct block_draft *block, cons
 	return out;
 }
 
-struct program *compile_workflow(struct checker *checker, const struct declared *declared)
+struct program *compile_program(struct checker *checker, const struct definition *definition,
+                                struct variable *const *params, const struct core *body, struct span span)
 {
-	struct compiler compiler = {.checker = checker, .declared = declared};
-	const struct definition *definition = declared->definition;
+	struct compiler compiler = {.checker = checker, .name = definition->name};
 	struct program *program = NULL;
 	struct draft draft;
 	draft_init(&draft, checker->unit, &checker->arena, definition->name);
 	struct block_draft *block = draft_block(&draft);
 	for (uint32_t i = 0; i < definition->param_count; i++)
-		draft_bind(block, declared->params[i], draft_param(&draft, declared->params[i]->name));
+		draft_bind(block, params[i], draft_param(&draft, params[i]->name));
 	uint32_t out = draft_channel(&draft, NO_NAME);
-	lower_to(&compiler, block, declared->body, out);
+	lower_to(&compiler, block, body, out);
 	draft_close(block);
 	if (draft.full)
-		diagnostics_error(checker->diagnostics, declared->syntax->name.span,
+		diagnostics_error(checker->diagnostics, span,
 		                  "`%.*s` compiles to more than %u terms", SLICE_ARGS(definition->name),
 		                  DRAFT_TERMS_MAX);
 	else if (!compiler.failed)
@@ -340,4 +396,9 @@ struct program *compile_workflow(struct checker *checker, const struct declared 
 	if (program != NULL)
 		program_verify(program);
 	return program;
+}
+
+struct program *compile_workflow(struct checker *checker, const struct declared *declared)
+{
+	return compile_program(checker, declared->definition, declared->params, declared->body, declared->syntax->name.span);
 }

@@ -47,7 +47,8 @@ enum core_kind {
 	CORE_SLEEP,
 	CORE_SIGNAL,
 	CORE_BLOCK,
-	CORE_REFUSED, /* has a type, but cannot be compiled: an error was reported */
+	CORE_OPERATION,
+	CORE_SCOPES, /* only as the subject of a CORE_CASE, whose arms read the variable that it binds */
 };
 
 struct core;
@@ -67,6 +68,12 @@ struct core_arm {
 
 struct core_binding {
 	struct core_pattern *pattern;
+	struct core *value;
+};
+
+/* What is compiled to a program of its own. */
+struct core_body {
+	struct core_pattern *pattern; /* for parameter 0; NULL: it has only the variables that it captures */
 	struct core *value;
 };
 
@@ -113,6 +120,7 @@ struct core {
 		} after;
 		struct {
 			struct target target;
+			struct call_options *options; /* in the arena of the unit; NULL: none */
 			struct core **args; /* one for each parameter */
 			uint32_t count;
 		} call;
@@ -132,6 +140,19 @@ struct core {
 			uint32_t count;
 			struct core *result;
 		} block;
+		struct {
+			enum operation kind;
+			struct core **operands;
+			uint32_t count;
+		} operation;
+		struct {
+			enum term_kind kind;
+			struct core_body *bodies;
+			uint32_t count;
+			struct core *list; /* TERM_RACE_EACH */
+			uint32_t limit;
+			struct variable *outcome;
+		} scopes;
 	};
 };
 

@@ -7,7 +7,10 @@
 struct draft_index {
 	UT_hash_handle hh;
 	struct slice name;
-	const struct definition *callee;
+	struct callee {
+		const struct definition *definition;
+		const struct call_options *options;
+	} callee;
 	uint32_t index;
 };
 
@@ -84,16 +87,17 @@ uint32_t draft_name(struct draft *draft, struct slice name)
 	return entry->index;
 }
 
-uint32_t draft_callee(struct draft *draft, const struct definition *callee)
+uint32_t draft_callee(struct draft *draft, const struct definition *definition, const struct call_options *options)
 {
+	const struct callee callee = {definition, options};
 	struct draft_index *entry;
-	HASH_FIND_PTR(draft->callees, &callee, entry);
+	HASH_FIND(hh, draft->callees, &callee, sizeof callee, entry);
 	if (entry != NULL)
 		return entry->index;
 	entry = arena_alloc(draft->arena, sizeof *entry);
 	entry->callee = callee;
 	entry->index = HASH_COUNT(draft->callees);
-	HASH_ADD_PTR(draft->callees, callee, entry);
+	HASH_ADD(hh, draft->callees, callee, sizeof callee, entry);
 	return entry->index;
 }
 
@@ -287,6 +291,10 @@ static void each_channel(struct draft *draft, struct term *term, void (*change)(
 	case TERM_AFTER:
 		break;
 	case TERM_EACH:
+	case TERM_TRY:
+	case TERM_RACE:
+	case TERM_RACE_EACH:
+	case TERM_UNDO:
 		for (uint32_t i = 0; i < term->count; i++)
 			if (i != 1)
 				change(draft, &operands[i]);
@@ -372,8 +380,11 @@ static void copy_tables(struct draft *draft, struct program *program)
 		program->names[entry->index] = entry->name;
 	program->callee_count = HASH_COUNT(draft->callees);
 	program->callees = arena_alloc(&draft->unit->arena, (program->callee_count + 1) * sizeof *program->callees);
-	HASH_ITER(hh, draft->callees, entry, next)
-		program->callees[entry->index] = entry->callee;
+	program->options = arena_alloc(&draft->unit->arena, (program->callee_count + 1) * sizeof *program->options);
+	HASH_ITER(hh, draft->callees, entry, next) {
+		program->callees[entry->index] = entry->callee.definition;
+		program->options[entry->index] = entry->callee.options;
+	}
 	program->constant_count = (uint32_t)draft->constant_count;
 	program->constants = copy_array(draft, draft->constants, draft->constant_count, sizeof *draft->constants);
 	program->body_count = (uint32_t)draft->body_count;

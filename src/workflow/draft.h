@@ -82,7 +82,7 @@ uint32_t draft_channel(struct draft *draft, struct slice name);
 /* A channel that the caller of the program sends on; in their order. */
 uint32_t draft_param(struct draft *draft, struct slice name);
 uint32_t draft_name(struct draft *draft, struct slice name);
-uint32_t draft_callee(struct draft *draft, const struct definition *callee);
+uint32_t draft_callee(struct draft *draft, const struct definition *definition, const struct call_options *options);
 uint32_t draft_constant(struct draft *draft, struct text *text);
 uint32_t draft_body(struct draft *draft, struct program *body);
 

@@ -3,6 +3,11 @@
 
 #include <assert.h>
 
+/* A long list is no endless loop: its elements raise the limit on the reductions of a step, up to a multiple of it. */
+#define ALLOWANCE_FROM_INDEX 16u
+#define ALLOWANCE_PER_ELEMENT 20u
+#define ALLOWANCE_FACTOR_MAX 10u
+
 static const uint32_t *each_operands(const struct task *task)
 {
 	return &task->frame->program->operands[task->term->first];
@@ -20,8 +25,11 @@ static void element_start(struct instance *instance, struct task *task)
 	element->watch.element = element;
 	LIST_INSERT_HEAD(&each->elements, element, link);
 	each->running++;
+	if (!instance->limits.no_each_allowance && element->index >= ALLOWANCE_FROM_INDEX &&
+	    instance->allowance < (uint64_t)ALLOWANCE_FACTOR_MAX * instance->limits.reductions)
+		instance->allowance += ALLOWANCE_PER_ELEMENT;
 
-	struct frame *frame = state_frame(instance, body, element);
+	struct frame *frame = state_frame(instance, task_scope(task), body, element);
 	struct object *list = value_as_object(each->list);
 	if (list != NULL) {
 		state_give_part(instance, list, element->index, frame_channel(frame, 0));
@@ -79,7 +87,7 @@ void each_begin(struct instance *instance, struct frame *frame, const struct ter
 		json_iterate(&each->iterator, json);
 		reduce_weigh(instance, json.size);
 	}
-	each->out = state_object(instance, frame->program, term, each->count);
+	each->out = state_object(instance, frame->place.scope, frame->program, term, each->count);
 	state_hold(&each->out->place);
 	state_send(instance, frame_channel(frame, operands[0]), value_object(each->out));
 	each_go_on(instance, task);
@@ -89,8 +97,7 @@ void each_go_on(struct instance *instance, struct task *task)
 {
 	struct each *each = task->each;
 	each->queued = false;
-	while (each->next < each->count && each->running < each->window &&
-	       instance->reductions <= instance->limits.reductions)
+	while (each->next < each->count && each->running < each->window && !reduce_exhausted(instance))
 		element_start(instance, task);
 	if (each->running == 0)
 		each_end(instance, task);
@@ -98,6 +105,7 @@ void each_go_on(struct instance *instance, struct task *task)
 
 void element_ground(struct instance *instance, struct element *element)
 {
+	element->watch.element = NULL;
 	state_discard(instance, object_part(element->each->out, element->index));
 	element_end(instance, element);
 }

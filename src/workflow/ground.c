@@ -53,6 +53,19 @@ bool ground_watch(struct instance *instance, struct channel channel, struct watc
 	return false;
 }
 
+void ground_unwatch(struct instance *instance, struct channel channel, struct watch *watch)
+{
+	struct cell *cell = state_resolve(instance, channel).cell;
+	struct watch_list *list = cell->state == CELL_OPEN ? &cell->watches : &value_as_object(cell->value)->watches;
+	struct watch **link = &list->first;
+	struct watch *before = NULL;
+	for (; *link != watch; link = &before->next)
+		before = *link;
+	*link = watch->next;
+	if (list->last == watch)
+		list->last = before;
+}
+
 static void object_ground(struct instance *instance, struct object *object)
 {
 	object->ground = GROUND_YES;
@@ -103,7 +116,11 @@ static void fire(struct instance *instance, struct watch *watch)
 		element_ground(instance, watch->element);
 		return; /* it may be gone, and the watch in it */
 	case WATCH_RESULT:
-		instance->result_ground = true;
+		watch->scope->result_ground = true;
+		scope_touch(instance, watch->scope);
+		break;
+	case WATCH_INPUT:
+		group_input_ground(instance, (struct input *)watch);
 		break;
 	case WATCH_TERM:
 		assert(false);

@@ -9,6 +9,8 @@
 #define VALUE_SIZE_DEFAULT (1u << 20)
 #define STATE_SIZE_DEFAULT ((size_t)64 << 20)
 
+#define CHECKPOINT_COST_MIN (256u << 10) /* about a thousand small results */
+
 #define QUEUE_KEPT 8 /* entries of the queue that are kept between steps */
 
 static struct instance_limits limits_filled(const struct instance_limits *limits)
@@ -27,38 +29,64 @@ static struct instance_limits limits_filled(const struct instance_limits *limits
 	return filled;
 }
 
-static void settle(struct instance *instance)
+void instance_settle(struct instance *instance)
 {
 	ground_settle(instance);
 	state_sweep(instance);
 }
 
+/* An instance that has something to undo fails and runs its undos. Any other stops here, and can be retried under higher
+ * limits. */
+static void exceed(struct instance *instance, enum instance_state state)
+{
+	if (instance->unwinding || !instance_must_unwind(instance)) {
+		instance->state = state;
+		return;
+	}
+	instance->unwinding = true;
+	instance->reductions = 0;
+	scope_raise(instance, &instance->root, instance->workflow->program, "limit",
+	            state == INSTANCE_RUNAWAY ? SLICE("too many reductions in one step (setting reductions_max)")
+	                                      : SLICE("the state of the instance is too large"));
+}
+
 static bool within_limits(struct instance *instance)
 {
-	if (instance->reductions > instance->limits.reductions)
-		instance->state = INSTANCE_RUNAWAY;
-	else if (instance_size(instance) > instance->limits.state_size)
-		instance->state = INSTANCE_OVERFLOW;
+	if (instance->state != INSTANCE_RUNNING)
+		return false;
+	if (reduce_exhausted(instance))
+		exceed(instance, INSTANCE_RUNAWAY);
+	else if (instance_size(instance) > instance->limits.state_size * (instance->unwinding ? 2 : 1))
+		exceed(instance, INSTANCE_OVERFLOW);
 	return instance->state == INSTANCE_RUNNING;
+}
+
+/* Returns false if there was nothing to do. */
+static bool do_work(struct instance *instance)
+{
+	struct work work;
+	if (!queue_take(instance, &work))
+		return scope_advance_next(instance);
+	if ((work.task != NULL ? work.task->frame : work.frame)->place.scope->state == SCOPE_STOPPED)
+		return true;
+	if (work.task != NULL)
+		reduce_task(instance, work.task);
+	else
+		reduce_block(instance, work.frame, work.block);
+	return true;
 }
 
 /* Until no channel can communicate. */
 static void communicate(struct instance *instance)
 {
-	struct work work;
-	settle(instance);
-	while (within_limits(instance) && queue_take(instance, &work)) {
-		if (work.task != NULL)
-			reduce_task(instance, work.task);
-		else
-			reduce_block(instance, work.frame, work.block);
-		settle(instance);
-	}
+	instance_settle(instance);
+	while (within_limits(instance) && do_work(instance))
+		instance_settle(instance);
 }
 
 static struct channel result_channel(const struct instance *instance)
 {
-	return frame_channel(instance->root, instance->root->program->param_count);
+	return frame_channel(instance->root.frame, instance->workflow->program->param_count);
 }
 
 /* The whole of a text that is there already, if that is the result. */
@@ -87,7 +115,7 @@ static void conclude(struct instance *instance)
 {
 	if (instance->open_live != 0)
 		return;
-	if (instance->result_ground && instance->waiting_count == 0)
+	if (instance->root.result_ground && instance->waiting_count == 0)
 		complete(instance);
 	else
 		instance->state = INSTANCE_STUCK;
@@ -96,10 +124,15 @@ static void conclude(struct instance *instance)
 static void step(struct instance *instance, struct instance_step *ret_step)
 {
 	instance->reductions = 0;
-	if (instance->state == INSTANCE_RUNNING)
+	instance->allowance = 0;
+	/* A scope fails if the arguments of a call are too large, which gives more to reduce. */
+	for (bool again = true; again && instance->state == INSTANCE_RUNNING;) {
 		communicate(instance);
-	if (instance->state == INSTANCE_RUNNING && calls_open(instance) != 0)
-		instance->state = INSTANCE_OVERFLOW;
+		if (instance->state == INSTANCE_RUNNING && calls_open(instance) != 0)
+			exceed(instance, INSTANCE_OVERFLOW);
+		again = !TAILQ_EMPTY(&instance->changed) || instance->ready_count > 0;
+	}
+	instance->replay_cost += REPLAY_COST_PER_REDUCTION * instance->reductions;
 	if (instance->state == INSTANCE_RUNNING) {
 		state_sweep(instance);
 		conclude(instance);
@@ -119,6 +152,7 @@ static void step(struct instance *instance, struct instance_step *ret_step)
 		.call_count = instance->call_count,
 		.reductions = instance->reductions < UINT32_MAX ? (uint32_t)instance->reductions : UINT32_MAX,
 	};
+	calls_report_stops(instance, ret_step);
 }
 
 static void send_parameters(struct instance *instance, struct text *args)
@@ -132,87 +166,46 @@ static void send_parameters(struct instance *instance, struct text *args)
 	for (uint32_t i = 0; i < workflow->param_count; i++) {
 		bool more = json_next(&iterator, &key, &json);
 		assert(more && json_key_equal(key, workflow->params[i].name));
-		state_send(instance, frame_channel(instance->root, i), value_part(all, json));
+		state_send(instance, frame_channel(instance->root.frame, i), value_part(all, json));
 	}
 	value_release(instance, all);
+}
+
+struct instance *instance_alloc(const struct definition *workflow, const struct instance_limits *limits)
+{
+	assert(workflow->kind == DEFINITION_WORKFLOW && workflow->program->param_count == workflow->param_count);
+	struct instance *instance = mem_zero(sizeof *instance);
+	instance->size = INSTANCE_COUNTED_SIZE;
+	instance->workflow = workflow;
+	instance->limits = limits_filled(limits);
+	instance->state = INSTANCE_RUNNING;
+	scope_init(&instance->root);
+	TAILQ_INIT(&instance->changed);
+	TAILQ_INIT(&instance->drained);
+	TAILQ_INIT(&instance->dying);
+	TAILQ_INIT(&instance->failed_undos);
+	return instance;
 }
 
 int instance_create(const struct definition *workflow, struct text *args, const struct instance_limits *limits,
                     struct instance **ret_instance, struct instance_step *ret_step)
 {
-	assert(workflow->kind == DEFINITION_WORKFLOW && workflow->program->param_count == workflow->param_count);
-	struct instance *instance = mem_zero(sizeof *instance);
-	instance->size = sizeof *instance;
-	instance->workflow = workflow;
-	instance->limits = limits_filled(limits);
-	instance->state = INSTANCE_RUNNING;
-	TAILQ_INIT(&instance->places);
-	TAILQ_INIT(&instance->dying);
-	TAILQ_INIT(&instance->tasks);
-	instance->root = state_frame(instance, workflow->program, NULL);
-	state_hold(&instance->root->place);
+	struct instance *instance = instance_alloc(workflow, limits);
+	scope_start(instance, &instance->root, workflow->program);
 	send_parameters(instance, args);
-	instance->result_watch.kind = WATCH_RESULT;
-	bool ground = ground_watch(instance, result_channel(instance), &instance->result_watch);
-	assert(!ground);
-	queue_block(instance, instance->root, 0);
 	*ret_instance = instance;
 	step(instance, ret_step);
 	return 0;
-}
-
-static void watches_free(struct instance *instance, struct watch *watch)
-{
-	while (watch != NULL) {
-		struct watch *next = watch->next;
-		if (watch->allocated)
-			state_free(instance, watch, sizeof *watch);
-		watch = next;
-	}
-}
-
-/* Without regard to who refers to it: everything goes. Places themselves stay, for values refer to them. */
-static void place_empty(struct instance *instance, struct place *place)
-{
-	struct cell *cells = place_cells(place);
-	for (uint32_t i = 0; i < place->cell_count; i++) {
-		if (cells[i].state == CELL_OPEN)
-			watches_free(instance, cells[i].watches.first);
-		else if (cells[i].state == CELL_SENT && value_as_object(cells[i].value) == NULL)
-			value_release(instance, cells[i].value);
-	}
-	if (place->block.kind == BLOCK_OBJECT)
-		watches_free(instance, ((struct object *)place)->watches.first);
-}
-
-static void task_end(struct instance *instance, struct task *task)
-{
-	TAILQ_REMOVE(&instance->tasks, task, link);
-	if (task->each != NULL) {
-		if (value_as_object(task->each->list) == NULL)
-			value_release(instance, task->each->list);
-		each_destroy(instance, task->each);
-	}
-	mem_free(task);
 }
 
 void instance_destroy(struct instance *instance)
 {
 	if (instance == NULL)
 		return;
-	struct place *place;
-	struct task *task;
-	/* Looking at channels shortens chains of forwards, and may have let go of a place since the last step was settled. */
-	state_sweep(instance);
-	/* Before the tasks: watches in the lists of a place may be parts of them. */
-	TAILQ_FOREACH(place, &instance->places, link)
-		place_empty(instance, place);
-	while ((task = TAILQ_FIRST(&instance->tasks)) != NULL)
-		task_end(instance, task);
-	while ((place = TAILQ_FIRST(&instance->places)) != NULL) {
-		TAILQ_REMOVE(&instance->places, place, link);
-		mem_free(place);
-	}
+	scope_clear(instance, &instance->root);
+	undos_discard(instance, &instance->failed_undos);
+	text_release(instance->undo_failure.json);
+	mem_free(instance->stops);
 	calls_forget(instance);
 	text_release(instance->result);
 	mem_free(instance->queue.entries);
@@ -227,9 +220,54 @@ int instance_post(struct instance *instance, uint32_t ref, struct text *result)
 	if (task == NULL)
 		return ERR_NOT_FOUND;
 	calls_forget(instance);
+	instance->replay_cost += REPLAY_COST_PER_RESULT + result->size / REPLAY_BYTES_PER_COST;
 	calls_return(instance, task, result);
-	settle(instance);
+	instance_settle(instance);
 	return 0;
+}
+
+int instance_fail(struct instance *instance, uint32_t ref, struct text *failure)
+{
+	struct task *task = calls_find(instance, ref);
+	int code = instance_drop(instance, ref);
+	if (code == 0)
+		scope_fail(instance, task_scope(task), (struct failure){failure, ref});
+	return code;
+}
+
+int instance_drop(struct instance *instance, uint32_t ref)
+{
+	struct task *task = calls_find(instance, ref);
+	if (task == NULL)
+		return ERR_NOT_FOUND;
+	instance->replay_cost += REPLAY_COST_PER_RESULT;
+	calls_close(instance, task);
+	return 0;
+}
+
+bool instance_must_unwind(const struct instance *instance)
+{
+	return instance->undo_count > 0 || instance->undoable_count > 0 || instance->stopping_count > 0;
+}
+
+bool instance_wants_checkpoint(const struct instance *instance)
+{
+	return instance->state == INSTANCE_RUNNING && instance->replay_cost >= CHECKPOINT_COST_MIN + instance->size;
+}
+
+void instance_set_each_allowance(struct instance *instance, bool allowed)
+{
+	instance->limits.no_each_allowance = !allowed;
+}
+
+enum instance_state instance_state(const struct instance *instance)
+{
+	return instance->state;
+}
+
+uint32_t instance_last_ref(const struct instance *instance)
+{
+	return instance->last_ref;
 }
 
 void instance_reduce(struct instance *instance, struct instance_step *ret_step)

@@ -149,6 +149,10 @@ static void print_term(struct printer *printer, const struct frame *frame, const
 	struct buffer *out = printer->out;
 	print_frame(printer, frame);
 	buffer_append_string(out, ": ");
+	if (term_has_scopes(term)) {
+		buffer_format(out, "%s(%.*s)", program_scope_word(term), SLICE_ARGS(program->bodies[term->index]->name));
+		return;
+	}
 	switch (term->kind) {
 	case TERM_CALL:
 		buffer_format(out, "Call(%.*s", SLICE_ARGS(program->callees[term->index]->name));
@@ -165,6 +169,12 @@ static void print_term(struct printer *printer, const struct frame *frame, const
 	case TERM_SIGNAL:
 		buffer_append_string(out, "Signal(");
 		json_quote(out, program->names[term->index]);
+		print_operands(printer, program, term, 0, ", ");
+		buffer_append_string(out, "; ");
+		print_name(printer, program, term->subject);
+		break;
+	case TERM_OPERATION:
+		buffer_format(out, "Op(%s", operation_name(term_operation(term)));
 		print_operands(printer, program, term, 0, ", ");
 		buffer_append_string(out, "; ");
 		print_name(printer, program, term->subject);
@@ -253,11 +263,11 @@ static void print_object(struct printer *printer, struct object *object)
 	buffer_append_char(printer->out, ')');
 }
 
-static void print_outputs(struct printer *printer, const struct instance *instance)
+static void print_outputs(struct printer *printer, const struct scope *scope)
 {
 	bool any = false;
 	struct place *place;
-	TAILQ_FOREACH(place, &instance->places, link) {
+	TAILQ_FOREACH(place, &scope->places, link) {
 		struct cell *cells = place_cells(place);
 		for (uint32_t i = 0; i < place->cell_count; i++) {
 			if (cells[i].state != CELL_SENT)
@@ -280,27 +290,30 @@ static void print_outputs(struct printer *printer, const struct instance *instan
 
 static bool is_call(const struct task *task)
 {
-	enum term_kind kind = task->term->kind;
-	return kind == TERM_CALL || kind == TERM_SLEEP || kind == TERM_SIGNAL;
+	return term_is_call(task->term) || task->term->kind == TERM_OPERATION;
 }
 
-enum section { SECTION_INPUTS, SECTION_EACH, SECTION_WAITING, SECTION_OPEN };
+enum section { SECTION_INPUTS, SECTION_EACH, SECTION_WAITING, SECTION_OPEN, SECTION_SCOPES, SECTION_NONE };
 
 static enum section task_section(const struct task *task)
 {
+	if (task->state == TASK_DROPPED)
+		return SECTION_NONE;
+	if (term_has_scopes(task->term))
+		return SECTION_SCOPES;
 	if (task->each != NULL)
 		return SECTION_EACH;
-	if (!is_call(task))
+	if (!term_is_call(task->term))
 		return SECTION_INPUTS;
 	return task->state == TASK_OPEN ? SECTION_OPEN : SECTION_WAITING;
 }
 
-static void print_tasks(struct printer *printer, const struct instance *instance, enum section section)
+static void print_tasks(struct printer *printer, const struct scope *scope, enum section section)
 {
-	static const char *const titles[] = {"inputs", "each", "waiting calls", "open calls"};
+	static const char *const titles[] = {"inputs", "each", "waiting calls", "open calls", "scopes"};
 	bool any = false;
 	const struct task *task;
-	TAILQ_FOREACH(task, &instance->tasks, link) {
+	TAILQ_FOREACH(task, &scope->tasks, link) {
 		if (task_section(task) != section)
 			continue;
 		if (!any)
@@ -317,19 +330,46 @@ static void print_tasks(struct printer *printer, const struct instance *instance
 	}
 }
 
+static void print_scope(struct printer *printer, const struct scope *scope)
+{
+	static const char *const states[] = {"running", "draining", "stopped"};
+	const struct scope *child;
+	const struct task *task;
+	const struct undo *undo;
+	if (scope->parent != NULL) {
+		buffer_append_string(printer->out, "scope ");
+		if (scope->frame != NULL)
+			print_frame(printer, scope->frame);
+		buffer_format(printer->out, "%sat depth %" PRIu32 ", %s\n", scope->frame != NULL ? " " : "", scope->depth,
+		              states[scope->state]);
+	}
+	print_tasks(printer, scope, SECTION_INPUTS);
+	print_outputs(printer, scope);
+	for (enum section section = SECTION_EACH; section < SECTION_NONE; section++)
+		print_tasks(printer, scope, section);
+	TAILQ_FOREACH(undo, &scope->undos, link)
+		buffer_format(printer->out, "%s  %.*s\n", undo == TAILQ_FIRST(&scope->undos) ? "undos\n" : "",
+		              SLICE_ARGS(undo->program->name));
+	TAILQ_FOREACH(task, &scope->tasks, link) {
+		if (!term_has_scopes(task->term))
+			continue;
+		TAILQ_FOREACH(child, &task->group->scopes, sibling)
+			print_scope(printer, child);
+	}
+	if (scope->undoing != NULL)
+		print_scope(printer, scope->undoing);
+}
+
 void instance_print(const struct instance *instance, struct buffer *out)
 {
 	static const char *const states[] = {
 		[INSTANCE_RUNNING] = "running", [INSTANCE_COMPLETED] = "completed", [INSTANCE_STUCK] = "stuck",
-		[INSTANCE_RUNAWAY] = "runaway", [INSTANCE_OVERFLOW] = "overflow",
+		[INSTANCE_RUNAWAY] = "runaway", [INSTANCE_OVERFLOW] = "overflow", [INSTANCE_FAILED] = "failed",
+		[INSTANCE_CANCELLED] = "cancelled",
 	};
 	struct printer printer = {.out = out};
 	buffer_format(out, "%s\n", states[instance->state]);
-	print_tasks(&printer, instance, SECTION_INPUTS);
-	print_outputs(&printer, instance);
-	print_tasks(&printer, instance, SECTION_EACH);
-	print_tasks(&printer, instance, SECTION_WAITING);
-	print_tasks(&printer, instance, SECTION_OPEN);
+	print_scope(&printer, &instance->root);
 	printer_finish(&printer);
 }
 
@@ -371,15 +411,15 @@ void instance_blocked(const struct instance *instance, struct buffer *out)
 	struct printer printer = {.out = out};
 	uint32_t lines = 0;
 	const struct task *task;
-	TAILQ_FOREACH(task, &instance->tasks, link) {
+	TAILQ_FOREACH(task, &instance->root.tasks, link) {
 		for (uint32_t i = 0; i < blocked_count(task); i++) {
 			struct channel channel = blocked_channel(task, i);
 			if (!is_ground(channel) && lines++ < BLOCKED_SHOWN)
 				print_blocked(&printer, channel, task);
 		}
 	}
-	struct channel result = frame_channel(instance->root, instance->root->program->param_count);
-	if (!instance->result_ground)
+	struct channel result = frame_channel(instance->root.frame, instance->workflow->program->param_count);
+	if (!instance->root.result_ground)
 		print_blocked(&printer, result, NULL);
 	if (lines > BLOCKED_SHOWN)
 		buffer_format(out, "and %" PRIu32 " more\n", lines - BLOCKED_SHOWN);

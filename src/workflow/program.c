@@ -154,7 +154,10 @@ static void print_call(struct printer *printer, const struct term *term)
 {
 	const struct definition *callee = printer->program->callees[term->index];
 	buffer_format(printer->out, "Call(%.*s", SLICE_ARGS(callee->name));
-	if (callee->version != 0)
+	const struct call_options *options = printer->program->options != NULL ? printer->program->options[term->index] : NULL;
+	if (options != NULL && options->latest)
+		buffer_append_string(printer->out, "@latest");
+	else if (callee->version != 0)
 		buffer_format(printer->out, "@%u", callee->version);
 	print_channels(printer, term, 0, ", ");
 	buffer_append_string(printer->out, "; ");
@@ -177,12 +180,40 @@ static void print_each(struct printer *printer, const struct term *term)
 	buffer_append_char(printer->out, ')');
 }
 
+uint32_t program_body_count(const struct program *program, const struct term *term)
+{
+	return term->kind == TERM_RACE ? program->operands[term->first + 1] : term->kind == TERM_UNDO ? 2 : 1;
+}
+
+const char *program_scope_word(const struct term *term)
+{
+	static const char *const words[] = {"Try", "Race", "RaceEach", "Undo"};
+	return words[term->kind - TERM_TRY];
+}
+
+static void print_scopes(struct printer *printer, const struct term *term)
+{
+	const uint32_t *operands = printer->program->operands + term->first;
+	buffer_format(printer->out, "%s(", program_scope_word(term));
+	for (uint32_t i = 0; i < program_body_count(printer->program, term); i++)
+		buffer_format(printer->out, "%s%.*s", i > 0 ? " " : "",
+		              SLICE_ARGS(printer->program->bodies[term->index + i]->name));
+	print_channels(printer, term, TERM_SCOPE_INPUTS, ", ");
+	buffer_format(printer->out, "; %s, %s", printer->names[term->subject], printer->names[operands[0]]);
+	if (term->kind == TERM_RACE_EACH && operands[1] != 0)
+		buffer_format(printer->out, "; %u", operands[1]);
+	buffer_append_char(printer->out, ')');
+}
+
 /* What has a result that goes out on the subject, and inputs before it. */
 static void print_served(struct printer *printer, const struct term *term)
 {
 	if (term->kind == TERM_SLEEP) {
 		buffer_append_string(printer->out, "Sleep(");
 		print_channels(printer, term, 0, "");
+	} else if (term->kind == TERM_OPERATION) {
+		buffer_format(printer->out, "Op(%s", operation_name(term_operation(term)));
+		print_channels(printer, term, 0, ", ");
 	} else {
 		buffer_append_string(printer->out, "Signal(");
 		json_quote(printer->out, printer->program->names[term->index]);
@@ -242,7 +273,14 @@ static void print_term(struct printer *printer, const struct term *term, uint32_
 		break;
 	case TERM_SLEEP:
 	case TERM_SIGNAL:
+	case TERM_OPERATION:
 		print_served(printer, term);
+		break;
+	case TERM_TRY:
+	case TERM_RACE:
+	case TERM_RACE_EACH:
+	case TERM_UNDO:
+		print_scopes(printer, term);
 		break;
 	default:
 		print_plain(printer, term);

@@ -27,6 +27,11 @@
  *   Each(c, body, a, …; o; n)     TERM_EACH       take a list on c; for each element a fresh frame of the body, at most n
  *                                                 at once; the list of their outputs goes out on o, in index order
  *   Sleep(d; o), Signal(name, k; o) TERM_SLEEP, TERM_SIGNAL   calls that the engine serves itself
+ *   Op(f, a, …; o)                TERM_OPERATION  when all operands are ground, send the result of an operator or function on o
+ *   Try(body, a, …; w, v)         TERM_TRY        run the body in a scope; send "0" on w and its value on v, or "1" and its failure
+ *   Race(body …, a, …; w, v)      TERM_RACE       run each body in a scope; send the number of the winner on w, its value on v
+ *   RaceEach(body, c, a, …; w, v) TERM_RACE_EACH  the same, with one scope for each element of the list on c
+ *   Undo(body undo, a, …; w, v)   TERM_UNDO       run the body, record the undo for its value, send "0" on w and the value on v
  *
  * `left` and `right` are labels. `true` and `false` are labels without payload as far as TERM_CASE goes.
  */
@@ -36,6 +41,7 @@
 #include "base/buffer.h"
 #include "base/slice.h"
 #include "base/text.h"
+#include "workflow/operation.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -60,6 +66,12 @@ enum term_kind {
 	                    are shared by all elements (copied) */
 	TERM_SLEEP,      /* subject = o; operands: d (a Duration). The result is unit */
 	TERM_SIGNAL,     /* subject = o; index: name; operands: none, or the channel of the key; see signal_types */
+	TERM_OPERATION,  /* subject = o; index: see term_operation_index; operands: channels */
+	/* These have subject = w; index: the first body; operands: v, a number, then the captured channels of each body. */
+	TERM_TRY,
+	TERM_RACE,       /* the number: how many bodies */
+	TERM_RACE_EACH,  /* the number: the limit (0: none given). The first channel is the list; parameter 0 is an element */
+	TERM_UNDO,       /* two bodies. Parameter 0 of the second is the value of the first */
 };
 
 #define TERM_NO_CHANNEL UINT32_MAX
@@ -79,7 +91,37 @@ struct term_block {
 	uint32_t count;
 };
 
+static inline bool term_has_scopes(const struct term *term)
+{
+	return term->kind >= TERM_TRY;
+}
+
+#define TERM_SCOPE_INPUTS 2u /* the operand at which the captured channels start */
+
+/* `source` is the index of a name: the text of the expression, for messages. */
+static inline uint32_t term_operation_index(enum operation operation, uint32_t source)
+{
+	return source << 8 | (uint32_t)operation;
+}
+
+static inline enum operation term_operation(const struct term *term)
+{
+	return (enum operation)(term->index & 0xFF);
+}
+
+static inline uint32_t term_operation_source(const struct term *term)
+{
+	return term->index >> 8;
+}
+
 struct definition;
+struct overrides;
+
+/* What is written at a call of a process besides its arguments. registry_resolve_call applies it. */
+struct call_options {
+	bool latest;                 /* P@latest */
+	struct overrides *overrides; /* with {…}; NULL: none */
+};
 
 struct program {
 	struct slice name;          /* for printing: "R", or "R/each1" for a body */
@@ -96,11 +138,18 @@ struct program {
 	struct text **constants;    /* JSON */
 	uint32_t constant_count;
 	const struct definition **callees;
+	const struct call_options **options; /* for each callee, or NULL; may be NULL itself */
 	uint32_t callee_count;
-	struct program **bodies;    /* of TERM_EACH */
+	struct program **bodies;    /* of TERM_EACH and of scopes */
 	uint32_t body_count;
+	bool is_timer;              /* an arm of a race that is only a sleep */
 	struct slice *channel_names; /* what the source calls channel i; empty where it has no name; may be NULL */
 };
+
+/* How many bodies a term with scopes has. */
+uint32_t program_body_count(const struct program *program, const struct term *term);
+/* "Try", "Race", "RaceEach" or "Undo". */
+const char *program_scope_word(const struct term *term);
 
 /* Prints as the table above writes it, one parallel term a line, guarded blocks indented, bodies after it. */
 void program_print(const struct program *program, struct buffer *out);

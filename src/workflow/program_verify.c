@@ -117,6 +117,21 @@ static void verify_each(struct verifier *verifier, const struct term *term, stru
 		add_end(verifier, ends, operands[i], END_READ);
 }
 
+static void verify_scopes(struct verifier *verifier, const struct term *term, struct ends *ends)
+{
+	const struct program *program = verifier->program;
+	const uint32_t *operands = program->operands + term->first;
+	uint32_t params = 0;
+	assert(term->count >= TERM_SCOPE_INPUTS && term->index + program_body_count(program, term) <= program->body_count);
+	for (uint32_t i = 0; i < program_body_count(program, term); i++)
+		params += program->bodies[term->index + i]->param_count;
+	assert(params == term->count - TERM_SCOPE_INPUTS + (term->kind == TERM_UNDO));
+	add_end(verifier, ends, term->subject, END_WRITTEN);
+	add_end(verifier, ends, operands[0], END_WRITTEN);
+	for (uint32_t i = TERM_SCOPE_INPUTS; i < term->count; i++)
+		add_end(verifier, ends, operands[i], END_READ);
+}
+
 static void verify_operands(struct verifier *verifier, const struct term *term, struct ends *ends,
                             enum channel_end end, uint32_t at_least, uint32_t at_most)
 {
@@ -160,6 +175,10 @@ static void verify_sender(struct verifier *verifier, const struct term *term, st
 		break;
 	case TERM_CALL:
 		assert(term->index < program->callee_count);
+		verify_operands(verifier, term, ends, END_READ, 0, UINT32_MAX);
+		break;
+	case TERM_OPERATION:
+		assert(term_operation_source(term) < program->name_count);
 		verify_operands(verifier, term, ends, END_READ, 0, UINT32_MAX);
 		break;
 	default:
@@ -218,7 +237,9 @@ static void verify_block(struct verifier *verifier, uint32_t block, struct ends 
 		assert(!verifier->seen_term[terms->first + i]);
 		verifier->seen_term[terms->first + i] = true;
 		assert(term->count <= program->operand_count && term->first <= program->operand_count - term->count);
-		if (is_taker(term->kind))
+		if (term_has_scopes(term))
+			verify_scopes(verifier, term, ends);
+		else if (is_taker(term->kind))
 			verify_taker(verifier, term, ends);
 		else
 			verify_sender(verifier, term, ends);

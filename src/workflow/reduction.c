@@ -15,6 +15,11 @@ void reduce_weigh(struct instance *instance, size_t scanned)
 	instance->reductions += scanned / SCAN_WEIGHT;
 }
 
+bool reduce_exhausted(const struct instance *instance)
+{
+	return instance->reductions > instance->limits.reductions + instance->allowance;
+}
+
 static const uint32_t *term_operands(const struct frame *frame, const struct term *term)
 {
 	return &frame->program->operands[term->first];
@@ -38,7 +43,7 @@ static void send_object(struct instance *instance, struct frame *frame, const st
 	const uint32_t *operands = term_operands(frame, term);
 	uint32_t stride = term->kind == TERM_RECORD_OUT ? 2 : 1;
 	uint32_t count = term->count / stride;
-	struct object *object = state_object(instance, frame->program, term, count);
+	struct object *object = state_object(instance, frame->place.scope, frame->program, term, count);
 	for (uint32_t i = 0; i < count; i++) {
 		struct channel part = frame_channel(frame, operands[i * stride + stride - 1]);
 		state_link(instance, part, object_part(object, i));
@@ -175,7 +180,7 @@ static void call_composite(struct instance *instance, struct frame *frame, const
                            const struct program *program)
 {
 	const uint32_t *operands = term_operands(frame, term);
-	struct frame *callee = state_frame(instance, program, frame->element);
+	struct frame *callee = state_frame(instance, frame->place.scope, program, frame->element);
 	assert(term->count == program->param_count);
 	for (uint32_t i = 0; i < term->count; i++)
 		state_link(instance, frame_channel(frame, operands[i]), frame_channel(callee, i));
@@ -214,26 +219,27 @@ static void communicate(struct instance *instance, struct frame *frame, const st
 	}
 }
 
-static void release_input(struct instance *instance, struct frame *frame, const struct term *term)
+void reduce_watch(struct instance *instance, struct task *task)
 {
-	struct cell *cell = state_resolve(instance, subject_channel(frame, term)).cell;
-	if (cell->state == CELL_SENT) {
-		communicate(instance, frame, term);
+	struct channel subject = subject_channel(task->frame, task->term);
+	if (task->term->kind != TERM_AFTER) {
+		watch_append(&state_resolve(instance, subject).cell->watches, &task->watch);
 		return;
 	}
-	struct task *task = task_create(instance, frame, term);
-	watch_append(&cell->watches, &task->watch);
-}
-
-static void release_after(struct instance *instance, struct frame *frame, const struct term *term)
-{
-	struct task *task = task_create(instance, frame, term);
 	task->watch.kind = WATCH_ARGUMENT;
 	task->missing = 1;
-	if (ground_watch(instance, subject_channel(frame, term), &task->watch)) {
+	if (ground_watch(instance, subject, &task->watch)) {
 		task->missing = 0;
 		queue_task(instance, task);
 	}
+}
+
+static void release_input(struct instance *instance, struct frame *frame, const struct term *term)
+{
+	if (state_resolve(instance, subject_channel(frame, term)).cell->state == CELL_SENT)
+		communicate(instance, frame, term);
+	else
+		reduce_watch(instance, task_create(instance, frame, term));
 }
 
 static void release_call(struct instance *instance, struct frame *frame, const struct term *term)
@@ -257,8 +263,17 @@ static void release_term(struct instance *instance, struct frame *frame, const s
 		release_input(instance, frame, term);
 		return;
 	case TERM_AFTER:
-		release_after(instance, frame, term);
+		reduce_watch(instance, task_create(instance, frame, term));
 		return;
+	case TERM_OPERATION:
+		calls_watch(instance, task_create(instance, frame, term));
+		return;
+	case TERM_TRY:
+	case TERM_RACE:
+	case TERM_RACE_EACH:
+	case TERM_UNDO:
+		group_begin(instance, frame, term);
+		break;
 	case TERM_CALL:
 		release_call(instance, frame, term);
 		return;
@@ -300,6 +315,14 @@ void reduce_block(struct instance *instance, struct frame *frame, uint32_t block
 
 void reduce_task(struct instance *instance, struct task *task)
 {
+	if (task->term->kind == TERM_OPERATION) {
+		evaluate_task(instance, task);
+		return;
+	}
+	if (term_has_scopes(task->term)) {
+		group_go_on(instance, task->group);
+		return;
+	}
 	if (task->each != NULL) {
 		each_go_on(instance, task);
 		return;

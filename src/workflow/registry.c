@@ -7,6 +7,7 @@
 #include "workflow/compile.h"
 #include "workflow/fingerprint.h"
 #include "base/suggest.h"
+#include "workflow/overrides.h"
 #include "workflow/unit.h"
 
 #include <assert.h>
@@ -19,6 +20,19 @@ struct named {
 	const struct definition **versions;
 	size_t count;
 	size_t capacity;
+	struct known_overrides *overrides; /* by key, in the order of their numbers */
+	struct derived *derived;
+};
+
+struct known_overrides {
+	UT_hash_handle hh;
+	const struct overrides *overrides;
+};
+
+/* A version of a process with the settings of a `with`; made when it is first looked for. */
+struct derived {
+	UT_hash_handle hh;
+	struct definition definition;
 };
 
 struct registry {
@@ -32,6 +46,22 @@ int registry_create(struct registry **ret_registry)
 	return 0;
 }
 
+static void named_destroy(struct named *named)
+{
+	while (named->overrides != NULL) {
+		struct known_overrides *known = named->overrides;
+		HASH_DEL(named->overrides, known);
+		mem_free(known);
+	}
+	while (named->derived != NULL) {
+		struct derived *derived = named->derived;
+		HASH_DEL(named->derived, derived);
+		mem_free(derived);
+	}
+	mem_free(named->versions);
+	mem_free(named);
+}
+
 void registry_destroy(struct registry *registry)
 {
 	struct named *named;
@@ -40,8 +70,7 @@ void registry_destroy(struct registry *registry)
 		return;
 	HASH_ITER(hh, registry->names, named, next) {
 		HASH_DEL(registry->names, named);
-		mem_free(named->versions);
-		mem_free(named);
+		named_destroy(named);
 	}
 	while (registry->units != NULL) {
 		struct unit *unit = registry->units;
@@ -56,6 +85,34 @@ static struct named *find_named(const struct registry *registry, struct slice na
 	struct named *named;
 	HASH_FIND(hh, registry->names, name.data, name.size, named);
 	return named;
+}
+
+static const struct definition *find_derived(struct named *named, uint32_t version)
+{
+	uint32_t base = version & ((1u << DEFINITION_VERSION_BITS) - 1);
+	const struct known_overrides *known = named->overrides;
+	struct derived *derived;
+	HASH_FIND(hh, named->derived, &version, sizeof version, derived);
+	if (derived != NULL)
+		return &derived->definition;
+	while (known != NULL && known->overrides->number != version >> DEFINITION_VERSION_BITS)
+		known = known->hh.next;
+	if (known == NULL || base == 0 || base > named->count || named->versions[base - 1]->kind != DEFINITION_PROCESS)
+		return NULL;
+	derived = mem_zero(sizeof *derived);
+	derived->definition = *named->versions[base - 1];
+	derived->definition.version = version;
+	overrides_apply(known->overrides, &derived->definition.settings);
+	HASH_ADD(hh, named->derived, definition.version, sizeof version, derived);
+	return &derived->definition;
+}
+
+const struct definition *registry_find_for_call(const struct registry *registry, struct slice name, uint32_t version)
+{
+	struct named *named = find_named(registry, name);
+	if (named != NULL && version >> DEFINITION_VERSION_BITS != 0)
+		return find_derived(named, version);
+	return registry_find(registry, name, version);
 }
 
 const struct definition *registry_find(const struct registry *registry, struct slice name, uint32_t version)
@@ -86,6 +143,23 @@ const struct definition *registry_newest_of(const struct registry *registry, con
 	return named->versions[version - 1];
 }
 
+const struct definition *registry_override(const struct registry *registry, const struct definition *process,
+                                           const struct call_options *options)
+{
+	if (options == NULL || options->overrides == NULL)
+		return process;
+	return find_derived(find_named(registry, process->name),
+	                    options->overrides->number << DEFINITION_VERSION_BITS | process->version);
+}
+
+const struct definition *registry_resolve_call(const struct registry *registry, const struct definition *process,
+                                               const struct call_options *options, bool newest)
+{
+	if (newest || (options != NULL && options->latest))
+		process = registry_newest_of(registry, process);
+	return registry_override(registry, process, options);
+}
+
 struct slice registry_nearest(const struct registry *registry, struct slice name)
 {
 	struct suggestion suggestion;
@@ -107,6 +181,42 @@ static void add_definition(struct registry *registry, const struct definition *d
 	}
 	mem_grow(named->versions, named->capacity, named->count + 1);
 	named->versions[named->count++] = definition;
+}
+
+static struct known_overrides *find_overrides(const struct named *named, const struct overrides *overrides)
+{
+	struct known_overrides *known = NULL;
+	if (named != NULL)
+		HASH_FIND(hh, named->overrides, overrides->key.data, overrides->key.size, known);
+	return known;
+}
+
+/* Every node registers the same units in the same order, and so assigns the same numbers. */
+static void add_overrides(struct registry *registry, struct overrides *overrides)
+{
+	struct named *named = find_named(registry, overrides->process);
+	struct known_overrides *known = find_overrides(named, overrides);
+	overrides->number = known != NULL ? known->overrides->number : HASH_COUNT(named->overrides) + 1;
+	if (known != NULL)
+		return;
+	known = mem_zero(sizeof *known);
+	known->overrides = overrides;
+	HASH_ADD_KEYPTR(hh, named->overrides, overrides->key.data, overrides->key.size, known);
+}
+
+static void check_overrides_fit(const struct checker *checker)
+{
+	uint32_t added = 0;
+	for (const struct overrides *each = checker->unit->overrides; each != NULL; each = each->next)
+		added += find_overrides(find_named(checker->registry, each->process), each) == NULL;
+	for (const struct overrides *each = checker->unit->overrides; each != NULL; each = each->next) {
+		const struct named *named = find_named(checker->registry, each->process);
+		if ((named != NULL ? HASH_COUNT(named->overrides) : 0) + added <= OVERRIDES_MAX)
+			continue;
+		diagnostics_error(checker->diagnostics, each->span, "too many uses of `with`; the limit is %u for a process",
+		                  OVERRIDES_MAX);
+		return;
+	}
 }
 
 /* Versions. */
@@ -229,6 +339,8 @@ static void keep_unit(struct registry *registry, struct unit *take_unit, bool dr
 	for (uint32_t i = 0; i < registration->count; i++)
 		if (registration->entries[i].is_new)
 			add_definition(registry, registration->entries[i].definition);
+	for (struct overrides *overrides = take_unit->overrides; overrides != NULL; overrides = overrides->next)
+		add_overrides(registry, overrides);
 }
 
 static int check_unit(struct registry *registry, uint64_t version, struct unit *unit, const struct attachment *attachments,
@@ -252,6 +364,7 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 		resolve_versions(&checker);
 		bind_jobs(&checker);
 		compile_all(&checker);
+		check_overrides_fit(&checker);
 	}
 	result = report(&found, diagnostics, error);
 	if (result == 0)

@@ -57,6 +57,15 @@ void registration_finish(struct registration *registration);
 const struct definition *registry_find(const struct registry *registry, struct slice name, uint32_t version);
 /* The newest version of an atomic process that can be called in place of this one: its parameters and its result are the same. */
 const struct definition *registry_newest_of(const struct registry *registry, const struct definition *process);
+/* The definition that runs a call: the newest version if `newest` or `@latest` asks for it, with the settings of `with`.
+ * `options` may be NULL. See definition_version for its version. */
+const struct definition *registry_resolve_call(const struct registry *registry, const struct definition *process,
+                                               const struct call_options *options, bool newest);
+/* Only applies `with`, to the given version. */
+const struct definition *registry_override(const struct registry *registry, const struct definition *process,
+                                           const struct call_options *options);
+/* Like registry_find, but also finds the definitions that these two functions return. */
+const struct definition *registry_find_for_call(const struct registry *registry, struct slice name, uint32_t version);
 /* The nearest name by edit distance, for "did you mean"; empty when none is near. */
 struct slice registry_nearest(const struct registry *registry, struct slice name);
 

@@ -53,15 +53,18 @@ static size_t object_size(uint32_t cell_count)
 	return sizeof(struct object) + cell_count * sizeof(struct cell);
 }
 
-static void place_init(struct instance *instance, struct place *place, enum block_kind kind, uint32_t cell_count)
+static void place_init(struct instance *instance, struct scope *scope, struct place *place, enum block_kind kind,
+                       uint32_t cell_count)
 {
+	instance->size -= kind == BLOCK_FRAME ? FRAME_UNCOUNTED : OBJECT_UNCOUNTED;
+	place->scope = scope;
 	place->block.kind = (uint8_t)kind;
 	place->serial = ++instance->last_place;
 	place->cell_count = cell_count;
 	struct cell *cells = place_cells(place);
 	for (uint32_t i = 0; i < cell_count; i++)
 		cells[i].readers = 1;
-	TAILQ_INSERT_TAIL(&instance->places, place, link);
+	TAILQ_INSERT_TAIL(&scope->places, place, link);
 }
 
 struct cell *place_cells(struct place *place)
@@ -69,10 +72,11 @@ struct cell *place_cells(struct place *place)
 	return place->block.kind == BLOCK_FRAME ? ((struct frame *)place)->cells : ((struct object *)place)->parts;
 }
 
-struct frame *state_frame(struct instance *instance, const struct program *program, struct element *element)
+struct frame *state_frame(struct instance *instance, struct scope *scope, const struct program *program,
+                          struct element *element)
 {
 	struct frame *frame = state_alloc(instance, frame_size(program->channel_count));
-	place_init(instance, &frame->place, BLOCK_FRAME, program->channel_count);
+	place_init(instance, scope, &frame->place, BLOCK_FRAME, program->channel_count);
 	frame->program = program;
 	frame->element = element;
 	return frame;
@@ -84,11 +88,11 @@ struct channel frame_channel(struct frame *frame, uint32_t index)
 	return (struct channel){&frame->place, &frame->cells[index]};
 }
 
-struct object *state_object(struct instance *instance, const struct program *program, const struct term *term,
-                            uint32_t part_count)
+struct object *state_object(struct instance *instance, struct scope *scope, const struct program *program,
+                            const struct term *term, uint32_t part_count)
 {
 	struct object *object = state_alloc(instance, object_size(part_count));
-	place_init(instance, &object->place, BLOCK_OBJECT, part_count);
+	place_init(instance, scope, &object->place, BLOCK_OBJECT, part_count);
 	object->place.block.references = 1;
 	object->program = program;
 	object->term = term;
@@ -111,7 +115,7 @@ void state_release(struct instance *instance, struct place *place)
 	assert(place->block.references > 0);
 	if (--place->block.references != 0)
 		return;
-	TAILQ_REMOVE(&instance->places, place, link);
+	TAILQ_REMOVE(&place->scope->places, place, link);
 	TAILQ_INSERT_TAIL(&instance->dying, place, link);
 }
 
@@ -121,6 +125,17 @@ static void forward_set(struct channel channel, struct channel target)
 	channel.cell->forward = target;
 	if (target.place != channel.place)
 		state_hold(target.place);
+}
+
+static void place_free_memory(struct instance *instance, struct place *place)
+{
+	if (place->block.kind == BLOCK_FRAME) {
+		state_free(instance, place, frame_size(place->cell_count) - FRAME_UNCOUNTED);
+		return;
+	}
+	if (((struct object *)place)->json.block != NULL)
+		value_release(instance, ((struct object *)place)->json);
+	state_free(instance, place, object_size(place->cell_count) - OBJECT_UNCOUNTED);
 }
 
 static void place_free(struct instance *instance, struct place *place)
@@ -138,7 +153,7 @@ static void place_free(struct instance *instance, struct place *place)
 		else
 			assert(cell->state != CELL_OPEN || cell->watches.first == NULL);
 	}
-	state_free(instance, place, is_object ? object_size(place->cell_count) : frame_size(place->cell_count));
+	place_free_memory(instance, place);
 }
 
 void state_sweep(struct instance *instance)
@@ -149,6 +164,62 @@ void state_sweep(struct instance *instance)
 		TAILQ_REMOVE(&instance->dying, place, link);
 		place_free(instance, place);
 	}
+}
+
+static void watches_free(struct instance *instance, struct watch *watch)
+{
+	while (watch != NULL) {
+		struct watch *next = watch->next;
+		if (watch->allocated)
+			state_free(instance, watch, sizeof *watch);
+		watch = next;
+	}
+}
+
+/* Without regard to who refers to it: everything goes. Places themselves stay, for values refer to them. */
+static void place_empty(struct instance *instance, struct place *place)
+{
+	struct cell *cells = place_cells(place);
+	for (uint32_t i = 0; i < place->cell_count; i++) {
+		if (cells[i].state == CELL_OPEN)
+			watches_free(instance, cells[i].watches.first);
+		else if (cells[i].state == CELL_SENT && value_as_object(cells[i].value) == NULL)
+			value_release(instance, cells[i].value);
+	}
+	if (place->block.kind == BLOCK_OBJECT)
+		watches_free(instance, ((struct object *)place)->watches.first);
+}
+
+static void task_free(struct instance *instance, struct task *task)
+{
+	TAILQ_REMOVE(&task_scope(task)->tasks, task, link);
+	if (term_has_scopes(task->term)) {
+		group_free(instance, task->group);
+	} else if (task->each != NULL) {
+		if (value_as_object(task->each->list) == NULL)
+			value_release(instance, task->each->list);
+		each_destroy(instance, task->each);
+	}
+	instance->waiting_count -= term_is_call(task->term) && task->state == TASK_WAITING;
+	state_free(instance, task, sizeof *task);
+}
+
+void state_clear(struct instance *instance, struct scope *scope)
+{
+	struct place *place;
+	struct task *task;
+	/* Looking at channels shortens chains of forwards, and may have let go of a place since the last step was settled. */
+	state_sweep(instance);
+	/* Before the tasks: watches in the lists of a place may be parts of them. */
+	TAILQ_FOREACH(place, &scope->places, link)
+		place_empty(instance, place);
+	while ((task = TAILQ_FIRST(&scope->tasks)) != NULL)
+		task_free(instance, task);
+	while ((place = TAILQ_FIRST(&scope->places)) != NULL) {
+		TAILQ_REMOVE(&scope->places, place, link);
+		place_free_memory(instance, place);
+	}
+	scope->frame = NULL;
 }
 
 /* Channels. */
@@ -320,7 +391,7 @@ struct task *task_create(struct instance *instance, struct frame *frame, const s
 	task->serial = ++instance->last_release;
 	task->watch.kind = WATCH_TERM;
 	task->watch.task = task;
-	TAILQ_INSERT_TAIL(&instance->tasks, task, link);
+	TAILQ_INSERT_TAIL(&frame->place.scope->tasks, task, link);
 	frame_begin(frame);
 	return task;
 }
@@ -328,7 +399,10 @@ struct task *task_create(struct instance *instance, struct frame *frame, const s
 void task_destroy(struct instance *instance, struct task *task)
 {
 	struct frame *frame = task->frame;
-	TAILQ_REMOVE(&instance->tasks, task, link);
+	struct scope *scope = task_scope(task);
+	TAILQ_REMOVE(&scope->tasks, task, link);
+	if (TAILQ_EMPTY(&scope->tasks))
+		scope_touch(instance, scope);
 	state_free(instance, task, sizeof *task);
 	frame_end(instance, frame);
 }

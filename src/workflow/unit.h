@@ -15,6 +15,7 @@ struct unit {
 	size_t source_count;
 	struct slice source_text; /* all their texts, one after the other */
 	struct unit_text *texts;
+	struct overrides *overrides; /* of the calls that were compiled */
 	struct unit *next; /* of the registry's list */
 };
 

@@ -4,9 +4,27 @@
 
 #include <assert.h>
 
+#define INDEXED_SIZE 256 /* bytes; a shorter array is scanned each time */
+
+/* Where the items of an array in a leaf are. */
+struct item_index {
+	struct item_index *next;
+	uint32_t offset; /* of the array */
+	uint32_t count;
+	struct {
+		uint32_t offset;
+		uint32_t size;
+	} items[];
+};
+
+static size_t index_size(uint32_t count)
+{
+	return sizeof(struct item_index) + count * sizeof((struct item_index *)NULL)->items[0];
+}
+
 static size_t leaf_size(const struct text *text)
 {
-	return sizeof(struct leaf) + sizeof *text + text->size + 1;
+	return sizeof(struct leaf) - LEAF_UNCOUNTED + sizeof *text + text->size + 1;
 }
 
 struct value value_text(struct instance *instance, struct text *text)
@@ -54,6 +72,11 @@ void value_release(struct instance *instance, struct value value)
 	assert(leaf->block.references > 0);
 	if (--leaf->block.references != 0)
 		return;
+	while (leaf->indexes != NULL) {
+		struct item_index *index = leaf->indexes;
+		leaf->indexes = index->next;
+		state_free(instance, index, index_size(index->count));
+	}
 	instance->size -= leaf_size(leaf->text);
 	text_release(leaf->text);
 	mem_free(leaf);
@@ -200,4 +223,73 @@ int value_render(struct instance *instance, struct channel channel, uint32_t dep
 		if (!render_one(instance, part, depth + height, out, &inner))
 			return ERR_LIMIT;
 	}
+}
+
+struct value value_copy(struct instance *instance, struct slice json)
+{
+	struct text *text = text_create(json);
+	struct value value = value_text(instance, text);
+	text_release(text);
+	return value;
+}
+
+int value_json(struct instance *instance, struct channel channel, struct value *ret_value)
+{
+	struct value value = state_resolve(instance, channel).cell->value;
+	struct object *object = value_as_object(value);
+	if (object != NULL && object->json.block == NULL) {
+		struct buffer json = BUFFER_EMPTY;
+		if (value_render(instance, channel, 0, &json) == 0)
+			object->json = value_copy(instance, buffer_slice(&json));
+		reduce_weigh(instance, json.size);
+		buffer_finish(&json);
+		if (object->json.block == NULL)
+			return ERR_LIMIT;
+	}
+	*ret_value = value_hold(object != NULL ? object->json : value);
+	return 0;
+}
+
+static const struct item_index *index_of(struct instance *instance, struct value list)
+{
+	struct leaf *leaf = value_leaf(list);
+	struct item_index *index = leaf->indexes;
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	while (index != NULL && index->offset != list.offset)
+		index = index->next;
+	if (index != NULL)
+		return index;
+	index = state_alloc(instance, index_size((uint32_t)json_count(value_slice(list))));
+	index->offset = list.offset;
+	for (json_iterate(&iterator, value_slice(list)); json_next(&iterator, &key, &item); index->count++) {
+		index->items[index->count].offset = (uint32_t)(item.data - leaf->text->data);
+		index->items[index->count].size = (uint32_t)item.size;
+	}
+	reduce_weigh(instance, list.size);
+	index->next = leaf->indexes;
+	leaf->indexes = index;
+	return index;
+}
+
+uint32_t value_item_count(struct instance *instance, struct value list)
+{
+	return list.size < INDEXED_SIZE ? (uint32_t)json_count(value_slice(list)) : index_of(instance, list)->count;
+}
+
+struct value value_item(struct instance *instance, struct value list, uint32_t index)
+{
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	if (list.size >= INDEXED_SIZE) {
+		const struct item_index *items = index_of(instance, list);
+		return value_hold((struct value){list.block, items->items[index].offset, items->items[index].size});
+	}
+	json_iterate(&iterator, value_slice(list));
+	do
+		json_next(&iterator, &key, &item);
+	while (index-- > 0);
+	return value_part(list, item);
 }

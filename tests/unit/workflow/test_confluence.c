@@ -75,10 +75,10 @@ static void nothing_is_left_over(const struct instance *instance)
 {
 	uint32_t there = 0;
 	struct place *place;
-	assert_true(TAILQ_EMPTY(&instance->tasks));
-	TAILQ_FOREACH(place, &instance->places, link)
+	assert_true(TAILQ_EMPTY(&instance->root.tasks));
+	TAILQ_FOREACH(place, &instance->root.places, link)
 		there++;
-	struct frame *root = instance->root;
+	struct frame *root = instance->root.frame;
 	root->place.block.measured = true;
 	assert_int_equal(there, 1 + reach(&root->place, &root->cells[root->program->param_count]));
 }
