@@ -84,6 +84,8 @@ struct diagnostic *parse_error(struct parser *p, uint32_t index, const char *for
 static const char *hint_for(const struct parser *p)
 {
 	switch (parse_kind(p, 0)) {
+	case TOKEN_MINUS:
+		return parse_touches(p, p->at) ? "a name has no \"-\": write _ instead" : NULL;
 	case TOKEN_ELSE:
 		return "else belongs to an if or a try: if … { … } else { … }, try … else failure -> …";
 	case TOKEN_SIZE:

@@ -11,11 +11,6 @@ bool check_may_suggest(struct checker *checker)
 	return checker->suggestion_count < SUGGESTIONS_MAX && ++checker->suggestion_count > 0;
 }
 
-void check_refuse(struct checker *checker, struct span span, const char *what)
-{
-	diagnostics_error(checker->diagnostics, span, "%s is not supported by this version of clusterd", what);
-}
-
 void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what)
 {
 	if (checker->version >= version)

@@ -123,8 +123,6 @@ void check_link(struct checker *checker, struct declared *from, struct target ta
 void check_signature(struct checker *checker, struct declared *declared);
 /* "did you mean": as long as not too many were made, since each looks at all names. */
 bool check_may_suggest(struct checker *checker);
-/* The error for what the language has and this program does not. */
-void check_refuse(struct checker *checker, struct span span, const char *what);
 /* Reports an error if the cluster runs a state machine older than `version`, which introduced `what`. */
 void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what);
 /* The first `size` bytes of a span. */

@@ -47,8 +47,8 @@ static bool check_continuation(struct checker *checker, struct core *core, uint3
 	block->block.bindings = arena_alloc(&checker->arena, sizeof *block->block.bindings);
 	if (pattern != NULL) {
 		block->block.count = 1;
-		block->block.bindings[0] =
-			(struct core_binding){check_pattern(checker, pattern, type), outcome_of(checker, core)};
+		block->block.bindings[0] = (struct core_binding){check_pattern(checker, pattern, type),
+		                                                 outcome_of(checker, core)};
 	}
 	checker->guards++;
 	block->block.result = check_expression(checker, body, expected);
@@ -188,8 +188,8 @@ struct core *check_race(struct checker *checker, const struct syntax_expr *expr,
 		return check_race_each(checker, expr, expected);
 	if (count > CHECK_ARMS_MAX) {
 		diagnostics_hint(checker->diagnostics,
-		                 diagnostics_error(checker->diagnostics, head, "this race has %u arms; the limit is %u", count,
-		                                   CHECK_ARMS_MAX),
+		                 diagnostics_error(checker->diagnostics, head, "this race has %u arms; the limit is %u",
+		                                   count, CHECK_ARMS_MAX),
 		                 "use `race each` over a list");
 		return NULL;
 	}
@@ -231,8 +231,8 @@ bool check_undo(struct checker *checker, const struct syntax_binding *from, stru
 	size_t mark = check_scope_enter(checker);
 	struct core_body undo = {.pattern = check_pattern(checker, from->pattern, type)};
 	checker->guards++;
-	undo.value =
-		check_expression(checker, from->undo, check_synthesizes(checker, from->undo) ? EXPECTED_NONE : &anything);
+	undo.value = check_expression(checker, from->undo,
+	                              check_synthesizes(checker, from->undo) ? EXPECTED_NONE : &anything);
 	checker->guards--;
 	if (undo.pattern == NULL)
 		return false; /* its names stay bound, which avoids further errors */
@@ -258,12 +258,15 @@ struct core *check_fail(struct checker *checker, const struct syntax_expr *expr,
 	bool typed = expr->operand->kind != SYNTAX_EXPR_RECORD && check_synthesizes(checker, expr->operand);
 	check_needs_version(checker, 3, check_head(expr->span, 4), "`fail`");
 	struct core *reason = check_expression(checker, expr->operand, typed ? EXPECTED_NONE : &failure);
-	if (reason != NULL && reason->type->kind != TYPE_TEXT && !check_same(checker, reason->type, &check_type_failure)) {
-		diagnostics_error(checker->diagnostics, reason->span, "`fail` takes a Text or a Failure, and this is %s",
+	if (reason != NULL && reason->type->kind != TYPE_TEXT &&
+	    !check_same(checker, reason->type, &check_type_failure)) {
+		diagnostics_error(checker->diagnostics, reason->span,
+		                  "`fail` takes a Text or a Failure, and this is %s",
 		                  check_show(checker, reason->type));
 		return NULL;
 	}
 	if (expected->type == NULL)
 		return check_needs_type(checker, expr, expected, "`fail`");
-	return reason != NULL ? check_new_operation(checker, OPERATION_FAIL, expected->type, expr->span, reason, NULL) : NULL;
+	return reason != NULL ? check_new_operation(checker, OPERATION_FAIL, expected->type, expr->span, reason, NULL)
+	                      : NULL;
 }

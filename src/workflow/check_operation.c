@@ -27,7 +27,11 @@ static const struct signature {
 	{"%", "nn", 'n', OPERATION_REMAINDER},
 	{"==", "aa", 'b', OPERATION_EQUAL},
 	{"!=", "aa", 'b', OPERATION_NOT_EQUAL},
-#define ORDER(name, operation) {name, "nn", 'b', operation}, {name, "dd", 'b', operation}, {name, "tt", 'b', operation}
+#define ORDER(name, operation)                                      \
+	{name, "nn", 'b', operation}, {name, "dd", 'b', operation}, \
+	{                                                           \
+		name, "tt", 'b', operation                          \
+	}
 	ORDER("<", OPERATION_LESS),
 	ORDER("<=", OPERATION_LESS_OR_EQUAL),
 	ORDER(">", OPERATION_GREATER),
@@ -49,8 +53,8 @@ static const struct signature {
 #define SIGNATURE_COUNT (sizeof signatures / sizeof signatures[0])
 #define OPERANDS_MAX 2
 
-struct core *check_new_operation(struct checker *checker, enum operation kind, const struct type *type, struct span span,
-                                 struct core *first, struct core *second)
+struct core *check_new_operation(struct checker *checker, enum operation kind, const struct type *type,
+                                 struct span span, struct core *first, struct core *second)
 {
 	struct core *core = check_new(checker, CORE_OPERATION, type, span);
 	core->operation.kind = kind;
@@ -91,7 +95,8 @@ static bool fits(struct checker *checker, char letter, const struct type *type, 
 		return type->kind == TYPE_LIST && fits(checker, letter == 'L' ? 'A' : 'a', type->parts[0], any);
 	if (letter == 'a' && *any == NULL)
 		*any = type;
-	return (letter == 'a' && (*any)->kind == TYPE_JSON) || check_same(checker, type, type_of(checker, letter, *any));
+	return (letter == 'a' && (*any)->kind == TYPE_JSON) ||
+	       check_same(checker, type, type_of(checker, letter, *any));
 }
 
 /* The first signature that the operands fit. Those that are NULL are not checked yet. */
@@ -104,7 +109,8 @@ static const struct signature *find_signature(struct checker *checker, const str
 		             strlen(signature->operands) == expr->operation.count;
 		*ret_any = NULL;
 		for (uint32_t j = 0; found && j < expr->operation.count; j++)
-			found = operands[j] == NULL || fits(checker, signature->operands[j], operands[j]->type, ret_any);
+			found = operands[j] == NULL ||
+			        fits(checker, signature->operands[j], operands[j]->type, ret_any);
 		if (found)
 			return signature;
 	}
@@ -158,13 +164,15 @@ static struct expected operand_type(struct checker *checker, const struct syntax
 	const struct syntax_expr *operand = expr->operation.operands[index];
 	const struct type *any;
 	if (slice_is(expr->operation.name.text, "+") && result != NULL && result->kind == TYPE_LIST &&
-	    operand->kind != SYNTAX_EXPR_LITERAL && (is_adaptable(checker, operand) || operand->kind == SYNTAX_EXPR_OPERATION))
+	    operand->kind != SYNTAX_EXPR_LITERAL &&
+	    (is_adaptable(checker, operand) || operand->kind == SYNTAX_EXPR_OPERATION))
 		return (struct expected){.type = result};
 	const struct signature *signature = find_signature(checker, expr, operands, &any);
 	if (signature == NULL || !is_adaptable(checker, operand))
 		return *EXPECTED_NONE;
 	const struct type *type = type_of(checker, signature->operands[index], any);
-	bool own_type_will_do = check_synthesizes(checker, operand) && (any == NULL || strchr("aA", signature->operands[index]) == NULL);
+	bool own_type_will_do = check_synthesizes(checker, operand) &&
+	                        (any == NULL || strchr("aA", signature->operands[index]) == NULL);
 	return (struct expected){.type = own_type_will_do ? NULL : type};
 }
 
@@ -177,7 +185,8 @@ static bool check_operands(struct checker *checker, const struct syntax_expr *ex
 	bool fine = true;
 	for (uint32_t i = 0; i < expr->operation.count; i++) {
 		uint32_t index = reverse ? 1 - i : i;
-		struct expected expected = fine ? operand_type(checker, expr, operands, index, result) : *EXPECTED_UNKNOWN;
+		struct expected expected = fine ? operand_type(checker, expr, operands, index, result)
+		                                : *EXPECTED_UNKNOWN;
 		operands[index] = check_expression(checker, from[index], &expected);
 		fine = fine && operands[index] != NULL;
 	}
@@ -201,7 +210,8 @@ static struct core *check_by_signature(struct checker *checker, const struct syn
 		return NULL;
 	}
 	const struct type *type = type_of(checker, signature->result, any);
-	struct core *core = check_new_operation(checker, signature->operation, type, expr->span, operands[0], operands[1]);
+	struct core *core = check_new_operation(checker, signature->operation, type, expr->span, operands[0],
+	                                        operands[1]);
 	if (signature->result == 'd')
 		return check_new_operation(checker, OPERATION_DURATION, type, expr->span, core, NULL);
 	return core;
@@ -224,8 +234,8 @@ static struct core *check_logical(struct checker *checker, const struct syntax_e
 	core->choice.subject = left;
 	core->choice.count = 2;
 	core->choice.arms = arena_alloc(&checker->arena, 2 * sizeof *core->choice.arms);
-	core->choice.arms[0] =
-		(struct core_arm){.label = decides, .body = check_constant(checker, &check_type_bool, decides, expr->span)};
+	core->choice.arms[0] = (struct core_arm){
+		.label = decides, .body = check_constant(checker, &check_type_bool, decides, expr->span)};
 	core->choice.arms[1] = (struct core_arm){.any = true, .body = right};
 	return core;
 }

@@ -59,11 +59,13 @@ static void check_override(struct setting_context *context, size_t rule, struct 
 	uint32_t bit = overrides_bit(key->text);
 	bool of_the_job = slice_is(key->text, "env") || slice_is(key->text, "on") || slice_is(key->text, "heartbeat");
 	if (bit == 0)
-		diagnostics_hint(diagnostics,
-		                 diagnostics_error(diagnostics, key->span, "`with` cannot change `%.*s`", SLICE_ARGS(key->text)),
-		                 "declare a variant: process Name = %.*s { … }", SLICE_ARGS(context->definition->name));
+		diagnostics_hint(
+			diagnostics,
+			diagnostics_error(diagnostics, key->span, "`with` cannot change `%.*s`", SLICE_ARGS(key->text)),
+			"declare a variant: process Name = %.*s { … }", SLICE_ARGS(context->definition->name));
 	else if (of_the_job && context->definition->settings.job != NULL)
-		diagnostics_error(diagnostics, key->span, "a process that a job runs has no `%.*s`", SLICE_ARGS(key->text));
+		diagnostics_error(diagnostics, key->span, "a process that a job runs has no `%.*s`",
+		                  SLICE_ARGS(key->text));
 	else
 		settings_apply(context, rule);
 	overrides->given |= bit;
@@ -90,8 +92,9 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 		settings_order_backoff(&context, changed.settings.backoff, &changed.settings.backoff_max);
 	settings_check_pool_env(&context);
 	overrides->process = process->name;
-	overrides->key = unit_keep(checker->unit, slice_of(check_format(checker, "%.*s%.*s", SLICE_ARGS(process->signature),
-	                                                                SLICE_ARGS(span_text(settings->span)))));
+	overrides->key = unit_keep(checker->unit,
+	                           slice_of(check_format(checker, "%.*s%.*s", SLICE_ARGS(process->signature),
+	                                                 SLICE_ARGS(span_text(settings->span)))));
 	overrides->span = settings->span;
 	overrides->settings = changed.settings;
 	return overrides;
@@ -105,7 +108,8 @@ struct core *check_with(struct checker *checker, const struct syntax_expr *expr,
 	if (call == NULL)
 		return NULL;
 	if (expr->with.operand->kind != SYNTAX_EXPR_CALL || call->call.target.definition->kind != DEFINITION_PROCESS) {
-		diagnostics_error(checker->diagnostics, settings->span, "`with` must directly follow a call of a process");
+		diagnostics_error(checker->diagnostics, settings->span,
+		                  "`with` must directly follow a call of a process");
 		return NULL;
 	}
 	if (call->call.options == NULL)

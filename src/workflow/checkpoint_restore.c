@@ -338,7 +338,8 @@ int instance_restore(const struct definition *workflow, const struct instance_li
 	if (!is_intact(saved))
 		return error_set(error, ERR_CORRUPT, "the checkpoint has a wrong checksum");
 	struct reader reader = {.rest = {saved.data, saved.size - CHECKSUM_SIZE}};
-	bool fits = get(&reader) == CHECKPOINT_FORMAT && get(&reader) == checkpoint_programs(workflow, &reader.programs);
+	bool fits = get(&reader) == CHECKPOINT_FORMAT &&
+	            get(&reader) == checkpoint_programs(workflow, &reader.programs);
 	if (fits) {
 		*ret_instance = reader.instance = instance_alloc(workflow, limits);
 		get_instance(&reader);

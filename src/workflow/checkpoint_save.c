@@ -136,10 +136,10 @@ static void put_cell(struct writer *writer, const struct cell *cell)
 static void put_places(struct writer *writer, const struct scope *scope)
 {
 	struct place *place;
-	TAILQ_FOREACH(place, &scope->places, link)
+	TAILQ_FOREACH (place, &scope->places, link)
 		put_place(writer, place);
 	put(writer, 0);
-	TAILQ_FOREACH(place, &scope->places, link)
+	TAILQ_FOREACH (place, &scope->places, link)
 		for (uint32_t i = 0; i < place->cell_count; i++)
 			put_cell(writer, &place_cells(place)[i]);
 }
@@ -160,7 +160,7 @@ static void put_each(struct writer *writer, const struct each *each)
 	put(writer, each->next);
 	put(writer, each->window);
 	put(writer, each->running);
-	LIST_FOREACH(element, &each->elements, link) {
+	LIST_FOREACH (element, &each->elements, link) {
 		numbering_add(&writer->elements, element);
 		put(writer, element->index);
 		put(writer, element->watch.element != NULL);
@@ -178,7 +178,7 @@ static void put_group(struct writer *writer, const struct group *group)
 		if (group->inputs[i].state == INPUT_TAKEN)
 			put_value(writer, group->inputs[i].value);
 	}
-	TAILQ_FOREACH(scope, &group->scopes, sibling) {
+	TAILQ_FOREACH (scope, &group->scopes, sibling) {
 		put(writer, scope->kind);
 		put_scope(writer, scope);
 	}
@@ -220,7 +220,7 @@ static void put_undo(struct writer *writer, const struct undo *undo)
 static void put_undos(struct writer *writer, const struct undo_list *undos)
 {
 	const struct undo *undo;
-	TAILQ_FOREACH(undo, undos, link)
+	TAILQ_FOREACH (undo, undos, link)
 		put_undo(writer, undo);
 	put_undo(writer, NULL);
 }
@@ -241,7 +241,7 @@ static void put_scope(struct writer *writer, const struct scope *scope)
 	put_undos(writer, &scope->undos);
 	put_places(writer, scope);
 	put(writer, scope->frame != NULL ? scope->frame->place.serial : 0);
-	TAILQ_FOREACH(task, &scope->tasks, link)
+	TAILQ_FOREACH (task, &scope->tasks, link)
 		put_task(writer, task);
 	put(writer, 0);
 	put(writer, scope->undoing != NULL);

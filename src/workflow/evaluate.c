@@ -67,7 +67,8 @@ static void fail_by_error(struct instance *instance, const struct task *task, co
 {
 	const struct program *program = task->frame->program;
 	struct buffer message = BUFFER_EMPTY;
-	buffer_format(&message, "%s in `%.*s`", error->text, SLICE_ARGS(program->names[term_operation_source(task->term)]));
+	buffer_format(&message, "%s in `%.*s`", error->text,
+	              SLICE_ARGS(program->names[term_operation_source(task->term)]));
 	scope_raise(instance, task_scope(task), program, error->code == ERR_LIMIT ? "limit" : "error",
 	            buffer_slice(&message));
 	buffer_finish(&message);
@@ -88,7 +89,8 @@ void evaluate_task(struct instance *instance, struct task *task)
 	while (taken < count && value_json(instance, task_operand(task, taken), &values[taken]) == 0)
 		taken++;
 	if (taken < count) {
-		error_set(&error, ERR_LIMIT, "an operand is larger than %u bytes (setting value_max) or nested too deeply",
+		error_set(&error, ERR_LIMIT,
+		          "an operand is larger than %u bytes (setting value_max) or nested too deeply",
 		          instance->limits.value_size);
 		fail_by_error(instance, task, &error);
 	} else if (operation == OPERATION_FAIL) {

@@ -23,8 +23,9 @@ struct evaluation {
 const char *operation_name(enum operation operation)
 {
 	static const char *const names[] = {
-		"+",   "-",   "*",     "/",        "%",     "negate", "duration", "concatenate", "==",    "!=",  "<",     "<=",   ">",
-		">=",  "!",   "len",   "range", "contains", "split", "join",   "flatten",  "text",        "match", "len", "index", "fail",
+		"+",     "-",    "*",       "/",    "%",     "negate", "duration", "concatenate", "==",
+		"!=",    "<",    "<=",      ">",    ">=",    "!",      "len",      "range",       "contains",
+		"split", "join", "flatten", "text", "match", "len",    "index",    "fail",
 	};
 	_Static_assert(sizeof names / sizeof names[0] == OPERATION_FAIL + 1, "one name for each operation");
 	return names[operation];
@@ -72,7 +73,8 @@ static void give_duration(struct evaluation *evaluation)
 	else if (ms.real > (double)DURATION_MAX_MS)
 		evaluation->failure = "duration overflow";
 	else
-		buffer_append_decimal(evaluation->out, number_to_integer(ms, &whole) ? whole : (int64_t)(ms.real + 0.5));
+		buffer_append_decimal(evaluation->out,
+		                      number_to_integer(ms, &whole) ? whole : (int64_t)(ms.real + 0.5));
 }
 
 static void give_range(struct evaluation *evaluation)

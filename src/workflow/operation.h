@@ -13,7 +13,7 @@ enum operation {
 	OPERATION_DIVIDE,
 	OPERATION_REMAINDER,
 	OPERATION_NEGATE,
-	OPERATION_DURATION, /* rounds a number to milliseconds and checks that it is a valid duration */
+	OPERATION_DURATION,    /* rounds a number to milliseconds and checks that it is a valid duration */
 	OPERATION_CONCATENATE, /* two texts or two lists */
 	OPERATION_EQUAL,
 	OPERATION_NOT_EQUAL,
@@ -29,7 +29,7 @@ enum operation {
 	OPERATION_JOIN,
 	OPERATION_FLATTEN,
 	OPERATION_FORMAT, /* any number of values as one text: the characters of strings, the JSON of all others */
-	OPERATION_MATCH,  /* a value and a list: the position of the first equal item as a label ("0", "1", …), or "_" */
+	OPERATION_MATCH, /* a value and a list: the position of the first equal item as a label ("0", "1", …), or "_" */
 	/* The engine evaluates these itself. */
 	OPERATION_COUNT, /* the length of a list */
 	OPERATION_INDEX,

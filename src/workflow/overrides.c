@@ -6,8 +6,8 @@
 #include <stddef.h>
 
 /* The members from `first` to `last` of struct process_settings. */
-#define MEMBERS(first, last)                                                                                           \
-	offsetof(struct process_settings, first),                                                                      \
+#define MEMBERS(first, last)                      \
+	offsetof(struct process_settings, first), \
 		offsetof(struct process_settings, last) + sizeof((struct process_settings *)NULL)->last
 
 static const struct {
@@ -40,7 +40,8 @@ void overrides_apply(const struct overrides *overrides, struct process_settings 
 	for (size_t i = 0; i < REPLACEABLE_COUNT; i++) {
 		size_t begin = replaceable[i].begin;
 		if ((overrides->given & 1u << i) != 0)
-			memcpy((char *)settings + begin, (const char *)&overrides->settings + begin, replaceable[i].end - begin);
+			memcpy((char *)settings + begin, (const char *)&overrides->settings + begin,
+			       replaceable[i].end - begin);
 	}
 	if (settings->backoff_max >= settings->backoff)
 		return;

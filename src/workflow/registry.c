@@ -89,7 +89,7 @@ static struct named *find_named(const struct registry *registry, struct slice na
 
 static const struct definition *find_derived(struct named *named, uint32_t version)
 {
-	uint32_t base = version & ((1u << DEFINITION_VERSION_BITS) - 1);
+	uint32_t base = version & DEFINITION_VERSION_MASK;
 	const struct known_overrides *known = named->overrides;
 	struct derived *derived;
 	HASH_FIND(hh, named->derived, &version, sizeof version, derived);

@@ -60,7 +60,7 @@ static void undos_sort(struct undo_list *undos)
 	size_t count = 0;
 	size_t capacity = 0;
 	struct undo *undo;
-	TAILQ_FOREACH(undo, undos, link) {
+	TAILQ_FOREACH (undo, undos, link) {
 		mem_grow(sorted, capacity, count + 1);
 		sorted[count++] = undo;
 	}
@@ -164,7 +164,7 @@ void scope_clear(struct instance *instance, struct scope *scope)
 {
 	struct scope *child;
 	struct task *task;
-	TAILQ_FOREACH(task, &scope->tasks, link) {
+	TAILQ_FOREACH (task, &scope->tasks, link) {
 		while (term_has_scopes(task->term) && (child = TAILQ_FIRST(&task->group->scopes)) != NULL) {
 			scope_unlink(child);
 			scope_free(instance, child);
@@ -192,12 +192,12 @@ static void stop(struct instance *instance, struct scope *scope, enum instance_s
 		kind = INSTANCE_STOP_AWAIT_UNDO;
 	if (scope->state != SCOPE_STOPPED)
 		scope_set_state(instance, scope, kind == INSTANCE_STOP_AWAIT_UNDO ? state : SCOPE_STOPPED);
-	TAILQ_FOREACH(task, &scope->tasks, link) {
+	TAILQ_FOREACH (task, &scope->tasks, link) {
 		if (term_is_call(task->term))
 			calls_stop(instance, task, kind);
 		if (!term_has_scopes(task->term))
 			continue;
-		TAILQ_FOREACH(child, &task->group->scopes, sibling)
+		TAILQ_FOREACH (child, &task->group->scopes, sibling)
 			stop(instance, child, kind, state);
 	}
 	scope_touch(instance, scope);
@@ -328,7 +328,8 @@ static void advance_stopped(struct instance *instance, struct scope *scope)
 	else if (scope->parent != NULL)
 		scope_end(instance, scope);
 	else
-		instance->state = instance->cancelled && instance->undo_failure.json == NULL ? INSTANCE_CANCELLED : INSTANCE_FAILED;
+		instance->state = instance->cancelled && instance->undo_failure.json == NULL ? INSTANCE_CANCELLED
+		                                                                             : INSTANCE_FAILED;
 }
 
 /* A binding passes its value on as soon as it has one. The other scopes also wait until nothing is left open in them. */

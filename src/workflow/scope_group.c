@@ -101,7 +101,7 @@ static bool take_inputs(struct instance *instance, struct group *group)
 			return false;
 		state_discard(instance, input_channel(group, i));
 		input->state = INPUT_TAKEN;
-		TAILQ_FOREACH(scope, &group->scopes, sibling)
+		TAILQ_FOREACH (scope, &group->scopes, sibling)
 			send_input(instance, scope, i);
 	}
 	return true;
@@ -188,7 +188,7 @@ static void decide(struct instance *instance, struct group *group, const struct 
 {
 	struct scope *scope;
 	group->decided = true;
-	TAILQ_FOREACH(scope, &group->scopes, sibling)
+	TAILQ_FOREACH (scope, &group->scopes, sibling)
 		if (scope != winner)
 			scope_cancel(instance, scope);
 }

@@ -14,7 +14,7 @@ static void look_at_job(const struct definition *definition)
 	assert(job->exec_count > 0 && job->count > 0 && job->count <= JOB_COUNT_MAX && job->port_count <= JOB_PORTS_MAX);
 	assert(job->priority >= 1 && job->priority <= JOB_PRIORITY_MAX && job->backoff <= job->backoff_max);
 	for (uint32_t i = 0; i < job->exec_count; i++)
-		assert(job->exec[i].param < (int)definition->param_count);
+		assert(job->exec[i].param < (int)definition->param_count || job->exec[i].expression != NULL);
 	assert(job->check.kind == JOB_CHECK_NONE || job->check.kind == JOB_CHECK_EXEC || job->check.port < job->port_count);
 	if (job->type == JOB_PERIODIC) {
 		struct timetable schedule;

@@ -55,7 +55,7 @@ static int back_off(struct machine *machine, struct call *call, const struct com
 	return history(machine, call->owner->id, "attempt_failed", call->ref, buffer_slice(&machine->scratch));
 }
 
-static int cancel_call(struct machine *machine, struct call *call)
+int call_cancel(struct machine *machine, struct call *call)
 {
 	int code = 0;
 	if (call_has_job(call) && call->state == CALL_RUNNING) {
@@ -70,6 +70,7 @@ static int cancel_call(struct machine *machine, struct call *call)
 	} else if (call->state == CALL_READY) {
 		call_withdraw(machine, call);
 	} else if (call->due_ms != 0) {
+		call->owner->signals_due -= call->kind == INSTANCE_CALL_SIGNAL;
 		/* due_ms stays in the row: a retried sleep ends when it was to end. */
 		code = catalog_timer_delete(machine->catalog, call->due_ms, call->owner->id, call->ref);
 		effect_add(machine, EFFECT_TIMERS_CHANGED, call->owner->id);
@@ -86,7 +87,7 @@ static int cancel_calls(struct machine *machine, struct running *running, bool a
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
 		bool runs = call->kind == INSTANCE_CALL_PROCESS && call->state == CALL_RUNNING;
 		if (call->state < CALL_DONE && (also_running || !runs))
-			code = cancel_call(machine, call);
+			code = call_cancel(machine, call);
 	}
 	return code;
 }
@@ -104,6 +105,8 @@ int running_begin_failing(struct machine *machine, struct running *running, enum
 int call_failed(struct machine *machine, struct call *call, const struct command_returned *returned)
 {
 	struct running *running = call->owner;
+	if (call->stop != INSTANCE_STOP_NONE && call->state == CALL_READY && !running->failing)
+		return scopes_drop_call(machine, call);
 	int code = call_has_job(call) ? job_call_end(machine, call) : 0;
 	if (code != 0)
 		return code;
@@ -117,7 +120,8 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	call->attempts += call->state == CALL_READY;
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
-	if (!running->failing && !returned->final && call->attempts - call->lost <= call->process->settings.retries)
+	bool wanted = !running->failing && call->stop == INSTANCE_STOP_NONE;
+	if (wanted && !returned->final && call->attempts - call->lost <= call->process->settings.retries)
 		return back_off(machine, call, returned);
 	call->state = CALL_FAILED;
 	call->returned_ms = machine->now;
@@ -126,6 +130,10 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	code = history(machine, running->id, "call_failed", call->ref, buffer_slice(&machine->scratch));
 	if (code != 0 || running->failing)
 		return code;
+	if (running->workflow->scoped && instance_handles_failure(running->engine, call->ref)) {
+		scopes_fail_call(call, cause_names[returned->cause]);
+		return 0;
+	}
 	struct buffer *text = &machine->scratch;
 	buffer_clear(text);
 	buffer_format(text, "%.*s (call %u) failed: ", SLICE_ARGS(call->name), call->ref);
@@ -204,6 +212,8 @@ int apply_cancel(struct machine *machine, const struct command *command, struct 
 	int code = machine_load(machine, command->cancel.instance, &running, error);
 	if (code != 0)
 		return code;
+	if (running != NULL && running->workflow->scoped && !running->failing && instance_must_unwind(running->engine))
+		return scopes_cancel(machine, running, error);
 	if (running == NULL)
 		code = refuse_finished(machine, command->cancel.instance, ret_answer);
 	else
@@ -226,7 +236,12 @@ static int reopen_call(void *context, const struct catalog_call *row)
 	struct reopening *reopening = context;
 	struct machine *machine = reopening->machine;
 	enum call_state state = call_state_parse(row->state);
+	const struct call_options *options = NULL;
+	enum instance_stop_kind stop = INSTANCE_STOP_NONE;
 	if (state != CALL_FAILED && state != CALL_CANCELLED)
+		return 0;
+	/* Not one whose failure was caught, or that has lost a race. */
+	if (reopening->running->workflow->scoped && !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
 		return 0;
 	enum instance_call_kind kind = slice_is(row->kind, "process") ? INSTANCE_CALL_PROCESS
 	                               : slice_is(row->kind, "sleep") ? INSTANCE_CALL_SLEEP
@@ -244,6 +259,8 @@ static int reopen_call(void *context, const struct catalog_call *row)
 		assert(call->process != NULL);
 		if (reopening->running->renewed)
 			call->process = registry_newest_of(machine->registry, call->process);
+		call->process = registry_override(machine->registry, call->process, options);
+		call->stop = stop;
 		call->name = call->process->name;
 		return call_ready(machine, call);
 	}
@@ -312,7 +329,7 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	if (row.step == 0) {
 		*ret_answer = answer_error(ERR_CONFLICT, WORDING(machine->version, "workflow %" PRIu64
 		                           " went beyond its limits in its first step, and would again: start it anew",
-		        "workflow %" PRIu64 " exceeded its limits in its first step and cannot be retried; start a new one"), id);
+		        "workflow %" PRIu64 " failed in its first step, before any call, and cannot be retried; start a new one"), id);
 		return 0;
 	}
 	ret->workflow = registry_find(machine->registry, row.process, row.version);
@@ -330,7 +347,8 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	return 0;
 }
 
-static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct running **ret_running)
+static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct running **ret_running,
+                  struct error *error)
 {
 	struct running *running = *ret_running = running_create(machine, id, retried->workflow, retried->args);
 	struct catalog_instance row = {.id = id, .state = SLICE("running"), .step = retried->step};
@@ -345,33 +363,49 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 	limits_print(&running->limits, running->renewed, &machine->scratch);
 	row.limits = buffer_slice(&machine->scratch);
 	int code = catalog_instance_update(machine->catalog, &row);
+	if (code == 0 && running->workflow->scoped && (code = running_need_engine(machine, running, error)) != 0)
+		return code;
 	if (code == 0)
 		code = catalog_calls(machine->catalog, id, CATALOG_CALLS_BY_REF, reopen_call, &reopening);
 	if (code == 0 && reopening.early)
 		code = signals_return_early(machine, running, 0);
-	return code != 0 ? code : history(machine, id, "retried", 0, SLICE("{}"));
+	if (code == 0)
+		code = history(machine, id, "retried", 0, SLICE("{}"));
+	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
+}
+
+static int go_on_after_retry(struct machine *machine, struct running *running, struct error *error)
+{
+	/* Results and signals that came while it was failing were kept for the next step. */
+	int code = running_need_engine(machine, running, error);
+	if (code != 0)
+		return code;
+	running->must_checkpoint = instance_retry_undos(running->engine);
+	bool posted = running->pending || running->must_checkpoint;
+	if (!posted && running->workflow->scoped && (code = scopes_take_signal(machine, running, &posted)) != 0)
+		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+	if (posted)
+		return running_reduce(machine, running, error);
+	running_note_idle(machine, running);
+	return 0;
 }
 
 int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
 {
 	uint64_t id = command->retry.instance;
 	struct retried retried;
-	struct running *running;
+	struct running *running = NULL;
 	int code = machine_flush(machine); /* it may have failed a moment ago */
 	if (code == 0)
 		code = read_retried(machine, command, &retried, ret_answer);
-	if (code == 0 && retried.workflow != NULL) {
-		code = reopen(machine, id, &retried, &running);
-		text_release(retried.args);
-	}
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	if (retried.workflow == NULL)
 		return 0;
-	/* Results and signals that came while it was failing were kept for the next step. */
-	code = running_need_engine(machine, running, error);
-	if (code == 0 && running->pending)
-		return running_reduce(machine, running, error);
-	running_note_idle(machine, running);
-	return code;
+	if (retried.workflow->scoped)
+		code = scopes_prepare_retry(machine, command, retried.step, ret_answer, error);
+	if (code == 0 && ret_answer->code == 0)
+		code = reopen(machine, id, &retried, &running, error);
+	text_release(retried.args);
+	return code == 0 && running != NULL ? go_on_after_retry(machine, running, error) : code;
 }

@@ -4,6 +4,8 @@
  *   loading.c   instances between catalog and memory
  *   reducer.c   steps of instances: start, results, timers, signals
  *   ending.c    how instances end: completion, failure, cancellation, retry
+ *   scopes.c    what workflows with try, race and undo need in addition
+ *   replay.c    the state of an instance from its checkpoint and its recorded results
  *   keys.c      keys and values, transactions over them, what has changed
  *   leases.c    leases, which keys may be bound to
  *   events.c    history rows and effects
@@ -117,6 +119,7 @@ struct machine {
 
 	/* Of the command that is being applied. */
 	uint32_t signals_taken; /* that had come before their wait */
+	uint32_t drop_steps;    /* steps that only took dropped calls */
 	msec now;
 };
 
@@ -151,11 +154,32 @@ void running_note_idle(struct machine *machine, struct running *running);
 void running_leave_idle(struct machine *machine, struct running *running);
 int machine_flush(struct machine *machine); /* dirty calls and instances into the catalog */
 int machine_flush_closed(struct machine *machine); /* those that are over; other calls stay dirty */
-int running_need_engine(struct machine *machine, struct running *running, struct error *error);
 /* The limits that an instance starts with, and as text in its row, with whether it was renewed. */
 struct instance_limits machine_limits(const struct machine *machine);
 void limits_print(const struct instance_limits *limits, bool renewed, struct buffer *out);
 bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *ret_renewed);
+
+/* replay.c */
+int running_need_engine(struct machine *machine, struct running *running, struct error *error);
+/* The engine of an instance, running or finished, as it was after `step` (0: after all recorded results). */
+int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct instance **ret_engine, struct error *error);
+int checkpoint_write(struct machine *machine, uint64_t id, uint32_t step, const struct instance *engine, struct buffer *out);
+/* Directly after a step: takes a checkpoint if one is due, and goes on with the engine that it restores. The previous
+ * engine, which the step refers to, is then the caller's to destroy. */
+int running_checkpoint(struct machine *machine, struct running *running, struct instance **ret_previous);
+
+/* scopes.c */
+/* Stops the calls that a step names. Then posts what the next step can take right away, if anything. */
+int scopes_follow_step(struct machine *machine, struct running *running, const struct instance_step *step, bool *ret_posted);
+/* Posts the oldest queued signal that is waited for. */
+int scopes_take_signal(struct machine *machine, struct running *running, bool *ret_posted);
+/* These close a call and tell the engine; they count for the next step. */
+int scopes_drop_call(struct machine *machine, struct call *call);
+void scopes_fail_call(struct call *call, const char *cause);
+int scopes_cancel(struct machine *machine, struct running *running, struct error *error);
+/* Sets the answer if the failed instance cannot be retried. */
+int scopes_prepare_retry(struct machine *machine, const struct command *command, uint32_t step, struct answer *ret_answer,
+                         struct error *error);
 
 /* reducer.c */
 int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer,
@@ -178,6 +202,10 @@ static inline bool call_has_job(const struct call *call)
 /* A signal that has come before its wait is taken from the catalog: it stands in ->result until signals_return_early, and sets `*early`.
  * When this command has taken many the call gets a timer instead. */
 int signal_take_early(struct machine *machine, struct call *call, bool *early);
+/* Gives the call a timer that is due now, which takes its signal. */
+int signal_defer(struct machine *machine, struct call *call);
+int signal_peek(struct machine *machine, struct call *call); /* sets ->queued_seq */
+int signal_take(struct machine *machine, struct call *call, bool *early);
 /* Of calls from `first` on. */
 int signals_return_early(struct machine *machine, struct running *running, uint32_t first);
 /* Puts a result in and closes the call; counts for the next step. */
@@ -188,6 +216,7 @@ int running_reduce(struct machine *machine, struct running *running, struct erro
 /* ending.c */
 /* The dispatcher is not to hand it out any more, should it wait for that. */
 void call_withdraw(struct machine *machine, const struct call *call);
+int call_cancel(struct machine *machine, struct call *call);
 int call_failed(struct machine *machine, struct call *call, const struct command_returned *returned);
 /* What has not started of it is cancelled, what runs is awaited. */
 int running_begin_failing(struct machine *machine, struct running *running, enum failing why, struct text *take_error);

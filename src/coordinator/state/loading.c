@@ -7,8 +7,7 @@
 #include <inttypes.h>
 
 /* Instances between catalog and memory. What is in memory is a cache: everything about an unfinished instance can be read
- * again. The engine's state is not stored at all; the recorded results, posted in the steps they were posted in, make
- * it again. */
+ * again. replay.c rebuilds the engine's state. */
 
 const char *const call_state_names[] = {"ready", "running", "backoff", "done", "failed", "cancelled"};
 
@@ -193,7 +192,7 @@ static int call_flush(struct machine *machine, const struct call *call)
 		.ref = call->ref,
 		.kind = slice_of(call_kind_names[call->kind]),
 		.process = call->name,
-		.version = call->process != NULL ? call->process->version : 0,
+		.version = call->process != NULL ? definition_version(call->process) : 0,
 		.state = slice_of(call_state_names[call->state]),
 		.args = optional(call->args),
 		.result = optional(call->result),
@@ -385,6 +384,9 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	code = running_read(machine, id, ret_running, error);
+	/* Only the engine knows which of its calls have a `with`, and which are being stopped. */
+	if (code == 0 && *ret_running != NULL && (*ret_running)->workflow->scoped)
+		code = running_need_engine(machine, *ret_running, error);
 	if (code == 0 && *ret_running != NULL)
 		running_note_idle(machine, *ret_running);
 	return code;
@@ -395,98 +397,6 @@ struct running *machine_find(const struct machine *machine, uint64_t id)
 	struct running *running;
 	HASH_FIND(hh, machine->instances, &id, sizeof id, running);
 	return running;
-}
-
-/* --- making the engine's state again ------------------------------------------------------------------------------- */
-
-struct replay {
-	uint64_t id;
-	struct instance *engine;
-	uint32_t step; /* of the results that are being posted; 0: none yet */
-	uint32_t steps_made;
-	uint32_t steps_wanted;
-	struct error *error;
-};
-
-static int replay_result(void *context, const struct catalog_call *row)
-{
-	struct replay *replay = context;
-	struct instance_step step;
-	if (replay->step != 0 && row->step != replay->step) {
-		instance_reduce(replay->engine, &step);
-		replay->steps_made++;
-	}
-	if (replay->steps_made >= replay->steps_wanted)
-		return 0;
-	replay->step = row->step;
-	struct text *result = text_create(row->result);
-	int code = instance_post(replay->engine, row->ref, result);
-	text_release(result);
-	if (code != 0)
-		return error_set(replay->error, ERR_CORRUPT,
-		                 "instance %" PRIu64 " has a result for call %u, which its workflow does not make in step %u",
-		                 replay->id, row->ref, row->step);
-	return 0;
-}
-
-int running_need_engine(struct machine *machine, struct running *running, struct error *error)
-{
-	struct instance_step step;
-	if (running->engine != NULL)
-		return 0;
-	int code = machine_flush(machine);
-	if (code != 0)
-		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
-	instance_create(running->workflow, running->args, &running->limits, &running->engine, &step);
-	struct replay replay = {.id = running->id, .engine = running->engine, .steps_made = 1,
-	                        .steps_wanted = UINT32_MAX, .error = error};
-	code = catalog_calls(machine->catalog, running->id, CATALOG_CALLS_BY_STEP, replay_result, &replay);
-	if (code != 0)
-		return code;
-	/* Results that came while the instance was failing wait for a step that has not been made. */
-	running->pending = replay.step > running->step;
-	if (replay.step != 0 && !running->pending) {
-		instance_reduce(running->engine, &step);
-		replay.steps_made++;
-	}
-	if (replay.steps_made != running->step)
-		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has made %u steps, but its results give %u",
-		                 running->id, running->step, replay.steps_made);
-	return 0;
-}
-
-int machine_print_instance(struct machine *machine, uint64_t id, uint32_t step, struct buffer *out, struct error *error)
-{
-	struct catalog_instance row;
-	struct instance_step made;
-	struct instance_limits limits;
-	bool renewed;
-	int code = machine_flush(machine);
-	if (code != 0)
-		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
-	code = catalog_instance_read(machine->catalog, id, &row);
-	if (code != 0)
-		return error_set(error, code, "there is no workflow with the id %" PRIu64, id);
-	const struct definition *workflow = registry_find(machine->registry, row.process, row.version);
-	assert(workflow != NULL);
-	if (!limits_parse(row.limits, &limits, &renewed))
-		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has no limits in the catalog", id);
-	struct replay replay = {.id = id, .steps_made = 1, .steps_wanted = step != 0 ? step : UINT32_MAX, .error = error};
-	struct text *args = text_create(row.args);
-	instance_create(workflow, args, &limits, &replay.engine, &made);
-	text_release(args);
-	code = catalog_calls(machine->catalog, id, CATALOG_CALLS_BY_STEP, replay_result, &replay);
-	if (code == 0 && replay.step != 0 && replay.steps_made < replay.steps_wanted) {
-		instance_reduce(replay.engine, &made);
-		replay.steps_made++;
-	}
-	if (code == 0 && step > replay.steps_made)
-		code = error_set(error, ERR_NOT_FOUND, "workflow %" PRIu64 " has made %u steps, not %u", id, replay.steps_made,
-		                 step);
-	if (code == 0)
-		instance_print(replay.engine, out);
-	instance_destroy(replay.engine);
-	return code;
 }
 
 /* --- putting out of memory ----------------------------------------------------------------------------------------- */

@@ -3,11 +3,13 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/state/idempotency.h"
+#include "catalog/replay.h"
 
 #include <assert.h>
 #include <inttypes.h>
 
 #define EXPIRE_AT_ONCE 256
+#define EXPIRE_HISTORY_AT_ONCE 4096 /* rows that a checkpoint covers */
 #define META_DIFFERS "differs" /* the entry after which the tables were found to differ from those of the others */
 
 /* --- settings ------------------------------------------------------------------------------------------------------ */
@@ -485,6 +487,8 @@ int machine_has_expired(struct machine *machine, msec now)
 	if (count_beyond(machine) > 0)
 		return 1;
 	int found = catalog_finished_before(machine->catalog, before);
+	if (found == 0)
+		found = catalog_has_old_history(machine->catalog, before);
 	return found != 0 ? found : catalog_jobs_finished_before(machine->catalog, before);
 }
 
@@ -492,6 +496,9 @@ int machine_has_expired(struct machine *machine, msec now)
 static int apply_expire(struct machine *machine)
 {
 	int code = machine_flush(machine);
+	if (code == 0)
+		code = catalog_expire_old_history(machine->catalog, machine->now - machine->settings.retention,
+		                                  EXPIRE_HISTORY_AT_ONCE);
 	if (code == 0)
 		code = expire_instances(machine);
 	if (code >= 0)
@@ -646,6 +653,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->last_stamp = command->stamp;
 	machine->now = stamp_ms(command->stamp);
 	machine->signals_taken = 0;
+	machine->drop_steps = 0;
 	bool reaches_3 = machine->version < 3 && command->machine_version >= 3;
 	if (command->machine_version > machine->version)
 		machine->version = command->machine_version;

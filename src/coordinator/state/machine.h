@@ -63,6 +63,8 @@ struct call {
 	msec started_ms;
 	msec returned_ms;
 	msec due_ms;
+	enum instance_stop_kind stop;     /* its scope has stopped and awaits it; restored from the engine */
+	uint64_t queued_seq;              /* a wait of a scoped workflow: the signal that is queued for it. 0 between commands */
 	bool dirty;
 	LIST_ENTRY(call) dirty_link;
 	struct call *prev, *next;         /* in the running instance, by reference */
@@ -102,6 +104,7 @@ struct running {
 	enum failing failing;
 	bool finished;           /* about to be released */
 	bool pending;            /* results were posted that no step has taken: they came while it was failing */
+	bool must_checkpoint;    /* the next step has a cause that no call records */
 	bool dirty;
 	struct call *calls, *last_call; /* open ones, and closed ones until they are written */
 	struct running *next_dirty;
@@ -109,6 +112,14 @@ struct running {
 	bool idle;
 	UT_hash_handle hh;
 };
+
+/* Whether the leader is to report the call as failed, unless it has started, instead of dispatching it. A call with an undo
+ * that was started and then lost runs again, because it can be undone only if it returns. */
+static inline bool call_is_unwanted(const struct call *call)
+{
+	return call->owner->failing != FAILING_NOT || call->stop == INSTANCE_STOP_AWAIT ||
+	       (call->stop == INSTANCE_STOP_AWAIT_UNDO && (call->state == CALL_READY || call->started_ms == 0));
+}
 
 struct answer {
 	uint64_t sequence;
@@ -145,7 +156,7 @@ enum effect_kind {
 	EFFECT_TOPIC_CHANGED,  /* the topic `key` has come or gone, or its publications have changed */
 	EFFECT_OWNED_LEFT,     /* something has lost its session or its topic, and COMMAND_SWEEP removes it */
 	EFFECT_NODE_CHANGED,   /* `node`: what it has, or whether it may be used; or it is gone */
-	EFFECT_FAILING,        /* the instance is to fail: by a call, or by a limit; other calls may run */
+	EFFECT_FAILING,        /* the instance, or a scope of it, has stopped and awaits calls: see call_is_unwanted */
 };
 
 struct effect {

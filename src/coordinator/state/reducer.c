@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/replay.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -54,7 +55,16 @@ static struct slice signal_key(struct slice json, struct buffer *own)
 	return buffer_slice(own);
 }
 
-static int take_signal(struct machine *machine, struct call *call, bool *early)
+int signal_peek(struct machine *machine, struct call *call)
+{
+	struct buffer own = BUFFER_EMPTY;
+	int code = catalog_signal_peek(machine->catalog, call->owner->id, call->name, signal_key(text_slice(call->args), &own),
+	                               &call->queued_seq);
+	buffer_finish(&own);
+	return code;
+}
+
+int signal_take(struct machine *machine, struct call *call, bool *early)
 {
 	struct buffer value = BUFFER_EMPTY;
 	struct buffer own = BUFFER_EMPTY;
@@ -74,8 +84,14 @@ static int take_signal(struct machine *machine, struct call *call, bool *early)
  * their calls, which are due now, and those of later calls behind them. */
 int signal_take_early(struct machine *machine, struct call *call, bool *early)
 {
-	if (machine->signals_taken < SIGNALS_AT_ONCE && call->owner->signals_due == 0)
-		return take_signal(machine, call, early);
+	if (machine->signals_taken >= SIGNALS_AT_ONCE || call->owner->signals_due > 0)
+		return signal_defer(machine, call);
+	/* A scoped workflow takes one in each step, so that the loser of a race consumes none. */
+	return call->owner->workflow->scoped ? signal_peek(machine, call) : signal_take(machine, call, early);
+}
+
+int signal_defer(struct machine *machine, struct call *call)
+{
 	call->owner->signals_due++;
 	call->due_ms = machine->now;
 	effect_add(machine, EFFECT_TIMERS_CHANGED, call->owner->id);
@@ -102,8 +118,8 @@ static int open_call(struct machine *machine, struct running *running, const str
 {
 	struct call *call = call_create(machine, running, opened->ref, opened->kind);
 	const struct definition *process = opened->process;
-	if (opened->kind == INSTANCE_CALL_PROCESS && running->renewed)
-		process = registry_newest_of(machine->registry, process);
+	if (opened->kind == INSTANCE_CALL_PROCESS)
+		process = registry_resolve_call(machine->registry, process, opened->options, running->renewed);
 	struct slice name = opened->kind == INSTANCE_CALL_PROCESS  ? process->name
 	                    : opened->kind == INSTANCE_CALL_SIGNAL ? opened->signal
 	                                                           : SLICE("sleep");
@@ -112,7 +128,7 @@ static int open_call(struct machine *machine, struct running *running, const str
 	call_dirty(machine, call);
 	int code = opened->kind == INSTANCE_CALL_PROCESS
 	                   ? history_format(machine, running->id, "call", call->ref, "{\"process\":\"%.*s\",\"version\":%u}",
-	                                    SLICE_ARGS(name), process->version)
+	                                    SLICE_ARGS(name), definition_version(process))
 	                   : history_format(machine, running->id, "call", call->ref, "{\"process\":\"%s\"}",
 	                                    opened->kind == INSTANCE_CALL_SLEEP ? "sleep" : "signal");
 	if (code != 0)
@@ -134,6 +150,11 @@ static int open_call(struct machine *machine, struct running *running, const str
 /* Why is in `scratch`. */
 static int fail_by_limit(struct machine *machine, struct running *running, enum failing why)
 {
+	/* The step that failed does not count, but it may have closed calls in the engine. */
+	if (running->workflow->scoped) {
+		instance_destroy(running->engine);
+		running->engine = NULL;
+	}
 	int code = running_begin_failing(machine, running, why, text_create(buffer_slice(&machine->scratch)));
 	return code != 0 ? code : running_end_if_quiet(machine, running);
 }
@@ -158,32 +179,61 @@ static int end_step(struct machine *machine, struct running *running, const stru
 		return fail_by_limit(machine, running, FAILING_RUNAWAY);
 	case INSTANCE_OVERFLOW:
 		buffer_clear(text);
-		buffer_format(text, "limit: a value is larger than %u bytes (setting value_max) or nested deeper than %d",
-		              running->limits.value_size, JSON_DEPTH);
+		buffer_append_string(text, "limit: ");
+		if (!instance_error(running->engine, text))
+			buffer_format(text, "a value is larger than %u bytes (setting value_max) or nested deeper than %d",
+			              running->limits.value_size, JSON_DEPTH);
 		return fail_by_limit(machine, running, FAILING_OVERFLOW);
+	case INSTANCE_FAILED:
+		buffer_clear(text);
+		instance_error(running->engine, text);
+		if (!running->workflow->scoped)
+			return fail_by_limit(machine, running, FAILING_CALL);
+		return running_finish(machine, running, "failed", "failed", NULL, text_create(buffer_slice(text)));
+	case INSTANCE_CANCELLED:
+		return running_finish(machine, running, "cancelled", "cancelled", NULL, text_create(SLICE("cancelled")));
 	}
 	assert(false);
 	return 0;
 }
 
-/* Takes what a step opened; further steps follow as long as signals that wait are taken at once. */
+static void reduce(struct machine *machine, struct running *running, struct instance_step *ret_step)
+{
+	instance_set_each_allowance(running->engine, machine->version >= 3);
+	instance_reduce(running->engine, ret_step);
+}
+
+/* Opens and stops the calls of a step, and posts what the next step can take right away. */
+static int take_step(struct machine *machine, struct running *running, const struct instance_step *step, bool *ret_posted)
+{
+	struct instance *previous = NULL;
+	int code = 0;
+	running->step++;
+	for (uint32_t i = 0; i < step->call_count && code == 0; i++)
+		code = open_call(machine, running, &step->calls[i], ret_posted);
+	if (code == 0)
+		code = running_checkpoint(machine, running, &previous);
+	if (code == 0 && running->workflow->scoped)
+		code = scopes_follow_step(machine, running, step, ret_posted);
+	else if (code == 0 && *ret_posted)
+		code = signals_return_early(machine, running, step->calls[0].ref);
+	instance_destroy(previous);
+	return code;
+}
+
+/* Further steps follow as long as signals that wait are taken at once, or calls are dropped. */
 static int take_steps(struct machine *machine, struct running *running, struct instance_step *step)
 {
 	for (;;) {
-		bool early = false;
-		bool failed = step->state == INSTANCE_RUNAWAY || step->state == INSTANCE_OVERFLOW;
-		int code = 0;
-		if (!failed)
-			running->step++;
-		for (uint32_t i = 0; i < step->call_count && code == 0 && !failed; i++)
-			code = open_call(machine, running, &step->calls[i], &early);
-		if (code == 0 && !early)
-			return end_step(machine, running, step);
-		if (code == 0)
-			code = signals_return_early(machine, running, step->calls[0].ref);
+		bool posted = false;
+		bool failed = step->state == INSTANCE_RUNAWAY || step->state == INSTANCE_OVERFLOW ||
+		              (step->state == INSTANCE_FAILED && !running->workflow->scoped);
+		int code = failed ? 0 : take_step(machine, running, step, &posted);
 		if (code != 0)
 			return code;
-		instance_reduce(running->engine, step);
+		if (!posted)
+			return end_step(machine, running, step);
+		reduce(machine, running, step);
 	}
 }
 
@@ -191,7 +241,7 @@ int running_reduce(struct machine *machine, struct running *running, struct erro
 {
 	struct instance_step step;
 	running->pending = false;
-	instance_reduce(running->engine, &step);
+	reduce(machine, running, &step);
 	int code = take_steps(machine, running, &step);
 	if (code == 0 && machine_find(machine, running->id) == running)
 		running_note_idle(machine, running);
@@ -229,7 +279,9 @@ static int start_instance(struct machine *machine, const struct definition *work
 		                      workflow->version);
 	if (code != 0)
 		return code;
-	instance_create(workflow, running->args, &running->limits, &running->engine, &step);
+	struct instance_limits limits = running->limits;
+	limits.no_each_allowance = machine->version < 3;
+	instance_create(workflow, running->args, &limits, &running->engine, &step);
 	code = take_steps(machine, running, &step);
 	if (code == 0 && machine_find(machine, id) == running)
 		running_note_idle(machine, running);
@@ -314,8 +366,7 @@ static bool failure_counts(const struct call *call, const struct command_returne
 	return call->state <= CALL_RUNNING && returned->attempt > call->attempt && returned->cause == CAUSE_TIMEOUT;
 }
 
-static int take_returned(struct machine *machine, struct running *running, const struct command_returned *returned,
-                         bool *posted)
+static int take_returned(struct machine *machine, struct running *running, const struct command_returned *returned)
 {
 	struct call *call = machine_call(machine, running->id, returned->ref);
 	call_over(machine, running->id, returned->ref, returned->attempt);
@@ -329,24 +380,23 @@ static int take_returned(struct machine *machine, struct running *running, const
 		effect->ref = call->ref;
 		effect->attempt = call->attempt;
 	}
-	*posted = true;
+	running->pending = true;
 	return call_return(machine, call, text_create(returned->value), returned->metadata);
 }
 
 int running_take(struct machine *machine, struct running *running, const struct command_returned *returned, size_t count,
                  struct error *error)
 {
-	bool posted = false;
 	int code = running->failing ? 0 : running_need_engine(machine, running, error);
-	if (code != 0)
-		return code;
-	for (size_t i = 0; i < count && code == 0; i++)
-		code = take_returned(machine, running, &returned[i], &posted);
-	if (code != 0)
-		return catalog_failed(machine, code, error);
-	if (running->failing)
+	for (size_t i = 0; i < count && code == 0; i++) {
+		code = catalog_failed(machine, take_returned(machine, running, &returned[i]), error);
+		bool ends_step = running->workflow->scoped || i + 1 == count;
+		if (code == 0 && ends_step && running->pending && !running->failing)
+			code = running_reduce(machine, running, error);
+	}
+	if (code == 0 && running->failing && !running->finished)
 		return catalog_failed(machine, running_end_if_quiet(machine, running), error);
-	return posted ? running_reduce(machine, running, error) : 0;
+	return code;
 }
 
 int apply_results(struct machine *machine, const struct command *command, struct error *error)
@@ -455,7 +505,7 @@ static int fire(struct machine *machine, const struct catalog_timer *timer, stru
 	if (call->kind == INSTANCE_CALL_SIGNAL) {
 		bool early = false;
 		running->signals_due--;
-		code = take_signal(machine, call, &early);
+		code = signal_take(machine, call, &early);
 		if (code != 0 || !early)
 			return catalog_failed(machine, code, error);
 		code = signals_return_early(machine, running, call->ref);

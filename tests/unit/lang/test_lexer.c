@@ -13,10 +13,11 @@
 static void print_tokens(struct slice text, struct diagnostics *diagnostics, struct buffer *out)
 {
 	static const char *const kinds[] = {
-		"END",  "BAD",  "UPPER", "LOWER", "STRING", "SIZE", "NUMBER", "DURATION", "case", "each",  "in",   "race",
+		"END",  "BAD",  "UPPER", "LOWER", "STRING", "SIZE", "NUMBER", "DURATION", "FORMAT", "case", "each",  "in",   "race",
 		"try",  "else", "fail",  "undo",  "after",  "with",   "as",       "left", "right", "true", "false",
 		"null", "sleep", "signal",
-		"{", "}", "(", ")", "[", "]", ",", ":", "=", "->", "|", "+", "*", ".", "@", "_",
+		"{", "}", "(", ")", "[", "]", ",", ":", "=", "->", "|", "+", "*", ".", "@",
+		"-", "/", "%", "!", "&&", "||", "COMPARISON", "_",
 	};
 	struct source source = {SLICE("test.flow"), text, 0};
 	struct lexer lexer;
@@ -24,7 +25,7 @@ static void print_tokens(struct slice text, struct diagnostics *diagnostics, str
 	for (struct token token = lexer_next(&lexer); token.kind != TOKEN_END; token = lexer_next(&lexer)) {
 		buffer_append_string(out, out->size > 0 ? " " : "");
 		buffer_append_string(out, kinds[token.kind]);
-		if (token.kind <= TOKEN_DURATION)
+		if (token.kind <= TOKEN_FORMAT)
 			buffer_format(out, ":%.*s", SLICE_ARGS(token_text(&source, token)));
 		if (token.faulty)
 			buffer_append_string(out, "!");
@@ -93,7 +94,7 @@ static void utf_16_is_one_error(void **state)
 static void numbers_are_those_of_json(void **state)
 {
 	(void)state;
-	expect_tokens("0 -0 7 -12 1.50 1e9 1E+2 -1.5e-3",
+	expect_tokens("0\n-0 7\n-12 1.50 1e9 1E+2\n-1.5e-3",
 	              "NUMBER:0 NUMBER:-0 NUMBER:7 NUMBER:-12 NUMBER:1.50 NUMBER:1e9 NUMBER:1E+2 NUMBER:-1.5e-3");
 	expect_tokens("123456789012345678901234567890 1e999999",
 	              "NUMBER:123456789012345678901234567890 NUMBER:1e999999");
@@ -213,7 +214,7 @@ static void names_are_plain(void **state)
 	expect_errors(SLICE("_x __"), "LOWER:_x! LOWER:__!",
 	              "0+2 a name must begin with a letter; _ is only valid by itself\n"
 	              "3+2 a name must begin with a letter; _ is only valid by itself\n");
-	expect_errors(SLICE("a-b"), "LOWER:a BAD:-! LOWER:b", "1+1 there is no arithmetic\n");
+	expect_tokens("a-b", "LOWER:a - LOWER:b");
 }
 
 static void slips_are_read_as_what_they_mean(void **state)
@@ -227,10 +228,10 @@ static void slips_are_read_as_what_they_mean(void **state)
 	expect_errors(SLICE("/* b"), "", "0+2 comments begin with #\n");
 	expect_errors(SLICE("'b c' d"), "STRING:'b c'! LOWER:d", "0+5 strings are written in double quotes\n");
 	expect_errors(SLICE("it's"), "LOWER:it BAD:'! LOWER:s", "2+1 strings are written in double quotes\n");
-	expect_errors(SLICE("n-1"), "LOWER:n BAD:-1!", "1+2 there is no arithmetic\n");
-	expect_errors(SLICE("n / m"), "LOWER:n BAD:/! LOWER:m", "2+1 there is no arithmetic\n");
-	expect_errors(SLICE("n >= m"), "LOWER:n BAD:>=! LOWER:m", "2+2 there is no comparison\n");
-	expect_errors(SLICE("n && m"), "LOWER:n BAD:&&! LOWER:m", "2+2 there are no logical operators\n");
+	expect_tokens("n-1 n -1 (-1) n -1 -> n", "LOWER:n - NUMBER:1 LOWER:n - NUMBER:1 ( NUMBER:-1 ) LOWER:n NUMBER:-1 -> LOWER:n");
+	expect_tokens("/ % ! && || >= == <", "/ % ! && || COMPARISON COMPARISON COMPARISON");
+	expect_tokens("f\"a{g(\"}\")}\" f \"a\"", "FORMAT:f\"a{g(\"}\")}\" LOWER:f STRING:\"a\"");
+	expect_errors(SLICE("n ^ m"), "LOWER:n BAD:^! LOWER:m", "2+1 there is no power operator\n");
 	expect_errors(SLICE("$ \xE2\x98\x83"), "BAD:$! BAD:\xE2\x98\x83!",
 	              "0+1 the character \"$\" has no meaning here\n"
 	              "2+3 the character \"\xE2\x98\x83\" has no meaning here\n");

@@ -205,17 +205,17 @@ static const struct mistake {
 	 "  2 |   let a = Hotel(x);\n"
 	 "    |                   ^\n"
 	 "    = hint: leave it out\n"},
-	{"if_and_while",
+	{"for_and_while",
 	 "workflow W(x: X) -> Y {\n"
-	 "  if (x) { Hotel(x) }\n"
+	 "  for (x) { Hotel(x) }\n"
 	 "  while x { Car(x) }\n"
 	 "  a = $\n"
 	 "  a\n"
 	 "}\n",
-	 "a.flow:2:3: error: there is no \"if\"\n"
-	 "  2 |   if (x) { Hotel(x) }\n"
-	 "    |   ^^\n"
-	 "    = hint: let a process decide, and take its answer apart: case Check(x) { true -> \342\200\246  false -> \342\200\246 }\n"
+	 "a.flow:2:3: error: there is no \"for\"\n"
+	 "  2 |   for (x) { Hotel(x) }\n"
+	 "    |   ^^^\n"
+	 "    = hint: write each item in items { … }\n"
 	 "\n"
 	 "a.flow:3:3: error: there is no \"while\"\n"
 	 "  3 |   while x { Car(x) }\n"
@@ -253,44 +253,31 @@ static const struct mistake {
 	 "  3 |   Hotel('x')\n"
 	 "    |         ^^^\n"
 	 "    = hint: write \"\342\200\246\"\n"},
-	{"arithmetic",
-	 "workflow W(x: X) -> Y {\n"
-	 "  a = Hotel(x + 1)\n"
-	 "  b = Car(x-1)\n"
-	 "  a * b\n"
+	{"operand_missing",
+	 "workflow W(my-x: X) -> Y {\n"
+	 "  a = Hotel(x + )\n"
+	 "  f\"{a *}\"\n"
 	 "}\n",
-	 "a.flow:2:15: error: expected \",\" or \")\", found \"+\"\n"
-	 "  2 |   a = Hotel(x + 1)\n"
-	 "    |               ^\n"
-	 "    = hint: there is no arithmetic: let a process compute it\n"
+	 "a.flow:1:14: error: expected \":\" and the parameter's type, found \"-\"\n"
+	 "  1 | workflow W(my-x: X) -> Y {\n"
+	 "    |              ^\n"
+	 "    = hint: a name has no \"-\": write _ instead\n"
 	 "\n"
-	 "a.flow:3:12: error: there is no arithmetic\n"
-	 "  3 |   b = Car(x-1)\n"
-	 "    |            ^^\n"
-	 "    = hint: workflows only coordinate: let a process compute it\n"
+	 "a.flow:2:17: error: expected an expression, found \")\"\n"
+	 "  2 |   a = Hotel(x + )\n"
+	 "    |                 ^\n"
 	 "\n"
-	 "a.flow:4:5: error: expected \"}\" after the value of the block, found \"*\"\n"
-	 "  4 |   a * b\n"
-	 "    |     ^\n"
-	 "a.flow:4:3: note: this is the value of the block\n"
-	 "  4 |   a * b\n"
-	 "    |   ^\n"
-	 "    = hint: there is no arithmetic: let a process compute it\n"},
-	{"comparison",
+	 "a.flow:3:9: error: expected an expression, found \"}\"\n"
+	 "  3 |   f\"{a *}\"\n"
+	 "    |         ^\n"},
+	{"chained_comparison",
 	 "workflow W(x: X) -> Y {\n"
-	 "  a = x == 1\n"
-	 "  b = x < 1\n"
-	 "  a\n"
+	 "  0 < x < 1\n"
 	 "}\n",
-	 "a.flow:2:9: error: there is no comparison\n"
-	 "  2 |   a = x == 1\n"
-	 "    |         ^^\n"
-	 "    = hint: let a process compare, and take its answer apart with case\n"
-	 "\n"
-	 "a.flow:3:9: error: there is no comparison\n"
-	 "  3 |   b = x < 1\n"
+	 "a.flow:2:9: error: comparisons cannot be chained\n"
+	 "  2 |   0 < x < 1\n"
 	 "    |         ^\n"
-	 "    = hint: let a process compare, and take its answer apart with case\n"},
+	 "    = hint: write a < b && b < c\n"},
 	{"left_side_that_is_no_pattern",
 	 "workflow W(x: X) -> Y {\n"
 	 "  x.a = Hotel(x)\n"
@@ -447,7 +434,7 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   Hotel(x) else f -> x\n"
 	 "    |   ^^^^^^^^\n"
-	 "    = hint: else belongs to a try: try \342\200\246 else failure -> \342\200\246\n"},
+	 "    = hint: else belongs to an if or a try: if … { … } else { … }, try \342\200\246 else failure -> \342\200\246\n"},
 	{"else_without_name",
 	 "workflow W(x: X) -> Y {\n"
 	 "  try Hotel(x) else { x }\n"
@@ -719,10 +706,6 @@ static const struct mistake {
 	 "  2 |   (a, (P(x:\n"
 	 "    |   ^^^^^^^^^\n"
 	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
-	 "\n"
-	 "a.flow:4:5: error: expected \",\" or \")\", found \"[\"\n"
-	 "  4 |   (d[Q({\n"
-	 "    |     ^\n"
 	 "\n"
 	 "a.flow:6:2: error: \"}\" is missing\n"
 	 "  6 | }\n"

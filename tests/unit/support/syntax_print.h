@@ -289,6 +289,13 @@ static inline void print_compound(struct buffer *out, const struct syntax_expr *
 		buffer_append_string(out, " ");
 		print_expr(out, expr->parts[1]);
 		break;
+	case SYNTAX_EXPR_OPERATION:
+		print_text(out, "(", expr->operation.name.text);
+		for (uint32_t i = 0; i < expr->operation.count; i++) {
+			buffer_append_string(out, " ");
+			print_expr(out, expr->operation.operands[i]);
+		}
+		break;
 	case SYNTAX_EXPR_RECORD:
 		buffer_append_string(out, "(record");
 		for (uint32_t i = 0; i < expr->record.count; i++) {

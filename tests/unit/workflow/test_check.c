@@ -175,7 +175,8 @@ static void case_covers_every_label_once(void **state)
 	assert_workflow("workflow W(x: Number) -> Number { case Ok(x) { left -> 1 false -> 2 } }",
 	                "48: error: Bool has no label `left`\n  hint: its labels are `true` and `false`\n");
 	assert_workflow("workflow W(x: Number) -> Number { case x { _ -> 1 } }",
-	                "40: error: `case` takes a sum, a choice or a Bool, and this is Number\n");
+	                "40: error: `case` takes a sum, a choice or a Bool, and this is Number\n"
+	                "  hint: to compare it with values, write literals as labels\n");
 }
 
 static void arms_have_one_type(void **state)
@@ -319,7 +320,7 @@ static void recursion_passes_a_guard(void **state)
 {
 	(void)state;
 	const char *const hint =
-		"  hint: a cycle of calls has to pass an arm of a `case`, the body of an `each` or an `after`\n";
+		"  hint: a cycle of calls has to pass a `case`, `if`, `race`, `else`, `each` or `after`\n";
 	char *expected = mem_format("1:26: error: these calls would never end: W → W\n%s", hint);
 	assert_diagnosed("workflow W(x: X) -> Y { (W(x)) }", expected);
 	mem_free(expected);
@@ -379,7 +380,7 @@ static void default_is_of_its_type(void **state)
 	                 "1:25: error: invalid default for `a`: at /1: found a string, expected Number\n"
 	                 "  hint: `a` is [Number]\n");
 	assert_diagnosed("type L = red | green(Number) process P(x: L = \"red\", y: L = {green: 3}, z: Duration = 3s, "
-	                 "w: Any = [1s, null]) -> Y",
+	                 "w: Open = [1s, null]) -> Y",
 	                 "");
 	const struct definition *p = registry_find(fixture.registry, SLICE("P"), 0);
 	assert_true(slice_is(p->params[2].default_json, "3000"));
@@ -456,34 +457,24 @@ static void variants_end_at_a_process(void **state)
 	assert_diagnosed("process A = Nothing {}", "1:13: error: there is no process or workflow `Nothing`\n");
 }
 
-static void what_comes_later_is_refused_once_each(void **state)
+static void failure_handling_is_accepted(void **state)
 {
 	(void)state;
-	assert_workflow("workflow W(x: Number) -> Bool { try { a = Ok(x) undo Ok(x) _ = a Ok(x) } else _ -> fail \"no\" }",
-	                "33: error: `try` is not supported by this version of clusterd\n"
-	                "54: error: `undo` is not supported by this version of clusterd\n"
-	                "84: error: `fail` is not supported by this version of clusterd\n");
-	assert_workflow("workflow W(x: Number) -> Bool { race { d = signal(\"d\") -> d sleep(2d) -> Ok(x) } }",
-	                "33: error: `race` is not supported by this version of clusterd\n");
-	assert_workflow("workflow W(x: Number) -> Bool { Ok@latest(x) with {timeout = 1s} }",
-	                "33: error: `@latest` is not supported by this version of clusterd\n"
-	                "51: error: `with` is not supported by this version of clusterd\n");
+	assert_workflow("workflow W(x: Number) -> Bool { try { a = Ok(x) undo Ok(x) _ = a Ok(x) } else _ -> fail \"no\" }", "");
+	assert_workflow("workflow W(x: Number) -> Bool { race { d = signal(\"d\") -> d sleep(2d) -> Ok(x) } }", "");
+	assert_workflow("workflow W(x: Number) -> Bool { Ok@latest(x) with {timeout = 1s} }", "");
 }
 
-static void what_comes_later_is_checked_all_the_same(void **state)
+static void failure_handling_is_checked(void **state)
 {
 	(void)state;
 	assert_workflow("workflow W(x: Number) -> Bool + Failure { try Ok(y) }",
-	                "43: error: `try` is not supported by this version of clusterd\n"
 	                "50: error: `y` is not defined\n");
 	assert_workflow("workflow W(x: Number) -> Text { try Ok(x) else f -> f.message }",
-	                "33: error: `try` is not supported by this version of clusterd\n"
 	                "37: error: expected Text, found Bool\n  note 2:26: the result of `W` is Text\n");
 	assert_workflow("workflow W(x: Number) -> Bool { Ok(x) with {timout = 1s} }",
-	                "44: error: `with` is not supported by this version of clusterd\n"
 	                "45: error: there is no setting `timout`\n  hint: did you mean `timeout`?\n");
 	assert_workflow("workflow W(x: Number) -> Bool { race { first = Ok(x) -> frist } }",
-	                "33: error: `race` is not supported by this version of clusterd\n"
 	                "57: error: `frist` is not defined\n  hint: did you mean `first`?\n");
 }
 
@@ -611,8 +602,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(settings_are_checked, begin, end),
 		cmocka_unit_test_setup_teardown(settings_that_do_nothing_are_told, begin, end),
 		cmocka_unit_test_setup_teardown(variants_end_at_a_process, begin, end),
-		cmocka_unit_test_setup_teardown(what_comes_later_is_refused_once_each, begin, end),
-		cmocka_unit_test_setup_teardown(what_comes_later_is_checked_all_the_same, begin, end),
+		cmocka_unit_test_setup_teardown(failure_handling_is_accepted, begin, end),
+		cmocka_unit_test_setup_teardown(failure_handling_is_checked, begin, end),
 		cmocka_unit_test_setup_teardown(declarations_around_a_broken_one_are_checked, begin, end),
 		cmocka_unit_test_setup_teardown(expanded_types_are_limited, begin, end),
 		cmocka_unit_test_setup_teardown(sizes_are_limited, begin, end),
