@@ -1,6 +1,7 @@
 /* Checks operators, functions, indexes and f-strings. Each has one or more signatures in a table, and the first one that
  * the types of the operands fit is taken. `&&` and `||` become a `case`, so that the right side runs only if needed. */
 #include "workflow/check.h"
+#include "workflow/file_value.h"
 
 /* The types of a signature are written as letters:
  *   n Number   d Duration   t Text   b Bool   N [Number]   T [Text]
@@ -240,6 +241,22 @@ static struct core *check_logical(struct checker *checker, const struct syntax_e
 	return core;
 }
 
+/* In a word of a command a File stands for its path, as it does when it is the whole word. */
+static struct core *check_hole(struct checker *checker, const struct syntax_expr *expr)
+{
+	struct core *core = check_expression(checker, expr, EXPECTED_NONE);
+	struct buffer shape = BUFFER_EMPTY;
+	if (core != NULL && checker->in_word)
+		file_shape_of(core->type, &shape);
+	if (shape.size > 0) {
+		struct slice json = slice_of(arena_string(&checker->arena, buffer_slice(&shape)));
+		core = check_new_operation(checker, OPERATION_PATHS, &check_type_json, expr->span, core,
+		                           check_constant(checker, &check_type_json, json, expr->span));
+	}
+	buffer_finish(&shape);
+	return core;
+}
+
 static struct core *check_f_string(struct checker *checker, const struct syntax_expr *expr)
 {
 	struct core *core = check_new(checker, CORE_OPERATION, &check_type_text, expr->span);
@@ -249,7 +266,7 @@ static struct core *check_f_string(struct checker *checker, const struct syntax_
 	core->operation.operands = arena_alloc(&checker->arena, (count + 1) * sizeof *core->operation.operands);
 	core->operation.count = count;
 	for (uint32_t i = 0; i < count; i++) {
-		core->operation.operands[i] = check_expression(checker, expr->operation.operands[i], EXPECTED_NONE);
+		core->operation.operands[i] = check_hole(checker, expr->operation.operands[i]);
 		fine = fine && core->operation.operands[i] != NULL;
 	}
 	return fine ? core : NULL;

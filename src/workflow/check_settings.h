@@ -84,6 +84,14 @@ void setting_files(const struct setting_context *context, const struct syntax_se
 void setting_env(const struct setting_context *context, const struct syntax_setting *setting,
                  struct process_variable **ret_env, uint32_t *ret_count);
 
+/* A pool outlives its calls, so its environment cannot depend on their arguments. */
+void settings_check_pool_env(const struct setting_context *context);
+
+/* check_word.c */
+/* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */
+bool setting_expression(const struct setting_context *context, const struct syntax_value *value,
+                        struct command_word *ret_word);
+
 /* check_process.c */
 extern const struct setting_rule process_rules[];
 extern const size_t process_rule_count;

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "lang/parser.h"
+#include "workflow/file_value.h"
 #include "workflow/number.h"
 
 #include <assert.h>
@@ -25,7 +26,7 @@ const char *operation_name(enum operation operation)
 	static const char *const names[] = {
 		"+",     "-",    "*",       "/",    "%",     "negate", "duration", "concatenate", "==",
 		"!=",    "<",    "<=",      ">",    ">=",    "!",      "len",      "range",       "contains",
-		"split", "join", "flatten", "text", "match", "len",    "index",    "fail",
+		"split", "join", "flatten", "text", "match", "paths",  "len",      "index",       "fail",
 	};
 	_Static_assert(sizeof names / sizeof names[0] == OPERATION_FAIL + 1, "one name for each operation");
 	return names[operation];
@@ -309,6 +310,11 @@ static void give_joined(struct evaluation *evaluation)
 	buffer_append_char(evaluation->out, '"');
 }
 
+static void give_paths(struct evaluation *evaluation)
+{
+	file_values_as_paths(evaluation->operands[1], evaluation->operands[0], "", evaluation->out);
+}
+
 /* --- dispatch --- */
 
 static bool test(enum operation operation, struct evaluation *evaluation)
@@ -342,7 +348,7 @@ int operation_apply(enum operation operation, const struct slice *operands, uint
 		[OPERATION_LENGTH] = give_length,     [OPERATION_RANGE] = give_range,
 		[OPERATION_SPLIT] = give_split,       [OPERATION_JOIN] = give_joined,
 		[OPERATION_FLATTEN] = give_flattened, [OPERATION_FORMAT] = give_format,
-		[OPERATION_MATCH] = give_match,
+		[OPERATION_MATCH] = give_match,       [OPERATION_PATHS] = give_paths,
 	};
 	struct evaluation evaluation = {.operands = operands, .count = count, .limit = limit, .out = out};
 	if (operation <= OPERATION_REMAINDER)

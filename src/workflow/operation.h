@@ -30,6 +30,7 @@ enum operation {
 	OPERATION_FLATTEN,
 	OPERATION_FORMAT, /* any number of values as one text: the characters of strings, the JSON of all others */
 	OPERATION_MATCH, /* a value and a list: the position of the first equal item as a label ("0", "1", …), or "_" */
+	OPERATION_PATHS, /* a value and its shape (file_value.h): the value with each File replaced by its path */
 	/* The engine evaluates these itself. */
 	OPERATION_COUNT, /* the length of a list */
 	OPERATION_INDEX,

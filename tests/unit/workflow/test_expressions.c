@@ -301,6 +301,20 @@ static void a_word_is_exactly_one_argument(void **state)
 	arena_finish(&arena);
 }
 
+static void a_file_in_a_word_is_its_path(void **state)
+{
+#define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+	const struct definition *process = registered(
+		"import File  process P(photo: File) -> () { exec = [f\"--in={photo} {photo.size}\"] }", "P");
+	struct slice args = SLICE("{\"photo\":{\"name\":\"a.png\",\"size\":3,\"sha256\":\"" HASH "\"}}");
+	struct arena arena = {0};
+	const char *word;
+	(void)state;
+	assert_int_equal(command_word(process, process->settings.exec, args, &arena, &word, NULL), 0);
+	assert_string_equal(word, "--in=.inputs/" HASH "/a.png 3");
+	arena_finish(&arena);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -314,6 +328,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(mistakes_are_explained, setup, teardown),
 		cmocka_unit_test_setup_teardown(likely_mistakes_are_warned_about, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_word_is_exactly_one_argument, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_file_in_a_word_is_its_path, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
