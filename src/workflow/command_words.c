@@ -14,7 +14,7 @@ static const char *word_of(const struct type *type, struct slice value, struct a
 	if (type->kind == TYPE_TEXT && json_kind(value) == JSON_STRING) {
 		json_unquote(&characters, value);
 		value = buffer_slice(&characters);
-	} else if (file_value_word(param->type, value, &characters)) {
+	} else if (file_value_word(type, value, &characters)) {
 		value = buffer_slice(&characters);
 	}
 	const char *word = arena_string(arena, value);
