@@ -69,7 +69,7 @@ int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_
                   int (*each)(void *context, const struct catalog_call *call), void *context)
 {
 	sqlite3_stmt *statement;
-	enum statement_id id = order == CATALOG_CALLS_BY_STEP ? STATEMENT_CALLS_BY_STEP : STATEMENT_CALLS_BY_REF;
+	enum statement_id id = (enum statement_id)(STATEMENT_CALLS_BY_REF + (int)order);
 	int result = statement_get(catalog, id, &statement);
 	if (result != 0)
 		return result;

@@ -147,7 +147,8 @@ struct catalog_call {
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call);
 /* Of a call that did not come to its end: this attempt was handed out, and its number may not come again. */
 int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt);
-enum catalog_call_order { CATALOG_CALLS_BY_REF, CATALOG_CALLS_BY_STEP /* step, ref; done ones only */ };
+/* The first two leave out the calls that were closed at the instance's checkpoint. By step, only those that a step took. */
+enum catalog_call_order { CATALOG_CALLS_BY_REF, CATALOG_CALLS_BY_STEP, CATALOG_CALLS_ALL_BY_STEP };
 int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_order order,
                   int (*each)(void *context, const struct catalog_call *call), void *context);
 

@@ -16,6 +16,7 @@ static const char *const tables[] = {
 	"SELECT * FROM pi_instance ORDER BY id",
 	"SELECT * FROM pi_call ORDER BY instance, ref",
 	"SELECT * FROM pi_history ORDER BY instance, seq",
+	"SELECT * FROM pi_checkpoint ORDER BY instance",
 	"SELECT * FROM timer ORDER BY due_ms, instance, ref",
 	"SELECT * FROM signal ORDER BY instance, name, key, seq",
 	"SELECT * FROM sent_signal ORDER BY instance, key",

@@ -373,7 +373,16 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	""
 
 	/* Checkpoints of instances. */
-	"",
+	"CREATE TABLE pi_checkpoint ("
+	"  instance INTEGER PRIMARY KEY,"
+	"  step INTEGER NOT NULL,"
+	"  last_ref INTEGER NOT NULL," /* recovery needs the later calls, */
+	"  open_refs TEXT NOT NULL,"   /* and those in this JSON array */
+	"  seq INTEGER NOT NULL,"      /* history up to here may expire */
+	"  oldest_ms INTEGER,"         /* the time of the oldest such row; NULL: none is left */
+	"  state BLOB NOT NULL"
+	") STRICT;"
+	"CREATE INDEX pi_checkpoint_oldest ON pi_checkpoint (oldest_ms);",
 };
 
 const char *schema_migration(int version)

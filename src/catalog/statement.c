@@ -12,6 +12,12 @@
 #define CALL_COLUMNS \
 	"instance, ref, process, state, args, result, error, attempts, node, called_ms, returned_ms, kind, version, " \
 	"attempt, step, started_ms, due_ms, lost"
+#define CHECKPOINT(column) "(SELECT " column " FROM pi_checkpoint WHERE instance = ?1)"
+#define OPEN_AT_CHECKPOINT "(SELECT value FROM json_each(" CHECKPOINT("open_refs") "))"
+#define CALLS_SINCE_CHECKPOINT \
+	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref IN " OPEN_AT_CHECKPOINT " UNION ALL " \
+	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref > coalesce(" CHECKPOINT("last_ref") ", 0)"
+#define HISTORY_UP_TO(seq) " FROM pi_history WHERE instance = ?1 AND seq <= " seq " AND kind <> 'start'"
 #define KEY_COLUMNS "key, value, version, lease, created"
 #define NODE_COLUMNS \
 	"id, name, role, address, datacenter, state, generation, tags, cpu, memory, port_low, port_high"
@@ -62,9 +68,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 			       " ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)",
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
-	[STATEMENT_CALLS_BY_REF] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 ORDER BY ref",
-	[STATEMENT_CALLS_BY_STEP] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND state = 'done'"
-				    " ORDER BY step, ref",
+	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
+	[STATEMENT_CALLS_BY_STEP] = "SELECT * FROM (" CALLS_SINCE_CHECKPOINT ") WHERE step > 0 ORDER BY step, ref",
+	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
 	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
 				   " (SELECT ref FROM pi_call WHERE instance = ?1 ORDER BY ref LIMIT ?2))",
 	[STATEMENT_HISTORY_APPEND] = "INSERT INTO pi_history (seq, instance, time_ms, kind, ref, detail)"
@@ -73,6 +79,18 @@ static const char *const texts[STATEMENT_COUNT] = {
 				      " ORDER BY seq DESC LIMIT 1",
 	[STATEMENT_HISTORY_DELETE] = "DELETE FROM pi_history WHERE instance = ?1 AND seq <= (SELECT max(seq) FROM"
 				     " (SELECT seq FROM pi_history WHERE instance = ?1 ORDER BY seq LIMIT ?2))",
+	[STATEMENT_CHECKPOINT_PUT] = "INSERT OR REPLACE INTO pi_checkpoint (instance, step, last_ref, open_refs, seq, state, oldest_ms)"
+				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, (SELECT time_ms" HISTORY_UP_TO("?5") " ORDER BY seq LIMIT 1))",
+	[STATEMENT_CHECKPOINT_READ] = "SELECT step, state FROM pi_checkpoint WHERE instance = ?1",
+	[STATEMENT_CHECKPOINT_DELETE] = "DELETE FROM pi_checkpoint WHERE instance = ?1 AND ?2 > 0",
+	[STATEMENT_CHECKPOINT_EXPIRED] = "SELECT instance FROM pi_checkpoint WHERE oldest_ms < ?1 ORDER BY oldest_ms, instance LIMIT 1",
+	[STATEMENT_CHECKPOINT_ADVANCE] = "UPDATE pi_checkpoint SET oldest_ms = (SELECT time_ms" HISTORY_UP_TO("pi_checkpoint.seq")
+					 " ORDER BY seq LIMIT 1) WHERE instance = ?1",
+	[STATEMENT_HISTORY_EXPIRED] = "SELECT max(seq), max(ref) FROM (SELECT seq, ref, time_ms" HISTORY_UP_TO(CHECKPOINT("seq"))
+				      " ORDER BY seq LIMIT ?3) WHERE time_ms < ?2",
+	[STATEMENT_HISTORY_TRIM] = "DELETE" HISTORY_UP_TO("?2"),
+	[STATEMENT_CALLS_TRIM] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= min(?2, " CHECKPOINT("last_ref") ")"
+				 " AND returned_ms < ?3 AND ref NOT IN " OPEN_AT_CHECKPOINT,
 	[STATEMENT_TIMER_INSERT] = "INSERT OR REPLACE INTO timer (due_ms, instance, ref) VALUES (?1, ?2, ?3)",
 	[STATEMENT_TIMER_DELETE] = "DELETE FROM timer WHERE due_ms = ?1 AND instance = ?2 AND ref = ?3",
 	[STATEMENT_TIMER_NEXT] = "SELECT due_ms FROM timer ORDER BY due_ms LIMIT 1",

@@ -367,13 +367,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 		if (found[i] != NULL)
 			settings_apply(&context, i);
 	settings_order_backoff(&context, settings_of(&context)->backoff, &settings_of(&context)->backoff_max);
+	settings_check_pool_env(&context);
 	give_warnings(&context);
-}
-
-void check_with(struct checker *checker, const struct syntax_settings *settings)
-{
-	const struct syntax_setting *found[PROCESS_RULE_COUNT] = {NULL};
-	struct setting_context context = {
-		.checker = checker, .rules = process_rules, .rule_count = PROCESS_RULE_COUNT, .found = found};
-	settings_find(&context, settings);
 }

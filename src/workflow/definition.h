@@ -13,10 +13,13 @@ const char *definition_kind_name(enum definition_kind kind);
 
 enum stdout_form { STDOUT_JSON, STDOUT_TEXT, STDOUT_LINES, STDOUT_NONE };
 
-/* One word of a command line: literal text, or the value of a parameter. */
+#define COMMAND_WORD_EXPRESSION INT32_MAX
+
+/* One word of a command line: literal text, the value of a parameter, or an expression over the parameters. */
 struct command_word {
 	struct slice literal;
 	int param; /* −1: literal; else the index of the parameter. A Text goes as its characters, all else as JSON */
+	const struct definition *expression; /* if param is COMMAND_WORD_EXPRESSION: a workflow that makes no calls */
 };
 
 struct process_file {
@@ -33,6 +36,7 @@ static inline bool process_file_is_stored(const struct process_file *file)
 struct process_variable {
 	struct slice name;
 	struct slice value;
+	const struct command_word *word; /* not NULL: the value depends on the arguments, see command_variables */
 };
 
 /* Settings of an atomic process, defaults filled in. */
@@ -99,7 +103,19 @@ struct definition {
 	struct program *program;          /* workflows */
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;
+	bool scoped;                      /* workflows: it, or one that it calls, has try, race, undo or with */
 };
+
+/* A process with the settings of a `with` has the number of those in the upper bits of its version, so that every node
+ * finds it by name and version. */
+#define DEFINITION_VERSION_BITS 20
+#define DEFINITION_VERSION_MASK ((1u << DEFINITION_VERSION_BITS) - 1)
+
+/* The version that was registered, which is the one that people see. */
+static inline uint32_t definition_version(const struct definition *definition)
+{
+	return definition->version & DEFINITION_VERSION_MASK;
+}
 
 /* How the output of a process becomes its result. A process that returns () needs to print nothing. */
 static inline enum stdout_form process_output_form(const struct definition *process)

@@ -318,7 +318,7 @@ static int worker_open(struct worker *worker, const struct arguments *arguments)
 	};
 	struct command_word *words = mem_array((size_t)arguments->rest_count, sizeof *words);
 	for (int i = 0; i < arguments->rest_count; i++)
-		words[i] = (struct command_word){slice_of(arguments->rest[i]), -1};
+		words[i] = (struct command_word){slice_of(arguments->rest[i]), -1, NULL};
 	worker->process.name = slice_of(worker->name);
 	worker->process.version = 1;
 	worker->process.settings.pool = words;

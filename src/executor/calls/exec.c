@@ -170,9 +170,12 @@ static int execute(struct exec_call *call, struct error *error)
 	                               error);
 	if (result == 0)
 		result = command_words(call->call.process, settings->exec, settings->exec_count, args, &arena, &options.argv, error);
+	const struct process_variable *env = NULL;
+	if (result == 0)
+		result = command_variables(call->call.process, settings->env, settings->env_count, args, &arena, &env, error);
 	if (result == 0) {
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
-		                                        &call->call.key, settings->env, settings->env_count};
+		                                        &call->call.key, env, settings->env_count};
 		options.env = command_line_environment(&environment, &arena);
 		options.directory = call->call.directory;
 		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,

@@ -33,7 +33,7 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 		check->exec = arena_alloc(arena, check->exec_count * sizeof *check->exec);
 		for (uint32_t i = 0; i < check->exec_count; i++) {
 			struct slice word = order->check.exec[i].literal;
-			check->exec[i] = (struct command_word){{arena_string(arena, word), word.size}, -1};
+			check->exec[i] = (struct command_word){{arena_string(arena, word), word.size}, -1, NULL};
 		}
 		facts.check_env = task_environment(options, order, home, arena);
 	} else if (check->kind != JOB_CHECK_NONE) {
@@ -172,7 +172,7 @@ static void parse_check(struct slice object, struct arena *arena, struct task_fa
 	const struct slice *words = strings(object, "exec", arena, &check->exec_count);
 	check->exec = arena_alloc(arena, (check->exec_count + 1) * sizeof *check->exec);
 	for (uint32_t i = 0; i < check->exec_count; i++)
-		check->exec[i] = (struct command_word){words[i], -1};
+		check->exec[i] = (struct command_word){words[i], -1, NULL};
 	const struct slice *env = strings(object, "env", arena, &count);
 	facts->check_env = arena_alloc(arena, ((size_t)count + 1) * sizeof *facts->check_env);
 	for (uint32_t i = 0; i < count; i++)

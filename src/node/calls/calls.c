@@ -151,7 +151,7 @@ void node_calls_offer(struct node *node, const struct call *call, bool refused)
 	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
 	uint64_t last = latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
 	struct call_id id = {call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))};
-	if (call->owner->failing) {
+	if (call_is_unwanted(call)) {
 		give_up(node, id);
 		return;
 	}
@@ -184,7 +184,9 @@ void node_calls_failing(struct node *node, uint64_t instance)
 	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next) {
 		const struct job *job = machine_job_of(node->machine, call);
 		struct call_id id = {instance, call->ref, 0};
-		if (call->state == CALL_RUNNING && dispatch_knows(calls->dispatch, instance, call->ref, &id.attempt) &&
+		if (!call_is_unwanted(call))
+			continue;
+		if (call->state <= CALL_RUNNING && dispatch_knows(calls->dispatch, instance, call->ref, &id.attempt) &&
 		    dispatch_where(calls->dispatch, id) == NULL) {
 			dispatch_withdraw(calls->dispatch, instance, call->ref);
 			give_up(node, id);
@@ -229,7 +231,7 @@ void node_calls_scan(struct node *node)
 			else if (call->state == CALL_RUNNING)
 				sites_recorded(node, call);
 		}
-		if (running != NULL && running->failing)
+		if (running != NULL && (running->failing || running->workflow->scoped))
 			node_calls_failing(node, ids[at]);
 		calls->scan_after = ids[at];
 	}

@@ -290,7 +290,7 @@ void runner_peer_up(struct node *node, uint64_t member)
 
 static const struct definition *definition_of(const struct node *node, struct slice name, uint32_t version)
 {
-	const struct definition *definition = registry_find(machine_registry(node->machine), name, version);
+	const struct definition *definition = registry_find_for_call(machine_registry(node->machine), name, version);
 	return definition != NULL && definition->kind == DEFINITION_PROCESS ? definition : NULL;
 }
 

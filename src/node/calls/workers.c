@@ -99,7 +99,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	message.instance = order->call.instance;
 	message.ref = order->call.ref;
 	message.attempt = order->call.attempt;
-	message.version = order->version;
+	message.version = order->version & DEFINITION_VERSION_MASK;
 	message.timeout_ms = order->timeout_ms;
 	message.heartbeat_ms = order->heartbeat_ms;
 	if (worker->id != 0)

@@ -34,17 +34,29 @@ static void pack_words(const struct command_word *words, uint32_t count, size_t 
 	*ret_count = count;
 }
 
-/* With the values of its parameters; they were checked when the job began. */
-static void pack_argv(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+/* Evaluates `exec` and `env` for the arguments of the job. If an expression in them fails, so must the task: it then runs a
+ * command that only reports the error. */
+static void pack_command(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
-	const struct job_settings *settings = allocation->definition->job;
+	const struct definition *definition = allocation->definition;
+	const struct job_settings *settings = definition->job;
 	struct slice args = allocation->job->args != NULL ? text_slice(allocation->job->args) : SLICE("{}");
-	const char *const *words;
-	order->argv = arena_alloc(arena, settings->exec_count * sizeof *order->argv);
-	if (command_words(allocation->definition, settings->exec, settings->exec_count, args, arena, &words, NULL) != 0)
-		return;
+	struct error *error = arena_alloc(arena, sizeof *error);
+	const char *const report[] = {"sh", "-c", "printf '%s\\n' \"$0\" >&2; exit 1", error->text, NULL};
+	const char *const *words = report;
+	const struct process_variable *env = settings->env;
+	if (command_variables(definition, settings->env, settings->env_count, args, arena, &env, error) == 0)
+		command_words(definition, settings->exec, settings->exec_count, args, arena, &words, error);
+	order->argv = arena_alloc(arena, (settings->exec_count + sizeof report / sizeof *report) * sizeof *order->argv);
 	for (; words[order->n_argv] != NULL; order->n_argv++)
 		order->argv[order->n_argv] = to_bytes(slice_of(words[order->n_argv]));
+	order->n_env = settings->env_count;
+	order->env = arena_alloc(arena, order->n_env * sizeof *order->env);
+	for (size_t i = 0; i < order->n_env; i++) {
+		clusterd__wire__task_variable__init(order->env[i] = arena_alloc(arena, sizeof *order->env[i]));
+		order->env[i]->name = to_bytes(env[i].name);
+		order->env[i]->value = to_bytes(env[i].value);
+	}
 }
 
 static void pack_program(const struct job_program *program, Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -64,13 +76,6 @@ static void pack_program(const struct job_program *program, Clusterd__Wire__Task
 static void pack_lists(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
 	const struct job_settings *settings = allocation->definition->job;
-	order->n_env = settings->env_count;
-	order->env = arena_alloc(arena, order->n_env * sizeof *order->env);
-	for (size_t i = 0; i < order->n_env; i++) {
-		clusterd__wire__task_variable__init(order->env[i] = arena_alloc(arena, sizeof *order->env[i]));
-		order->env[i]->name = to_bytes(settings->env[i].name);
-		order->env[i]->value = to_bytes(settings->env[i].value);
-	}
 	order->n_files = settings->file_count;
 	order->files = arena_alloc(arena, order->n_files * sizeof *order->files);
 	for (size_t i = 0; i < order->n_files; i++) {
@@ -136,7 +141,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->count = allocation->job->count;
 	order->attempt = allocation->attempt;
 	order->begun = allocation->phase == ALLOCATION_RUNS;
-	pack_argv(allocation, order, arena);
+	pack_command(allocation, order, arena);
 	pack_lists(allocation, order, arena);
 	pack_check(&settings->check, order, arena);
 	if (settings->group)
@@ -201,7 +206,7 @@ static int unpack_check(const Clusterd__Wire__TaskCheck *packed, struct arena *a
 		return ERR_INVALID;
 	words = arena_alloc(arena, packed->n_exec * sizeof *words);
 	for (size_t i = 0; i < packed->n_exec; i++)
-		words[i] = (struct command_word){to_slice(packed->exec[i]), -1};
+		words[i] = (struct command_word){to_slice(packed->exec[i]), -1, NULL};
 	*ret_check = (struct job_check){
 		.kind = (enum job_check_kind)packed->kind,
 		.exec = words,
@@ -254,7 +259,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 	struct process_file *files = arena_alloc(arena, packed->n_files * sizeof *files);
 	struct job_port *ports = arena_alloc(arena, packed->n_ports * sizeof *ports);
 	for (size_t i = 0; i < packed->n_env; i++)
-		env[i] = (struct process_variable){to_slice(packed->env[i]->name), to_slice(packed->env[i]->value)};
+		env[i] = (struct process_variable){to_slice(packed->env[i]->name), to_slice(packed->env[i]->value), NULL};
 	for (size_t i = 0; i < packed->n_files; i++)
 		files[i] = (struct process_file){to_slice(packed->files[i]->path), to_slice(packed->files[i]->hash)};
 	for (size_t i = 0; i < packed->n_ports; i++) {

@@ -166,7 +166,7 @@ static void scribble(void)
 
 static void start_scribbler(uint32_t variables)
 {
-	const struct process_variable env[] = {{SLICE("ONE"), SLICE("1")}};
+	const struct process_variable env[] = {{SLICE("ONE"), SLICE("1"), NULL}};
 	char program[200] = "";
 	assert_true(readlink("/proc/self/exe", program, sizeof program - 1) > 0);
 	const struct slice argv[] = {slice_of(program), SLICE("scribble")};

@@ -46,7 +46,7 @@ static void environment_is_the_documented_one(void **state)
 	};
 	const struct slice argv[] = {SLICE("env")};
 	const struct slice hosts[] = {SLICE("a:1"), SLICE("b:2")};
-	const struct process_variable env[] = {{SLICE("MINE"), SLICE("x y")}};
+	const struct process_variable env[] = {{SLICE("MINE"), SLICE("x y"), NULL}};
 	const struct job_port ports[] = {{SLICE("http"), 4711}};
 	struct allocation_order order = order_of(1, argv, 1);
 	struct buffer out = BUFFER_EMPTY;

@@ -34,7 +34,7 @@ static void exec_has_the_documented_environment_only(void **state)
 	setenv("PATH", "/usr/local/bin:/usr/bin:/bin", 1);
 	open_executor();
 	init_exec(&process, (const char *const[]){"env", NULL});
-	process.env[1] = (struct process_variable){SLICE("PATH"), SLICE("/bin:/usr/bin")};
+	process.env[1] = (struct process_variable){SLICE("PATH"), SLICE("/bin:/usr/bin"), NULL};
 	process.definition.settings.env_count = 2;
 	process.definition.settings.stdout_form = STDOUT_LINES;
 	start(1, &process);

@@ -150,9 +150,9 @@ static void status_of_http_says_how_it_is(void **state)
 static void command_says_how_it_is_with_the_environment_of_the_task(void **state)
 {
 	struct command_word words[] = {
-		{SLICE("sh"), -1},
-		{SLICE("-c"), -1},
-		{SLICE("[ $CLUSTERD_PORT_HTTP = 4711 ] && [ ! -e bad ] || { echo broken >&2; exit 1; }"), -1}};
+		{SLICE("sh"), -1, NULL},
+		{SLICE("-c"), -1, NULL},
+		{SLICE("[ $CLUSTERD_PORT_HTTP = 4711 ] && [ ! -e bad ] || { echo broken >&2; exit 1; }"), -1, NULL}};
 	char path[120];
 	(void)state;
 	port.number = 4711;
@@ -171,7 +171,7 @@ static void command_says_how_it_is_with_the_environment_of_the_task(void **state
 
 static void task_is_as_well_as_before_while_the_node_cannot_look(void **state)
 {
-	struct command_word words[] = {{SLICE("true"), -1}};
+	struct command_word words[] = {{SLICE("true"), -1, NULL}};
 	(void)state;
 	int listener = listen_somewhere(&port.number);
 	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);

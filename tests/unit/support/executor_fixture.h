@@ -210,7 +210,7 @@ static inline void init_process(struct process *process, const char *name)
 	process->params[1] = (struct param){.name = SLICE("json"), .type = &json_type};
 	process->definition.params = process->params;
 	process->definition.param_count = 2;
-	process->env[0] = (struct process_variable){SLICE("EXECUTOR_MARK"), slice_of(fixture.mark)};
+	process->env[0] = (struct process_variable){SLICE("EXECUTOR_MARK"), slice_of(fixture.mark), NULL};
 	process->definition.settings.env = process->env;
 	process->definition.settings.env_count = 1;
 	process->definition.settings.files = process->files;

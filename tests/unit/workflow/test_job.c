@@ -272,7 +272,7 @@ static void wrong_parameters_are_refused(void **state)
 		{"parameters = {\"A b\": Text}",
 	         "1:36: error: a parameter name must begin with a lowercase letter and cannot be a reserved word\n"},
 		{"parameters = {each: Text}", "1:36: error: a parameter name must begin with"},
-		{"parameters = {inptu: Text} env = {\"B\": input}", "1:61: error: `env` takes strings as values\n"},
+		{"parameters = {inptu: Text} env = {\"B\": input}", "1:61: error: `j` has no parameter `input`\n"},
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
 		char *source = mem_format("job j { exec = [\"a\"] %s }", rows[i][0]);
