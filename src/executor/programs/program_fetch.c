@@ -50,7 +50,9 @@ struct fetch {
 	size_t source_count;
 	size_t source;
 	uint32_t round;
-	uint32_t stream; /* of the request */
+	uint32_t stream; /* of the request in progress; 0: none */
+	uint64_t offset; /* that it asks for */
+	struct buffer ahead; /* the next piece, if it has arrived while the thread is still writing */
 	struct part *part;
 	msec due;
 	struct error error; /* the last one */
@@ -74,6 +76,7 @@ static void fetch_free(struct fetch *fetch)
 	TAILQ_REMOVE(&fetch->programs->fetches, fetch, link);
 	fetch->programs->fetch_count--;
 	part_destroy(fetch->part);
+	buffer_finish(&fetch->ahead);
 	arena_finish(&fetch->arena);
 	mem_free(fetch);
 }
@@ -92,21 +95,39 @@ static void ends(struct fetch *fetch, enum fetch_state how)
 
 /* --- the nodes ----------------------------------------------------------------------------------------------------- */
 
-static void ask(struct fetch *fetch)
+static void request_piece(struct fetch *fetch, uint64_t offset)
 {
 	struct programs *programs = fetch->programs;
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ReadProgram body = CLUSTERD__WIRE__READ_PROGRAM__INIT;
-	move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
+	fetch->offset = offset;
 	fetch->stream = program_next_stream(programs);
 	body.node = fetch->sources[fetch->source];
 	body.hash = fetch->hash;
-	body.offset = fetch->part->offset;
+	body.offset = offset;
 	body.size = PROGRAM_PIECE_MAX;
 	request.timeout_ms = ANSWER_MS;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM;
 	request.read_program = &body;
 	programs->handler.ask(programs->context, fetch->stream, &request);
+}
+
+static void ask(struct fetch *fetch)
+{
+	move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
+	request_piece(fetch, fetch->part->offset);
+}
+
+/* The next piece travels while this one is being written. */
+static void give(struct fetch *fetch, struct slice bytes)
+{
+	uint64_t next = fetch->part->offset + bytes.size;
+	move(fetch, FETCH_WRITES, MSEC_NEVER - loop_now(fetch->programs->loop));
+	part_give(fetch->part, bytes);
+	buffer_clear(&fetch->ahead);
+	fetch->stream = 0;
+	if (bytes.size > 0 && next < fetch->size)
+		request_piece(fetch, next);
 }
 
 static void is_written(struct job *job)
@@ -127,15 +148,13 @@ static void is_written(struct job *job)
 	} else if (fetch->part->offset == fetch->size) {
 		program_came(fetch->programs, fetch->hash);
 		ends(fetch, FETCH_THERE);
-	} else {
+	} else if (fetch->stream == 0 && fetch->ahead.size == 0) {
 		ask(fetch);
+	} else {
+		move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
+		if (fetch->ahead.size != 0)
+			give(fetch, buffer_slice(&fetch->ahead));
 	}
-}
-
-static void give(struct fetch *fetch, struct slice bytes)
-{
-	move(fetch, FETCH_WRITES, MSEC_NEVER - loop_now(fetch->programs->loop));
-	part_give(fetch->part, bytes);
 }
 
 /* With a part that is open, or is opened first. */
@@ -190,15 +209,21 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 	if (copies_answered(programs, stream, response) || finds_answered(programs, stream, response))
 		return;
 	TAILQ_FOREACH (fetch, &programs->fetches, link) {
-		if (fetch->state == FETCH_ASKS && fetch->stream == stream)
+		if ((fetch->state == FETCH_ASKS || fetch->state == FETCH_WRITES) && fetch->stream == stream)
 			break;
 	}
 	if (fetch == NULL)
 		return;
 	const Clusterd__Wire__Program *body =
 		response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM ? response->program : NULL;
-	if (body != NULL && body->size == fetch->size && body->offset == fetch->part->offset && payload.size > 0 &&
-	    payload.size <= fetch->size - fetch->part->offset) {
+	bool fits = body != NULL && body->size == fetch->size && body->offset == fetch->offset && payload.size > 0 &&
+	            payload.size <= fetch->size - fetch->offset;
+	fetch->stream = 0;
+	if (fetch->state == FETCH_WRITES) { /* after an error, the piece is simply requested again */
+		buffer_append_slice(&fetch->ahead, fits ? payload : SLICE(""));
+		return;
+	}
+	if (fits) {
 		give(fetch, payload);
 		return;
 	}
@@ -424,8 +449,7 @@ void fetch_request(struct programs *programs, uint64_t connection, uint32_t stre
 			for (size_t i = 0; i < count; i++)
 				fetch->at[i] = slice_of(arena_string(&fetch->arena, slice_of(body->at[i])));
 		}
-		answer(programs, connection, stream, fetch->part != NULL && fetch->state == FETCH_ASKS ? fetch->part->offset : 0,
-		       fetch->size, false);
+		answer(programs, connection, stream, fetch->part != NULL ? fetch->offset : 0, fetch->size, false);
 	}
 }
 
