@@ -46,6 +46,16 @@ cmp out/words.txt expected || fail "the counts are wrong"
 ok "the counts are right without $victim, which held the first copy of every part"
 same "no call has failed" "$(of "$other" workflow history "$id" | grep -c _failed)" 0
 
+cat >spoil.flow <<'END'
+import File
+process Spoil(f: File) -> () { exec = ["sh", "-c", "chmod u+w \"$0\" && echo x >>\"$0\"", f] }
+process Size(f: File) -> Number { exec = ["stat", "-c", "%s", f] }
+workflow Main(f: File) -> [Number] { spoiled = each k in [1, 2, 3, 4] { Spoil(f) }  each n in [1, 2, 3, 4] { Size(f) after spoiled } }
+END
+head -c 17000000 /dev/urandom >large
+same "a large input survives steps that change it on every node" "$(of "$survivor" run spoil.flow large 2>/dev/null)" \
+	"[17000000,17000000,17000000,17000000]"
+
 copies_equal() { diff <(ls "$survivor/programs") <(ls d/programs) >/dev/null; }
 start d --join "$(address_of "$survivor")" --program-kept 4s
 start w --role agent --join "$(address_of "$survivor")"

@@ -14,6 +14,7 @@ struct transfer_item {
 	struct file_id id; /* when collecting, the store fills it in */
 	const char *path;
 	mode_t mode; /* when placing */
+	bool linked; /* for the store: it is placed as a hard link */
 };
 
 struct transfer {

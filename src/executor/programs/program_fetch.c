@@ -146,7 +146,7 @@ static void is_written(struct job *job)
 	} else if (code != 0) {
 		ends(fetch, FETCH_FAILED);
 	} else if (fetch->part->offset == fetch->size) {
-		program_came(fetch->programs, fetch->hash);
+		program_fetched(fetch->programs, fetch->hash);
 		ends(fetch, FETCH_THERE);
 	} else if (fetch->stream == 0 && fetch->ahead.size == 0) {
 		ask(fetch);

@@ -67,6 +67,7 @@ void part_destroy(struct part *part)
 		close(part->file);
 	}
 	digest_destroy(part->digest);
+	buffer_finish(&part->piece);
 	mem_free(part->path);
 	mem_free(part->final_path);
 	mem_free(part->directory);
@@ -131,7 +132,7 @@ static void write_piece(struct job *job)
 	part->code = part->piece.size == 0 ? make(part, &part->error) : 0;
 	if (part->code == 0 && (part->piece.size != 0 || part->size == 0))
 		part->code = add(part, buffer_slice(&part->piece), &part->error);
-	buffer_finish(&part->piece);
+	buffer_clear(&part->piece);
 }
 
 void part_give(struct part *part, struct slice bytes)

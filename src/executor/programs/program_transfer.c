@@ -18,7 +18,7 @@
 #define FILE_COST (256 << 10)  /* what each file counts for in addition */
 #define READ_SIZE (256U << 10) /* of a read */
 #define LOOK_AHEAD 32          /* files that are checked or fetched at a time */
-#define LINK_SIZE (16U << 20)  /* larger files are linked rather than copied, if permissions protect them */
+#define LINK_SIZE (16U << 20)  /* larger files may be linked rather than copied */
 
 struct move {
 	struct job job; /* first */
@@ -28,7 +28,8 @@ struct move {
 	size_t at;  /* the item being moved */
 	size_t end; /* placing: the items before this are in the store */
 	size_t announced;
-	bool fetching; /* it waits for the item at `at` */
+	bool fetching;  /* it waits for the item at `at` */
+	bool only_copy; /* no other node keeps the files */
 	int directory;
 	int from;
 	int to; /* -1 while collecting: the part is a link to `from` */
@@ -73,7 +74,7 @@ static int start_placing(struct move *move, const struct transfer_item *item, co
 	if (move->directory < 0 || move->from < 0)
 		return fail(move, "read the content of");
 	move->left = 0;
-	if (item->id.size >= LINK_SIZE && geteuid() != 0 && file_link_below(stored, move->directory, item->path) == 0)
+	if (item->linked && file_link_below(stored, move->directory, item->path) == 0)
 		return 0;
 	move->to = file_create_below(move->directory, item->path, item->mode);
 	if (move->to < 0 || fchmod(move->to, item->mode) != 0)
@@ -192,6 +193,14 @@ static void finish(struct move *move)
 	mem_free(move);
 }
 
+/* A step that writes to a linked file damages the store's copy. Permissions prevent that unless the step runs as root.
+ * Then only fetched copies are linked, so that the node from which a file originates always has an intact one. */
+static bool may_link(const struct move *move, const struct file_id *file)
+{
+	return file->size >= LINK_SIZE &&
+	       (geteuid() != 0 || (!move->only_copy && program_was_fetched(move->programs, file->hash)));
+}
+
 /* Finds the next files that can be placed, and fetches those that are missing. */
 static void look_ahead(struct move *move)
 {
@@ -201,7 +210,7 @@ static void look_ahead(struct move *move)
 		if (!program_is_here(move->programs, id->hash, id->size))
 			fetch_file(move->programs, id, true);
 		else if (move->end == i)
-			move->end++;
+			transfer->items[move->end++].linked = may_link(move, id);
 	}
 	move->fetching = move->end == move->at;
 }
@@ -222,19 +231,24 @@ static void proceed(struct move *move)
 static void on_done(struct job *job)
 {
 	struct move *move = (struct move *)job;
-	for (; move->transfer->collects && move->announced < move->at; move->announced++)
-		program_came(move->programs, move->transfer->items[move->announced].id.hash);
+	for (; move->announced < move->at; move->announced++) {
+		const struct file_id *file = &move->transfer->items[move->announced].id;
+		if (move->transfer->collects)
+			program_came(move->programs, file->hash);
+		else if (move->transfer->items[move->announced].linked)
+			program_lent(move->programs, file->hash);
+	}
 	proceed(move);
 }
 
-void programs_transfer(void *context, struct transfer *take_transfer)
+void programs_transfer(struct programs *programs, struct transfer *take_transfer, bool only_copy)
 {
-	struct programs *programs = context;
 	struct move *move = mem_zero(sizeof *move);
 	move->job.run = run;
 	move->job.done = on_done;
 	move->programs = programs;
 	move->transfer = take_transfer;
+	move->only_copy = only_copy;
 	move->part = mem_format("%s/part.%" PRIu64, programs->directory, programs->next_part++);
 	move->end = take_transfer->collects ? take_transfer->count : 0;
 	move->directory = move->from = move->to = -1;

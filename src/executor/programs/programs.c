@@ -38,6 +38,26 @@ void program_came(struct programs *programs, const char *hash)
 		HASH_ADD_STR(programs->all, hash, program);
 	}
 	program->used = loop_now(programs->loop);
+	program->fetched = false;
+}
+
+void program_fetched(struct programs *programs, const char *hash)
+{
+	program_came(programs, hash);
+	find(programs, hash)->fetched = true;
+}
+
+bool program_was_fetched(const struct programs *programs, const char *hash)
+{
+	const struct stored *program = find(programs, hash);
+	return program != NULL && program->fetched;
+}
+
+void program_lent(struct programs *programs, const char *hash)
+{
+	struct stored *program = find(programs, hash);
+	if (program != NULL)
+		program->lent = true;
 }
 
 static void forget(struct programs *programs, struct stored *program)
@@ -246,6 +266,12 @@ static void on_sweep(void *context)
 	uploads_sweep(programs, now);
 	programs->handler.review(programs->context);
 	HASH_ITER (hh, programs->all, program, next) {
+		uint64_t size;
+		if (program->lent) { /* a damaged copy is discarded, so that it is fetched again */
+			program->lent = is_run(programs, program);
+			program_size(programs, program->hash, &size);
+			continue;
+		}
 		if (program->referenced || msec_earlier(now, programs->expire_until) - program->used < programs->kept)
 			continue;
 		if (is_run(programs, program))
