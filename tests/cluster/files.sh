@@ -82,6 +82,8 @@ id=$(ctl workflow start ByJob b.txt)
 ctl workflow wait "$id" --output-dir tasked >/dev/null
 same "a job takes and returns files" "$(xargs <tasked/up)" "WORLD 4000000"
 same "and its output is the step's log" "$(ctl workflow logs "$id")" "Tasked#1 | busy"
+ctl job dispatch upper b.txt --wait >/dev/null || fail "a job cannot be dispatched with a path"
+ctl job dispatch upper '{"f":"b.txt"}' --wait >/dev/null || fail "a job cannot be dispatched with a path by name"
 mkdir served
 (cd served && exec "$CLUSTERCTL" --data-dir "$data" worker run -p Served -- sh ../pool.sh 2>../worker.log) &
 finish_into worked ByWorker b.txt >/dev/null
@@ -124,7 +126,9 @@ has "a backup says that it lacks the files" "$(ctl snapshot save bare.db 2>&1)" 
 has "and so does restoring it" "$("$CLUSTERCTL" snapshot restore bare.db --data-dir bare 2>&1)" "missing or damaged"
 ctl snapshot save full.db --with-files 2>/dev/null || fail "the backup with files fails"
 ctl setting set retention 1s >/dev/null || fail "the retention cannot be set"
-patience=40 until_true "files go with their instances" is_deleted tasked/up
+stop_node
+start_node --program-kept 400ms # expired instances are removed immediately after a start
+until_true "files go with their instances" is_deleted tasked/up
 is_deleted model && fail "the file of a definition was deleted"
 stop_node
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "files.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -113,6 +114,27 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 	if (!context->timeout_given)
 		client_set_timeout(context->client, MSEC_NEVER);
 	return code;
+}
+
+int upload_job_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena,
+                         char ***words, size_t count)
+{
+	struct json_iterator members;
+	struct slice arguments = SLICE(""), result, key, value;
+	struct slice word = count == 1 ? slice_of((*words)[0]) : SLICE("");
+	if (json_check(word, NULL) == 0 && json_kind(word) == JSON_OBJECT) {
+		int code = ask_file_shapes(context, name, version, arena, &arguments, &result);
+		if (code != 0 || arguments.size == 0)
+			return code;
+		json_iterate(&members, word);
+		if (json_next(&members, &key, &value) && json_member(arguments, key, &value)) {
+			code = upload_arguments(context, name, version, arena, words, 0, &word);
+			*words = arena_alloc(arena, sizeof **words);
+			(*words)[0] = arena_string(arena, word);
+			return code;
+		}
+	}
+	return upload_arguments(context, name, version, arena, words, count, NULL);
 }
 
 /* ---- Results ---- */
@@ -240,8 +262,10 @@ int run_file_put(struct context *context, const struct arguments *arguments)
 int run_file_get(struct context *context, const struct arguments *arguments)
 {
 	struct stat status;
-	const char *hash = arguments->values[0];
+	char hash[FILE_HASH_SIZE + 1] = {0}; /* one digit too many stays invalid */
 	const char *path = arguments->value_count > 1 ? arguments->values[1] : NULL;
+	for (size_t i = 0; i < FILE_HASH_SIZE && arguments->values[0][i] != '\0'; i++)
+		hash[i] = (char)tolower((unsigned char)arguments->values[0][i]);
 	if (path != NULL && lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
 		fprintf(stderr, "clusterctl: %s is not a regular file; omit PATH to write to standard output\n", path);
 		return EXIT_USAGE;

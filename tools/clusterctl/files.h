@@ -29,6 +29,9 @@ int ask_file_shapes(struct context *context, const char *name, uint32_t version,
  * in `words`, or in the object of arguments `json` if that is not NULL. The new texts are in the arena. */
 int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
                      size_t count, struct slice *json);
+/* The same for a job, whose only word may be an object with all its arguments. */
+int upload_job_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena,
+                         char ***words, size_t count);
 /* As await_end, and downloads the files of the result if `directory` is not NULL. Returns an exit code. */
 int await_end_with_files(struct context *context, uint64_t id, const char *directory);
 
