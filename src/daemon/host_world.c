@@ -187,7 +187,8 @@ static void files_replicated(void *context, uint64_t token, const struct error *
 
 void host_transfer(void *context, struct transfer *take_transfer)
 {
-	programs_transfer(((struct host *)context)->programs, take_transfer);
+	struct host *host = context;
+	programs_transfer(host->programs, take_transfer, !host->config->agent && node_only_server(host->node));
 }
 
 const struct programs_handler host_programs_handler = {

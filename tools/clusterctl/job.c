@@ -130,7 +130,7 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DISPATCH_JOB;
 	request.dispatch_job = &body;
 	struct arena uploaded = {0};
-	code = upload_arguments(context, body.name, body.version, &uploaded, &body.words, body.n_words, NULL);
+	code = upload_job_arguments(context, body.name, body.version, &uploaded, &body.words, body.n_words);
 	if (code == 0)
 		code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
 	arena_finish(&uploaded);
