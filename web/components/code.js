@@ -34,7 +34,7 @@ export function formatJson(text, width = 44) {
   const close = (/** @type {string} */ bracket) => {
     const { open, items } = /** @type {(typeof stack)[0]} */ (stack.pop());
     const line = items.join(", ");
-    const shortScalars = open === "[" && items.every((item) => item.length <= 12);
+    const shortScalars = open === "[" && items.every((item) => item.length <= 8);
     if ((line.length <= width || shortScalars) && !line.includes("\n")) return open + line + bracket;
     return `${open}\n  ${items.join(",\n").replaceAll("\n", "\n  ")}\n${bracket}`;
   };

@@ -28,7 +28,7 @@ const SHORTCUTS = [
   [["k"], "Previous row"],
   [["Enter"], "Open the row"],
   [["n"], "Start a workflow"],
-  [["Ctrl", "Enter"], "Submit a form or query"],
+  [["Ctrl", "Enter"], "Submit"],
   [["t"], "Switch the theme"],
   [["?"], "Show this list"],
 ];

@@ -75,7 +75,7 @@ function render(view, { call, failures, job, reason }) {
       ["Node", node],
       ["Job", job !== undefined && ui.link(href(["jobs", job]), `#${job}`)],
       ["Attempts", isProcess && attempts],
-      ["Called", h("time", { title: timestamp(called_ms) }, timestamp(called_ms).slice(11))],
+      ["Called", h("time", { title: timestamp(called_ms) }, timestamp(called_ms).slice(11, 19))],
       ["Waited", attempts === 1 && started_ms !== null && duration(started_ms - called_ms)],
       [
         isProcess ? "Ran" : "Waited",

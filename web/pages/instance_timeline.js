@@ -131,6 +131,7 @@ function callName(call) {
       { class: `state ${tone}`, role: "img", "aria-label": callState(call), title: callState(call) },
       icon(tone),
     ),
+    " ",
     call.kind === "signal" && ui.muted("signal "),
     call.process,
     call.attempts > 1 && h("span", { class: "chip waiting" }, `${call.attempts} attempts`),

@@ -133,7 +133,7 @@ function rateCard(view, { rows, start, step }) {
   const total = sum(rows, (row) => row.total);
   const since = total < SAMPLE ? start : Math.min(...rows.map((row) => row.first_ms));
   const perMinute = (60_000 * total) / Math.max(now() - since, 1);
-  const average = `${count(Number(perMinute.toPrecision(3)))} per minute`;
+  const average = `${count(Number(perMinute.toPrecision(perMinute < 10 ? 2 : 3)))} per minute`;
   const note =
     total < SAMPLE ? `${average}; a bar is ${duration(step)}` : `${average}; the newest ${count(SAMPLE)} only`;
   const ranges = [...RANGES.keys()].map((name, i) => /** @type {[string, string]} */ ([i === 0 ? "" : name, name]));
