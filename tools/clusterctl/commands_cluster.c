@@ -17,6 +17,17 @@ static const struct command_line commands[] = {
 		.run = run_status,
 	},
 	{
+		.words = "ui",
+		.usage = "",
+		.summary = "open the web UI in a browser, with a login link that works once",
+		.example = "clusterctl ui",
+		.flags =
+			{
+				{"--no-browser", NULL, NULL, "only print the link"},
+			},
+		.run = run_ui,
+	},
+	{
 		.words = "member list",
 		.usage = "",
 		.summary = "list the cluster's members, as seen by the node",

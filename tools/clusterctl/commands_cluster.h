@@ -8,6 +8,7 @@ struct context;
 extern const struct command_topic commands_cluster;
 
 int run_status(struct context *context, const struct arguments *arguments);
+int run_ui(struct context *context, const struct arguments *arguments);
 int run_member_list(struct context *context, const struct arguments *arguments);
 int run_member_leave(struct context *context, const struct arguments *arguments);
 int run_member_remove(struct context *context, const struct arguments *arguments);
