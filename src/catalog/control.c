@@ -1,5 +1,5 @@
-/* The tables sent_signal and rate_window, and the paused state in pi_instance. Each insertion deletes up to two
- * expired rows, which bounds both tables without a separate sweep. */
+/* The table rate_window, and the paused state in pi_instance. Each insertion into rate_window deletes up to two expired
+ * rows, which bounds the table without a separate sweep. */
 #include "catalog/control.h"
 
 #include "catalog/statement.h"
@@ -13,47 +13,6 @@ int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paus
 	bind_number(statement, 1, instance);
 	bind_number(statement, 2, paused);
 	return statement_run(catalog, statement);
-}
-
-static void bind_sent_signal(sqlite3_stmt *statement, const struct catalog_sent_signal *sent)
-{
-	bind_number(statement, 1, sent->instance);
-	bind_name(statement, 2, sent->key);
-	bind_name(statement, 3, sent->digest);
-}
-
-int catalog_sent_signal_insert(struct catalog *catalog, const struct catalog_sent_signal *sent, msec now,
-                               msec expire_before)
-{
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SENT_SIGNALS_EXPIRE, &statement);
-	if (result != 0)
-		return result;
-	sqlite3_bind_int64(statement, 1, expire_before);
-	result = statement_run(catalog, statement);
-	if (result == 0)
-		result = statement_get(catalog, STATEMENT_SENT_SIGNAL_INSERT, &statement);
-	if (result != 0)
-		return result;
-	bind_sent_signal(statement, sent);
-	sqlite3_bind_int64(statement, 4, now);
-	return statement_run(catalog, statement);
-}
-
-int catalog_sent_signal_find(struct catalog *catalog, const struct catalog_sent_signal *sent)
-{
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SENT_SIGNAL_READ, &statement);
-	if (result != 0)
-		return result;
-	bind_sent_signal(statement, sent);
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		result = column_number(statement, 0) != 0 ? 0 : ERR_CONFLICT;
-	else if (result == 0)
-		result = ERR_NOT_FOUND;
-	statement_end(statement);
-	return result;
 }
 
 static int rate_statement(struct catalog *catalog, enum statement_id id, struct slice process, msec time,

@@ -31,6 +31,7 @@ enum place_kind {
 	PLACE_EXEC,   /* serves every process that has `exec` */
 	PLACE_POOL,   /* serves the one definition it is made for */
 	PLACE_WORKER, /* serves what it offers, by name and signature, and has neither `exec` nor `pool` */
+	PLACE_ANY,    /* serves every process; for simulations */
 };
 
 /* A node that places are on. Borrowed by them. */

@@ -28,6 +28,8 @@ static bool site_suits(const struct place_site *site, const struct definition *p
 bool place_serves(const struct place *place, const struct definition *process)
 {
 	switch (place->kind) {
+	case PLACE_ANY:
+		return true;
 	case PLACE_EXEC:
 		return process->settings.exec_count > 0 && site_suits(place->site, process);
 	case PLACE_POOL:

@@ -1,6 +1,26 @@
 /* The commands listed under "Workflows". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
 
+#define PRIORITY_FLAG                                                                                             \
+	{                                                                                                         \
+		"--priority", NULL, "N", "from -1000 to 1000; steps of a higher priority start first (default 0)" \
+	}
+#define ARGS_FLAG                                                                                                     \
+	{                                                                                                             \
+		"--args", NULL, "FILE", "read the arguments as a JSON object from FILE, or from standard input for -" \
+	}
+#define FORMAT_FLAG                                                                                   \
+	{                                                                                             \
+		"--format", NULL, "FORMAT", "table, json, csv, or html for a self-contained timeline" \
+	}
+#define FILTER_FLAGS                                                                             \
+	{"--process", "-p", "NAME", "only instances of this workflow"},                          \
+		{"--since", NULL, "TIME",                                                        \
+	         "only those started since TIME: 2h (ago), 2026-03-01 or 2026-03-01T14:30:00Z"}, \
+	{                                                                                        \
+		"--until", NULL, "TIME", "only those started before TIME"                        \
+	}
+
 static const struct command_line commands[] = {
 	{
 		.words = "run",
@@ -14,6 +34,8 @@ static const struct command_line commands[] = {
 				{"--process", "-p", "NAME", "workflow to start (default: the only one, or Main)"},
 				{"--key", NULL, "KEY", "idempotency key: the workflow starts only once for this key"},
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
+				PRIORITY_FLAG,
+				ARGS_FLAG,
 			},
 		.run = run_run,
 	},
@@ -66,6 +88,8 @@ static const struct command_line commands[] = {
 				{"--key", NULL, "KEY",
                                  "idempotency key: repeating the command with this key returns the same id"},
 				{"--wait", NULL, NULL, "wait for the workflow to finish and print its result"},
+				PRIORITY_FLAG,
+				ARGS_FLAG,
 			},
 		.run = run_start,
 	},
@@ -77,15 +101,16 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--state", NULL, "STATE",
-                                 "filter by state: running, completed, failed, cancelled or stuck"},
+                                 "filter by state: running, paused, completed, failed, cancelled or stuck"},
 				{"--limit", NULL, "N", "maximum number of workflows to list (default 50)"},
+				FILTER_FLAGS,
 			},
 		.run = run_workflow_list,
 	},
 	{
 		.words = "workflow show",
 		.usage = "ID",
-		.summary = "show a workflow and its calls",
+		.summary = "show a workflow, its calls and why they wait; any ID may also be the workflow's key",
 		.example = "clusterctl workflow show 12",
 		.values_min = 1,
 		.values_max = 1,
@@ -126,6 +151,53 @@ static const struct command_line commands[] = {
 		.run = run_workflow_logs,
 	},
 	{
+		.words = "workflow metrics",
+		.usage = "ID",
+		.summary = "show how long a workflow and each of its calls waited and ran",
+		.example = "clusterctl workflow metrics 12 --format html >timeline.html",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				FORMAT_FLAG,
+			},
+		.run = run_workflow_metrics,
+	},
+	{
+		.words = "workflow graph",
+		.usage = "NAME[@VERSION]",
+		.summary = "print the data flow of a workflow as a graph",
+		.example = "clusterctl workflow graph Ship | dot -Tsvg >ship.svg",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--format", NULL, "FORMAT", "dot (the default), mermaid or json"},
+			},
+		.run = run_workflow_graph,
+	},
+	{
+		.words = "workflow simulate",
+		.usage = "FILE [ARG…]",
+		.summary = "run a workflow in virtual time, without a node and without running its steps",
+		.example = "clusterctl workflow simulate ship.flow --duration Pack=1h --fail Charge=2",
+		.values_min = 1,
+		.values_max = -1,
+		.flags =
+			{
+				{"--process", "-p", "NAME", "workflow to simulate (default: the only one, or Main)"},
+				{"--duration", NULL, "NAME=TIME",
+                                 "how long each attempt of a process takes, or a signal takes to arrive (default 0)"},
+				{"--result", NULL, "NAME=JSON",
+                                 "the value of a process or signal (default: made up); repeat it for successive calls"},
+				{"--fail", NULL, "NAME[=N]",
+                                 "fail all attempts of a process, or its first N; a signal never arrives"},
+				{"--max-calls", NULL, "N", "stop after N calls and retries (default 10000)"},
+				FORMAT_FLAG,
+			},
+		.run = run_workflow_simulate,
+	},
+	{
 		.words = "workflow wait",
 		.usage = "ID",
 		.summary = "wait for a workflow to finish and print its result",
@@ -141,23 +213,53 @@ static const struct command_line commands[] = {
 	{
 		.words = "workflow cancel",
 		.usage = "ID",
-		.summary = "cancel a running workflow",
+		.summary = "cancel a running workflow and undo its completed steps",
 		.example = "clusterctl workflow cancel 12",
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_cancel,
 	},
 	{
-		.words = "workflow retry",
+		.words = "workflow terminate",
 		.usage = "ID",
+		.summary = "stop a workflow immediately, without undoing anything",
+		.example = "clusterctl workflow terminate 12",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_terminate,
+	},
+	{
+		.words = "workflow pause",
+		.usage = "ID",
+		.summary = "start no more steps of a workflow; running steps finish",
+		.example = "clusterctl workflow pause 12",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_pause,
+	},
+	{
+		.words = "workflow resume",
+		.usage = "ID",
+		.summary = "let a paused workflow continue",
+		.example = "clusterctl workflow resume 12",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_resume,
+	},
+	{
+		.words = "workflow retry",
+		.usage = "[ID]",
 		.summary = "resume a failed workflow, using the latest versions of its processes",
 		.example = "clusterctl workflow retry 12",
-		.values_min = 1,
 		.values_max = 1,
 		.flags =
 			{
 				{"--same-versions", NULL, NULL,
                                  "keep the process versions that the workflow has used so far"},
+				{"--all", NULL, NULL,
+                                 "retry all failed workflows that match the filters, and print their ids"},
+				{"--dry-run", NULL, NULL, "with --all: list the workflows instead of retrying them"},
+				FILTER_FLAGS,
 			},
 		.run = run_retry,
 	},
@@ -171,6 +273,9 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--key", NULL, "JSON", "key of the signal"},
+				{"--idempotency-key", NULL, "KEY",
+                                 "deliver the signal only once, even if the command is repeated"},
+				{"--file", NULL, "FILE", "read the value from FILE, or from standard input for -"},
 			},
 		.run = run_signal,
 	},

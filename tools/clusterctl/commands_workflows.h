@@ -2,6 +2,9 @@
 #ifndef CLUSTERCTL_COMMANDS_WORKFLOWS_H
 #define CLUSTERCTL_COMMANDS_WORKFLOWS_H
 
+#include "base/buffer.h"
+#include "base/error.h"
+
 struct arguments;
 struct context;
 
@@ -20,8 +23,23 @@ int run_file_put(struct context *context, const struct arguments *arguments);
 int run_file_get(struct context *context, const struct arguments *arguments);
 int run_wait(struct context *context, const struct arguments *arguments);
 int run_cancel(struct context *context, const struct arguments *arguments);
+int run_pause(struct context *context, const struct arguments *arguments);
+int run_resume(struct context *context, const struct arguments *arguments);
+int run_terminate(struct context *context, const struct arguments *arguments);
+int run_workflow_graph(struct context *context, const struct arguments *arguments);
+int run_workflow_metrics(struct context *context, const struct arguments *arguments);
+int run_workflow_simulate(struct context *context, const struct arguments *arguments);
 int run_retry(struct context *context, const struct arguments *arguments);
 int run_signal(struct context *context, const struct arguments *arguments);
 int run_worker(struct context *context, const struct arguments *arguments);
+
+/* Resolves an instance's id, its key, or "key:KEY". Returns an exit code, after printing any error. */
+int find_instance(struct context *context, const char *word, uint64_t *ret_id);
+int show_instance(struct context *context, uint64_t id);
+/* Starts `name` with the command's values after the first, and its options --key, --priority and --args. Returns 0, or
+ * an ERR_ code with the error in the context. */
+int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id);
+/* Reads a whole file, or standard input for "-". */
+int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struct error *error);
 
 #endif

@@ -1,13 +1,13 @@
-/* The state machine's support for operating workflows: pausing, resuming and terminating an instance, idempotency keys,
+/* The state machine's support for operating workflows: pausing, resuming and terminating an instance, reused start keys,
  * and the record of attempts. All of it requires state machine version 3.
  *
  * A paused instance still accepts results, timers and signals, and opens the calls that follow from them. Those calls
  * stay ready: the dispatcher holds them, and no job is started for them. */
 #include "coordinator/state/control.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "catalog/control.h"
+#include "workflow/operation.h"
 
 #include <inttypes.h>
 
@@ -61,26 +61,17 @@ int apply_control(struct machine *machine, const struct command *command, struct
 	return catalog_failed(machine, code, error);
 }
 
-int apply_signal_once(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                      struct error *error)
+static bool same_value(struct slice left, struct slice right)
 {
-	const struct catalog_sent_signal sent = {command->signal.instance, command->signal.idempotency_key,
-	                                         command->signal.digest};
-	if (sent.key.size == 0)
-		return apply_signal(machine, command, ret_answer, error);
-	int code = catalog_sent_signal_find(machine->catalog, &sent);
-	if (code == ERR_CONFLICT) {
-		*ret_answer = answer_error(code, SIGNAL_KEY_CONFLICT, SLICE_ARGS(sent.key));
-		return 0;
-	}
-	if (code != ERR_NOT_FOUND)
-		return catalog_failed(machine, code, error);
-	code = apply_signal(machine, command, ret_answer, error);
-	if (code != 0 || ret_answer->code != 0)
-		return code;
-	code = catalog_sent_signal_insert(machine->catalog, &sent, machine->now,
-	                                  machine->now - machine->settings.retention);
-	return catalog_failed(machine, code, error);
+	struct buffer forms[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
+	if (slice_equal(left, right))
+		return true;
+	operation_canonical(left, &forms[0]);
+	operation_canonical(right, &forms[1]);
+	bool same = slice_equal(buffer_slice(&forms[0]), buffer_slice(&forms[1]));
+	buffer_finish(&forms[0]);
+	buffer_finish(&forms[1]);
+	return same;
 }
 
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
@@ -89,7 +80,7 @@ int start_compare_arguments(struct machine *machine, const struct command *comma
 	if (machine->version < 3 || answer->code != 0)
 		return 0;
 	int code = catalog_instance_read(machine->catalog, answer->number, &row);
-	if (code != 0 || slice_equal(row.args, command->start.args))
+	if (code != 0 || same_value(row.args, command->start.args))
 		return code;
 	buffer_clear(&machine->scratch);
 	buffer_format(&machine->scratch,

@@ -7,9 +7,6 @@
 /* Applies COMMAND_CONTROL or COMMAND_CANCEL. */
 int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
                   struct error *error);
-/* Applies COMMAND_SIGNAL, unless its idempotency key has been used. */
-int apply_signal_once(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                      struct error *error);
 
 /* Adds a warning to the answer of a start whose key exists with other arguments. Returns the catalog's code. */
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer);

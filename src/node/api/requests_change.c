@@ -11,6 +11,7 @@
 /* Requests that change something are checked as far as they can be before they are proposed (values above all), then take
  * effect when their command is applied; its answer finds its way back by (session, sequence). */
 
+#define KEY_MAX 256
 #define SEQUENCE_END (UINT64_C(1) << 53) /* numbers that JSON carries exactly: answers are kept as JSON */
 
 static enum answer_form form_of(const Clusterd__Wire__Request *message)

@@ -3,8 +3,6 @@
 #include "node/api/handlers.h"
 
 #include "base/json.h"
-#include "catalog/control.h"
-#include "wire/content.h"
 
 #include <inttypes.h>
 
@@ -121,55 +119,14 @@ static void propose_signal(const struct request *request, struct command *comman
 	buffer_finish(&value);
 }
 
-static void digest_signal(const struct command *command, char ret_digest[CONTENT_HASH_SIZE])
-{
-	struct buffer text = BUFFER_EMPTY;
-	json_quote(&text, command->signal.name);
-	json_quote(&text, command->signal.key);
-	buffer_append_slice(&text, command->signal.value);
-	content_hash(buffer_slice(&text), ret_digest);
-	buffer_finish(&text);
-}
-
-/* Responds to a signal whose idempotency key is already recorded, even if the first one has made the workflow finish.
- * The state machine checks again, for a first signal that is not applied yet. */
-static bool respond_if_repeated(const struct request *request, const struct command *command)
-{
-	const struct catalog_sent_signal sent = {command->signal.instance, command->signal.idempotency_key,
-	                                         command->signal.digest};
-	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	int code = catalog_sent_signal_find(request->node->catalog, &sent);
-	if (code == 0)
-		node_respond(request->node, request->connection, request->stream, &response, SLICE(""));
-	else if (code == ERR_CONFLICT)
-		request_refuse(request, code, SIGNAL_KEY_CONFLICT, SLICE_ARGS(sent.key));
-	else if (code != ERR_NOT_FOUND)
-		request_catalog_fails(request);
-	return code != ERR_NOT_FOUND;
-}
-
 void request_signal(const struct request *request)
 {
 	const Clusterd__Wire__Signal *body = request->message->signal;
 	struct command command = {.kind = COMMAND_SIGNAL};
-	char digest[CONTENT_HASH_SIZE];
 	command.signal.instance = body->instance;
 	command.signal.name = slice_of(body->name);
 	command.signal.key = body->key[0] != '\0' ? slice_of(body->key) : SLICE("null");
 	command.signal.value = request->payload.size != 0 ? request->payload : SLICE("null");
-	command.signal.idempotency_key = slice_of(body->idempotency_key);
-	if (command.signal.idempotency_key.size > KEY_MAX) {
-		request_refuse(request, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
-		               command.signal.idempotency_key.size);
-		return;
-	}
-	if (command.signal.idempotency_key.size != 0) {
-		digest_signal(&command, digest);
-		command.signal.digest = slice_of(digest);
-		if (!cluster_supports(request, "an idempotency key for a signal") ||
-		    respond_if_repeated(request, &command))
-			return;
-	}
 	propose_signal(request, &command);
 	machine_trim(request->node->machine);
 }

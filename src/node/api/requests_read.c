@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "wire/request.h"
+#include "workflow/diagram.h"
 
 #include <inttypes.h>
 
@@ -102,6 +103,20 @@ void requests_look_again(struct node *node)
 	mem_free(all);
 }
 
+static void inspect_graph(const struct request *request, const Clusterd__Wire__InspectGraph *what)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct error error = {0};
+	const struct definition *workflow = registry_find(machine_registry(request->node->machine), slice_of(what->name), what->version);
+	if (workflow == NULL)
+		request_unknown(request, "workflow", slice_of(what->name), what->version);
+	else if (diagram_print(workflow, what->format, &text, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
 void request_inspect(const struct request *request)
 {
 	struct node *node = request->node;
@@ -109,6 +124,10 @@ void request_inspect(const struct request *request)
 	struct buffer text = BUFFER_EMPTY;
 	struct error error = {0};
 	int code = ERR_INVALID;
+	if (body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_GRAPH) {
+		inspect_graph(request, body->graph);
+		return;
+	}
 	if (body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_PROCESS)
 		code = inspect_process(node, body->process, &text, &error);
 	else if (body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_INSTANCE)

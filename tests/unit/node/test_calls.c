@@ -644,6 +644,8 @@ static void call_of_a_node_that_has_the_name_of_a_dead_one_waits_for_its_own_dea
 	node_fixture_lead(&world->fixture);
 	node_fixture_pass(&world->fixture, 3000);
 	assert_int_equal(world->fixture.call_count, 0);
+	node_peer_up(world->fixture.node, RIGHT);
+	node_peer_down(world->fixture.node, RIGHT);
 	node_member_dead(world->fixture.node, RIGHT, "left");
 	node_fixture_settle(&world->fixture);
 	assert_int_equal(world->fixture.call_count, 1);

@@ -1,0 +1,259 @@
+/* The event loop of a simulation. It plays the part of the leader: it turns the state machine's effects into future
+ * events, advances the virtual clock to the next event or timer, and applies the command that a node would propose. */
+#include "coordinator/simulation_internal.h"
+
+#include "base/memory.h"
+#include "coordinator/state/jobs.h"
+
+#include <stdio.h>
+
+#define START_MS 1000000000000ll                 /* any time but 0, which the catalog stores as NULL */
+#define END_MS (START_MS + 1000 * 31557600000ll) /* a thousand years later; timestamps have 48 bits */
+#define VALUE_BYTES_MAX (256u << 20)
+#define TERM 1
+
+/* The end of an attempt, or the arrival of a signal. */
+struct event {
+	msec time;
+	uint64_t number; /* orders simultaneous events */
+	struct call_id call;
+	bool timed_out;
+	bool fails;
+};
+
+static bool event_before(const void *left_item, const void *right_item)
+{
+	const struct event *left = left_item;
+	const struct event *right = right_item;
+	return left->time != right->time ? left->time < right->time : left->number < right->number;
+}
+
+static void schedule(struct simulation *simulation, const struct call *call)
+{
+	struct behavior *behavior = simulation_behavior(simulation, call->name);
+	msec duration = behavior != NULL ? behavior->duration : 0;
+	msec timeout = call->process != NULL ? call->process->settings.timeout : 0;
+	bool fails = behavior != NULL && behavior->failures_left > 0;
+	if (fails && behavior->failures_left != SIMULATION_ALWAYS)
+		behavior->failures_left--;
+	if (fails && call->kind == INSTANCE_CALL_SIGNAL)
+		return;
+	struct event *event = mem_zero(sizeof *event);
+	event->timed_out = timeout != 0 && duration > timeout;
+	event->fails = fails || event->timed_out;
+	event->time = simulation->now + (event->timed_out ? timeout : duration);
+	event->number = simulation->event_count++;
+	event->call = (struct call_id){SIMULATION_INSTANCE, call->ref, call->attempt};
+	heap_insert(&simulation->events, event);
+}
+
+static void take_effect(struct simulation *simulation, const struct effect *effect)
+{
+	const struct call *call = machine_call(simulation->machine, effect->instance, effect->ref);
+	const struct job *job = effect->kind == EFFECT_JOB_CHANGED ? machine_job(simulation->machine, effect->job)
+	                                                           : NULL;
+	if (effect->kind == EFFECT_CALL_READY && call != NULL && call->state == CALL_READY) {
+		struct call_id id = {effect->instance, effect->ref, attempt_after(call->attempt, TERM)};
+		dispatch_ready(simulation->dispatch, simulation->now, id, call->process, (struct ready_options){0});
+	} else if (effect->kind == EFFECT_CALL_WITHDRAWN) {
+		dispatch_withdraw(simulation->dispatch, effect->instance, effect->ref);
+	} else if (effect->kind == EFFECT_CALL_CLOSED || effect->kind == EFFECT_CALL_ABANDONED) {
+		dispatch_close(simulation->dispatch, (struct call_id){effect->instance, effect->ref, effect->attempt});
+	} else if (effect->kind == EFFECT_FINISHED) {
+		simulation->finished = true;
+	} else if (job != NULL && job->id > simulation->last_job) {
+		/* A call that runs as a job is never dispatched. */
+		simulation->last_job = job->id;
+		call = machine_call(simulation->machine, job->call.of.instance, (uint32_t)job->call.of.ref);
+		if (call != NULL)
+			schedule(simulation, call);
+	}
+}
+
+static void take_new_calls(struct simulation *simulation)
+{
+	const struct running *running = machine_find(simulation->machine, SIMULATION_INSTANCE);
+	const struct call *first = NULL;
+	for (const struct call *call = running != NULL ? running->last_call : NULL;
+	     call != NULL && call->ref > simulation->last_ref; call = call->prev)
+		first = call;
+	for (const struct call *call = first; call != NULL; call = call->next) {
+		simulation->last_ref = call->ref;
+		simulation->value_bytes += call->args->size;
+		if (call->kind == INSTANCE_CALL_SIGNAL)
+			schedule(simulation, call);
+	}
+}
+
+int simulation_apply(struct simulation *simulation, struct command *command)
+{
+	struct machine *machine = simulation->machine;
+	uint64_t stamp = (uint64_t)simulation->now << 16;
+	command->machine_version = MACHINE_VERSION;
+	command->stamp = stamp > machine_last_stamp(machine) ? stamp : machine_last_stamp(machine) + 1;
+	int code = machine_apply(machine, machine_applied_index(machine) + 1, TERM, command, simulation->error);
+	if (code == 0)
+		code = machine_pause(machine, simulation->error);
+	if (code != 0)
+		return code;
+	size_t count;
+	const struct effect *effects = machine_effects(machine, &count);
+	for (size_t i = 0; i < count; i++)
+		take_effect(simulation, &effects[i]);
+	machine_effects_done(machine);
+	take_new_calls(simulation);
+	return 0;
+}
+
+static int start_attempt(struct simulation *simulation, struct call_id id)
+{
+	struct command_assignment assignment = {id.instance, id.ref, id.attempt, false};
+	struct command command = {.kind = COMMAND_ASSIGNED, .assigned = {SLICE("simulated"), &assignment, 1}};
+	dispatch_reported(simulation->dispatch, id, false); /* the event takes care of the timeout */
+	int code = simulation_apply(simulation, &command);
+	const struct call *call = machine_call(simulation->machine, id.instance, id.ref);
+	if (code == 0 && call != NULL && call->state == CALL_RUNNING)
+		schedule(simulation, call);
+	return code;
+}
+
+static int apply_outcome(struct simulation *simulation, const struct command_returned *returned)
+{
+	struct command command = {.kind = COMMAND_RESULTS, .results = {SIMULATION_INSTANCE, returned, 1}};
+	return simulation_apply(simulation, &command);
+}
+
+static int fail_attempt(struct simulation *simulation, struct call_id id, enum failure_cause cause, const char *message)
+{
+	simulation->retries++;
+	struct command_returned returned = {id.ref, id.attempt, true, false, cause, slice_of(message), SLICE("")};
+	return apply_outcome(simulation, &returned);
+}
+
+static int next_value(struct simulation *simulation, const struct call *call, struct buffer *out)
+{
+	struct behavior *behavior = simulation_behavior(simulation, call->name);
+	if (behavior == NULL || behavior->result_count == 0)
+		return simulation_make_up(simulation, call->name,
+		                          call->process != NULL ? call->process->result
+		                                                : simulation_signal_type(simulation, call->name),
+		                          out);
+	buffer_append_slice(out, text_slice(behavior->results[behavior->next_result]));
+	behavior->next_result += behavior->next_result + 1 < behavior->result_count;
+	return 0;
+}
+
+static int deliver(struct simulation *simulation, const struct event *event)
+{
+	const struct call *call = machine_call(simulation->machine, event->call.instance, event->call.ref);
+	if (call == NULL || call->state != CALL_RUNNING || call->attempt != event->call.attempt)
+		return 0; /* it was cancelled */
+	simulation->now = event->time;
+	if (event->timed_out) {
+		char message[80];
+		snprintf(message, sizeof message, "it did not finish within its timeout of %lld ms",
+		         (long long)call->process->settings.timeout);
+		return fail_attempt(simulation, event->call, CAUSE_TIMEOUT, message);
+	}
+	if (event->fails)
+		return fail_attempt(simulation, event->call, CAUSE_ERROR, "simulated failure");
+	struct buffer value = BUFFER_EMPTY;
+	int code = next_value(simulation, call, &value);
+	simulation->value_bytes += value.size;
+	if (code == 0 && call->kind == INSTANCE_CALL_SIGNAL) {
+		struct text *key = text_hold(call->args);
+		struct command command = {.kind = COMMAND_SIGNAL};
+		command.signal.instance = SIMULATION_INSTANCE;
+		command.signal.name = call->name;
+		command.signal.key = text_slice(key);
+		command.signal.value = buffer_slice(&value);
+		code = simulation_apply(simulation, &command);
+		text_release(key);
+	} else if (code == 0) {
+		struct command_returned returned = {.ref = call->ref,
+		                                    .attempt = call->attempt,
+		                                    .value = buffer_slice(&value),
+		                                    .metadata = SLICE("")};
+		code = apply_outcome(simulation, &returned);
+	}
+	buffer_finish(&value);
+	return code;
+}
+
+/* Does the next thing that happens, or sets `*stopped` if nothing will. */
+static int advance(struct simulation *simulation, const char **stopped)
+{
+	struct assignment assignment;
+	if (dispatch_next(simulation->dispatch, simulation->now, &assignment))
+		return start_attempt(simulation, assignment.call);
+	msec timer;
+	int code = catalog_timer_next(simulation->catalog, &timer);
+	if (code != 0)
+		return error_set(simulation->error, code, "%s", catalog_error(simulation->catalog));
+	msec next = msec_earlier(timer, msec_earlier(dispatch_next_start(simulation->dispatch),
+	                                             dispatch_deadline(simulation->dispatch)));
+	struct event *event = heap_top(&simulation->events);
+	if (event != NULL && event->time <= next && event->time <= END_MS) {
+		heap_remove(&simulation->events, 0);
+		code = deliver(simulation, event);
+		mem_free(event);
+		return code;
+	}
+	if (next > END_MS) {
+		*stopped = next == MSEC_NEVER && event == NULL ? "it waits for a signal that never arrives"
+		                                               : "it would take more than 1000 years";
+		return 0;
+	}
+	simulation->now = next > simulation->now ? next : simulation->now;
+	enum expiry expiry;
+	if (next == timer)
+		return simulation_apply(simulation, &(struct command){.kind = COMMAND_TIMERS});
+	if (dispatch_expired(simulation->dispatch, simulation->now, &assignment.call, &expiry, &assignment.process))
+		return fail_attempt(simulation, assignment.call, CAUSE_TIMEOUT,
+		                    "it was not started within its start_timeout");
+	return 0;
+}
+
+static void simulation_finish(struct simulation *simulation)
+{
+	for (size_t i = 0; i < simulation->events.size; i++)
+		mem_free(simulation->events.items[i]);
+	heap_finish(&simulation->events);
+	for (size_t i = 0; i < simulation->behavior_count; i++) {
+		for (size_t k = 0; k < simulation->behaviors[i].result_count; k++)
+			text_release(simulation->behaviors[i].results[k]);
+		mem_free(simulation->behaviors[i].results);
+	}
+	mem_free(simulation->behaviors);
+	dispatch_destroy(simulation->dispatch);
+	machine_destroy(simulation->machine);
+}
+
+int simulation_run(struct catalog *catalog, const struct simulation_options *options,
+                   struct simulation_outcome *ret_outcome, struct buffer *diagnostics, struct error *error)
+{
+	struct simulation simulation = {
+		.catalog = catalog, .events = {.before = event_before}, .now = START_MS, .error = error};
+	const char *stopped = NULL;
+	simulation.dispatch = dispatch_create();
+	dispatch_place_add(simulation.dispatch, PLACE_ANY, UINT32_MAX, NULL, NULL, NULL);
+	int code = machine_create(catalog, &simulation.machine, error);
+	if (code == 0)
+		code = machine_begin(simulation.machine, error);
+	if (code == 0)
+		code = simulation_start(&simulation, options, diagnostics);
+	while (code == 0 && !simulation.finished && stopped == NULL) {
+		if (simulation.last_ref + simulation.retries > options->calls_max)
+			stopped = "it reached the limit on calls and retries (--max-calls)";
+		else if (simulation.value_bytes > VALUE_BYTES_MAX)
+			stopped = "its arguments and results exceed 256 MiB in total";
+		else
+			code = advance(&simulation, &stopped);
+	}
+	if (code == 0)
+		code = machine_commit(simulation.machine, error);
+	if (code == 0)
+		*ret_outcome = (struct simulation_outcome){simulation.now, stopped};
+	simulation_finish(&simulation);
+	return code;
+}

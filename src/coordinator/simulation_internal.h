@@ -1,0 +1,51 @@
+/* The state of a simulation, private to simulation.c (the event loop) and simulation_setup.c. */
+#ifndef CLUSTERD_COORDINATOR_SIMULATION_INTERNAL_H
+#define CLUSTERD_COORDINATOR_SIMULATION_INTERNAL_H
+
+#include "base/heap.h"
+#include "coordinator/dispatch.h"
+#include "coordinator/simulation.h"
+#include "coordinator/state/machine.h"
+
+/* The rules for one name, and their progress. */
+struct behavior {
+	struct slice name;
+	msec duration;
+	uint32_t failures_left;
+	struct text **results;
+	size_t result_count;
+	size_t result_capacity;
+	size_t next_result;
+};
+
+struct simulation {
+	struct catalog *catalog;
+	struct machine *machine;
+	struct dispatch *dispatch;
+	const struct definition *workflow;
+	struct behavior *behaviors;
+	size_t behavior_count;
+	struct heap events;
+	uint64_t event_count;
+	msec now;
+	uint32_t last_ref; /* calls up to this one have been seen */
+	uint64_t last_job;
+	uint64_t retries;
+	size_t value_bytes;
+	bool finished;
+	struct error *error;
+};
+
+/* simulation.c: applies a command at the current virtual time, and acts on its effects. */
+int simulation_apply(struct simulation *simulation, struct command *command);
+
+/* simulation_setup.c */
+/* Registers the files, checks the rules, and starts the workflow. */
+int simulation_start(struct simulation *simulation, const struct simulation_options *options,
+                     struct buffer *diagnostics);
+struct behavior *simulation_behavior(const struct simulation *simulation, struct slice name); /* NULL: no rules */
+const struct type *simulation_signal_type(const struct simulation *simulation, struct slice name);
+int simulation_make_up(const struct simulation *simulation, struct slice name, const struct type *type,
+                       struct buffer *out);
+
+#endif

@@ -1,0 +1,161 @@
+/* The SQL behind lists of workflow instances. Texts from the user are always bound as parameters. */
+#include "wire/instance_query.h"
+
+#include "workflow/arguments.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+static bool is_state(const char *word)
+{
+	static const char *const states[] = {"running", "paused", "completed", "failed", "cancelled", "stuck"};
+	for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+		if (strcmp(word, states[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* A unary plus keeps SQLite from using the column's index. */
+static void add_equality(struct instance_query *query, const char *column, const char *value, bool use_index)
+{
+	query->parameters[query->parameter_count++] = value;
+	buffer_format(&query->text, " AND %s%s = ?%zu", use_index ? "" : "+", column, query->parameter_count);
+}
+
+/* Ids and start times rise together, so a binary search over the ids finds the first instance that started at or
+ * after a time. That saves an index, which every start would have to update. */
+static void add_time_bound(struct buffer *sql, const char *comparison, msec time)
+{
+	static const char middle[] = "(low + high) / 2";
+	char is_late[200];
+	snprintf(is_late, sizeof is_late,
+	         "(SELECT started_ms FROM pi_instance WHERE id >= %s ORDER BY id LIMIT 1) >= %" PRId64, middle, time);
+	buffer_format(sql,
+	              " AND id %s (WITH RECURSIVE search(low, high) AS ("
+	              "SELECT 0, (SELECT max(id) + 1 FROM pi_instance) UNION ALL "
+	              "SELECT iif(%s, low, %s + 1), iif(%s, %s, high) FROM search WHERE low < high) "
+	              "SELECT max(low) FROM search)",
+	              comparison, is_late, middle, is_late, middle);
+}
+
+int instance_query_build(const struct instance_filter *filter, const char *columns, struct instance_query *ret_query,
+                         struct error *error)
+{
+	if (filter->state != NULL && !is_state(filter->state))
+		return error_set(error, ERR_INVALID,
+		                 "the state must be running, paused, completed, failed, cancelled or stuck, not \"%s\"",
+		                 filter->state);
+	struct instance_query query = {0};
+	/* Most instances are completed, so that state is found by a scan. Each other state has an index. */
+	bool by_state = filter->state != NULL && strcmp(filter->state, "completed") != 0;
+	buffer_format(&query.text, "SELECT %s FROM pi_instance WHERE 1", columns);
+	if (filter->key != NULL)
+		add_equality(&query, "key", filter->key, true);
+	if (filter->process != NULL)
+		add_equality(&query, "pi_instance.process", filter->process, !by_state);
+	if (filter->state != NULL)
+		add_equality(&query, "state", filter->state, by_state && strcmp(filter->state, "running") != 0);
+	if (by_state)
+		buffer_append_string(&query.text, strcmp(filter->state, "running") == 0
+		                                          ? " AND finished_ms IS NULL"
+		                                          : " AND state <> 'running' AND state <> 'completed'");
+	if (filter->before_id != 0)
+		buffer_format(&query.text, " AND id < %" PRIu64, filter->before_id);
+	if (filter->since_ms != 0)
+		add_time_bound(&query.text, ">=", filter->since_ms);
+	if (filter->until_ms != 0)
+		add_time_bound(&query.text, "<", filter->until_ms);
+	buffer_append_string(&query.text, " ORDER BY id DESC");
+	if (filter->limit != 0)
+		buffer_format(&query.text, " LIMIT %u", filter->limit);
+	query.sql = buffer_string(&query.text);
+	*ret_query = query;
+	return 0;
+}
+
+void instance_query_finish(struct instance_query *query)
+{
+	buffer_finish(&query->text);
+}
+
+static bool take_char(const char **text, const char *choices)
+{
+	bool found = **text != '\0' && strchr(choices, **text) != NULL;
+	*text += found;
+	return found;
+}
+
+static bool take_number(const char **text, int digits, int low, int high, int *ret_number)
+{
+	int number = 0;
+	for (; digits > 0; digits--) {
+		if (!isdigit((unsigned char)**text))
+			return false;
+		number = number * 10 + (*(*text)++ - '0');
+	}
+	*ret_number = number;
+	return number >= low && number <= high;
+}
+
+static int days_in_month(int year, int month)
+{
+	static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+	return days[month - 1] + (month == 2 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
+}
+
+static bool take_date(const char **text, msec *ret_time)
+{
+	int year;
+	int month;
+	int day;
+	if (!take_number(text, 4, 1970, 9999, &year) || !take_char(text, "-") || !take_number(text, 2, 1, 12, &month) ||
+	    !take_char(text, "-") || !take_number(text, 2, 1, days_in_month(year, month), &day))
+		return false;
+	msec days = day - 1;
+	for (int i = 1970; i < year; i++)
+		days += 337 + days_in_month(i, 2);
+	for (int i = 1; i < month; i++)
+		days += days_in_month(year, i);
+	*ret_time = days * 86400000;
+	return true;
+}
+
+/* HH:MM, with optional seconds and their fraction. */
+static bool take_clock(const char **text, msec *ret_time)
+{
+	int hour;
+	int minute;
+	int second = 0;
+	if (!take_number(text, 2, 0, 23, &hour) || !take_char(text, ":") || !take_number(text, 2, 0, 59, &minute) ||
+	    (take_char(text, ":") && !take_number(text, 2, 0, 60, &second)))
+		return false;
+	*ret_time = ((hour * 60 + minute) * 60 + second) * (msec)1000;
+	if (take_char(text, ".")) {
+		for (msec unit = 100; isdigit((unsigned char)**text); unit /= 10)
+			*ret_time += unit * (*(*text)++ - '0');
+	}
+	return true;
+}
+
+bool instance_filter_time(const char *text, msec now, msec *ret_time)
+{
+	msec time = 0;
+	msec clock = 0;
+	msec offset = 0;
+	if (argument_duration(slice_of(text), &time)) {
+		time = now - time;
+	} else {
+		if (!take_date(&text, &time) || (take_char(&text, "Tt ") && !take_clock(&text, &clock)))
+			return false;
+		bool west = *text == '-';
+		if (!take_char(&text, "Zz") && take_char(&text, "+-") && !take_clock(&text, &offset))
+			return false;
+		if (*text != '\0')
+			return false;
+		time += clock + (west ? offset : -offset);
+	}
+	*ret_time = time > 0 ? time : 1; /* 0 would turn the filter off */
+	return true;
+}

@@ -1,0 +1,39 @@
+/* Builds the SQL statement that lists workflow instances, for a Query request. clusterctl and the HTTP API share it.
+ * Every filter uses an index, so a page costs about the same with a million finished instances as with a few. */
+#ifndef CLUSTERD_WIRE_INSTANCE_QUERY_H
+#define CLUSTERD_WIRE_INSTANCE_QUERY_H
+
+#include "base/buffer.h"
+#include "base/error.h"
+#include "base/time.h"
+
+#define INSTANCE_QUERY_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
+
+/* NULL and 0 mean "any". */
+struct instance_filter {
+	const char *state;
+	const char *process;
+	const char *key;
+	msec since_ms;      /* started at or after this time */
+	msec until_ms;      /* started before this time */
+	uint64_t before_id; /* for the next page: the last id of the previous one */
+	uint32_t limit;
+};
+
+struct instance_query {
+	struct buffer text;
+	const char *sql;
+	const char *parameters[3]; /* borrowed from the filter */
+	size_t parameter_count;
+};
+
+/* Selects `columns` of pi_instance, newest first. ERR_INVALID: there is no such state. */
+int instance_query_build(const struct instance_filter *filter, const char *columns, struct instance_query *ret_query,
+                         struct error *error);
+void instance_query_finish(struct instance_query *query);
+
+/* Parses a filter's time: a duration before `now` ("2h"), or an RFC 3339 date with an optional time and offset
+ * ("2026-03-01", "2026-03-01 14:30", "2026-03-01T14:30:00+01:00"). The default offset is UTC. */
+bool instance_filter_time(const char *text, msec now, msec *ret_time);
+
+#endif

@@ -1,0 +1,208 @@
+/* Reads an instance and its calls from a catalog: that of the cluster, or the scratch catalog of a simulation. Long
+ * results are read in pages. */
+#include "timeline.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "wire/instance_query.h"
+
+#include <inttypes.h>
+
+static int query_cluster(void *context, const char *sql, struct buffer *rows)
+{
+	struct reply reply;
+	int code = ask_query(context, sql, NULL, 0, &reply);
+	if (code != 0)
+		return code;
+	buffer_append_slice(rows, reply.payload);
+	reply_finish(&reply);
+	return 0;
+}
+
+struct timeline_source timeline_source_of(struct context *context)
+{
+	return (struct timeline_source){query_cluster, context};
+}
+
+const char *timeline_text(struct timeline *timeline, struct slice json)
+{
+	if (json_kind(json) != JSON_STRING)
+		return NULL;
+	struct buffer plain = BUFFER_EMPTY;
+	json_unquote(&plain, json);
+	const char *text = arena_string(&timeline->arena, buffer_slice(&plain));
+	buffer_finish(&plain);
+	return text;
+}
+
+static struct slice next_cell(struct json_iterator *cells)
+{
+	struct slice key;
+	struct slice value;
+	return json_next(cells, &key, &value) ? value : SLICE("null");
+}
+
+static int64_t next_number(struct json_iterator *cells)
+{
+	long long number = 0;
+	return json_integer(next_cell(cells), 0, INT64_MAX, &number) == 0 ? number : 0;
+}
+
+/* Runs `select`, which ends with "… >", with the last row's first column appended, until no rows are left. */
+static int read_pages(struct timeline_source source, const char *select, const char *order,
+                      void (*take)(void *context, uint64_t first, struct json_iterator *cells), void *context)
+{
+	struct buffer rows = BUFFER_EMPTY;
+	int64_t last = 0;
+	int code = 0;
+	for (bool more = true; more;) {
+		struct json_iterator iterator;
+		struct slice key;
+		struct slice row;
+		char *sql = mem_format("%s %" PRId64 " ORDER BY %s", select, last, order);
+		buffer_clear(&rows);
+		code = source.query(source.context, sql, &rows);
+		mem_free(sql);
+		if (code != 0)
+			break;
+		json_iterate(&iterator, buffer_slice(&rows));
+		for (more = false; json_next(&iterator, &key, &row); more = true) {
+			struct json_iterator cells;
+			json_iterate(&cells, row);
+			last = next_number(&cells);
+			take(context, (uint64_t)last, &cells);
+		}
+	}
+	buffer_finish(&rows);
+	return code;
+}
+
+static void take_instance(void *context, uint64_t id, struct json_iterator *cells)
+{
+	struct timeline *timeline = context;
+	timeline->id = id;
+	timeline->key = timeline_text(timeline, next_cell(cells));
+	timeline->process = timeline_text(timeline, next_cell(cells));
+	timeline->version = (uint32_t)next_number(cells);
+	timeline->state = timeline_text(timeline, next_cell(cells));
+	timeline->args = timeline_text(timeline, next_cell(cells));
+	timeline->result = timeline_text(timeline, next_cell(cells));
+	timeline->error = timeline_text(timeline, next_cell(cells));
+	timeline->started_ms = next_number(cells);
+	timeline->finished_ms = next_number(cells);
+	timeline->end_ms = timeline->finished_ms != 0 ? timeline->finished_ms : next_number(cells);
+}
+
+static void take_call(void *context, uint64_t ref, struct json_iterator *cells)
+{
+	struct timeline *timeline = context;
+	struct timeline_call call = {.ref = (uint32_t)ref};
+	call.process = timeline_text(timeline, next_cell(cells));
+	call.kind = timeline_text(timeline, next_cell(cells));
+	call.state = timeline_text(timeline, next_cell(cells));
+	call.node = timeline_text(timeline, next_cell(cells));
+	call.attempts = (uint32_t)next_number(cells);
+	call.called_ms = next_number(cells);
+	call.started_ms = next_number(cells);
+	call.returned_ms = next_number(cells);
+	call.args = timeline_text(timeline, next_cell(cells));
+	call.result = timeline_text(timeline, next_cell(cells));
+	call.error = timeline_text(timeline, next_cell(cells));
+	/* A running instance moves on between the queries. */
+	const msec times[] = {call.called_ms, call.started_ms, call.returned_ms};
+	for (size_t i = 0; i < 3; i++)
+		timeline->end_ms = times[i] > timeline->end_ms ? times[i] : timeline->end_ms;
+	mem_grow(timeline->calls, timeline->capacity, timeline->count + 1);
+	timeline->calls[timeline->count++] = call;
+}
+
+int timeline_load(struct timeline_source source, uint64_t id, bool with_values, struct timeline *ret_timeline)
+{
+	char sql[400];
+	*ret_timeline = (struct timeline){0};
+	snprintf(sql, sizeof sql,
+	         "SELECT " INSTANCE_QUERY_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) "
+	         "FROM pi_instance WHERE id = %" PRIu64 " AND id >",
+	         id);
+	int code = read_pages(source, sql, "id", take_instance, ret_timeline);
+	if (code != 0)
+		return code;
+	if (ret_timeline->id == 0) {
+		fprintf(stderr, "clusterctl: there is no workflow with the id %" PRIu64 "\n", id);
+		return EXIT_FAILED;
+	}
+	if (ret_timeline->end_ms < ret_timeline->started_ms)
+		ret_timeline->end_ms = ret_timeline->started_ms;
+	snprintf(sql, sizeof sql,
+	         "SELECT ref, process, kind, state, node, attempts, called_ms, "
+	         "iif(state IN ('ready', 'backoff'), NULL, started_ms), returned_ms%s "
+	         "FROM pi_call WHERE instance = %" PRIu64 " AND ref >",
+	         with_values ? ", args, result, error" : "", id);
+	return read_pages(source, sql, "ref", take_call, ret_timeline);
+}
+
+struct timeline_call *timeline_find(const struct timeline *timeline, uint64_t ref)
+{
+	size_t low = 0;
+	size_t high = timeline->count;
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+		if (timeline->calls[middle].ref < ref)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low < timeline->count && timeline->calls[low].ref == ref ? &timeline->calls[low] : NULL;
+}
+
+struct causes {
+	struct timeline *timeline;
+	uint32_t last_ended;
+};
+
+static void take_event(void *context, uint64_t seq, struct json_iterator *cells)
+{
+	struct causes *causes = context;
+	struct timeline_call *call = timeline_find(causes->timeline, (uint64_t)next_number(cells));
+	(void)seq;
+	if (call != NULL && next_number(cells) != 0)
+		call->cause = causes->last_ended;
+	else if (call != NULL)
+		causes->last_ended = call->ref;
+}
+
+int timeline_mark_critical_path(struct timeline_source source, struct timeline *timeline)
+{
+	struct causes causes = {timeline, 0};
+	char sql[200];
+	snprintf(sql, sizeof sql,
+	         "SELECT seq, ref, kind = 'call' FROM pi_history WHERE instance = %" PRIu64
+	         " AND kind IN ('call', 'return', 'call_failed') AND seq >",
+	         timeline->id);
+	int code = read_pages(source, sql, "seq", take_event, &causes);
+	for (struct timeline_call *call = timeline_find(timeline, causes.last_ended); call != NULL && !call->critical;
+	     call = timeline_find(timeline, call->cause))
+		call->critical = true;
+	return code;
+}
+
+void timeline_finish(struct timeline *timeline)
+{
+	arena_finish(&timeline->arena);
+	mem_free(timeline->calls);
+}
+
+msec timeline_call_end(const struct timeline *timeline, const struct timeline_call *call)
+{
+	return call->returned_ms != 0 ? call->returned_ms : timeline->end_ms;
+}
+
+msec timeline_wait_ms(const struct timeline *timeline, const struct timeline_call *call)
+{
+	return (call->started_ms != 0 ? call->started_ms : timeline_call_end(timeline, call)) - call->called_ms;
+}
+
+msec timeline_run_ms(const struct timeline *timeline, const struct timeline_call *call)
+{
+	return call->started_ms != 0 ? timeline_call_end(timeline, call) - call->started_ms : 0;
+}

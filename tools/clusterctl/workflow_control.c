@@ -1,0 +1,215 @@
+/* The commands that start a workflow and control it while it runs: start, wait, signal, pause, resume, cancel and
+ * terminate. */
+#include "files.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "wire/content.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#define VALUE_SIZE_MAX (8u << 20) /* the largest value that the setting value_max can allow */
+
+int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struct error *error)
+{
+	bool is_stdin = strcmp(path, "-") == 0;
+	const char *name = is_stdin ? "standard input" : path;
+	FILE *file = is_stdin ? stdin : fopen(path, "re");
+	if (file == NULL)
+		return error_set(error, ERR_IO, "cannot read %s: %s", name, strerror(errno));
+	while (out->size <= limit && !feof(file) && !ferror(file))
+		out->size += fread(buffer_reserve(out, 65536), 1, 65536, file);
+	int failure = ferror(file) ? errno : 0;
+	if (!is_stdin)
+		fclose(file);
+	if (failure != 0)
+		return error_set(error, ERR_IO, "cannot read %s: %s", name, strerror(failure));
+	if (out->size > limit)
+		return error_set(error, ERR_LIMIT, "%s is larger than the limit of %zu bytes", name, limit);
+	return 0;
+}
+
+static int read_json(const char *path, struct buffer *out, struct error *error)
+{
+	int code = read_file_or_stdin(path, VALUE_SIZE_MAX, out, error);
+	if (code != 0)
+		return code;
+	if (out->size >= 3 && memcmp(out->data, "\xEF\xBB\xBF", 3) == 0)
+		buffer_consume(out, 3);
+	if (json_check(buffer_slice(out), error) == 0)
+		return 0;
+	return error_prefix(error, "%s is not valid JSON", strcmp(path, "-") == 0 ? "standard input" : path);
+}
+
+static int read_start_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct buffer *json,
+                              struct error *error)
+{
+	const char *key = flag_value(arguments, "--key");
+	const char *priority_text = flag_value(arguments, "--priority");
+	const char *path = flag_value(arguments, "--args");
+	long long priority = 0;
+	for (int i = 1; i < arguments->value_count; i++) {
+		if (!utf8_is_text(slice_of(arguments->values[i])))
+			return error_set(error, ERR_INVALID, "argument %d is not UTF-8 text", i);
+	}
+	if (key != NULL && !utf8_is_text(slice_of(key)))
+		return error_set(error, ERR_INVALID, "--key is not UTF-8 text");
+	if (priority_text != NULL && json_integer(slice_of(priority_text), INT32_MIN, INT32_MAX, &priority) != 0)
+		return error_set(error, ERR_INVALID, "--priority must be an integer, not \"%s\"", priority_text);
+	if (path != NULL && arguments->value_count > 1)
+		return error_set(error, ERR_INVALID,
+		                 "pass the arguments either on the command line or with --args, not both");
+	body->key = (char *)(uintptr_t)(key != NULL ? key : "");
+	body->priority = (int32_t)priority;
+	body->words = (char **)(uintptr_t)(arguments->values + 1);
+	body->n_words = (size_t)arguments->value_count - 1;
+	return path != NULL ? read_json(path, json, error) : 0;
+}
+
+int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Start body = CLUSTERD__WIRE__START__INIT;
+	struct buffer json = BUFFER_EMPTY;
+	struct arena uploaded = {0};
+	struct reply reply;
+	char *process = NULL;
+	int code = read_start_options(arguments, &body, &json, &context->error);
+	if (code == 0)
+		code = parse_version(name, &process, &body.version, &context->error);
+	struct slice payload = json.size != 0 ? buffer_slice(&json) : SLICE("");
+	if (code == 0)
+		code = upload_arguments(context, process, body.version, &uploaded, &body.words, body.n_words,
+		                        json.size != 0 ? &payload : NULL);
+	body.process = process;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_START;
+	request.start = &body;
+	if (code == 0)
+		code = client_ask(context->client, &request, payload, &reply, &context->error);
+	mem_free(process);
+	arena_finish(&uploaded);
+	buffer_finish(&json);
+	if (code != 0)
+		return code;
+	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
+		*ret_id = reply.response->started->instance;
+		if (reply.response->started->warning[0] != '\0')
+			fprintf(stderr, "clusterctl: warning: %s\n", reply.response->started->warning);
+	}
+	reply_finish(&reply);
+	return 0;
+}
+
+int run_start(struct context *context, const struct arguments *arguments)
+{
+	uint64_t id = 0;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (start_workflow(context, arguments->values[0], arguments, &id) != 0)
+		return report(context);
+	if (flag_value(arguments, "--wait") != NULL)
+		return await_end(context, id);
+	printf("%" PRIu64 "\n", id);
+	return EXIT_DONE;
+}
+
+int run_wait(struct context *context, const struct arguments *arguments)
+{
+	uint64_t id;
+	int code = find_instance(context, arguments->values[0], &id);
+	if (code == 0)
+		code = need_client(context);
+	return code != 0 ? code : await_end_with_files(context, id, flag_value(arguments, "--output-dir"));
+}
+
+int run_cancel(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Cancel body = CLUSTERD__WIRE__CANCEL__INIT;
+	int code = find_instance(context, arguments->values[0], &body.instance);
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CANCEL;
+	request.cancel = &body;
+	return code != 0 ? code : ask_simple(context, &request, SLICE(""));
+}
+
+static int control(struct context *context, const struct arguments *arguments, Clusterd__Wire__ControlAction action)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Control body = CLUSTERD__WIRE__CONTROL__INIT;
+	int code = find_instance(context, arguments->values[0], &body.instance);
+	body.action = action;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CONTROL;
+	request.control = &body;
+	return code != 0 ? code : ask_simple(context, &request, SLICE(""));
+}
+
+int run_pause(struct context *context, const struct arguments *arguments)
+{
+	return control(context, arguments, CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE);
+}
+
+int run_resume(struct context *context, const struct arguments *arguments)
+{
+	return control(context, arguments, CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME);
+}
+
+int run_terminate(struct context *context, const struct arguments *arguments)
+{
+	return control(context, arguments, CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE);
+}
+
+static int send_signal(struct context *context, Clusterd__Wire__Signal *body, struct slice value,
+                       const char *idempotency_key)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	struct buffer text = BUFFER_EMPTY;
+	char fingerprint[CONTENT_HASH_SIZE];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SIGNAL;
+	request.signal = body;
+	if (idempotency_key != NULL) {
+		json_quote(&text, slice_of(body->name));
+		json_quote(&text, slice_of(body->key));
+		buffer_append_slice(&text, value);
+		content_hash(buffer_slice(&text), fingerprint);
+		/* The cluster's keys are global, so this one is qualified with the instance. */
+		buffer_clear(&text);
+		buffer_format(&text, "signal/%" PRIu64 "/%s", body->instance, idempotency_key);
+		request.idempotency_key = (char *)(uintptr_t)buffer_string(&text);
+		request.fingerprint = fingerprint;
+	}
+	int code = ask_simple(context, &request, value);
+	buffer_finish(&text);
+	return code;
+}
+
+int run_signal(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Signal body = CLUSTERD__WIRE__SIGNAL__INIT;
+	const char *path = flag_value(arguments, "--file");
+	const char *key = flag_value(arguments, "--key");
+	const char *idempotency_key = flag_value(arguments, "--idempotency-key");
+	struct buffer value = BUFFER_EMPTY;
+	if (path != NULL && arguments->value_count > 2) {
+		fprintf(stderr, "clusterctl: pass the value either on the command line or with --file, not both\n");
+		return EXIT_USAGE;
+	}
+	if (idempotency_key != NULL && (idempotency_key[0] == '\0' || !utf8_is_text(slice_of(idempotency_key)))) {
+		fprintf(stderr, "clusterctl: --idempotency-key must be UTF-8 text and not empty\n");
+		return EXIT_USAGE;
+	}
+	body.name = (char *)(uintptr_t)arguments->values[1];
+	body.key = (char *)(uintptr_t)(key != NULL ? key : "");
+	int code = find_instance(context, arguments->values[0], &body.instance);
+	if (path == NULL)
+		buffer_append_string(&value, arguments->value_count > 2 ? arguments->values[2] : "null");
+	else if (code == 0 && read_json(path, &value, &context->error) != 0)
+		code = report(context);
+	if (code == 0)
+		code = send_signal(context, &body, buffer_slice(&value), idempotency_key);
+	buffer_finish(&value);
+	return code;
+}

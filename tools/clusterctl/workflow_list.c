@@ -1,0 +1,181 @@
+/* The commands that select instances: `workflow list`, `workflow retry`, and the lookup of an instance by its key. */
+#include "command.h"
+
+#include "base/json.h"
+#include "wire/instance_query.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#define RETRY_PAGE 1000
+
+static const char table_columns[] = "id, process || '@' || version AS process, state, key, "
+				    "datetime(started_ms / 1000, 'unixepoch') AS started, "
+				    "finished_ms - started_ms AS ms, coalesce(result, error) AS outcome";
+
+static int ask_instances(struct context *context, const struct instance_filter *filter, const char *columns,
+                         struct reply *ret_reply)
+{
+	struct instance_query query;
+	if (instance_query_build(filter, columns, &query, &context->error) != 0) {
+		fprintf(stderr, "clusterctl: --state: %s\n", context->error.text);
+		return EXIT_USAGE;
+	}
+	int code = ask_query(context, query.sql, query.parameters, query.parameter_count, ret_reply);
+	instance_query_finish(&query);
+	return code;
+}
+
+/* Takes the first column of the next row. */
+static bool next_id(struct json_iterator *rows, uint64_t *ret_id)
+{
+	struct json_iterator cells;
+	struct slice key;
+	struct slice value;
+	long long id;
+	if (!json_next(rows, &key, &value))
+		return false;
+	json_iterate(&cells, value);
+	if (!json_next(&cells, &key, &value) || json_integer(value, 1, INT64_MAX, &id) != 0)
+		return false;
+	*ret_id = (uint64_t)id;
+	return true;
+}
+
+int find_instance(struct context *context, const char *word, uint64_t *ret_id)
+{
+	long long id;
+	if (json_integer(slice_of(word), 1, (long long)1 << 53, &id) == 0) {
+		*ret_id = (uint64_t)id;
+		return 0;
+	}
+	bool prefixed = strncmp(word, "key:", 4) == 0;
+	struct instance_filter filter = {.key = prefixed ? word + 4 : word};
+	struct json_iterator rows;
+	struct reply reply;
+	if (!check_text(word, "the workflow's key"))
+		return EXIT_USAGE;
+	int code = ask_instances(context, &filter, "id", &reply);
+	if (code != 0)
+		return code;
+	json_iterate(&rows, reply.payload);
+	bool found = next_id(&rows, ret_id);
+	reply_finish(&reply);
+	if (found)
+		return 0;
+	fprintf(stderr, "clusterctl: there is no workflow with the key \"%s\"%s\n", filter.key,
+	        prefixed ? "" : ", and a workflow id must be a positive integer");
+	return prefixed ? EXIT_FAILED : EXIT_USAGE;
+}
+
+static bool read_time(const struct arguments *arguments, const char *option, msec *ret_time)
+{
+	const char *text = flag_value(arguments, option);
+	struct timespec now;
+	clock_gettime(CLOCK_REALTIME, &now);
+	if (text == NULL || instance_filter_time(text, (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000, ret_time))
+		return true;
+	fprintf(stderr,
+	        "clusterctl: %s must be a duration such as 2h, or a time such as 2026-03-01 or 2026-03-01T14:30:00Z, "
+	        "not \"%s\"\n",
+	        option, text);
+	return false;
+}
+
+static bool read_filter(const struct arguments *arguments, struct instance_filter *filter)
+{
+	filter->process = flag_value(arguments, "--process");
+	return (filter->process == NULL || check_text(filter->process, "--process")) &&
+	       read_time(arguments, "--since", &filter->since_ms) && read_time(arguments, "--until", &filter->until_ms);
+}
+
+static int print_instances(struct context *context, const struct instance_filter *filter)
+{
+	struct reply reply;
+	int code = ask_instances(context, filter,
+	                         context->form == OUTPUT_TABLE ? table_columns : INSTANCE_QUERY_COLUMNS, &reply);
+	if (code != 0)
+		return code;
+	output_report(context->form, &reply, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_workflow_list(struct context *context, const struct arguments *arguments)
+{
+	const char *limit_text = flag_value(arguments, "--limit");
+	const char *state = flag_value(arguments, "--state");
+	long long limit = 50;
+	if (limit_text != NULL && json_integer(slice_of(limit_text), 1, 1000000, &limit) != 0) {
+		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 1000000\n");
+		return EXIT_USAGE;
+	}
+	struct instance_filter filter = {.state = state != NULL && state[0] != '\0' ? state : NULL,
+	                                 .limit = (uint32_t)limit};
+	return read_filter(arguments, &filter) ? print_instances(context, &filter) : EXIT_USAGE;
+}
+
+static int retry(struct context *context, uint64_t id, bool same_versions)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Retry body = CLUSTERD__WIRE__RETRY__INIT;
+	body.instance = id;
+	body.same_versions = same_versions;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_RETRY;
+	request.retry = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+/* Works from the newest instance to the oldest, so one that fails again is not retried twice. An instance that cannot
+ * be retried does not stop the others. */
+static int retry_all(struct context *context, struct instance_filter filter, bool same_versions)
+{
+	uint64_t retried = 0;
+	uint64_t refused = 0;
+	int code = 0;
+	filter.limit = RETRY_PAGE;
+	for (bool more = true; more && code == 0;) {
+		struct json_iterator rows;
+		struct reply reply;
+		code = ask_instances(context, &filter, "id", &reply);
+		if (code != 0)
+			break;
+		json_iterate(&rows, reply.payload);
+		for (more = false; code == 0 && next_id(&rows, &filter.before_id); more = true) {
+			code = retry(context, filter.before_id, same_versions);
+			if (code == 0)
+				printf("%" PRIu64 "\n", filter.before_id);
+			retried += code == 0;
+			refused += code != 0;
+			if (code != 0 && (context->error.code == ERR_CONFLICT || context->error.code == ERR_NOT_FOUND))
+				code = 0;
+		}
+		reply_finish(&reply);
+	}
+	fprintf(stderr, "retried %" PRIu64 " of %" PRIu64 " failed workflows\n", retried, retried + refused);
+	return code == 0 && refused > 0 ? EXIT_FAILED : code;
+}
+
+int run_retry(struct context *context, const struct arguments *arguments)
+{
+	struct instance_filter filter = {.state = "failed"};
+	bool same_versions = flag_value(arguments, "--same-versions") != NULL;
+	bool dry_run = flag_value(arguments, "--dry-run") != NULL;
+	bool all = flag_value(arguments, "--all") != NULL;
+	if (!read_filter(arguments, &filter))
+		return EXIT_USAGE;
+	if (all == (arguments->value_count == 1)) {
+		fprintf(stderr, "usage: clusterctl workflow retry ID | --all\nSee: clusterctl workflow retry --help\n");
+		return EXIT_USAGE;
+	}
+	if (all)
+		return dry_run ? print_instances(context, &filter) : retry_all(context, filter, same_versions);
+	if (dry_run || filter.process != NULL || filter.since_ms != 0 || filter.until_ms != 0) {
+		fprintf(stderr, "clusterctl: --dry-run, --process, --since and --until need --all\n");
+		return EXIT_USAGE;
+	}
+	uint64_t id;
+	int code = find_instance(context, arguments->values[0], &id);
+	return code != 0 ? code : retry(context, id, same_versions);
+}

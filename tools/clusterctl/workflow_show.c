@@ -1,0 +1,173 @@
+/* `workflow show`: an instance and its calls, with a time bar for each call and the reason why it waits. */
+#include "timeline.h"
+
+#include "base/json.h"
+
+#include <string.h>
+
+#define EXPLAIN_TIMEOUT_MS 2000
+
+/* Only the leader knows the reasons. If it cannot be asked, the rest is still worth showing. */
+static void add_reasons(struct context *context, struct timeline *timeline)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ExplainInstance body = CLUSTERD__WIRE__EXPLAIN_INSTANCE__INIT;
+	struct reply reply;
+	body.instance = timeline->id;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_INSTANCE;
+	request.explain_instance = &body;
+	client_set_timeout(context->client, context->timeout_given ? context->timeout : EXPLAIN_TIMEOUT_MS);
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0) {
+		fprintf(stderr, "clusterctl: warning: cannot ask the leader why calls are waiting: %s\n",
+		        context->error.text);
+		return;
+	}
+	struct json_iterator iterator;
+	struct slice calls = SLICE("[]");
+	struct slice key;
+	struct slice item;
+	json_member(reply.payload, SLICE("calls"), &calls);
+	json_iterate(&iterator, calls);
+	while (json_next(&iterator, &key, &item)) {
+		struct slice value;
+		long long ref = 0;
+		if (json_member(item, SLICE("ref"), &value))
+			json_integer(value, 1, UINT32_MAX, &ref);
+		struct timeline_call *call = timeline_find(timeline, (uint64_t)ref);
+		if (call != NULL && json_member(item, SLICE("reason"), &value))
+			call->reason = timeline_text(timeline, value);
+		if (call != NULL && json_member(item, SLICE("message"), &value))
+			call->waiting = timeline_text(timeline, value);
+	}
+	reply_finish(&reply);
+}
+
+/* A workflow value is embedded in JSON output, and is a text in a table. */
+static void write_value(struct json_writer *json, const char *key, const char *value)
+{
+	if (key != NULL && value != NULL)
+		json_write_raw(json, key, slice_of(value));
+	else
+		json_write_string(json, key, value);
+}
+
+static const char *const instance_columns[] = {"id",     "key",   "process",    "version",     "state", "args",
+                                               "result", "error", "started_ms", "finished_ms", NULL};
+
+static void write_instance(struct json_writer *json, const struct timeline *timeline, const char *const *keys)
+{
+	json_write_uint(json, keys[0], timeline->id);
+	json_write_string(json, keys[1], timeline->key);
+	json_write_string(json, keys[2], timeline->process);
+	json_write_uint(json, keys[3], timeline->version);
+	json_write_string(json, keys[4], timeline->state);
+	write_value(json, keys[5], timeline->args);
+	write_value(json, keys[6], timeline->result);
+	json_write_string(json, keys[7], timeline->error);
+	json_write_int(json, keys[8], timeline->started_ms);
+	timeline_write_time(json, keys[9], timeline->finished_ms);
+}
+
+static void print_json(const struct timeline *timeline, enum output_form form)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_array(&json, NULL);
+	json_begin_object(&json, NULL);
+	write_instance(&json, timeline, instance_columns);
+	json_begin_array(&json, "calls");
+	for (size_t i = 0; i < timeline->count; i++) {
+		const struct timeline_call *call = &timeline->calls[i];
+		json_begin_object(&json, NULL);
+		json_write_uint(&json, "ref", call->ref);
+		json_write_string(&json, "process", call->process);
+		json_write_string(&json, "state", call->state);
+		write_value(&json, "args", call->args);
+		write_value(&json, "result", call->result);
+		json_write_string(&json, "error", call->error);
+		json_write_uint(&json, "attempts", call->attempts);
+		json_write_string(&json, "node", call->node);
+		json_write_int(&json, "called_ms", call->called_ms);
+		timeline_write_time(&json, "returned_ms", call->returned_ms);
+		timeline_write_time(&json, "started_ms", call->started_ms);
+		json_write_string(&json, "reason", call->reason);
+		json_write_string(&json, "waiting", call->waiting);
+		json_end_object(&json);
+	}
+	json_end_array(&json);
+	json_end_object(&json);
+	json_end_array(&json);
+	output_array(form, buffer_slice(&text), stdout);
+	buffer_finish(&text);
+}
+
+static void print_instance(const struct timeline *timeline)
+{
+	enum { COUNT = sizeof instance_columns / sizeof instance_columns[0] - 1 };
+	static const char *const no_keys[COUNT] = {NULL};
+	Clusterd__Wire__Rows header = CLUSTERD__WIRE__ROWS__INIT;
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	struct buffer rows = BUFFER_EMPTY;
+	struct json_writer json = {.out = &rows};
+	header.columns = (char **)(uintptr_t)instance_columns;
+	header.n_columns = COUNT;
+	response.rows = &header;
+	json_begin_array(&json, NULL);
+	json_begin_array(&json, NULL);
+	write_instance(&json, timeline, no_keys);
+	json_end_array(&json);
+	json_end_array(&json);
+	output_record(OUTPUT_TABLE, &(struct reply){.response = &response, .payload = buffer_slice(&rows)}, stdout);
+	buffer_finish(&rows);
+}
+
+static void write_row(struct json_writer *json, const struct timeline *timeline, const struct timeline_call *call)
+{
+	json_begin_array(json, NULL);
+	json_write_uint(json, NULL, call->ref);
+	json_write_string(json, NULL, call->process);
+	json_write_string(json, NULL, call->state);
+	json_write_uint(json, NULL, call->attempts);
+	json_write_int(json, NULL, timeline_call_end(timeline, call) - call->called_ms);
+	timeline_write_bar(json, timeline, call);
+	json_write_string(json, NULL, call->waiting);
+	json_write_string(json, NULL, call->args);
+	json_write_string(json, NULL, call->result != NULL ? call->result : call->error);
+	json_end_array(json);
+}
+
+/* The open calls come first. */
+static void print_calls(const struct timeline *timeline)
+{
+	static const char *const columns[] = {"ref",      "process", "state", "attempts", "ms",
+	                                      "timeline", "waiting", "args",  "outcome",  NULL};
+	struct buffer rows = BUFFER_EMPTY;
+	struct json_writer json = {.out = &rows};
+	json_begin_array(&json, NULL);
+	for (int closed = 0; closed < 2; closed++) {
+		for (size_t i = 0; i < timeline->count; i++) {
+			if ((timeline->calls[i].returned_ms != 0) == closed)
+				write_row(&json, timeline, &timeline->calls[i]);
+		}
+	}
+	json_end_array(&json);
+	print_rows(columns, buffer_slice(&rows));
+	buffer_finish(&rows);
+}
+
+int show_instance(struct context *context, uint64_t id)
+{
+	struct timeline timeline;
+	int code = timeline_load(timeline_source_of(context), id, true, &timeline);
+	if (code == 0 && timeline.finished_ms == 0)
+		add_reasons(context, &timeline);
+	if (code == 0 && context->form != OUTPUT_TABLE) {
+		print_json(&timeline, context->form);
+	} else if (code == 0) {
+		print_instance(&timeline);
+		putchar('\n');
+		print_calls(&timeline);
+	}
+	timeline_finish(&timeline);
+	return code;
+}
