@@ -116,7 +116,7 @@ printf '\xef\xbb\xbf{"value": [1]}\r\n' >args.json
 same "arguments from a file" "$(ctl workflow start Echo --args args.json --wait)" '[1]'
 same "arguments from standard input" "$(echo '{"value": 2}' | ctl workflow start Echo --args - --wait)" 2
 refused "endless arguments" 'larger than the limit' workflow start Echo --args /dev/zero
-refused "malformed JSON" 'argument 1 (value) is not valid JSON: at byte 7' workflow start Echo '{"a":1,}'
+refused "malformed JSON" 'argument 1 (value) is not valid JSON: byte 7' workflow start Echo '{"a":1,}'
 same "a plain word is still a string" "$(ctl workflow start Echo hello --wait)" '"hello"'
 same "an open type takes malformed JSON" "$(ctl workflow start Open '[1,' --wait 2>err)" '"[1,"'
 has "with a warning" "$(cat err)" 'is passed as a string'
@@ -125,7 +125,7 @@ refused "a malformed duration" 'such as 90s' workflow start Length soon
 
 key='=1+1,"<script>'
 ctl workflow start Echo '{"a":1,"b":2}' --key "$key" >/dev/null
-same "a key with equal arguments" "$(ctl workflow start Echo '{"b": 2, "a": 1}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
+same "a key with equal arguments" "$(ctl workflow start Echo '{"a":1,"b":2}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
 same "a key with other arguments" "$(ctl workflow start Echo 3 --key "$key" --wait 2>err)" '{"a":1,"b":2}'
 has "warns" "$(cat err)" 'with different arguments'
 

@@ -6,7 +6,8 @@ CLUSTERD=$1 CLUSTERCTL=$2
 cd "$work" || exit 1
 
 cat >test.flow <<'F'
-type Shape = {name: Text, sizes: [Number], kind: round | square, both: Bool * Duration, either: Number + Text}
+type Kind = round | square
+type Shape = {name: Text, sizes: [Number], kind: Kind, both: Bool * Duration, either: Number + Text}
 process A(x: Number) -> Number { exec = ["false"]  retries = 2  backoff = 1m  backoff_max = 1h }
 process B(x: Number) -> Number { exec = ["./missing"]  files = ["missing"]  on = "gpu" }
 process C(x: Number, y: Number) -> Shape { }
