@@ -19,6 +19,7 @@ struct event {
 	struct call_id call;
 	bool timed_out;
 	bool fails;
+	bool given_up; /* it never started, because its scope is ending */
 };
 
 static bool event_before(const void *left_item, const void *right_item)
@@ -47,6 +48,22 @@ static void schedule(struct simulation *simulation, const struct call *call)
 	heap_insert(&simulation->events, event);
 }
 
+static void give_up_unwanted(struct simulation *simulation)
+{
+	const struct running *running = machine_find(simulation->machine, SIMULATION_INSTANCE);
+	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next) {
+		if (call->state != CALL_READY || !call_is_unwanted(call))
+			continue;
+		struct event *event = mem_zero(sizeof *event);
+		*event = (struct event){simulation->now,
+		                        simulation->event_count++,
+		                        {SIMULATION_INSTANCE, call->ref, call->attempt},
+		                        .given_up = true};
+		heap_insert(&simulation->events, event);
+		dispatch_withdraw(simulation->dispatch, SIMULATION_INSTANCE, call->ref);
+	}
+}
+
 static void take_effect(struct simulation *simulation, const struct effect *effect)
 {
 	const struct call *call = machine_call(simulation->machine, effect->instance, effect->ref);
@@ -59,6 +76,8 @@ static void take_effect(struct simulation *simulation, const struct effect *effe
 		dispatch_withdraw(simulation->dispatch, effect->instance, effect->ref);
 	} else if (effect->kind == EFFECT_CALL_CLOSED || effect->kind == EFFECT_CALL_ABANDONED) {
 		dispatch_close(simulation->dispatch, (struct call_id){effect->instance, effect->ref, effect->attempt});
+	} else if (effect->kind == EFFECT_FAILING) {
+		give_up_unwanted(simulation);
 	} else if (effect->kind == EFFECT_FINISHED) {
 		simulation->finished = true;
 	} else if (job != NULL && job->id > simulation->last_job) {
@@ -146,9 +165,14 @@ static int next_value(struct simulation *simulation, const struct call *call, st
 static int deliver(struct simulation *simulation, const struct event *event)
 {
 	const struct call *call = machine_call(simulation->machine, event->call.instance, event->call.ref);
-	if (call == NULL || call->state != CALL_RUNNING || call->attempt != event->call.attempt)
+	if (call == NULL || call->state != (event->given_up ? CALL_READY : CALL_RUNNING) ||
+	    call->attempt != event->call.attempt)
 		return 0; /* it was cancelled */
 	simulation->now = event->time;
+	if (event->given_up) {
+		struct call_id next = {SIMULATION_INSTANCE, call->ref, attempt_after(call->attempt, TERM)};
+		return fail_attempt(simulation, next, CAUSE_TIMEOUT, "it was not started, because its scope has ended");
+	}
 	if (event->timed_out) {
 		char message[80];
 		snprintf(message, sizeof message, "it did not finish within its timeout of %lld ms",

@@ -25,6 +25,15 @@ workflow Blocked() -> [()] { [Train(), Remote(), Flaky(), Paced(), Paced(), slee
 workflow Breaks() -> () { Fragile() }
 workflow BreaksToo() -> () { Fragile() }
 workflow Two() -> [Number] { first = signal("n") as Number  [first, (signal("n") as Number) after first] }
+workflow Undone() -> () { word = Note("done") undo Note("undone")  signal("go") as () after word }
+workflow Drawn(x: Text) -> Text {
+  first = Note(x) undo Note(first)
+  all = each word in [first] { Note(word) }
+  race {
+    signal("a \\"b\\" <c>") as () -> Note(x) after all
+    sleep(1h) -> try Note(first) else _ -> fail "no"
+  }
+}
 workflow Echo(value: Json) -> Json { value }
 workflow Open(value: Anything) -> Anything { value }
 workflow Length(length: Duration) -> Duration { length }
@@ -90,6 +99,15 @@ refused "an unknown key" 'no workflow with the key "nope"' workflow show nope
 ctl workflow terminate blocked
 refused "a terminated instance" 'is cancelled: terminated' workflow wait blocked
 
+for action in terminate cancel; do
+	id=$(ctl workflow start Undone)
+	until_true "there is something to undo" shows "$id" 'the signal "go"'
+	ctl workflow pause "$id"
+	ctl workflow $action "$id"
+	ctl workflow wait "$id" 2>/dev/null
+done
+same "terminate skips the undo, and cancel runs it despite a pause" "$(tail -n 3 notes | xargs)" 'done done undone'
+
 for name in Breaks BreaksToo Breaks; do ctl workflow start $name --wait 2>/dev/null; done
 read -r last middle first <<<"$(listed --state failed)"
 same "list by process" "$(listed --process Breaks)" "$last $first"
@@ -125,7 +143,7 @@ refused "a malformed duration" 'such as 90s' workflow start Length soon
 
 key='=1+1,"<script>'
 ctl workflow start Echo '{"a":1,"b":2}' --key "$key" >/dev/null
-same "a key with equal arguments" "$(ctl workflow start Echo '{"a":1,"b":2}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
+same "a key with equal arguments" "$(ctl workflow start Echo '{"b": 2, "a": 1}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
 same "a key with other arguments" "$(ctl workflow start Echo 3 --key "$key" --wait 2>err)" '{"a":1,"b":2}'
 has "warns" "$(cat err)" 'with different arguments'
 
@@ -135,4 +153,16 @@ same "metrics has the workflow and its calls" "$(sqlite3 :memory: '.import --csv
 has "CSV has no formulas" "$(ctl workflow metrics "$key" --format csv)" ",\"'=1+1,\"\"<script>\","
 has "HTML escapes user text" "$(ctl workflow metrics "$key" --format html)" '&#60;script&#62;'
 has "the table has a critical path" "$(ctl workflow metrics "$bulk")" 'critical path: Note (3)'
+
+ctl workflow graph Drawn -o json >graph.json
+same "the graph follows the data" "$(sqlite3 :memory: "
+	WITH node AS (SELECT value ->> 'id' AS id, value ->> 'label' AS label FROM json_each(readfile('graph.json'), '\$.nodes'))
+	SELECT a.label || ' > ' || b.label || rtrim(' ' || (e.value ->> 'label')) AS edge
+	FROM json_each(readfile('graph.json'), '\$.edges') AS e
+	JOIN node AS a ON a.id = e.value ->> 'from' JOIN node AS b ON b.id = e.value ->> 'to' GROUP BY 1" | paste -sd,)" \
+	'Note > Note,Note > Note after,Note > Note undo,Note > each,Note > result,Note > try,a "b" <c> > race,each > Note,'\
+'race > Note arm 1,race > Note arm 2,sleep > race,try > fail failure,try > result ok,x > Note'
+has "DOT escapes names" "$(ctl workflow graph Drawn)" 'label="signal a \"b\" <c>"'
+has "Mermaid escapes names" "$(ctl workflow graph Drawn --format mermaid)" '{{"signal a #34;b#34; #60;c#62;"}}'
+refused "a process has no graph" 'only a workflow' workflow graph Note
 finish

@@ -22,6 +22,13 @@ workflow Ask() -> Text { signal("answer") as Text }
 workflow Narrow() -> [Number] { each x in [1, 2, 3, 4, 5] { Serial(x) } }
 workflow Slow() -> [Number] { each x in [1, 2, 3, 4, 5] { Paced(x) } }
 workflow Job() -> Number { AsJob(1) }
+workflow Saga() -> Number + Failure {
+  try { a = A(1) undo Serial(a)  b = B(a) undo Paced(b)  AsJob(b) }
+}
+workflow Crowded() -> [Number] + Failure {
+  try { (each x in [1, 2, 3] { held = Paced(x) undo Serial(held)  held }) + [B(0)] }
+}
+workflow Deadline() -> Text { race { answer = signal("answer") as Text -> answer  sleep(2d) -> "late" } }
 workflow Nap(length: Duration) -> () { sleep(length) }
 F
 
@@ -59,6 +66,12 @@ same "concurrency applies" "$(simulated elapsed_ms -p Narrow --duration Serial=1
 same "rate applies" "$(simulated elapsed_ms -p Slow)" 120000
 same "a step that runs as a job" "$(simulated 'result calls[0].attempts' -p Job --fail AsJob=1 --result AsJob=5)" '5|2'
 same "a duration as an argument" "$(simulated elapsed_ms -p Nap 90s)" 90000
+same "undo runs newest first" \
+	"$(simulated 'result.right.process calls[3].process calls[4].process' -p Saga --fail AsJob)" 'AsJob|Paced|Serial'
+same "a call that is held back is dropped when its scope fails" \
+	"$(simulated 'result.right.process calls[3].state calls[3].args' -p Crowded --fail B)" 'B|cancelled|{"x":3}'
+same "a race is won by the signal" "$(simulated 'result elapsed_ms' -p Deadline --duration answer=1d)" 'text|86400000'
+same "a race is won by the deadline" "$(simulated 'result elapsed_ms' -p Deadline --fail answer)" 'late|172800000'
 has "the table names the critical path" "$(ctl workflow simulate test.flow --duration B=1h)" 'critical path: B (2) → C (3)'
 
 refused "an endless workflow" 1 'limit on calls' test.flow -p Loop
