@@ -32,8 +32,4 @@ int instance_query_build(const struct instance_filter *filter, const char *colum
                          struct error *error);
 void instance_query_finish(struct instance_query *query);
 
-/* Parses a filter's time: a duration before `now` ("2h"), or an RFC 3339 date with an optional time and offset
- * ("2026-03-01", "2026-03-01 14:30", "2026-03-01T14:30:00+01:00"). The default offset is UTC. */
-bool instance_filter_time(const char *text, msec now, msec *ret_time);
-
 #endif

@@ -12,15 +12,10 @@ static bool starts_like_json(struct slice word)
 	return first < word.data + word.size && (*first == '{' || *first == '[' || *first == '"');
 }
 
-bool argument_duration(struct slice word, msec *ret_duration)
-{
-	return parser_duration(word, ret_duration) == 0;
-}
-
 static int duration_from_word(struct slice word, const char *what, struct buffer *out, struct error *error)
 {
 	msec duration;
-	if (!argument_duration(word, &duration))
+	if (parser_duration(word, &duration) != 0)
 		return error_set(error, ERR_INVALID,
 		                 "%s must be a duration such as 90s or 2h, or a number of milliseconds, not \"%.*s\"",
 		                 what, SLICE_ARGS(word));

@@ -11,9 +11,6 @@
 int argument_from_word(const struct type *type, struct slice word, const char *what, struct buffer *out,
                        struct buffer *warning, struct error *error);
 
-/* Parses a duration as the language writes it. */
-bool argument_duration(struct slice word, msec *ret_duration);
-
 /* Appends an object that assigns the words to the parameters in order, for definition_accept_args. A job also accepts a
  * single word that is such an object. */
 int arguments_from_words(const struct definition *definition, const char *const *words, size_t count,

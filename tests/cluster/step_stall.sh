@@ -35,7 +35,8 @@ until_true "the step runs on the agent" runs short b
 kill -STOP "${pid_of[b]}"
 until_true "the leader waits for the failed agent" shows short 'lost contact with b'
 kill -CONT "${pid_of[b]}"
-until_true "the agent returns" agent_is_used
+has_returned() { ! shows short "lost contact"; }
+until_true "the agent returns" has_returned
 touch short
 of a workflow wait short >/dev/null || fail "the workflow failed"
 same "the step ran once" "$(cat short.runs)" b

@@ -1,5 +1,6 @@
 /* The commands that select instances: `workflow list`, `workflow retry`, and the lookup of an instance by its key. */
 #include "command.h"
+#include "parse_time.h"
 
 #include "base/json.h"
 #include "wire/instance_query.h"
@@ -74,7 +75,7 @@ static bool read_time(const struct arguments *arguments, const char *option, mse
 	const char *text = flag_value(arguments, option);
 	struct timespec now;
 	clock_gettime(CLOCK_REALTIME, &now);
-	if (text == NULL || instance_filter_time(text, (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000, ret_time))
+	if (text == NULL || parse_time(text, (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000, ret_time))
 		return true;
 	fprintf(stderr,
 	        "clusterctl: %s must be a duration such as 2h, or a time such as 2026-03-01 or 2026-03-01T14:30:00Z, "
