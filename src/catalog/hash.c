@@ -19,7 +19,6 @@ static const char *const tables[] = {
 	"SELECT * FROM pi_checkpoint ORDER BY instance",
 	"SELECT * FROM timer ORDER BY due_ms, instance, ref",
 	"SELECT * FROM signal ORDER BY instance, name, key, seq",
-	"SELECT * FROM sent_signal ORDER BY instance, key",
 	"SELECT * FROM rate_window ORDER BY process, time_ms",
 	"SELECT * FROM session ORDER BY id",
 	"SELECT * FROM idempotency_key ORDER BY id",

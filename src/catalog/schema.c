@@ -360,15 +360,6 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  PRIMARY KEY (process, time_ms)"
 	") STRICT, WITHOUT ROWID;"
 
-	"CREATE TABLE sent_signal (" /* signals that had an idempotency key */
-	"  instance INTEGER NOT NULL,"
-	"  key TEXT NOT NULL,"
-	"  digest TEXT NOT NULL,"
-	"  time_ms INTEGER NOT NULL,"
-	"  PRIMARY KEY (instance, key)"
-	") STRICT, WITHOUT ROWID;"
-	"CREATE INDEX sent_signal_time ON sent_signal (time_ms);"
-
 	/* Calls and files. */
 	""
 

@@ -103,12 +103,6 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_SIGNALS_DELETE] = "DELETE FROM signal WHERE instance = ?1 AND (name, key, seq) <= (SELECT name, key, seq FROM"
 				     " (SELECT name, key, seq FROM signal WHERE instance = ?1 ORDER BY name, key, seq LIMIT ?2)"
 				     " ORDER BY name DESC, key DESC, seq DESC LIMIT 1)",
-	[STATEMENT_SENT_SIGNAL_INSERT] = "INSERT INTO sent_signal (instance, key, digest, time_ms) VALUES (?1, ?2, ?3, ?4)",
-	[STATEMENT_SENT_SIGNAL_READ] = "SELECT digest = ?3 FROM sent_signal WHERE instance = ?1 AND key = ?2",
-	[STATEMENT_SENT_SIGNALS_EXPIRE] = "DELETE FROM sent_signal WHERE (instance, key) IN (SELECT instance, key FROM sent_signal"
-					  " WHERE time_ms < ?1 ORDER BY time_ms, instance, key LIMIT 2)",
-	[STATEMENT_SENT_SIGNALS_DELETE] = "DELETE FROM sent_signal WHERE instance = ?1 AND key <= (SELECT max(key) FROM"
-					  " (SELECT key FROM sent_signal WHERE instance = ?1 ORDER BY key LIMIT ?2))",
 	[STATEMENT_RATE_ADD] = "INSERT INTO rate_window (process, time_ms, starts) VALUES (?1, ?2, 1)"
 			       " ON CONFLICT (process, time_ms) DO UPDATE SET starts = starts + 1",
 	[STATEMENT_RATE_EXPIRE] = "DELETE FROM rate_window WHERE process = ?1 AND time_ms IN (SELECT time_ms FROM rate_window"

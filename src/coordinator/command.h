@@ -245,8 +245,6 @@ struct command {
 			struct slice name;
 			struct slice key;
 			struct slice value;
-			struct slice idempotency_key; /* empty: none */
-			struct slice digest;          /* of the request that had the idempotency key */
 		} signal;
 		struct {
 			struct slice name;

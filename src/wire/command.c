@@ -186,8 +186,6 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		entry->signal->name = to_bytes(command->signal.name);
 		entry->signal->key = to_bytes(command->signal.key);
 		entry->signal->value = to_bytes(command->signal.value);
-		entry->signal->idempotency_key = to_bytes(command->signal.idempotency_key);
-		entry->signal->digest = to_bytes(command->signal.digest);
 		break;
 	case COMMAND_CONTROL:
 		clusterd__log__control__init(entry->control = arena_alloc(arena, sizeof *entry->control));
@@ -414,8 +412,6 @@ static void decode_signal(const Clusterd__Log__Signal *message, struct command *
 	command->signal.name = to_slice(message->name);
 	command->signal.key = to_slice(message->key);
 	command->signal.value = to_slice(message->value);
-	command->signal.idempotency_key = to_slice(message->idempotency_key);
-	command->signal.digest = to_slice(message->digest);
 }
 
 static int decode_control(const Clusterd__Log__Control *message, struct command *command, struct error *error)

@@ -3,8 +3,6 @@
 
 #include "base/json_writer.h"
 
-#include <ctype.h>
-
 enum shape { SHAPE_STEP, SHAPE_VALUE, SHAPE_WORKFLOW, SHAPE_WAIT, SHAPE_CONTROL };
 
 struct dialect {
@@ -59,7 +57,8 @@ static void mermaid_escape(struct buffer *out, struct slice text)
 {
 	for (size_t i = 0; i < text.size; i++) {
 		unsigned char byte = (unsigned char)text.data[i];
-		if (byte >= 0x80 || byte == ' ' || isalnum(byte))
+		bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+		if (byte >= 0x80 || byte == ' ' || is_letter || (byte >= '0' && byte <= '9'))
 			buffer_append_char(out, text.data[i]);
 		else
 			buffer_format(out, "#%u;", byte < ' ' ? ' ' : byte);

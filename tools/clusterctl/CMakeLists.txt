@@ -1,5 +1,5 @@
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 add_executable(clusterctl ${sources})
 target_compile_definitions(clusterctl PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
-target_link_libraries(clusterctl PRIVATE clusterd_client clusterd_executor clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang)
+target_link_libraries(clusterctl PRIVATE clusterd_client clusterd_coordinator clusterd_executor clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang)
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

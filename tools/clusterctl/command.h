@@ -22,6 +22,11 @@ struct flag {
 
 #define EXIT_CODES_TEXT "0 success, 1 failure, 2 usage error, 3 no node reachable, 4 timeout or no leader"
 
+struct given_flag {
+	const struct flag *flag;
+	const char *value;
+};
+
 /* What was typed after the command's words. */
 struct arguments {
 	const struct command_line *command;
@@ -30,6 +35,8 @@ struct arguments {
 	int value_count;
 	const char *const *rest;       /* after "--"; NULL: none */
 	int rest_count;
+	const struct given_flag *given; /* every option in the order given, for those that may be repeated */
+	int given_count;
 };
 
 struct context {
@@ -115,16 +122,12 @@ bool parse_number(const char *word, const char *what, uint64_t *ret_number);
 bool check_text(const char *word, const char *what);
 /* NAME or NAME@V: the name, which is the caller's, and the version, 0 where there is none. */
 int parse_version(const char *word, char **ret_name, uint32_t *ret_version, struct error *error);
-bool parse_id(struct context *context, const char *word, uint64_t *ret_id);
 
 enum registration_mode { REGISTRATION_ONLY, REGISTRATION_CHECK, REGISTRATION_RUN /* and runs the jobs */, REGISTRATION_PLAN };
 /* registration.c: registers files (with what their processes need); what the node answered goes to `ret_json`. */
 int register_files(struct context *context, const char *const *paths, int count, enum registration_mode mode,
                    struct buffer *ret_json);
 void print_warnings(struct slice json);
-/* workflow.c: 0 or the error in the context. `key` may be NULL. */
-int start_workflow(struct context *context, const char *name, const char *const *words, int word_count, const char *key,
-                   uint64_t *ret_id);
 /* progress.c: waits for an instance's end, showing what runs when stderr is a terminal; prints the result. */
 int await_end(struct context *context, uint64_t id);
 

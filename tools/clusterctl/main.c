@@ -336,6 +336,8 @@ struct typed {
 	const char *globals[FLAGS_MAX];
 	const char *flag_words[64]; /* flags of commands, not yet known of which: name, value */
 	const char *flags[FLAGS_MAX];
+	struct given_flag given[WORDS_MAX];
+	int given_count;
 	const char *const *rest;
 	int rest_count;
 };
@@ -424,6 +426,11 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 		fprintf(stderr, "clusterctl: %s needs a value (%s)\n", flag->name, flag->argument);
 		return EXIT_USAGE;
 	}
+	if (typed->given_count == WORDS_MAX) {
+		fprintf(stderr, "clusterctl: too many options (the limit is %d)\n", WORDS_MAX);
+		return EXIT_USAGE;
+	}
+	typed->given[typed->given_count++] = (struct given_flag){flag, *place};
 	return 0;
 }
 
@@ -521,6 +528,8 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 		.value_count = typed->word_count - taken,
 		.rest = typed->rest,
 		.rest_count = typed->rest_count,
+		.given = typed->given,
+		.given_count = typed->given_count,
 	};
 	bool too_many = command->values_max >= 0 && arguments.value_count > command->values_max;
 	if (arguments.value_count < command->values_min || too_many) {

@@ -19,26 +19,6 @@
 #define INLINE_MEMBERS_MAX 64u /* files found in directories that travel in the frame */
 #define PATH_SIZE_MAX 1024u
 
-static int read_whole(const char *path, size_t limit, struct buffer *out, struct error *error)
-{
-	FILE *file = fopen(path, "re");
-	size_t got = 1;
-	if (file == NULL)
-		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	while (got > 0 && out->size <= limit) {
-		char *place = buffer_reserve(out, 65536);
-		got = fread(place, 1, 65536, file);
-		out->size += got;
-	}
-	int failed = ferror(file) ? errno : 0;
-	fclose(file);
-	if (failed != 0)
-		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(failed));
-	if (out->size > limit)
-		return error_set(error, ERR_LIMIT, "%s is larger than the limit of %zu bytes", path, limit);
-	return 0;
-}
-
 /* Everything that is sent, with the memory that it lives in. */
 struct parcel {
 	struct arena arena;
@@ -53,7 +33,7 @@ struct parcel {
 static int add_source(struct parcel *parcel, const char *path, struct error *error)
 {
 	struct buffer text = BUFFER_EMPTY;
-	int code = read_whole(path, REGISTRY_SOURCE_SIZE_MAX, &text, error);
+	int code = read_file_or_stdin(path, REGISTRY_SOURCE_SIZE_MAX, &text, error);
 	if (code == 0) {
 		Clusterd__Wire__SourceFile *file = arena_alloc(&parcel->arena, sizeof *file);
 		clusterd__wire__source_file__init(file);
@@ -84,7 +64,7 @@ static int take_content(struct parcel *parcel, const char *path, const struct st
 		snprintf(hash, sizeof hash, "%s:%" PRIu64, file.hash, file.size);
 		parcel->uploaded = true;
 	} else {
-		code = read_whole(path, CONTENT_MAX - parcel->content_size, &content, &context->error);
+		code = read_file_or_stdin(path, CONTENT_MAX - parcel->content_size, &content, &context->error);
 		content_hash(buffer_slice(&content), hash);
 		parcel->content_size += code == 0 ? content.size : 0;
 	}
@@ -375,7 +355,7 @@ int run_run(struct context *context, const struct arguments *arguments)
 	buffer_finish(&json);
 	if (workflow == NULL)
 		return EXIT_USAGE;
-	code = start_workflow(context, workflow, arguments->values + 1, arguments->value_count - 1, arguments->flags[1], &id);
+	code = start_workflow(context, workflow, arguments, &id);
 	mem_free(workflow);
 	return code != 0 ? report(context) : await_end_with_files(context, id, flag_value(arguments, "--output-dir"));
 }

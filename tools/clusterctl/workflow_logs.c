@@ -183,11 +183,12 @@ int run_workflow_logs(struct context *context, const struct arguments *arguments
 		fprintf(stderr, "clusterctl: --call must be the number of a call, as listed by workflow show\n");
 		return EXIT_USAGE;
 	}
-	if (!parse_id(context, arguments->values[0], &body.instance))
-		return EXIT_USAGE;
+	int code = find_instance(context, arguments->values[0], &body.instance);
+	if (code != 0)
+		return code;
 	body.ref = (uint32_t)ref;
 	snprintf(id, sizeof id, "%" PRIu64, body.instance);
-	int code = need_row(context, "workflow", "pi_instance", id);
+	code = need_row(context, "workflow", "pi_instance", id);
 	if (code != 0)
 		return code;
 	if (following && context->form == OUTPUT_JSON)

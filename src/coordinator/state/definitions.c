@@ -90,8 +90,8 @@ static int store_unit(struct machine *machine, const struct command *command, co
 	return code;
 }
 
-int register_files(struct machine *machine, const struct command *command, struct registration *ret_registration,
-                   struct buffer *ret_diagnostics, struct answer *ret_answer)
+int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
+                  struct buffer *ret_diagnostics, struct answer *ret_answer)
 {
 	size_t file_count = command->registering.file_count;
 	size_t attachment_count = command->registering.attachment_count;
@@ -122,7 +122,7 @@ int apply_register(struct machine *machine, const struct command *command, struc
 {
 	struct registration registration;
 	struct buffer diagnostics = BUFFER_EMPTY;
-	int code = register_files(machine, command, &registration, &diagnostics, ret_answer);
+	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
 		buffer_clear(&machine->scratch);
 		registration_print(&registration, buffer_slice(&diagnostics), &machine->scratch);

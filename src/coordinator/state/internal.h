@@ -258,8 +258,8 @@ int apply_register(struct machine *machine, const struct command *command, struc
 
 /* What definitions.c does for COMMAND_REGISTER: `ret_registration` is released by the caller when 0 comes back and nothing was refused,
  * which the answer says. */
-int register_files(struct machine *machine, const struct command *command, struct registration *ret_registration,
-                   struct buffer *ret_diagnostics, struct answer *ret_answer);
+int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
+                  struct buffer *ret_diagnostics, struct answer *ret_answer);
 
 /* jobs.c */
 int apply_run_jobs(struct machine *machine, const struct command *command, struct answer *ret_answer);

@@ -264,7 +264,7 @@ int apply_run_jobs(struct machine *machine, const struct command *command, struc
 {
 	struct registration registration;
 	struct buffer diagnostics = BUFFER_EMPTY;
-	int code = register_files(machine, command, &registration, &diagnostics, ret_answer);
+	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
 		if (can_run(machine, &registration, ret_answer))
 			code = run_registered(machine, &registration, buffer_slice(&diagnostics), ret_answer);

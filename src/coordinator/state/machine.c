@@ -559,7 +559,7 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_RETRY:
 		return apply_retry(machine, command, ret_answer, error);
 	case COMMAND_SIGNAL:
-		return apply_signal_once(machine, command, ret_answer, error);
+		return apply_signal(machine, command, ret_answer, error);
 	case COMMAND_REGISTER:
 		code = apply_register(machine, command, ret_answer);
 		break;

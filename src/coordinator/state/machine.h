@@ -39,8 +39,6 @@ struct machine_settings {
 	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
 };
 
-#define SIGNAL_KEY_CONFLICT "the idempotency key \"%.*s\" was already used for a different signal to this workflow"
-
 enum call_state { CALL_READY, CALL_RUNNING, CALL_BACKOFF, CALL_DONE, CALL_FAILED, CALL_CANCELLED };
 
 /* An open call. Rows of pi_call are written from it, once a transaction. */

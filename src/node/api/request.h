@@ -48,7 +48,6 @@ void request_propose(const struct request *request, struct command *command);
 
 /* Refuses it: there is no workflow or job (`what`) with this name, or not this version of it. */
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version);
-#define KEY_MAX 256 /* bytes of an idempotency key */
 /* The arguments of a workflow or job that is to begin: the payload, or words that a person typed. false: they or the key are refused, which
  * was answered. `ret_warning` may be NULL. */
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
