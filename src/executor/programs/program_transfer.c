@@ -193,12 +193,11 @@ static void finish(struct move *move)
 	mem_free(move);
 }
 
-/* A step that writes to a linked file damages the store's copy. Permissions prevent that unless the step runs as root.
- * Then only fetched copies are linked, so that the node from which a file originates always has an intact one. */
+/* A step can change a linked file in spite of its permissions, which damages the store's copy. So only a copy that was
+ * fetched recently is linked: the node from which the file originates still has an intact one. */
 static bool may_link(const struct move *move, const struct file_id *file)
 {
-	return file->size >= LINK_SIZE &&
-	       (geteuid() != 0 || (!move->only_copy && program_was_fetched(move->programs, file->hash)));
+	return file->size >= LINK_SIZE && !move->only_copy && program_was_fetched(move->programs, file->hash);
 }
 
 /* Finds the next files that can be placed, and fetches those that are missing. */

@@ -38,19 +38,19 @@ void program_came(struct programs *programs, const char *hash)
 		HASH_ADD_STR(programs->all, hash, program);
 	}
 	program->used = loop_now(programs->loop);
-	program->fetched = false;
+	program->fetched_until = 0;
 }
 
 void program_fetched(struct programs *programs, const char *hash)
 {
 	program_came(programs, hash);
-	find(programs, hash)->fetched = true;
+	find(programs, hash)->fetched_until = loop_now(programs->loop) + programs->kept;
 }
 
 bool program_was_fetched(const struct programs *programs, const char *hash)
 {
 	const struct stored *program = find(programs, hash);
-	return program != NULL && program->fetched;
+	return program != NULL && loop_now(programs->loop) < program->fetched_until;
 }
 
 void program_lent(struct programs *programs, const char *hash)

@@ -19,7 +19,7 @@
 struct stored {
 	char hash[DIGEST_SIZE];
 	msec used;
-	bool fetched;    /* from another node, since this one started */
+	msec fetched_until; /* it came from another node, which keeps its copy at least until then; 0: it did not */
 	bool lent;       /* a step may have a hard link to it */
 	bool referenced; /* by the catalog */
 	UT_hash_handle hh;
@@ -72,7 +72,7 @@ uint32_t program_next_stream(struct programs *programs);
 char *program_path(const struct programs *programs, const char *hash); /* to be freed */
 void program_came(struct programs *programs, const char *hash);
 void program_fetched(struct programs *programs, const char *hash); /* instead of program_came */
-bool program_was_fetched(const struct programs *programs, const char *hash);
+bool program_was_fetched(const struct programs *programs, const char *hash); /* recently */
 void program_lent(struct programs *programs, const char *hash);
 void program_refuse(struct programs *programs, uint64_t connection, uint32_t stream, int code, const char *format, ...)
 	__attribute__((format(printf, 5, 6)));
