@@ -122,6 +122,23 @@ void peers_renew(struct peers *peers, uint64_t member)
 	peer->out->tell_down = true;
 }
 
+static struct link *need_out(struct peers *peers, struct peer *peer)
+{
+	peer->wanted = true;
+	if (peer->out == NULL)
+		peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
+	return peer->out;
+}
+
+uint64_t peers_connect(struct peers *peers, uint64_t member)
+{
+	struct peer *peer = peer_find(peers, member);
+	if (peer == NULL || peer->address[0] == '\0')
+		return 0;
+	const struct link *link = need_out(peers, peer);
+	return link->phase == LINK_OPEN ? connection_peer_generation(link->connection) : 0;
+}
+
 void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
                 const struct slice *payload, size_t payload_count)
 {
@@ -130,10 +147,7 @@ void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t s
 		peers->counts.frames_dropped++;
 		return;
 	}
-	peer->wanted = true;
-	if (peer->out == NULL)
-		peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
-	struct link *link = peer->out;
+	struct link *link = need_out(peers, peer);
 	bool full = frame_type == FRAME_RAFT && link->phase == LINK_OPEN && stream_queued(link->stream) > PEERS_QUEUE_MAX;
 	if (full || !peer_connection_send(link, (enum frame_type)frame_type, stream, message, payload, payload_count)) {
 		peers->counts.frames_dropped++;

@@ -83,6 +83,9 @@ void peers_address(struct peers *peers, uint64_t member, const char *address);
 /* The member does not answer: what was sent may be lost. The system sends it again ever more seldom, and would find out late that the
  * network is back: an open connection is given up, and made again. */
 void peers_renew(struct peers *peers, uint64_t member);
+/* Returns the generation of the member at the other end of the open connection. If there is none, starts connecting and
+ * returns 0. */
+uint64_t peers_connect(struct peers *peers, uint64_t member);
 /* Sends a frame of up to FRAME_PEER_SIZE_MAX, or drops it: the member has no address, or too much waits for it already. */
 void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
                 const struct slice *payload, size_t payload_count);

@@ -1,0 +1,17 @@
+/* Read-only access to a node's membership, for the extension runtime. */
+#include "node/member_view.h"
+
+#include "node/cluster/cluster.h"
+
+/* RPC came with this version of the state machine. Each member gossips the highest version that it knows. */
+#define RPC_SINCE_MACHINE_VERSION 3
+
+const struct gossip *node_gossip(const struct node *node)
+{
+	return node->gossip;
+}
+
+bool node_member_has_rpc(const struct gossip_member *member)
+{
+	return versions_of_member(member) >= RPC_SINCE_MACHINE_VERSION;
+}

@@ -1,0 +1,14 @@
+# Extensions for the tests, and the tests that load them into real nodes.
+clusterd_extension(probe TEST SOURCES probe.c probe_traffic.c USES PkgConfig::XXHASH pthread)
+clusterd_extension(future TEST SOURCES unusable.c)
+target_compile_definitions(extension_future PRIVATE FUTURE_API)
+clusterd_extension(plain TEST SOURCES unusable.c)
+# Without clusterd_flags, because a preloaded library must not depend on a sanitizer.
+add_library(wall_shift MODULE wall_shift.c)
+set_target_properties(wall_shift PROPERTIES PREFIX "")
+
+foreach(name loading rpc membership)
+  add_test(NAME extension/${name} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd>
+    $<TARGET_FILE:clusterctl> ${CMAKE_CURRENT_BINARY_DIR})
+  set_tests_properties(extension/${name} PROPERTIES TIMEOUT 200)
+endforeach()

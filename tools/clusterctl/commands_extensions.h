@@ -1,0 +1,25 @@
+/* The handlers of the commands in commands_extensions.c. */
+#ifndef CLUSTERCTL_COMMANDS_EXTENSIONS_H
+#define CLUSTERCTL_COMMANDS_EXTENSIONS_H
+
+#include "client.h"
+
+struct context;
+struct arguments;
+
+extern const struct command_topic commands_extensions;
+
+/* Calls an RPC service on `node`, or on the connected node if that is NULL. Returns 0 and a reply for reply_finish, or
+ * prints the error and returns an exit code. */
+int call_service(struct context *context, const char *node, const char *service, const char *method,
+                 struct slice request, struct reply *ret_reply);
+
+int run_extension_load(struct context *context, const struct arguments *arguments);
+int run_extension_list(struct context *context, const struct arguments *arguments);
+int run_extension_unload(struct context *context, const struct arguments *arguments);
+int run_rpc_list(struct context *context, const struct arguments *arguments);
+int run_rpc_call(struct context *context, const struct arguments *arguments);
+int run_clock(struct context *context, const struct arguments *arguments);
+int run_stats(struct context *context, const struct arguments *arguments);
+
+#endif

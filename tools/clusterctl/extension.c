@@ -1,0 +1,141 @@
+/* Commands for extensions and RPC. Each is a call of an RPC service, most of them of the node's own. */
+#include "command.h"
+
+#include "extension/clusterd_extension.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#define NODE_SERVICE "clusterd"
+#define GRACE_MS 2000 /* lets the node report the deadline before the client gives up */
+
+static char *field(const char *text)
+{
+	return (char *)(uintptr_t)(text != NULL ? text : "");
+}
+
+int call_service(struct context *context, const char *node, const char *service, const char *method,
+                 struct slice request, struct reply *ret_reply)
+{
+	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__CallService body = CLUSTERD__WIRE__CALL_SERVICE__INIT;
+	body.member = field(node);
+	if (!check_text(body.member, "the node") || !check_text(service, "the service") ||
+	    !check_text(method, "the method"))
+		return EXIT_USAGE;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	int timeout = timeout_of(context);
+	body.service = field(service);
+	body.method = field(method);
+	body.timeout_ms = timeout < 0 ? INT32_MAX : (uint32_t)timeout;
+	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE;
+	message.call_service = &body;
+	client_set_timeout(context->client, timeout < 0 ? MSEC_NEVER : (msec)timeout + GRACE_MS);
+	if (client_ask(context->client, &message, request, ret_reply, &context->error) != 0)
+		return report(context);
+	const Clusterd__Wire__Response *response = ret_reply->response;
+	if (response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_SERVICE_REPLY)
+		error_set(&context->error, ERR_INVALID, "the node sent an unexpected response");
+	else if (response->service_reply->code != 0)
+		error_set(&context->error, response->service_reply->code, "%.*s", SLICE_ARGS(ret_reply->payload));
+	else
+		return 0;
+	reply_finish(ret_reply);
+	fprintf(stderr, "clusterctl: %s\n", context->error.text);
+	return context->error.code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
+}
+
+static int show(struct context *context, const struct arguments *arguments, const char *method,
+                void (*print)(enum output_form form, struct slice json, FILE *file))
+{
+	struct reply reply;
+	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, SLICE(""), &reply);
+	if (code != 0)
+		return code;
+	print(context->form, reply.payload, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+static int change(struct context *context, const struct arguments *arguments, const char *method)
+{
+	struct buffer words = BUFFER_EMPTY;
+	struct reply reply;
+	for (int i = 0; i < arguments->value_count; i++)
+		buffer_append(&words, arguments->values[i], strlen(arguments->values[i]) + 1);
+	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, buffer_slice(&words),
+	                        &reply);
+	if (code == 0)
+		reply_finish(&reply);
+	buffer_finish(&words);
+	return code;
+}
+
+int run_extension_load(struct context *context, const struct arguments *arguments)
+{
+	return change(context, arguments, "load");
+}
+
+int run_extension_unload(struct context *context, const struct arguments *arguments)
+{
+	return change(context, arguments, "unload");
+}
+
+int run_extension_list(struct context *context, const struct arguments *arguments)
+{
+	return show(context, arguments, "extensions", output_objects);
+}
+
+int run_rpc_list(struct context *context, const struct arguments *arguments)
+{
+	return show(context, arguments, "services", output_objects);
+}
+
+int run_clock(struct context *context, const struct arguments *arguments)
+{
+	return show(context, arguments, "clock", output_object);
+}
+
+int run_stats(struct context *context, const struct arguments *arguments)
+{
+	return show(context, arguments, "stats", output_object);
+}
+
+static int read_request(struct context *context, struct buffer *out)
+{
+	size_t room = CLUSTERD_RPC_MESSAGE_MAX + 1;
+	out->size = fread(buffer_reserve(out, room), 1, room, stdin);
+	if (ferror(stdin))
+		error_set(&context->error, ERR_IO, "cannot read standard input: %s", strerror(errno));
+	else if (out->size == room)
+		error_set(&context->error, ERR_LIMIT, "the request exceeds the limit of %u bytes",
+		          CLUSTERD_RPC_MESSAGE_MAX);
+	else
+		return 0;
+	return report(context);
+}
+
+int run_rpc_call(struct context *context, const struct arguments *arguments)
+{
+	const char *data = arguments->value_count > 2 ? arguments->values[2] : "";
+	struct buffer request = BUFFER_EMPTY;
+	struct reply reply;
+	int code = 0;
+	if (strcmp(data, "-") == 0)
+		code = read_request(context, &request);
+	else
+		buffer_append_string(&request, data);
+	if (code == 0)
+		code = call_service(context, flag_value(arguments, "--node"), arguments->values[0],
+		                    arguments->values[1], buffer_slice(&request), &reply);
+	buffer_finish(&request);
+	if (code != 0)
+		return code;
+	fwrite(reply.payload.data, 1, reply.payload.size, stdout);
+	if (isatty(STDOUT_FILENO) && reply.payload.size > 0 && reply.payload.data[reply.payload.size - 1] != '\n')
+		putchar('\n');
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
