@@ -22,7 +22,7 @@ struct clusterd_request *clusterd_workflow_signal_once_begin(struct clusterd_cli
 	body.instance = instance;
 	body.name = field(name);
 	body.key = field(key);
-	body.idempotency_key = field(idempotency_key);
+	request.idempotency_key = field(idempotency_key);
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SIGNAL;
 	request.signal = &body;
 	return request_begin_public(client, &request, slice_of(value != NULL ? value : "null"), timeout_ms, done,

@@ -43,13 +43,13 @@ same "blocking client functions are refused" "$(probe a block)" -10
 
 cat >"$work/two.flow" <<'FLOW'
 workflow Two() -> Number {
-  let first = signal("go") as Number
-  let second = signal("go") as Number
-  return first + second
+  first = signal("go") as Number
+  second = signal("go") as Number after first
+  first + second
 }
 FLOW
-of a register "$work/two.flow" >/dev/null || fail "register"
-id=$(of a workflow start Two -o json | field id)
+of a process register "$work/two.flow" >/dev/null || fail "register"
+id=$(of a workflow start Two)
 probe a signal "$id" go 1 first && probe a signal "$id" go 1 first && probe a signal "$id" go 10 second
 same "a repeated signal is delivered once" "$(of a workflow wait "$id")" 11
 seqs() { grep -o '\[[0-9]\+,' | tr -d '[,' | xargs; }
