@@ -199,7 +199,7 @@ static bool wait_for_turn(const struct clusterd_client *client, msec left)
 
 int clusterd_client_poll(struct clusterd_client *client, int timeout_ms)
 {
-	if (client->turns)
+	if (client_may_block(client, NULL) != 0)
 		return CLUSTERD_ERR_CONFLICT;
 	wait_for_turn(client, timeout_ms < 0 ? MSEC_NEVER : timeout_ms);
 	clusterd_client_dispatch(client);
@@ -208,6 +208,8 @@ int clusterd_client_poll(struct clusterd_client *client, int timeout_ms)
 
 int client_may_block(const struct clusterd_client *client, struct error *error)
 {
+	if (client->in_node)
+		return error_set(error, ERR_CONFLICT, "an extension cannot call blocking functions; use the _begin functions");
 	if (!client->turns)
 		return 0;
 	return error_set(error, ERR_CONFLICT, "blocking functions cannot be called from a callback of the same client");

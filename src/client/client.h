@@ -10,6 +10,7 @@ struct clusterd_client {
 	struct requests requests;
 	Clusterd__Wire__Consistency consistency;
 	bool turns;     /* inside of a turn: in a callback, that is */
+	bool in_node;   /* it runs on the loop of the node that it asks, so it must never block */
 	bool welcomed;  /* or each address has failed; see clusterd_client_connect */
 	uint32_t users; /* watches, leases, contenders, workers */
 };

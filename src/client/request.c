@@ -480,7 +480,8 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 	request->answer = answer_call;
 	request->context = context;
 	request->changes = request_type_of(message)->kind == REQUEST_WRITE;
-	request->once = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_LEAVE;
+	request->once = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_LEAVE ||
+	                message->body_case == CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE;
 	request->deadline = client_deadline(client, timeout_ms);
 	request->timer = (struct timer){.call = time_is_out, .context = request};
 	TAILQ_INSERT_TAIL(&client->requests.open, request, entry);

@@ -6,9 +6,11 @@ clusterd_library(restore
 clusterd_library(daemon
   EXCEPT main.c storage/restore.c
   USES clusterd_node clusterd_http clusterd_executor clusterd_net clusterd_dns_server clusterd_discovery
-       clusterd_lang clusterd_client)
+       clusterd_lang clusterd_client clusterd_extension)
 
-add_executable(clusterd main.c)
+# Extensions call the functions of clusterd.h and clusterd_extension.h in the program, so it contains and exports them all.
+add_executable(clusterd main.c $<TARGET_OBJECTS:clusterd_client> $<TARGET_OBJECTS:clusterd_extension>)
+target_link_options(clusterd PRIVATE -Wl,--dynamic-list=${CMAKE_SOURCE_DIR}/src/extension/exports.list)
 target_compile_definitions(clusterd PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(clusterd PRIVATE clusterd_daemon)
 install(TARGETS clusterd RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -21,6 +21,7 @@
 
 enum option_kind {
 	OPTION_TEXT, OPTION_NUMBER, OPTION_SIZE, OPTION_DURATION, OPTION_LEVEL, OPTION_TAG, OPTION_ROLE, OPTION_JOIN, OPTION_PORTS,
+	OPTION_WORDS,
 	OPTION_SWITCH, OPTION_LOG_FORMAT
 };
 
@@ -66,6 +67,11 @@ static const struct option options[] = {
          "directory with token, ca.crt and namespace for the Kubernetes API (default /var/run/secrets/kubernetes.io/serviceaccount)"},
 	{"datacenter", OPTION_TEXT, offsetof(struct config, datacenter), 0, 0, "NAME", "data centre of this node (default dc1)"},
 	{"tag", OPTION_TAG, 0, 0, 0, "KEY=VALUE", "add a tag to this node; may be repeated"},
+	{"extension", OPTION_WORDS, offsetof(struct config, extensions), 0, 0, "NAME", "load this extension; may be repeated"},
+	{"extension-option", OPTION_WORDS, offsetof(struct config, extension_options), 0, 0, "NAME.KEY=VALUE",
+         "give an option to an extension named with --extension; may be repeated"},
+	{"extension-dir", OPTION_TEXT, offsetof(struct config, extension_dir), 0, 0, "DIR",
+         "the only directory that extensions are loaded from (default: lib/clusterd/extensions of the installation)"},
 	{"exec-slots", OPTION_NUMBER, offsetof(struct config, exec_slots), 1, 10000, "N",
          "maximum number of concurrent `exec` calls (default: twice the number of CPUs, or twice the cgroup's CPU quota)"},
 	{"pool-children", OPTION_NUMBER, offsetof(struct config, pool_children), 1, 1000, "N",
@@ -318,6 +324,9 @@ static int option_put(struct config *config, const struct option *option, struct
 	case OPTION_PORTS:
 		code = put_ports(config, text, error);
 		break;
+	case OPTION_WORDS:
+		buffer_append((struct buffer *)place, buffer_string(&plain), text.size + 1);
+		break;
 	case OPTION_TAG:
 		code = put_tag(config, text, error);
 		break;
@@ -405,7 +414,8 @@ static void put_setting(struct config *config, const struct syntax_setting *sett
 	const struct syntax_value *value = setting->value;
 	if (option == NULL) {
 		report_unknown(&setting->key, diagnostics);
-	} else if (value->kind == SYNTAX_VALUE_LIST && (option->kind == OPTION_TAG || option->kind == OPTION_JOIN)) {
+	} else if (value->kind == SYNTAX_VALUE_LIST &&
+	           (option->kind == OPTION_TAG || option->kind == OPTION_JOIN || option->kind == OPTION_WORDS)) {
 		for (uint32_t i = 0; i < value->item_count; i++)
 			put_value(config, option, value->items[i], diagnostics);
 	} else {
@@ -663,6 +673,9 @@ void config_finish(struct config *config)
 	mem_free(config->datacenter);
 	mem_free(config->tags);
 	mem_free(config->salvage);
+	buffer_finish(&config->extensions);
+	buffer_finish(&config->extension_options);
+	mem_free(config->extension_dir);
 	mem_free(config->secret_file);
 	mem_free(config->kubernetes_mount);
 	for (size_t i = 0; i < config->join_count; i++)

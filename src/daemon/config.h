@@ -36,6 +36,9 @@ struct config {
 	char *secret_file; /* NULL: the user's own, and nobody but this machine */
 	char *datacenter;
 	char *tags;        /* a JSON object */
+	struct buffer extensions;        /* the values of the option, each followed by a NUL */
+	struct buffer extension_options; /* likewise */
+	char *extension_dir;             /* NULL: the default */
 	enum log_level log_level;
 	long long exec_slots;
 	long long pool_children;

@@ -206,6 +206,7 @@ static enum ending live(struct daemon_state *state, struct error *error)
 		host_watch(&host);
 		node_start(host.node);
 		discovery_start(host.discovery);
+		extensions_start(host.extensions, buffer_slice(&config->extensions), buffer_slice(&config->extension_options));
 		notify_service_manager("READY=1"); /* it can be asked; a leader may take until others are started */
 		loop_run(host.loop);
 		node_settle(host.node); /* unless it has failed: a start is quicker then, no more */

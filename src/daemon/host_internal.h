@@ -23,6 +23,7 @@
 #include "daemon/storage/upkeep.h"
 #include "daemon/zones.h"
 #include "discovery/discovery.h"
+#include "extension/extensions.h"
 #include "http/http.h"
 #include "net/loop.h"
 
@@ -46,6 +47,7 @@ struct host {
 	struct http *http; /* NULL with --http off */
 	struct dns *dns; /* NULL without --dns */
 	struct zones *zones;
+	struct extensions *extensions;
 	struct node *node;
 	struct loop_timer *node_timer;
 	msec node_due_at; /* what it is set to */
@@ -77,6 +79,9 @@ void host_close(struct host *host);
 int host_open_http(struct host *host, uint64_t node_id, struct error *error);
 void host_close_http(struct host *host);
 void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream);
+
+/* host_extensions.c */
+void host_open_extensions(struct host *host, const struct node_config *node);
 
 /* host_wishes.c */
 extern const struct node_host host_wishes;

@@ -204,12 +204,15 @@ int host_open(struct host *host, struct error *error)
 		return code;
 	service_set_node(network_service(host->network), host->node);
 	host->upkeep = (struct upkeep){.disk = host->disk, .catalog = host->catalog, .node = host->node};
+	host_open_extensions(host, &node);
 	code = host_open_http(host, node.id, error);
 	return code != 0 ? code : open_dns(host, &node, error);
 }
 
 void host_close(struct host *host)
 {
+	extensions_destroy(host->extensions);
+	host->extensions = NULL;
 	host_close_http(host);
 	dns_destroy(host->dns);
 	host->dns = NULL;

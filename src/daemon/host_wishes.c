@@ -240,6 +240,9 @@ static void host_local(void *context, uint64_t connection, uint32_t stream, cons
 	case CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE:
 		host_create_login_code(host, connection, stream);
 		break;
+	case CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE:
+		extensions_request(host->extensions, connection, stream, request->call_service, payload);
+		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
 	case CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC:
 		guests_request(host->guests, connection, stream, request, payload);
@@ -293,6 +296,7 @@ static void host_status(void *context, struct buffer *out)
 	              disk_checkpoints(host->disk));
 	network_status(host->network, out);
 	discovery_status(host->discovery, out);
+	extensions_status(host->extensions, out);
 	buffer_format(out, ",\"exec_slots\":%lld,\"tasks\":%u", host->config->exec_slots, allocations_running(host->allocations));
 	buffer_format(out, ",\"children\":%u,\"loop_longest_stall_us\":%lld,\"resident_bytes\":%" PRIu64 ",\"pid\":%d",
 	              executor_running(host->executor), host->longest_stall_us, resident_bytes(), (int)getpid());

@@ -203,17 +203,22 @@ const struct programs_handler host_programs_handler = {
 static void peer_up(void *context, uint64_t member)
 {
 	node_peer_up(((struct host *)context)->node, member);
+	extensions_peer_up(((struct host *)context)->extensions, member);
 }
 
 static void peer_down(void *context, uint64_t member)
 {
 	node_peer_down(((struct host *)context)->node, member);
+	extensions_peer_down(((struct host *)context)->extensions, member);
 }
 
 static void peer_message(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
                          struct slice payload)
 {
-	node_peer_message(((struct host *)context)->node, member, frame_type, stream, message, payload);
+	if (frame_type == FRAME_RPC)
+		extensions_frame(((struct host *)context)->extensions, member, payload);
+	else
+		node_peer_message(((struct host *)context)->node, member, frame_type, stream, message, payload);
 }
 
 static void peer_exchange(void *context, const char *from, struct slice bytes, struct buffer *reply)

@@ -8,35 +8,6 @@
 #define PAUSE_MS 100 /* between queries that found the end, because each query commits the catalog */
 #define COMMENT_MS 15000
 
-/* clang-format off */
-#define EVENTS_OF_ONE "SELECT " EVENT_COLUMNS " FROM pi_event WHERE seq > ?1 AND instance = ?2 ORDER BY seq"
-
-/* The first ?2 events after ?1. The history has no index on seq, which would slow down every workflow. Instead, a binary
- * search finds the first instance that started after event ?1. The events can only belong to instances that were still
- * unfinished when the one before it started, and that are at most ?2 instances later. */
-#define MIDDLE "(low + high) / 2"
-#define MIDDLE_IS_EARLIER \
-	"(SELECT (SELECT min(seq) FROM pi_history WHERE instance = i.id) FROM pi_instance AS i" \
-	" WHERE id >= " MIDDLE " AND state <> 'expired' ORDER BY id LIMIT 1) <= CAST(?1 AS INTEGER)"
-#define EVENTS_OF_ALL \
-	"WITH RECURSIVE search(low, high) AS (SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL" \
-	"  SELECT iif(" MIDDLE_IS_EARLIER ", " MIDDLE " + 1, low), iif(" MIDDLE_IS_EARLIER ", high, " MIDDLE ")" \
-	"  FROM search WHERE low < high)," \
-	" later(id) AS MATERIALIZED (SELECT max(low) FROM search)," \
-	" bounds(since, last) AS MATERIALIZED (SELECT" \
-	"  coalesce((SELECT started_ms FROM pi_instance WHERE id < later.id ORDER BY id DESC LIMIT 1), 0)," \
-	"  (SELECT max(id) FROM (SELECT id FROM pi_instance WHERE id >= later.id - 1 AND state <> 'expired'" \
-	"   ORDER BY id LIMIT ?2 + 1)) FROM later)," \
-	" candidate(id) AS (" \
-	"  SELECT id FROM pi_instance INDEXED BY pi_instance_finished WHERE finished_ms IS NULL" \
-	"   AND id <= coalesce((SELECT last FROM bounds), id) UNION ALL" \
-	"  SELECT id FROM pi_instance INDEXED BY pi_instance_finished WHERE finished_ms >= (SELECT since FROM bounds)" \
-	"   AND id <= coalesce((SELECT last FROM bounds), id))," \
-	" page(id, position) AS MATERIALIZED (SELECT id, seq FROM candidate CROSS JOIN pi_history" \
-	"  WHERE instance = id AND seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2)" \
-	" SELECT " EVENT_COLUMNS " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position ORDER BY seq"
-/* clang-format on */
-
 struct event_stream {
 	struct native watch;
 	Clusterd__Wire__Watch body;

@@ -14,6 +14,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "catalog/event_queries.h"
 #include "http/http.h"
 #include "http/route.h"
 #include "net/turn.h"
@@ -206,7 +207,6 @@ bool row_first(struct slice rows, struct slice *ret_row);
 int64_t row_number(struct slice row, size_t index); /* 0 for null */
 
 /* routes_workflows.c, also for jobs and events */
-#define EVENT_COLUMNS "seq, instance, time_ms, kind, ref, process, args, result, error, detail"
 char *start_key(struct exchange *exchange);
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */

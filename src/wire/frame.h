@@ -52,6 +52,7 @@ enum frame_type {
 	FRAME_SET_BACK,      /* the receiver has less than it had said to be durable: nothing is taken from it; no message */
 	FRAME_TASKS,         /* Tasks: what the leader wants a node to run of jobs */
 	FRAME_TASK_REPORTS,  /* TaskReports: what became of it */
+	FRAME_RPC,           /* no message; payload: see extension/channel.h. Only for members that know it */
 	FRAME_TYPE_END,
 };
 

@@ -415,6 +415,7 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 	case FRAME_EXCHANGE:
 	case FRAME_FORWARD_CANCEL:
 	case FRAME_SET_BACK:
+	case FRAME_RPC:
 	case FRAME_TYPE_END:
 		break;
 	}

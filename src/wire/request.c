@@ -101,6 +101,7 @@ static const struct request_type types[] = {
 	[BODY(FIND_FILE)]        = {"find_file",      REQUEST_READ,    ROUTE_THIS_NODE,  never,          PERMISSION_READ},
 	[BODY(BEGIN_EXEC)]       = {"begin_exec",     REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(CONTINUE_EXEC)]    = {"continue_exec",  REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
+	[BODY(CALL_SERVICE)]     = {"call_service",   REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
 	[BODY(UPLOAD_PROGRAM)]   = {"upload_program", REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_WRITE},
 	[BODY(KEEP_PROGRAM)]     = {"keep_program",   REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_WRITE},
 	[BODY(READ_PROGRAM)]     = {"read_program",   REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},

@@ -25,6 +25,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_topics,
 	&commands_cluster,
 	&commands_catalog,
+	&commands_extensions,
 	&commands_shell,
 	NULL,
 };

@@ -72,6 +72,7 @@ struct command_topic {
 
 #include "commands_catalog.h"
 #include "commands_cluster.h"
+#include "commands_extensions.h"
 #include "commands_jobs.h"
 #include "commands_keys.h"
 #include "commands_shell.h"

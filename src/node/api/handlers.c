@@ -69,6 +69,7 @@ static const struct request_handler handlers[] = {
 	[BODY(FIND_FILE)] = {.handle = request_local},
 	[BODY(BEGIN_EXEC)] = {.handle = request_local},
 	[BODY(CONTINUE_EXEC)] = {.handle = request_local},
+	[BODY(CALL_SERVICE)] = {.handle = request_local},
 	[BODY(UPLOAD_PROGRAM)] = {.handle = request_local},
 	[BODY(KEEP_PROGRAM)] = {.handle = request_local},
 	[BODY(READ_PROGRAM)] = {.handle = request_local},

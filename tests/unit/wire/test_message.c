@@ -309,7 +309,7 @@ static void each_repeated(const ProtobufCMessageDescriptor *type, unsigned depth
                           void (*visit)(const ProtobufCMessageDescriptor *, const ProtobufCFieldDescriptor *))
 {
 	assert_true(depth < 8); /* or a type is recursive */
-	assert_true(type->n_fields <= 64);
+	assert_true(type->n_fields <= 256); /* FIELDS_MAX of message.c */
 	for (unsigned i = 0; i < type->n_fields; i++) {
 		if (type->fields[i].label == PROTOBUF_C_LABEL_REPEATED)
 			visit(type, &type->fields[i]);
