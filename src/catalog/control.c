@@ -15,6 +15,20 @@ int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paus
 	return statement_run(catalog, statement);
 }
 
+int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_JOB_ARGS, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, job);
+	result = statement_row(catalog, statement);
+	if (result == 1)
+		buffer_append_slice(out, column_text(statement, 0));
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
 static int rate_statement(struct catalog *catalog, enum statement_id id, struct slice process, msec time,
                           sqlite3_stmt **ret_statement)
 {

@@ -8,6 +8,9 @@
 /* Sets the state of an unfinished instance to `paused` or `running`. */
 int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paused);
 
+/* Appends the arguments of a job, if it has any. */
+int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out);
+
 /* Records one start of a process, and deletes a few of its records that have left the window of length `period`. */
 int catalog_rate_add(struct catalog *catalog, struct slice process, msec now, msec period);
 /* Calls `each` for every recorded start after the time `after`, oldest first. */

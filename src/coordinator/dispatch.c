@@ -229,7 +229,8 @@ static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
 		work_set_deadline(dispatch, work, now + start_timeout, EXPIRY_START);
 	if (queue->state == QUEUE_EMPTY)
 		queue->turn = ++dispatch->turns;
-	queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+	if (queue->state != QUEUE_RUNNABLE || work->options.priority > queue->priority)
+		queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 }
 
 static void work_dequeue(struct dispatch *dispatch, struct work *work)

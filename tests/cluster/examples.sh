@@ -77,7 +77,7 @@ has "first answer: all mirrors are broken" "$(ctl workflow start Fastest '["/non
 register ci-matrix/matrix.flow
 same "matrix: all pass" "$(ctl workflow start Main '["sh","bash"]' '["C","C.UTF-8"]' --wait)" '"all 4 combinations passed"'
 has "matrix: the failures are named" "$(ctl workflow start Main '["false","sh"]' '["C","POSIX"]' --wait 2>&1)" \
-	'failed: false/C, false/POSIX'
+	'do not pass on false/C, false/POSIX'
 
 register batch/newsletter.flow
 id=$(ctl workflow start Newsletter "[$(seq -f '"%g@example.org",' 20) \"nobody\"]" "$work/outbox")

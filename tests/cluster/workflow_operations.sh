@@ -17,6 +17,7 @@ process Remote() -> () { }
 process Flaky() -> () { exec = ["false"]  backoff = 1h  backoff_max = 1h }
 process Paced() -> () { exec = ["true"]  stdout = none  rate = "1/h" }
 job stamp { type = batch  exec = ["echo", "1"] }
+job greet { type = batch  parameters = {name: Text}  exec = ["echo", name] }
 process Stamp() -> Number { job = stamp }
 workflow Notes(words: [Text]) -> [Text] { each word in words { Note(word) } }
 workflow Gated(name: Text) -> () { Gate(name) }
@@ -146,6 +147,11 @@ ctl workflow start Echo '{"a":1,"b":2}' --key "$key" >/dev/null
 same "a key with equal arguments" "$(ctl workflow start Echo '{"b": 2, "a": 1}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
 same "a key with other arguments" "$(ctl workflow start Echo 3 --key "$key" --wait 2>err)" '{"a":1,"b":2}'
 has "warns" "$(cat err)" 'with different arguments'
+job=$(ctl job dispatch greet Ann --key greeting)
+same "a job's key with equal arguments" "$(ctl job dispatch greet Ann --key greeting 2>&1)" "$job"
+has "a job's key with other arguments" "$(ctl job dispatch greet Bob --key greeting 2>&1)" 'with different arguments'
+echo 'process Limited() -> Number { job = stamp  concurrency = 1 }' >limited.flow
+has "a limit that cannot apply" "$(ctl process register limited.flow 2>&1)" 'does nothing here'
 
 ctl workflow metrics "$bulk" --format csv >metrics.csv
 same "metrics has the workflow and its calls" "$(sqlite3 :memory: '.import --csv metrics.csv m' \

@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
+#include "proto/wire.pb-c.h"
 
 struct arguments;
 struct context;
@@ -39,6 +40,8 @@ int show_instance(struct context *context, uint64_t id);
 /* Starts `name` with the command's values after the first, and its options --key, --priority and --args. Returns 0, or
  * an ERR_ code with the error in the context. */
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id);
+/* The id of a started workflow or job. Prints the warning of the response, if it has one. */
+uint64_t started_id(const Clusterd__Wire__Started *started);
 /* Reads a whole file, or standard input for "-". */
 int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struct error *error);
 

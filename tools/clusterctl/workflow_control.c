@@ -69,6 +69,13 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 	return path != NULL ? read_json(path, json, error) : 0;
 }
 
+uint64_t started_id(const Clusterd__Wire__Started *started)
+{
+	if (started->warning[0] != '\0')
+		fprintf(stderr, "clusterctl: warning: %s\n", started->warning);
+	return started->instance;
+}
+
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -94,11 +101,8 @@ int start_workflow(struct context *context, const char *name, const struct argum
 	buffer_finish(&json);
 	if (code != 0)
 		return code;
-	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
-		*ret_id = reply.response->started->instance;
-		if (reply.response->started->warning[0] != '\0')
-			fprintf(stderr, "clusterctl: warning: %s\n", reply.response->started->warning);
-	}
+	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+		*ret_id = started_id(reply.response->started);
 	reply_finish(&reply);
 	return 0;
 }

@@ -167,7 +167,8 @@ int run_workflow_simulate(struct context *context, const struct arguments *argum
 	int code = timeline_format_of(context, arguments, &format) && read_options(arguments, rules, &options)
 	                   ? 0
 	                   : EXIT_USAGE;
-	if (code == 0 && read_file_or_stdin(arguments->values[0], REGISTRY_SOURCE_SIZE_MAX, &text, &context->error) != 0)
+	if (code == 0 &&
+	    read_file_or_stdin(arguments->values[0], REGISTRY_SOURCE_SIZE_MAX, &text, &context->error) != 0)
 		code = report(context);
 	if (code == 0) {
 		const struct source_file file = {slice_of(arguments->values[0]), buffer_slice(&text)};

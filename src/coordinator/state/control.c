@@ -74,21 +74,37 @@ static bool same_value(struct slice left, struct slice right)
 	return same;
 }
 
+static void warn_of_other_arguments(struct machine *machine, struct slice key, const char *what, struct answer *answer)
+{
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              "the key \"%.*s\" already started %s %" PRIu64
+	              " with different arguments; the new arguments were ignored",
+	              SLICE_ARGS(key), what, answer->number);
+	answer->text = text_create(buffer_slice(&machine->scratch));
+}
+
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
 {
 	struct catalog_instance row;
 	if (machine->version < 3 || answer->code != 0)
 		return 0;
 	int code = catalog_instance_read(machine->catalog, answer->number, &row);
-	if (code != 0 || same_value(row.args, command->start.args))
-		return code;
-	buffer_clear(&machine->scratch);
-	buffer_format(&machine->scratch,
-	              "the key \"%.*s\" already started workflow %" PRIu64
-	              " with different arguments; the new arguments were ignored",
-	              SLICE_ARGS(command->start.key), answer->number);
-	answer->text = text_create(buffer_slice(&machine->scratch));
-	return 0;
+	if (code == 0 && !same_value(row.args, command->start.args))
+		warn_of_other_arguments(machine, command->start.key, "workflow", answer);
+	return code;
+}
+
+int dispatch_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	struct buffer args = BUFFER_EMPTY;
+	if (machine->version < 3 || answer->code != 0)
+		return 0;
+	int code = catalog_job_args(machine->catalog, answer->number, &args);
+	if (args.size != 0 && !same_value(buffer_slice(&args), command->dispatch_job.args))
+		warn_of_other_arguments(machine, command->dispatch_job.key, "job", answer);
+	buffer_finish(&args);
+	return code;
 }
 
 int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment)

@@ -10,6 +10,8 @@ int apply_control(struct machine *machine, const struct command *command, struct
 
 /* Adds a warning to the answer of a start whose key exists with other arguments. Returns the catalog's code. */
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer);
+/* The same for the dispatch of a job. */
+int dispatch_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer);
 /* Accounts for a dispatched attempt before the call's state changes: its start counts against the process's rate, and
  * an attempt that it replaces is recorded as lost. `call` may be NULL. Returns the catalog's code. */
 int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment);

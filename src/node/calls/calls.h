@@ -59,7 +59,8 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 /* file_gate.c */
 /* Something that waits until files are on a majority of the voters. */
 struct file_wait {
-	void (*resume)(struct node *node, const struct file_wait *wait, const struct error *failure); /* NULL: they are */
+	/* `failure` is NULL if they are. */
+	void (*resume)(struct node *node, const struct file_wait *wait, const struct error *failure);
 	uint64_t member; /* probably has the files */
 	uint64_t term;   /* set by files_hold */
 	uint64_t connection;
