@@ -12,13 +12,13 @@
 #define COST_MAX 5000 /* a scan costs several instructions for each row */
 
 /* Instance N started at the time 10 N. The interesting ones are the oldest, and ids 20 to 29 are missing. */
-static const char rows[] =
+static const char rows[] = {
 	"WITH RECURSIVE n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < " INSTANCES ") "
 	"INSERT INTO pi_instance (id, key, process, version, state, started_ms, finished_ms, step, failing) "
 	"SELECT id, iif(id = 5, 'five', NULL), iif(id IN (2, 6), 'Rare', 'Common'), 1, "
-	"CASE id WHEN 1 THEN 'failed' WHEN 2 THEN 'failed' WHEN 3 THEN 'running' WHEN 4 THEN 'paused' ELSE 'completed' "
-        "END, "
-	"id * 10, iif(id IN (3, 4), NULL, id * 10 + 1), 1, 0 FROM n WHERE id NOT BETWEEN 20 AND 29";
+	"CASE WHEN id < 3 THEN 'failed' WHEN id = 3 THEN 'running' WHEN id = 4 THEN 'paused' ELSE 'completed' END, "
+	"id * 10, iif(id IN (3, 4), NULL, id * 10 + 1), 1, 0 FROM n WHERE id NOT BETWEEN 20 AND 29",
+};
 
 static void check_list(sqlite3 *database, struct instance_filter filter, const char *expected)
 {
