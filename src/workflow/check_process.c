@@ -273,8 +273,11 @@ static void warn_of_idle(const struct setting_context *context)
 {
 	static const char *const names[] = {"files", "env", "stdout"};
 	const struct process_settings *settings = settings_of(context);
-	if (settings->job != NULL)
+	if (settings->job != NULL) {
 		warn(context, "fatal_exit_codes", "the job's own `retries` decide whether it runs again");
+		warn(context, "concurrency", "a job starts as soon as a node has the resources for it");
+		warn(context, "rate", "a job starts as soon as a node has the resources for it");
+	}
 	if (settings->exec_count > 0 || settings->job != NULL)
 		return;
 	warn(context, "fatal_exit_codes", "a pool child or worker prevents retries by responding with \"retry\": false");

@@ -138,7 +138,7 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return report(context);
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
-		id = reply.response->started->instance;
+		id = started_id(reply.response->started);
 	reply_finish(&reply);
 	printf("%" PRIu64 "\n", id);
 	fflush(stdout);

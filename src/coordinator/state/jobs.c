@@ -1,4 +1,4 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/control.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -284,7 +284,7 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 	uint64_t id = 0;
 	int code = key.size != 0 ? catalog_job_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
 	if (answer_known(machine, code, key, id, "dispatched another job", name, ret_answer))
-		return 0;
+		return dispatch_compare_arguments(machine, command, ret_answer);
 	if (code != ERR_NOT_FOUND)
 		return code;
 	code = 0;

@@ -231,10 +231,13 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO file VALUES ('a', 0, x'00')",
 		"INSERT INTO file VALUES ('b', 0, x'')",
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
-		"INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0)",
+		"INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0)",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
-		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, 0, NULL, NULL)",
+		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, 0, NULL, NULL, 0)",
+		"INSERT INTO rate_window VALUES ('p', 1, 1)",
+		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
+		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
 		"INSERT INTO pi_history VALUES (1, 1, 1, 'start', NULL, '{}')",
 		"INSERT INTO timer VALUES (1, 1, 1)",
 		"INSERT INTO signal VALUES (1, 'n', 'k', 1, 'v')",
@@ -272,7 +275,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 24);
+	assert_int_equal(outside_number(fixture, tables), 27);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)
