@@ -41,7 +41,7 @@ same "a request at the agent" "$(of w workflow start UsePlain 1 --wait)" '"w"'
 same "SQL at the agent is answered by a server" "$(of w sql -o jsonl "SELECT count(*) AS n FROM pi_instance")" '{"n":3}'
 
 of w snapshot save "$work/backup.db" 2>/dev/null || fail "no backup by way of the agent"
-has "a backup that the agent was asked for" "$("$CLUSTERCTL" snapshot inspect "$work/backup.db")" "pi_instance   3"
+has "a backup that the agent was asked for" "$("$CLUSTERCTL" snapshot inspect "$work/backup.db" | tr -s " ")" "pi_instance 3"
 
 # What is registered later.
 cat >"$work/later.flow" <<'END'

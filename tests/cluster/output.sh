@@ -36,7 +36,7 @@ has "so is a job" "$(cat "$work/said")" "no job with the id 999999"
 of a allocation logs 999999 2>"$work/said" && fail "an allocation that is not there has output"
 has "so is an allocation" "$(cat "$work/said")" "no allocation with the id 999999"
 "$CLUSTERCTL" --data-dir "$work/a" job logs x 2>"$work/said"
-same "a job is a number" $? 2
+same "an unknown job name is an error" $? 1
 
 # --- lines from the end on
 

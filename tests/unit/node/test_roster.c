@@ -371,6 +371,7 @@ static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 {
 	struct placing_world *world = *state;
 	enum { AGENT = 10, DRAINED, LEFT };
+	world->fixture.node->cluster->autopilot.judge_at = 0; /* the fixture has switched this check off */
 	world->fixture.node->replica->machine_raised = MACHINE_VERSION_GONE;
 	note_node(world, ALICE, "alice", "{}");
 	note_node(world, AGENT, "agent", "{}");
