@@ -28,7 +28,10 @@ int host_open_http(struct host *host, uint64_t node_id, struct error *error)
 		.tls_cert = config->tls_cert,
 		.tls_key = config->tls_key,
 		.token = network_token(host->network),
+		.other_token = network_other_token(host->network),
 		.node_id = node_id,
+		.sync_times = &host->sync_times,
+		.apply_times = &host->apply_times,
 	};
 	int code = 0;
 	if (config->http == NULL)

@@ -7,7 +7,9 @@
 
 static void disk_synced(void *context, uint64_t index)
 {
-	node_synced(((struct host *)context)->node, index);
+	struct host *host = context;
+	histogram_add(&host->sync_times, host_now_us(host) - host->append_started_us);
+	node_synced(host->node, index);
 }
 
 static void disk_vote_saved(void *context)

@@ -148,7 +148,8 @@ bool auth_check_token(struct exchange *exchange)
 	}
 	const char *token = header + strlen("Bearer");
 	token += strspn(token, " ");
-	if (is_same_secret(token, exchange->http->options.token))
+	const struct http_options *options = &exchange->http->options;
+	if (is_same_secret(token, options->token) || is_same_secret(token, options->other_token))
 		return true;
 	exchange->from_browser = is_login_token(exchange->http, token);
 	if (!exchange->from_browser)

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_HTTP_HTTP_H
 #define CLUSTERD_HTTP_HTTP_H
 
+#include "base/histogram.h"
 #include "net/loop.h"
 #include "node/node.h"
 
@@ -16,7 +17,7 @@ static inline bool http_owns(uint64_t connection)
 
 struct http;
 
-/* The strings must outlive the server. */
+/* The strings and histograms must outlive the server. */
 struct http_options {
 	const char *listen;    /* HOST:PORT */
 	const char *advertise; /* the node's HOST:PORT; its host is used in URLs if `listen` is a wildcard */
@@ -24,7 +25,10 @@ struct http_options {
 	const char *tls_cert;  /* NULL: plain HTTP */
 	const char *tls_key;
 	const char *token;
+	const char *other_token; /* also accepted; see wire/secret.h */
 	uint64_t node_id;
+	const struct histogram *sync_times; /* for /metrics */
+	const struct histogram *apply_times;
 };
 
 /* Returns ERR_EXISTS if the port is taken. */

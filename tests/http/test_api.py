@@ -5,14 +5,17 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import sqlite3
 import time
 import unittest
+from pathlib import Path
 from typing import Any
 
 import harness
 from harness import Node, NodeTest, receive, until
 
+SOURCE = Path(__file__).parents[2]
 FLOWS = """
 import File
 process Greet(name: Text) -> Text { exec = ["sh", "-c", "echo working >&2; echo hello, $0", name]  stdout = text }
@@ -122,6 +125,12 @@ class Api(NodeTest):
     def test_static_files(self) -> None:
         for path in ("/", "/ui"):
             self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).headers["Location"], "/ui/")
+        page = self.node.request("GET", "/ui/", None, {"Authorization": None})
+        self.assertEqual(page.body, (SOURCE / "web/index.html").read_bytes())
+        self.assertIn("default-src 'none'; script-src 'self';", page.headers["Content-Security-Policy"])
+        script = self.node.request("GET", "/ui/lib/api.js", None, {"Authorization": None})
+        self.assertEqual(script.headers.get_content_type(), "text/javascript")
+        self.refused(404, "not_found", "GET", "/ui/tsconfig.json")
         self.refused(404, "not_found", "GET", "/ui/../CMakeLists.txt")
 
     def test_definitions(self) -> None:
@@ -366,6 +375,43 @@ class Api(NodeTest):
         self.node.post("/v1/jobs/web/stop")
         self.assertEqual(self.node.get("/v1/jobs/web?wait=30s")["state"], "stopped")
 
+    def metrics(self) -> dict[str, float]:
+        lines = self.node.request("GET", "/metrics").body.decode().splitlines()
+        return {name: float(value) for name, value in (line.split(" ") for line in lines if line[0] != "#")}
+
+    def test_metrics(self) -> None:
+        before = self.metrics()
+        self.node.post("/v1/workflows/Hello/start?wait=30s", {"name": "Ada"})
+        self.node.post("/v1/workflows/Broken/start?wait=30s")
+        waiting = self.begin("Twice", {"n": 1})
+        until(lambda: self.metrics()["clusterd_calls_oldest_wait_seconds"] > 0)
+        after = self.metrics()
+        self.node.post(f"/v1/instances/{waiting}/cancel")
+        self.assertEqual(after.keys(), before.keys())
+        for name, growth in {
+            'workflows_finished_total{outcome="completed"}': 1,
+            'workflows_finished_total{outcome="failed"}': 1,
+            'call_attempts_total{outcome="succeeded"}': 1,
+            'call_attempts_total{outcome="failed"}': 1,
+            "call_duration_seconds_count": 2,
+            "calls_waiting": 1,
+        }.items():
+            self.assertEqual(after[f"clusterd_{name}"] - before[f"clusterd_{name}"], growth, name)
+        self.assertEqual(after['clusterd_tasks_finished_total{outcome="completed"}'] > 0, bool(self.node.sql(
+            "SELECT 1 FROM allocation WHERE state = 'completed'")))
+        for name in ("raft_fsync", "raft_apply", "loop_stall"):
+            self.assertGreater(*(values[f"clusterd_{name}_duration_seconds_sum"] for values in (after, before)))
+
+    def test_the_manual_agrees_with_the_node(self) -> None:
+        paths = self.node.get("/openapi.json")["paths"]
+        routes = {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods}
+        reference = (SOURCE / "docs/reference/http.md").read_text()
+        self.assertEqual(set(re.findall(r"^\| `([A-Z]+ /[^`]*)`", reference, re.M)), routes)
+        names = set(re.findall(r"^# TYPE (\w+)", self.node.request("GET", "/metrics").body.decode(), re.M))
+        self.assertEqual(set(re.findall(r"^\| `(\w+)", (SOURCE / "docs/reference/metrics.md").read_text(), re.M)), names)
+        alerts = (SOURCE / "examples/prometheus/alerts.yml").read_text()
+        self.assertLessEqual(set(re.findall(r"clusterd_\w+", alerts)), {name.split("{")[0] for name in self.metrics()})
+
     def test_bad_parameters(self) -> None:
         for query in ("limit=0", "limit=1001", "limit=x", "stat=failed", "consistency=weak", "key=%ff", "key=a&key=b"):
             self.refused(400, "invalid", "GET", f"/v1/instances?{query}")
@@ -381,7 +427,7 @@ class Api(NodeTest):
         paths = self.node.get("/openapi.json")["paths"]
         documented = {operation["operationId"] for methods in paths.values() for operation in methods.values()}
         # Removing a member needs a second node: test_cluster.py does it.
-        self.assertEqual(documented - harness.succeeded, {"removeMember", "getUi", "getUiFile"})
+        self.assertEqual(documented - harness.succeeded, {"removeMember"})
 
 
 if __name__ == "__main__":

@@ -1,0 +1,14 @@
+# Scrapes three clusterd nodes. Copy the file `token` from any node's data directory next to this file, and replace the
+# targets with the nodes' HTTP addresses. For nodes with --tls-cert, add `scheme: https`.
+global:
+  scrape_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: clusterd
+    authorization:
+      credentials_file: token
+    static_configs:
+      - targets: ["127.0.0.1:9181", "127.0.0.1:9182", "127.0.0.1:9183"]

@@ -1,0 +1,154 @@
+/* Serves /metrics in the Prometheus text format. Most metrics are fields of the node's status under another name. Every
+ * label has a fixed set of values, so the number of series does not depend on the workload. */
+#include "http/internal.h"
+#include "node/metrics.h"
+
+struct status_metric {
+	const char *field;
+	const char *name; /* A name that ends in _total is a counter. */
+	const char *help;
+};
+
+/* clang-format off */
+static const struct status_metric status_metrics[] = {
+	{"ready", "clusterd_ready", "Whether the node is the leader or has caught up with it."},
+	{"term", "clusterd_raft_term", "The current Raft term."},
+	{"last_index", "clusterd_raft_last_index", "The index of the last entry in this node's log."},
+	{"commit_index", "clusterd_raft_commit_index", "The index of the last entry known to be committed."},
+	{"applied_index", "clusterd_raft_applied_index", "The index of the last entry applied."},
+	{"apply_lag", "clusterd_raft_apply_lag_entries", "Entries that are committed but not yet applied."},
+	{"quorum", "clusterd_raft_quorum_voters", "The number of voters that make a majority."},
+	{"elections", "clusterd_raft_elections_total", "Elections that this node has started."},
+	{"snapshots_installed", "clusterd_raft_snapshots_installed_total", "Snapshots received from a leader."},
+	{"log_entries", "clusterd_raft_proposed_entries_total", "Entries that this node has proposed as the leader."},
+	{"machine_version", "clusterd_state_machine_version", "The state machine version that the cluster uses."},
+	{"members_live", "clusterd_members_live", "Members that this node believes to be alive."},
+	{"members_dead", "clusterd_members_gone", "Members that have failed or left and are not yet forgotten."},
+	{"gossip_suspicions", "clusterd_gossip_suspicions_total", "Times that this node has suspected a member."},
+	{"calls_waiting", "clusterd_calls_waiting", "Calls that wait to be dispatched, on the leader."},
+	{"calls_running", "clusterd_calls_running", "Calls that are running, on the leader."},
+	{"tasks", "clusterd_tasks_running", "Tasks of jobs that are running on this node."},
+	{"leases", "clusterd_leases", "Leases in the cluster."},
+	{"requests", "clusterd_requests_total", "Requests received, natively or over HTTP."},
+	{"requests_busy", "clusterd_requests_rejected_total", "Requests rejected by backpressure."},
+	{"requests_waiting", "clusterd_requests_waiting", "Requests that wait for their response."},
+	{"log_bytes", "clusterd_raft_log_bytes", "The size of the Raft log on disk."},
+	{"catalog_wal_bytes", "clusterd_catalog_wal_bytes", "The size of the catalog's SQLite WAL."},
+	{"disk_free_bytes", "clusterd_disk_free_bytes", "Free space in the data directory's file system."},
+	{"resident_bytes", "process_resident_memory_bytes", "Resident memory size in bytes."},
+};
+/* clang-format on */
+
+static void describe(struct buffer *out, const char *name, const char *type, const char *help)
+{
+	buffer_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+}
+
+static void write_gauge(struct buffer *out, const char *name, const char *help, double value)
+{
+	describe(out, name, "gauge", help);
+	buffer_format(out, "%s %.15g\n", name, value);
+}
+
+static void write_counters(struct buffer *out, const char *name, const char *help, const char *label,
+                           const char *const *values, const uint64_t *counts, size_t size)
+{
+	describe(out, name, "counter", help);
+	for (size_t i = 0; i < size; i++)
+		buffer_format(out, "%s{%s=\"%s\"} %" PRIu64 "\n", name, label, values[i], counts[i]);
+}
+
+static void write_histogram(struct buffer *out, const char *name, const char *help, const struct histogram *histogram)
+{
+	uint64_t total = 0;
+	describe(out, name, "histogram", help);
+	for (size_t i = 0; i < HISTOGRAM_BOUNDS; i++) {
+		total += histogram->counts[i];
+		buffer_format(out, "%s_bucket{le=\"%g\"} %" PRIu64 "\n", name, (double)histogram_bounds_us[i] / 1e6,
+		              total);
+	}
+	total += histogram->counts[HISTOGRAM_BOUNDS];
+	buffer_format(out, "%s_bucket{le=\"+Inf\"} %" PRIu64 "\n%s_sum %.6f\n%s_count %" PRIu64 "\n", name, total, name,
+	              (double)histogram->sum_us / 1e6, name, total);
+}
+
+static bool field_is(struct slice status, const char *field, const char *json)
+{
+	struct slice value;
+	return json_member(status, slice_of(field), &value) && slice_is(value, json);
+}
+
+static void write_status(struct buffer *out, struct slice status)
+{
+	for (size_t i = 0; i < sizeof status_metrics / sizeof status_metrics[0]; i++) {
+		const struct status_metric *metric = &status_metrics[i];
+		struct slice value;
+		if (!json_member(status, slice_of(metric->field), &value) || json_kind(value) == JSON_NULL)
+			continue;
+		if (json_kind(value) != JSON_NUMBER)
+			value = json_kind(value) == JSON_TRUE ? SLICE("1") : SLICE("0");
+		describe(out, metric->name, strstr(metric->name, "_total") != NULL ? "counter" : "gauge", metric->help);
+		buffer_format(out, "%s %.*s\n", metric->name, SLICE_ARGS(value));
+	}
+	write_gauge(out, "clusterd_server", "Whether the node is a server rather than an agent.",
+	            field_is(status, "role", "\"server\""));
+	write_gauge(out, "clusterd_raft_is_leader", "Whether the node is the leader.",
+	            field_is(status, "state", "\"primary\""));
+	write_gauge(out, "clusterd_raft_has_leader", "Whether the node knows a leader.",
+	            !field_is(status, "state", "\"inactive\""));
+	write_gauge(out, "clusterd_problem", "Whether `clusterctl status` reports a problem.",
+	            !field_is(status, "problem", "\"\""));
+}
+
+static void write_work(struct buffer *out, const struct node *node)
+{
+	const struct node_metrics *metrics = node_metrics(node);
+	write_counters(out, "clusterd_workflows_finished_total",
+	               "Workflow instances that finished while this node led.", "outcome", workflow_outcomes,
+	               metrics->workflows, METRIC_OUTCOMES);
+	write_counters(out, "clusterd_call_attempts_total", "Attempts of calls that finished while this node led.",
+	               "outcome", call_outcomes, metrics->calls, METRIC_OUTCOMES);
+	write_counters(out, "clusterd_tasks_finished_total", "Tasks of jobs that finished while this node led.",
+	               "outcome", task_outcomes, metrics->tasks, METRIC_OUTCOMES);
+	write_histogram(out, "clusterd_call_duration_seconds",
+	                "The time from dispatching an attempt to applying its result.", &metrics->call_duration);
+	write_gauge(out, "clusterd_calls_oldest_wait_seconds",
+	            "How long the oldest queued call has waited, on the leader.",
+	            (double)node_longest_wait(node) / 1000);
+}
+
+static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	static const char *const classes[] = {"2xx", "3xx", "4xx", "5xx"};
+	const struct http *http = exchange->http;
+	struct buffer *out = &exchange->out;
+	write_status(out, payload);
+	write_work(out, http->node);
+	write_histogram(out, "clusterd_raft_fsync_duration_seconds",
+	                "The time to write and sync a batch of log entries.", http->options.sync_times);
+	write_histogram(out, "clusterd_raft_apply_duration_seconds",
+	                "The time to apply a batch of entries, or to commit the catalog.", http->options.apply_times);
+	write_histogram(out, "clusterd_loop_stall_duration_seconds",
+	                "How long the event loop was busy without a break.", loop_stalls(http->loop));
+	write_counters(out, "clusterd_http_responses_total", "HTTP responses sent.", "status", classes,
+	               http->responses + 2, 4);
+	write_gauge(out, "clusterd_http_connections", "Open HTTP connections.", listener_connections(http));
+	write_gauge(out, "clusterd_http_event_streams", "Open event streams.", http->event_streams);
+	write_gauge(out, "clusterd_http_workers", "Workers that poll this node over HTTP.", workers_count(http));
+	reply_bytes(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", buffer_slice(out));
+}
+
+static void get_metrics(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_send(&exchange->native, SLICE(""), reply_metrics);
+}
+
+/* clang-format off */
+const struct route metrics_routes[] = {
+	{"GET", "/metrics", "getMetrics", "Read this node's metrics in the Prometheus text format", get_metrics,
+	 .request = BODY(STATUS), .response = "text/plain"},
+	{.method = NULL},
+};
+/* clang-format on */

@@ -1,0 +1,35 @@
+/* What a node measures about its work, beyond the fields of `status`. Only the leader counts, so the sum over all nodes
+ * counts each event at most once. */
+#ifndef CLUSTERD_NODE_METRICS_H
+#define CLUSTERD_NODE_METRICS_H
+
+#include "base/histogram.h"
+#include "base/time.h"
+
+#define METRIC_OUTCOMES 4
+
+struct command;
+struct effect;
+struct node;
+
+/* The names of the elements of the arrays below. */
+extern const char *const workflow_outcomes[METRIC_OUTCOMES];
+extern const char *const call_outcomes[METRIC_OUTCOMES];
+extern const char *const task_outcomes[METRIC_OUTCOMES];
+
+struct node_metrics {
+	uint64_t workflows[METRIC_OUTCOMES];
+	uint64_t calls[METRIC_OUTCOMES];
+	uint64_t tasks[METRIC_OUTCOMES];
+	struct histogram call_duration;
+};
+
+const struct node_metrics *node_metrics(const struct node *node);
+/* How long the oldest call in the leader's queues has waited; 0 if there is none. */
+msec node_longest_wait(const struct node *node);
+
+/* For apply.c and effects.c. */
+void metrics_count_command(struct node *node, const struct command *command);
+void metrics_count_effect(struct node *node, const struct effect *effect);
+
+#endif

@@ -1,0 +1,87 @@
+"""Checks a cluster with the tools that its users have: Prometheus, promtool and an OpenAPI validator.
+
+`tools/check http` installs them and runs this file.
+"""
+
+from __future__ import annotations
+
+import http.client
+import json
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import unittest
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from harness import Node, NodeTest, leader_of, until
+
+EXAMPLE = Path(__file__).parents[2] / "examples" / "prometheus"
+
+
+class StandardTools(NodeTest):
+    nodes: list[Node]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.nodes = cls.start_three()
+
+    def run_tool(self, *command: str, text: bytes = b"") -> None:
+        result = subprocess.run(command, input=text, capture_output=True, timeout=120, check=False)
+        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
+
+    def test_openapi_document_is_valid(self) -> None:
+        (self.root / "openapi.json").write_bytes(self.nodes[0].request("GET", "/openapi.json").body)
+        self.run_tool(sys.executable, "-m", "openapi_spec_validator", str(self.root / "openapi.json"))
+
+    def test_promtool_accepts_metrics_and_rules(self) -> None:
+        for node in self.nodes:
+            self.run_tool("promtool", "check", "metrics", text=node.request("GET", "/metrics").body)
+        self.run_tool("promtool", "check", "rules", "--lint-fatal", str(EXAMPLE / "alerts.yml"))
+
+    def start_prometheus(self) -> int:
+        targets = json.dumps([f"127.0.0.1:{node.port}" for node in self.nodes])
+        example = (EXAMPLE / "prometheus.yml").read_text().replace("15s", "500ms\n  evaluation_interval: 500ms")
+        (self.root / "prometheus.yml").write_text(re.sub(r"targets: \[.*\]", f"targets: {targets}", example))
+        shutil.copy(EXAMPLE / "alerts.yml", self.root)
+        shutil.copy(self.nodes[0].directory / "token", self.root)
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port: int = probe.getsockname()[1]
+        options = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address=127.0.0.1:{port}"]
+        log = self.root / "prometheus.log"
+        with log.open("wb") as file:
+            process = subprocess.Popen(["prometheus", *options], cwd=self.root, stderr=file)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        until(lambda: "Server is ready" in log.read_text(), 60)
+        return port
+
+    def test_prometheus_scrapes_three_nodes(self) -> None:
+        port = self.start_prometheus()
+
+        def get(path: str) -> Any:
+            with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+                connection.request("GET", f"/api/v1/{path}")
+                return json.load(connection.getresponse())["data"]
+
+        def values(expression: str) -> list[str]:
+            return [series["value"][1] for series in get(f"query?query={quote(expression)}")["result"]]
+
+        self.nodes[0].post("/v1/definitions", "workflow One() -> Number { 1 }")
+        for node in self.nodes:
+            node.post("/v1/workflows/One/start?wait=30s")
+        until(lambda: values("up") == ["1"] * 3, 60)
+        until(lambda: values("sum(clusterd_raft_is_leader)") == ["1"])
+        until(lambda: values('sum(clusterd_workflows_finished_total{outcome="completed"})') == ["3"])
+        leader_of(self.nodes).kill()
+        until(lambda: "ClusterdNodeDown" in [alert["labels"]["alertname"] for alert in get("alerts")["alerts"]])
+        self.assertEqual({rule["health"] for rule in get("rules")["groups"][0]["rules"]}, {"ok"})
+
+
+if __name__ == "__main__":
+    unittest.main()
