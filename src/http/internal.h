@@ -208,6 +208,7 @@ int64_t row_number(struct slice row, size_t index); /* 0 for null */
 
 /* routes_workflows.c, also for jobs and events */
 char *start_key(struct exchange *exchange);
+void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result, const char *error);
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
 

@@ -76,8 +76,10 @@ static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response
 	exchange->id = response->started->instance;
 	if (parameter_number(exchange, "wait") > 0)
 		await_job(exchange, reply_finished, reply_job_state);
-	else
+	else if (response->started->existed)
 		reply_job_state(exchange);
+	else
+		reply_outcome(exchange, exchange->id, "pending", SLICE(""), "");
 }
 
 static void dispatch(struct exchange *exchange)

@@ -30,8 +30,7 @@ char *start_key(struct exchange *exchange)
 	return arena_string(&exchange->arena, slice_of(header));
 }
 
-static void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result,
-                          const char *error)
+void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result, const char *error)
 {
 	json_begin_object(&exchange->json, NULL);
 	json_write_uint(&exchange->json, "id", id);
@@ -63,10 +62,19 @@ static void reply_running(struct exchange *exchange)
 	reply_outcome(exchange, exchange->id, "running", SLICE(""), "");
 }
 
+/* The start has succeeded, so the client must learn the id even if the wait fails. */
+static bool wait_failed(struct exchange *exchange, const Clusterd__Wire__Error *error)
+{
+	if (error->code != ERR_NOT_FOUND)
+		exchange->native.expired(exchange);
+	return error->code != ERR_NOT_FOUND;
+}
+
 static void await_instance(struct exchange *exchange, native_done *done, exchange_step *expired)
 {
 	Clusterd__Wire__Wait *body = native_prepare(exchange, &exchange->native, BODY(WAIT));
 	body->instance = exchange->id;
+	exchange->native.failed = wait_failed;
 	native_wait(&exchange->native, SLICE(""), done, exchange->wait_until, expired);
 }
 

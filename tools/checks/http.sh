@@ -2,7 +2,8 @@
 # Prometheus scrapes three nodes, promtool checks the metrics and alert rules, and a validator checks /openapi.json.
 . "$(dirname "$0")/../build_lib.sh"
 
-tools/bootstrap --prometheus
+tools/bootstrap --metrics
+PATH=$PWD/build/prometheus/usr/bin:$PATH
 environment=build/openapi-validator
 if ! "$environment/bin/python" -c 'import openapi_spec_validator' 2>/dev/null; then
 	python3 -m venv "$environment"
