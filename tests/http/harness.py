@@ -88,7 +88,8 @@ class Node:
         """Sends a request without waiting for its response. A header whose value is None is left out."""
         if body is not None and not isinstance(body, (bytes, str)):
             body = json.dumps(body)
-        headers = {name: value for name, value in {**self.authorization, **(headers or {})}.items() if value is not None}
+        headers = {**self.authorization, **(headers or {})}
+        headers = {name: value for name, value in headers.items() if value is not None}
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
         connection.request(method, path, body.encode() if isinstance(body, str) else body, headers)
         return connection

@@ -11,7 +11,6 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
 import unittest
 from contextlib import closing
 from pathlib import Path
@@ -20,7 +19,9 @@ from urllib.parse import quote
 
 from harness import Node, NodeTest, leader_of, until
 
-EXAMPLE = Path(__file__).parents[2] / "examples" / "prometheus"
+SOURCE = Path(__file__).parents[2]
+EXAMPLE = SOURCE / "examples" / "prometheus"
+VALIDATE = 'require("@apidevtools/swagger-parser").validate(process.argv[1])'
 
 
 class StandardTools(NodeTest):
@@ -32,14 +33,14 @@ class StandardTools(NodeTest):
         cls.nodes = cls.start_three()
 
     def run_tool(self, *command: str, text: bytes = b"") -> None:
-        result = subprocess.run(command, input=text, capture_output=True, timeout=120, check=False)
+        result = subprocess.run(command, input=text, cwd=SOURCE, capture_output=True, timeout=120, check=False)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
 
     def test_openapi_document_is_valid(self) -> None:
         (self.root / "openapi.json").write_bytes(self.nodes[0].request("GET", "/openapi.json").body)
-        self.run_tool(sys.executable, "-m", "openapi_spec_validator", str(self.root / "openapi.json"))
+        self.run_tool("node", "--input-type=commonjs", "--eval", VALIDATE, str(self.root / "openapi.json"))
 
-    def test_promtool_accepts_metrics_and_rules(self) -> None:
+    def test_metrics_and_rules_pass_promtool(self) -> None:
         for node in self.nodes:
             self.run_tool("promtool", "check", "metrics", text=node.request("GET", "/metrics").body)
         self.run_tool("promtool", "check", "rules", "--lint-fatal", str(EXAMPLE / "alerts.yml"))
@@ -78,7 +79,7 @@ class StandardTools(NodeTest):
         until(lambda: values("up") == ["1"] * 3, 60)
         until(lambda: values("sum(clusterd_raft_is_leader)") == ["1"])
         until(lambda: values('sum(clusterd_workflows_finished_total{outcome="completed"})') == ["3"])
-        leader_of(self.nodes).kill()
+        leader_of(self.nodes).kill()  # This is the last test of the class.
         until(lambda: "ClusterdNodeDown" in [alert["labels"]["alertname"] for alert in get("alerts")["alerts"]])
         self.assertEqual({rule["health"] for rule in get("rules")["groups"][0]["rules"]}, {"ok"})
 

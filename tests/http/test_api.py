@@ -63,7 +63,8 @@ class Api(NodeTest):
         return self.node.post(f"/v1/workflows/{workflow}/start", arguments)["id"]
 
     def poll(self, worker: str, **members: Any) -> Any:
-        return self.node.post("/v1/workers/poll", {"worker": worker, "processes": ["Double"], "concurrency": 4, **members})
+        offer = {"worker": worker, "processes": ["Double"], "concurrency": 4}
+        return self.node.post("/v1/workers/poll", {**offer, **members})
 
     def test_cluster(self) -> None:
         info = self.node.get("/v1/cluster/info")
@@ -107,8 +108,9 @@ class Api(NodeTest):
             self.refused(403, "forbidden", "PUT", "/v1/kv/origin", b"x", headers)
             self.refused(403, "forbidden", "GET", "/ui/", None, headers)
         self.refused(404, "not_found", "GET", "/v1/kv/origin")
-        for headers in ({"Origin": f"http://{own}"}, {"Host": "LOCALHOST:1"}, {"Host": "[::1]:1"}, {"Host": "proxy.test"}):
-            self.node.ok("GET", "/v1/status", None, headers)
+        self.node.ok("GET", "/v1/status", None, {"Origin": f"http://{own}"})
+        for host in ("LOCALHOST:1", "[::1]:1", "proxy.test"):
+            self.node.ok("GET", "/v1/status", None, {"Host": host})
 
     def test_login(self) -> None:
         anonymous = {"Authorization": None}
@@ -134,12 +136,14 @@ class Api(NodeTest):
         self.refused(404, "not_found", "GET", "/ui/../CMakeLists.txt")
 
     def test_definitions(self) -> None:
-        problem = self.refused(400, "invalid", "POST", "/v1/definitions?path=a.flow", "\nworkflow W() -> Text { Nope() }")
+        source = "\nworkflow W() -> Text { Nope() }"
+        problem = self.refused(400, "invalid", "POST", "/v1/definitions?path=a.flow", source)
         first = problem["diagnostics"][0]
         self.assertEqual((first["path"], first["line"], first["column"], first["severity"]), ("a.flow", 2, 24, "error"))
         self.node.post("/v1/definitions?check=true", "workflow Checked() -> Number { 1 }")
         self.refused(404, "not_found", "GET", "/v1/definitions/Checked")
-        source = 'process Run() -> Number { exec = ["./a.sh"]  files = ["a.sh"] }\nworkflow Script() -> Number { Run() }'
+        source = 'process Run() -> Number { exec = ["./a.sh"]  files = ["a.sh"] }\n'
+        source += "workflow Script() -> Number { Run() }"
         script = {"path": "a.sh", "base64": "IyEvYmluL3NoCmVjaG8gNDIK", "executable": True}
         self.node.post("/v1/definitions", {"files": [{"path": "b.flow", "text": source}], "attachments": [script]})
         self.assertEqual(self.node.post("/v1/workflows/Script/start?wait=30s")["result"], 42)
@@ -277,7 +281,8 @@ class Api(NodeTest):
         self.assertEqual(self.poll("w", wait="30s", held=[])["calls"], [call], "an unconfirmed call comes again")
         held = [call["call"]]
         self.poll("w", held=held, heartbeats=held)
-        self.assertEqual(self.poll("w", wait="30s", held=held, results=[{"call": held[0], "output": 42}])["taken"], held)
+        results = [{"call": held[0], "output": 42}]
+        self.assertEqual(self.poll("w", wait="30s", held=held, results=results)["taken"], held)
         self.assertEqual(receive(pending).json["result"], 42)
 
         instance = self.begin("Twice", {"n": 1})
@@ -341,6 +346,7 @@ class Api(NodeTest):
         self.node.post("/v1/definitions", source)
         job = self.node.post("/v1/jobs/greet/dispatch?wait=30s", {"name": "Ada"})
         self.assertEqual(job["state"], "completed")
+        self.assertEqual(self.metrics()['clusterd_tasks_finished_total{outcome="completed"}'], 1)
         self.assertEqual(self.node.get("/v1/jobs/greet?wait=1s")["args"], {"name": "Ada"})
         self.assertEqual([item["id"] for item in self.node.get("/v1/jobs?name=greet")["items"]], [job["id"]])
         (allocation,) = self.node.get(f"/v1/allocations?job={job['id']}&node=solo")["items"]
@@ -397,8 +403,6 @@ class Api(NodeTest):
             "calls_waiting": 1,
         }.items():
             self.assertEqual(after[f"clusterd_{name}"] - before[f"clusterd_{name}"], growth, name)
-        self.assertEqual(after['clusterd_tasks_finished_total{outcome="completed"}'] > 0, bool(self.node.sql(
-            "SELECT 1 FROM allocation WHERE state = 'completed'")))
         for name in ("raft_fsync", "raft_apply", "loop_stall"):
             self.assertGreater(*(values[f"clusterd_{name}_duration_seconds_sum"] for values in (after, before)))
 
@@ -408,7 +412,8 @@ class Api(NodeTest):
         reference = (SOURCE / "docs/reference/http.md").read_text()
         self.assertEqual(set(re.findall(r"^\| `([A-Z]+ /[^`]*)`", reference, re.M)), routes)
         names = set(re.findall(r"^# TYPE (\w+)", self.node.request("GET", "/metrics").body.decode(), re.M))
-        self.assertEqual(set(re.findall(r"^\| `(\w+)", (SOURCE / "docs/reference/metrics.md").read_text(), re.M)), names)
+        reference = (SOURCE / "docs/reference/metrics.md").read_text()
+        self.assertEqual(set(re.findall(r"^\| `(\w+)", reference, re.M)), names)
         alerts = (SOURCE / "examples/prometheus/alerts.yml").read_text()
         self.assertLessEqual(set(re.findall(r"clusterd_\w+", alerts)), {name.split("{")[0] for name in self.metrics()})
 

@@ -42,7 +42,8 @@ class Cluster(NodeTest):
         result = first.send("POST", "/v1/workflows/Twice/start?wait=50s", {"n": 21})
         held = [poll(old, wait="30s")["calls"][0]["call"]]
         stream = agent.send("GET", f"/v1/events?instance={instance}")
-        racing = [node.send("POST", "/v1/leases", {"ttl": "2h"}, {"Idempotency-Key": "race"}) for node in (first, agent)]
+        key = {"Idempotency-Key": "race"}
+        racing = [node.send("POST", "/v1/leases", {"ttl": "2h"}, key) for node in (first, agent)]
         plain = [second.send("POST", "/v1/leases", {"ttl": "3h"}) for _ in range(20)]
 
         old.kill()
@@ -53,7 +54,8 @@ class Cluster(NodeTest):
         self.assertEqual([receive(request).status for request in plain], [200] * 20)
         for node in (first, second, agent):
             self.assertEqual([node.post(*write) for write in writes], responses)
-            self.assertEqual(node.post("/v1/workflows/Two/start?key=", None, "start"), {"id": instance, "state": "running"})
+            repeat = node.post("/v1/workflows/Two/start?key=", None, "start")
+            self.assertEqual(repeat, {"id": instance, "state": "running"})
             refused = node.request("POST", "/v1/leases", {"ttl": "5s"}, {"Idempotency-Key": "lease"})
             self.assertEqual(refused.problem, (409, "idempotency_conflict"))
             node.ok("GET", "/v1/status", None, {"Authorization": f"Bearer {login}"})

@@ -86,7 +86,8 @@ class Limits(NodeTest):
         self.assertEqual(problem(self.connect(self.head("PATCH /v1/status"))), (405, "method_not_allowed"))
 
     def test_malformed_and_deep_json(self) -> None:
-        for body in (b'{"value":', b"\xff", b'{"value":"a","value":"b"}', b"[" * MIB, b'{"value":' + b"[" * 200 + b"]" * 200 + b"}"):
+        deep = b'{"value":' + b"[" * 200 + b"]" * 200 + b"}"
+        for body in (b'{"value":', b"\xff", b'{"value":"a","value":"b"}', b"[" * MIB, deep):
             for path in ("/v1/workflows/Same/start", "/v1/sql", "/v1/workers/poll", "/v1/login", "/v1/definitions"):
                 self.assertEqual(self.node.request("POST", path, body).problem, (400, "invalid"), (path, body[:20]))
 
