@@ -217,6 +217,28 @@ static void get_definition(struct exchange *exchange)
 	                parameter_text(exchange, "name"));
 }
 
+static void reply_graph(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	if (strcmp(exchange->native.message.inspect->graph->format, "json") == 0)
+		reply_payload(exchange, response, payload);
+	else
+		reply_bytes(exchange, 200, "text/plain; charset=utf-8", payload);
+}
+
+static void get_graph(struct exchange *exchange)
+{
+	Clusterd__Wire__Inspect *body = native_bind(exchange);
+	const char *format = parameter_text(exchange, "format");
+	body->what_case = CLUSTERD__WIRE__INSPECT__WHAT_GRAPH;
+	body->graph = arena_alloc(&exchange->arena, sizeof *body->graph);
+	clusterd__wire__inspect_graph__init(body->graph);
+	body->graph->name = parameter_text(exchange, "name");
+	body->graph->format = arena_string(&exchange->arena, slice_of(format[0] != '\0' ? format : "json"));
+	if (parameter_find(exchange, "version") != NULL)
+		native_set_field(&body->graph->base, "version", parameter_find(exchange, "version"));
+	native_send(&exchange->native, SLICE(""), reply_graph);
+}
+
 #define SOURCE_PATH QUERY("path", AS_TEXT, "The file name to use in diagnostics")
 #define NAME PATH("name", AS_TEXT, "The name of the process, workflow or job")
 #define VERSION QUERY("version", AS_NUMBER, "The version; default: the newest")
@@ -233,6 +255,10 @@ const struct route definition_routes[] = {
 	{"GET", "/v1/definitions/{name}", "getDefinition", "Show a definition with its source", get_definition,
 	 .request = BODY(QUERY), .response = "{" DEFINITION ",registered_ms:integer,source:string?}",
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY)},
+	{"GET", "/v1/definitions/{name}/graph", "getGraph", "Show the data flow of a workflow", get_graph,
+	 .request = BODY(INSPECT), .response = "{name:string,version:integer,nodes:[object],edges:[object],groups:[object]}",
+	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY,
+		QUERY("format", AS_TEXT, "json (the default), or dot or mermaid, which are sent as text/plain"))},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,
 	 .request = BODY(REGISTER), .body = "text/plain",
 	 .response = "{jobs:[{id?:integer?,name:string,version:integer,change:string}]," DIAGNOSTICS "}",

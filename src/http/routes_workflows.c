@@ -1,7 +1,8 @@
 /* The routes that start workflows, change their instances and show them. */
 #include "http/internal.h"
+#include "wire/instance_query.h"
 
-#define INSTANCE_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms, priority"
+#define INSTANCE_COLUMNS INSTANCE_QUERY_COLUMNS ", priority"
 #define INSTANCE_SHAPE                                                                                           \
 	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
 	"started_ms:integer,finished_ms:integer?,priority:integer}"
@@ -124,30 +125,32 @@ static void start(struct exchange *exchange)
 
 /* --- instances ---------------------------------------------------------------------------------------------------- */
 
-/* Start times grow with ids, so a binary search turns a time into the first id that started then or later. */
-#define FIRST_ID_FROM                                                                                             \
-	"(WITH RECURSIVE t(ms) AS (SELECT CAST(? AS INTEGER)), b(low, high) AS ("                                 \
-	"SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL SELECT iif(" MIDDLE_IS_EARLIER ", " MIDDLE \
-	" + 1, low), iif(" MIDDLE_IS_EARLIER ", high, " MIDDLE ") FROM b, t WHERE low < high) SELECT max(low) FROM b)"
-#define MIDDLE "(low + high) / 2"
-#define MIDDLE_IS_EARLIER "(SELECT started_ms FROM pi_instance WHERE id >= " MIDDLE " ORDER BY id LIMIT 1) < ms"
+static const char *filter_text(const struct exchange *exchange, const char *name)
+{
+	return parameter_text(exchange, name)[0] != '\0' ? parameter_text(exchange, name) : NULL;
+}
 
 static void list_instances(struct exchange *exchange)
 {
-	const char *state = parameter_text(exchange, "state");
-	struct query query = query_begin("SELECT " INSTANCE_COLUMNS " FROM pi_instance WHERE 1");
-	/* The redundant conditions select an index. */
-	if (strcmp(state, "running") == 0)
-		buffer_append_string(&query.sql, " AND finished_ms IS NULL");
-	else if (state[0] != '\0' && strcmp(state, "completed") != 0)
-		buffer_append_string(&query.sql, " AND state <> 'running' AND state <> 'completed'");
-	query_filter(exchange, &query, "AND state = ?", "state");
-	query_filter(exchange, &query, "AND process = ?", "process");
-	query_filter(exchange, &query, "AND key = ?", "key");
-	query_filter(exchange, &query, "AND id < ?", "after");
-	query_filter(exchange, &query, "AND id >= " FIRST_ID_FROM, "since");
-	query_filter(exchange, &query, "AND id < " FIRST_ID_FROM, "until");
-	query_reply_list(exchange, &query, "ORDER BY id DESC");
+	struct instance_query built;
+	struct error error;
+	const struct instance_filter filter = {
+		.state = filter_text(exchange, "state"),
+		.process = filter_text(exchange, "process"),
+		.key = filter_text(exchange, "key"),
+		.since_ms = parameter_number(exchange, "since"),
+		.until_ms = parameter_number(exchange, "until"),
+		.before_id = (uint64_t)parameter_number(exchange, "after"),
+	};
+	if (instance_query_build(&filter, INSTANCE_COLUMNS, &built, &error) != 0) {
+		reply_error(exchange, error.code, error.text);
+		return;
+	}
+	struct query query = query_begin(built.sql);
+	for (size_t i = 0; i < built.parameter_count; i++)
+		query_add_text(exchange, &query, "", built.parameters[i]);
+	instance_query_finish(&built);
+	query_reply_list(exchange, &query, "");
 }
 
 static void show_instance(struct exchange *exchange)

@@ -148,6 +148,8 @@ class Api(NodeTest):
         self.node.post("/v1/definitions", {"files": [{"path": "b.flow", "text": source}], "attachments": [script]})
         self.assertEqual(self.node.post("/v1/workflows/Script/start?wait=30s")["result"], 42)
         self.assertIn("Run()", self.node.get("/v1/definitions/Script")["source"])
+        self.assertIn("Run", [node["label"] for node in self.node.get("/v1/definitions/Script/graph")["nodes"]])
+        self.assertIn(b"digraph", receive(self.node.send("GET", "/v1/definitions/Script/graph?format=dot")).body)
         page = self.node.get("/v1/definitions?kind=workflow&limit=1&after=Approve")
         self.assertEqual(([item["name"] for item in page["items"]], page["next"]), (["Broken"], "Broken"))
 
@@ -420,6 +422,7 @@ class Api(NodeTest):
     def test_bad_parameters(self) -> None:
         for query in ("limit=0", "limit=1001", "limit=x", "stat=failed", "consistency=weak", "key=%ff", "key=a&key=b"):
             self.refused(400, "invalid", "GET", f"/v1/instances?{query}")
+        self.refused(400, "invalid", "GET", "/v1/instances?state=finished")
         self.refused(400, "invalid", "GET", "/v1/instances/1?wait=11m")
         self.refused(400, "invalid", "GET", "/v1/kv/a%00b")
         for body in ("{", "[]", '{"sql":1}', "{}", '{"sql":"SELECT 1","x":1}', '{"sql":"SELECT ?","parameters":[[]]}'):
