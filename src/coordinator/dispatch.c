@@ -224,6 +224,7 @@ static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
 {
 	struct waiting *queue = work->queue;
 	msec start_timeout = queue->process->settings.start_timeout;
+	work->since = now;
 	fair_queue_add(&queue->works, &work->entry, work->key.instance, work->options.priority);
 	if (start_timeout != 0)
 		work_set_deadline(dispatch, work, now + start_timeout, EXPIRY_START);
@@ -425,6 +426,7 @@ bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_a
 		dispatch->waiting_count--;
 		throttle_note_start(queue->throttle, &queue->process->settings, now);
 		work_enter(dispatch, work, place);
+		work->since = now;
 		watch_over(dispatch, work, now, 0);
 		/* To the end of the line: definitions take turns. */
 		queue->turn = ++dispatch->turns;
@@ -443,6 +445,7 @@ void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, co
 		work_release(dispatch, work);
 	work = work_create(dispatch, call, process);
 	work_enter(dispatch, work, place);
+	work->since = now - elapsed;
 	watch_over(dispatch, work, now, elapsed);
 }
 
@@ -600,6 +603,22 @@ uint32_t dispatch_waiting(const struct dispatch *dispatch)
 uint32_t dispatch_running(const struct dispatch *dispatch)
 {
 	return dispatch->running_count;
+}
+
+msec dispatch_started(const struct dispatch *dispatch, struct call_id call)
+{
+	const struct work *work = work_find(dispatch, call.instance, call.ref);
+	return work != NULL && work->attempt == call.attempt && work->place != NULL ? work->since : MSEC_NEVER;
+}
+
+msec dispatch_oldest_queued(const struct dispatch *dispatch)
+{
+	msec oldest = MSEC_NEVER;
+	for (const struct work *work = dispatch->works; work != NULL; work = work->hh.next) {
+		if (work->entry.owner != NULL)
+			oldest = msec_earlier(oldest, work->since);
+	}
+	return oldest;
 }
 
 struct slice dispatch_unserved(const struct dispatch *dispatch)

@@ -138,6 +138,9 @@ bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_c
 void dispatch_clear(struct dispatch *dispatch);
 uint32_t dispatch_waiting(const struct dispatch *dispatch);
 uint32_t dispatch_running(const struct dispatch *dispatch);
+/* When a running attempt started, and when the oldest call that is not paused entered its queue; else MSEC_NEVER. */
+msec dispatch_started(const struct dispatch *dispatch, struct call_id call);
+msec dispatch_oldest_queued(const struct dispatch *dispatch);
 /* A process that calls wait for and that no place serves at all: for `status`. Empty: none. */
 struct slice dispatch_unserved(const struct dispatch *dispatch);
 

@@ -18,6 +18,7 @@ struct work {
 	struct waiting *queue;
 	struct place *place; /* NULL: it does not run */
 	struct ready_options options;
+	msec since; /* when it entered its queue or its place */
 	msec finish_deadline;
 	msec deadline; /* the earliest one, or MSEC_NEVER */
 	enum expiry expiry;

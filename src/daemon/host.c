@@ -61,7 +61,10 @@ static void turn_end(void *context)
 
 static void apply(void *context)
 {
-	node_apply(((struct host *)context)->node);
+	struct host *host = context;
+	long long started = host_now_us(host);
+	node_apply(host->node);
+	histogram_add(&host->apply_times, host_now_us(host) - started);
 }
 
 /* The end of this turn does what follows from it. */

@@ -66,6 +66,9 @@ struct host {
 	bool stopping;
 	bool idle_set;
 	long long longest_stall_us;
+	long long append_started_us;
+	struct histogram sync_times;
+	struct histogram apply_times;
 	struct upkeep upkeep;
 	struct tidings tidings;
 	struct error failure; /* what ended the node; code 0: nothing did */
@@ -86,6 +89,7 @@ void host_open_extensions(struct host *host, const struct node_config *node);
 /* host_wishes.c */
 extern const struct node_host host_wishes;
 void host_fail(void *context, const struct error *error);
+long long host_now_us(void *context);
 /* An answer to whoever asked, past the node: from inside a wish of it, too. */
 void host_answer(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
                  struct slice payload);

@@ -16,7 +16,7 @@ static msec host_wall(void *context)
 	return loop_wall(((struct host *)context)->loop);
 }
 
-static long long host_now_us(void *context)
+long long host_now_us(void *context)
 {
 	struct timespec now;
 	(void)context;
@@ -27,6 +27,7 @@ static long long host_now_us(void *context)
 static void host_append(void *context, const struct wal_record *records, size_t count)
 {
 	struct host *host = context;
+	host->append_started_us = host_now_us(host);
 	disk_append(host->disk, records, count, node_only_server(host->node));
 }
 
@@ -294,6 +295,9 @@ static void host_status(void *context, struct buffer *out)
 	              disk_log_size(host->disk), disk_log_first(host->disk), disk_syncs(host->disk));
 	buffer_format(out, ",\"log_appended_bytes\":%" PRIu64 ",\"checkpoints\":%" PRIu64, disk_bytes(host->disk),
 	              disk_checkpoints(host->disk));
+	int64_t free_bytes = disk_free_space(host->disk);
+	if (free_bytes >= 0)
+		buffer_format(out, ",\"disk_free_bytes\":%" PRId64, free_bytes);
 	network_status(host->network, out);
 	discovery_status(host->discovery, out);
 	extensions_status(host->extensions, out);

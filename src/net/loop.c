@@ -31,6 +31,7 @@ struct loop {
 	size_t object_count; /* timers, watches and signals that point to this loop */
 	long long turn_started_us;
 	long long longest_us;
+	struct histogram stalls;
 	msec now;
 	msec wall;
 	bool in_turn;
@@ -143,6 +144,11 @@ msec loop_wall(const struct loop *loop)
 	return loop->in_turn ? loop->wall : clock_us(CLOCK_REALTIME) / 1000;
 }
 
+const struct histogram *loop_stalls(const struct loop *loop)
+{
+	return &loop->stalls;
+}
+
 long long loop_longest_stall_us(struct loop *loop)
 {
 	long long longest = loop->longest_us;
@@ -207,6 +213,7 @@ static void run_ready_tasks(struct loop *loop)
 static void note_stall(struct loop *loop, long long began_us)
 {
 	long long took_us = clock_us(CLOCK_BOOTTIME) - began_us;
+	histogram_add(&loop->stalls, took_us);
 	if (took_us > loop->longest_us)
 		loop->longest_us = took_us;
 }

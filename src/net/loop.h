@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_NET_LOOP_H
 #define CLUSTERD_NET_LOOP_H
 
+#include "base/histogram.h"
 #include "base/time.h"
 
 #include <stdbool.h>
@@ -25,6 +26,7 @@ void loop_at_turn_end(struct loop *loop, void (*call)(void *context), void *cont
 void loop_forget_turn_end(struct loop *loop, void (*call)(void *context), void *context); /* not from inside a call */
 /* The longest time since the last call of this function that one turn took, or what was done in a pause, in microseconds. */
 long long loop_longest_stall_us(struct loop *loop);
+const struct histogram *loop_stalls(const struct loop *loop); /* all such times since the loop was created */
 
 typedef void loop_call(void *context);
 

@@ -9,6 +9,7 @@
 static void carry_out(struct node *node, const struct effect *effect)
 {
 	struct call_id call = {effect->instance, effect->ref, effect->attempt};
+	metrics_count_effect(node, effect);
 	switch (effect->kind) {
 	case EFFECT_ANSWER:
 		deliver_answer(node, effect);

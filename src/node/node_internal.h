@@ -11,6 +11,7 @@
 #include "cron/timetable.h"
 #include "election/raft.h"
 #include "membership/gossip.h"
+#include "node/metrics.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -63,6 +64,7 @@ struct node {
 	msec next_housekeeping;
 
 	struct node_counts counts;
+	struct node_metrics metrics;
 	struct arena arena;    /* of the command that is being made or decoded */
 	struct arena encoding; /* of the command that is being encoded */
 	struct buffer scratch;

@@ -357,6 +357,11 @@ const char *network_token(const struct network *network)
 	return network->token;
 }
 
+const char *network_other_token(const struct network *network)
+{
+	return network->other_token;
+}
+
 struct service *network_service(const struct network *network)
 {
 	return network->service;

@@ -34,6 +34,7 @@ struct service *network_service(const struct network *network);
 struct peers *network_peers(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
 const char *network_token(const struct network *network);   /* what clients authenticate with */
+const char *network_other_token(const struct network *network);
 /* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */
 int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error);
 /* The node belongs to this cluster now. */

@@ -34,6 +34,7 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 void node_calls_recorded(struct node *node, const struct command *command);
 
 /* calls_status.c */
+const struct dispatch *calls_dispatcher(const struct node *node); /* for metrics */
 void calls_status_queues(const struct node *node, struct buffer *out);
 void calls_status_results(const struct node *node, struct buffer *out);
 void calls_status_unserved(const struct node *node, struct buffer *out);

@@ -3,6 +3,11 @@
 
 #include "base/json.h"
 
+const struct dispatch *calls_dispatcher(const struct node *node)
+{
+	return node->calls->dispatch;
+}
+
 void calls_status_queues(const struct node *node, struct buffer *out)
 {
 	const struct calls *calls = node->calls;
