@@ -116,8 +116,14 @@ static void take_call(void *context, uint64_t ref, struct json_iterator *cells)
 	timeline->calls[timeline->count++] = call;
 }
 
-int timeline_load(struct timeline_source source, uint64_t id, bool with_values, struct timeline *ret_timeline)
+int timeline_load(struct timeline_source source, uint64_t id, enum timeline_values values,
+                  struct timeline *ret_timeline)
 {
+	static const char *const value_columns[] = {
+		[VALUES_NONE] = "",
+		[VALUES_FOR_TABLE] = ", substr(args, 1, 256), substr(result, 1, 256), substr(error, 1, 256)",
+		[VALUES_WHOLE] = ", args, result, error",
+	};
 	char sql[400];
 	*ret_timeline = (struct timeline){0};
 	snprintf(sql, sizeof sql,
@@ -137,7 +143,7 @@ int timeline_load(struct timeline_source source, uint64_t id, bool with_values, 
 	         "SELECT ref, process, kind, state, node, attempts, called_ms, "
 	         "iif(state IN ('ready', 'backoff'), NULL, started_ms), returned_ms%s "
 	         "FROM pi_call WHERE instance = %" PRIu64 " AND ref >",
-	         with_values ? ", args, result, error" : "", id);
+	         value_columns[values], id);
 	return read_pages(source, sql, "ref", take_call, ret_timeline);
 }
 

@@ -39,9 +39,13 @@ struct timeline_source {
 	void *context;
 };
 
+/* How much to read of the calls' arguments, results and errors. */
+enum timeline_values { VALUES_NONE, VALUES_FOR_TABLE, VALUES_WHOLE };
+
 /* timeline.c. The functions that read return an exit code. Call timeline_finish even after a failure. */
 struct timeline_source timeline_source_of(struct context *context); /* the cluster */
-int timeline_load(struct timeline_source source, uint64_t id, bool with_values, struct timeline *ret_timeline);
+int timeline_load(struct timeline_source source, uint64_t id, enum timeline_values values,
+                  struct timeline *ret_timeline);
 /* Marks the chain of calls that determined when the instance ended. */
 int timeline_mark_critical_path(struct timeline_source source, struct timeline *timeline);
 void timeline_finish(struct timeline *timeline);

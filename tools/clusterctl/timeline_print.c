@@ -267,7 +267,7 @@ int run_workflow_metrics(struct context *context, const struct arguments *argume
 	int code = find_instance(context, arguments->values[0], &id);
 	if (code != 0)
 		return code;
-	code = timeline_load(timeline_source_of(context), id, false, &timeline);
+	code = timeline_load(timeline_source_of(context), id, VALUES_NONE, &timeline);
 	if (code == 0)
 		code = timeline_mark_critical_path(timeline_source_of(context), &timeline);
 	if (code == 0)

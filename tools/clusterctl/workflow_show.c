@@ -158,7 +158,8 @@ static void print_calls(const struct timeline *timeline)
 int show_instance(struct context *context, uint64_t id)
 {
 	struct timeline timeline;
-	int code = timeline_load(timeline_source_of(context), id, true, &timeline);
+	enum timeline_values values = context->form == OUTPUT_TABLE ? VALUES_FOR_TABLE : VALUES_WHOLE;
+	int code = timeline_load(timeline_source_of(context), id, values, &timeline);
 	if (code == 0 && timeline.finished_ms == 0)
 		add_reasons(context, &timeline);
 	if (code == 0 && context->form != OUTPUT_TABLE) {

@@ -90,7 +90,8 @@ static int print_outcome(struct query_reader *reader, const struct simulation_ou
 {
 	struct timeline_source source = {query_scratch, reader};
 	struct timeline timeline;
-	int code = timeline_load(source, SIMULATION_INSTANCE, format == TIMELINE_JSON, &timeline);
+	enum timeline_values values = format == TIMELINE_JSON ? VALUES_WHOLE : VALUES_NONE;
+	int code = timeline_load(source, SIMULATION_INSTANCE, values, &timeline);
 	if (code == 0)
 		code = timeline_mark_critical_path(source, &timeline);
 	if (code == 0) {
