@@ -146,15 +146,20 @@ static void supplied(void *context, const char *hash, const char *path, const ch
 	loop_stop(fixture.loop);
 }
 
-static void open_store(size_t index)
+static void open_store_keeping(size_t index, msec kept)
 {
 	static const struct programs_handler handler = {ask, holders, review, supplied, take_answer, NULL};
 	struct error error = {0};
 	char directory[100];
 	snprintf(directory, sizeof directory, "%s/%zu", fixture.top, index);
-	const struct programs_options options = {.directory = directory, .size_max = 3000000, .kept = 100, .seed = 7 + index};
+	const struct programs_options options = {.directory = directory, .size_max = 3000000, .kept = kept, .seed = 7 + index};
 	if (programs_create(fixture.loop, &options, &handler, (void *)(uintptr_t)index, &fixture.stores[index], &error) != 0)
 		fail_msg("%s", error.text);
+}
+
+static void open_store(size_t index)
+{
+	open_store_keeping(index, 100);
 }
 
 static int setup(void **state)
@@ -413,6 +418,8 @@ static void there_are_not_too_many_at_once(void **state)
 static void what_was_half_there_is_not_after_a_restart(void **state)
 {
 	(void)state;
+	programs_destroy(fixture.stores[0]);
+	open_store_keeping(0, 600000); /* a review during the test would fetch or delete a program */
 	upload_all();
 	fixture.program[0] ^= 1;
 	struct digest *digest = digest_create();
