@@ -1,0 +1,1 @@
+clusterd_extension(store USES PkgConfig::SQLITE)

@@ -1,0 +1,476 @@
+/* Keeps a replica's records in SQLite, and decides which version of a key wins and when a tombstone may go. The digests,
+ * the counts and the summary are cached in memory, and are loaded again after a change is rolled back. */
+#include "replica.h"
+
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FILE_FORMAT 1
+#define PURGE_BATCH 10000
+
+enum statement { FIND, SCAN, SCAN_ALL, STORE, EXPIRED, REMOVE, LOAD_STATE, SAVE_STATE, STATEMENT_COUNT };
+
+#define VERSION_COLUMNS "name, timestamp, origin, deleted"
+
+static const char *const statement_texts[STATEMENT_COUNT] = {
+	[FIND] = "SELECT " VERSION_COLUMNS ", iif(?3, value, NULL) FROM records WHERE bucket = ?1 AND name = ?2",
+	[SCAN] = "SELECT " VERSION_COLUMNS ", NULL FROM records WHERE bucket = ?1 AND name > ?2 ORDER BY name",
+	[SCAN_ALL] = "SELECT " VERSION_COLUMNS ", NULL FROM records",
+	[STORE] = "REPLACE INTO records VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[EXPIRED] = "SELECT " VERSION_COLUMNS ", NULL FROM records WHERE deleted AND timestamp <= ?1 LIMIT 1",
+	[REMOVE] = "DELETE FROM records WHERE bucket = ?1 AND name = ?2",
+	[LOAD_STATE] = "SELECT format, replica, summary FROM state",
+	[SAVE_STATE] = "REPLACE INTO state (rowid, format, replica, summary) VALUES (1, ?1, ?2, ?3)",
+};
+
+static const char schema[] =
+	"PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; BEGIN;"
+	"CREATE TABLE IF NOT EXISTS state (format INTEGER, replica INTEGER, summary BLOB);"
+	"CREATE TABLE IF NOT EXISTS records (bucket INTEGER, name BLOB, timestamp INTEGER, origin INTEGER,"
+	" deleted INTEGER, value BLOB, UNIQUE (bucket, name));"
+	"CREATE INDEX IF NOT EXISTS tombstones ON records (timestamp) WHERE deleted; COMMIT";
+
+struct replica {
+	struct replica_config config;
+	sqlite3 *db;
+	sqlite3_stmt *statements[STATEMENT_COUNT];
+	struct clusterd_error failure; /* of the current transaction */
+	bool loaded;
+	bool changed; /* in the current transaction */
+	uint64_t id;
+	struct summary summary;
+	struct replica_stats stats;
+	uint64_t digests[BUCKETS];
+};
+
+/* Hashes are compared between nodes, so these functions cannot change. */
+static uint64_t mix(uint64_t value)
+{
+	value = (value ^ value >> 30) * 0xBF58476D1CE4E5B9u;
+	value = (value ^ value >> 27) * 0x94D049BB133111EBu;
+	return value ^ value >> 31;
+}
+
+static uint64_t hash_name(struct span name)
+{
+	uint64_t hash = 0xCBF29CE484222325u;
+	for (size_t i = 0; i < name.size; i++)
+		hash = (hash ^ (unsigned char)name.data[i]) * 0x100000001B3u;
+	return mix(hash);
+}
+
+uint32_t bucket_of(struct span name)
+{
+	return (uint32_t)(hash_name(name) % BUCKETS);
+}
+
+int record_compare(const struct record *left, const struct record *right)
+{
+	int order = clusterd_clock_compare(left->timestamp, left->origin, right->timestamp, right->origin);
+	return order != 0 ? order : left->deleted - right->deleted;
+}
+
+struct progress *summary_entries(const struct summary *summary, size_t *ret_count)
+{
+	*ret_count = summary->vector.size / sizeof(struct progress);
+	return (void *)summary->vector.data;
+}
+
+static struct progress *summary_find(const struct summary *summary, uint64_t origin)
+{
+	size_t count;
+	struct progress *entries = summary_entries(summary, &count);
+	for (size_t i = 0; i < count; i++)
+		if (entries[i].origin == origin)
+			return &entries[i];
+	return NULL;
+}
+
+/* The vector alone would do, were it not for a file restored from a backup: its vector claims the writes that it made
+ * after the backup. Those are newer than `purged`, so it takes them back instead of declaring them deleted. */
+bool summary_covers(const struct summary *summary, const struct record *record)
+{
+	if (record->timestamp > summary->purged)
+		return false;
+	const struct progress *progress = summary_find(summary, record->origin);
+	return progress != NULL && record->timestamp <= progress->timestamp;
+}
+
+void summary_write(struct bytes *out, const struct summary *summary)
+{
+	size_t count;
+	const struct progress *entries = summary_entries(summary, &count);
+	write_number(out, summary->purged);
+	write_number(out, count);
+	for (size_t i = 0; i < count; i++) {
+		write_number(out, entries[i].origin);
+		write_number(out, entries[i].timestamp);
+	}
+}
+
+void summary_read(struct reader *reader, struct summary *summary)
+{
+	summary->purged = read_number(reader);
+	summary->vector.size = 0;
+	for (uint64_t count = read_number(reader); count > 0 && !reader->bad; count--) {
+		struct progress progress;
+		progress.origin = read_number(reader);
+		progress.timestamp = read_number(reader);
+		bytes_append(&summary->vector, &progress, sizeof progress);
+	}
+}
+
+static bool failed(const struct replica *replica)
+{
+	return replica->failure.code != 0;
+}
+
+void replica_fail(struct replica *replica, int code, const char *text)
+{
+	if (!failed(replica))
+		clusterd_error_set(&replica->failure, code, "%s", text);
+}
+
+static void check(struct replica *replica, int result)
+{
+	if (result == SQLITE_OK || result == SQLITE_ROW || result == SQLITE_DONE || failed(replica))
+		return;
+	int code = result == SQLITE_FULL ? CLUSTERD_ERR_NO_SPACE : CLUSTERD_ERR_IO;
+	const char *advice = "";
+	if (result == SQLITE_CORRUPT || result == SQLITE_NOTADB) {
+		code = CLUSTERD_ERR_CORRUPT;
+		advice = "; unload the store, move the file away, and load the store to copy the data from other nodes";
+	}
+	clusterd_error_set(&replica->failure, code, "cannot use %s: %s%s", replica->config.path,
+	                   sqlite3_errmsg(replica->db), advice);
+}
+
+static void execute(struct replica *replica, const char *sql)
+{
+	if (!failed(replica))
+		check(replica, sqlite3_exec(replica->db, sql, NULL, NULL, NULL));
+}
+
+/* Returns NULL if the transaction has failed. */
+static sqlite3_stmt *prepare(struct replica *replica, enum statement which)
+{
+	sqlite3_stmt **statement = &replica->statements[which];
+	if (!failed(replica) && *statement == NULL)
+		check(replica, sqlite3_prepare_v2(replica->db, statement_texts[which], -1, statement, NULL));
+	sqlite3_reset(*statement);
+	return failed(replica) ? NULL : *statement;
+}
+
+static bool step(struct replica *replica, sqlite3_stmt *statement)
+{
+	if (failed(replica))
+		return false;
+	int result = sqlite3_step(statement);
+	check(replica, result);
+	return result == SQLITE_ROW;
+}
+
+static void bind_span(struct replica *replica, sqlite3_stmt *statement, int index, struct span span)
+{
+	check(replica,
+	      sqlite3_bind_blob(statement, index, span.size != 0 ? span.data : "", (int)span.size, SQLITE_TRANSIENT));
+}
+
+static sqlite3_stmt *prepare_at(struct replica *replica, enum statement which, uint32_t bucket, struct span name)
+{
+	sqlite3_stmt *statement = prepare(replica, which);
+	if (statement != NULL) {
+		sqlite3_bind_int64(statement, 1, bucket);
+		bind_span(replica, statement, 2, name);
+	}
+	return statement;
+}
+
+static struct span column_span(sqlite3_stmt *statement, int index)
+{
+	const char *data = sqlite3_column_blob(statement, index);
+	return data != NULL ? (struct span){data, (size_t)sqlite3_column_bytes(statement, index)}
+	                    : (struct span){"", 0};
+}
+
+static bool next_record(struct replica *replica, sqlite3_stmt *statement, struct record *ret_record)
+{
+	if (!step(replica, statement))
+		return false;
+	*ret_record = (struct record){.name = column_span(statement, 0),
+	                              .timestamp = (uint64_t)sqlite3_column_int64(statement, 1),
+	                              .origin = (uint64_t)sqlite3_column_int64(statement, 2),
+	                              .deleted = sqlite3_column_int(statement, 3) != 0,
+	                              .value = column_span(statement, 4)};
+	return true;
+}
+
+/* Adds a record to the digests and counts (+1), or removes it (-1). */
+static void account(struct replica *replica, const struct record *record, int change)
+{
+	uint64_t hash = hash_name(record->name);
+	replica->digests[hash % BUCKETS] ^= mix(mix(mix(hash + record->deleted) ^ record->timestamp) ^ record->origin);
+	*(record->deleted ? &replica->stats.tombstones : &replica->stats.keys) += change;
+}
+
+static void advance(struct replica *replica, uint64_t origin, uint64_t timestamp)
+{
+	struct progress *progress = summary_find(&replica->summary, origin);
+	if (progress == NULL)
+		bytes_append(&replica->summary.vector, &(struct progress){origin, timestamp}, sizeof *progress);
+	else if (progress->timestamp < timestamp)
+		progress->timestamp = timestamp;
+	else
+		return;
+	replica->changed = true;
+}
+
+static void raise_purged(struct replica *replica, uint64_t timestamp)
+{
+	if (timestamp > replica->summary.purged) {
+		replica->summary.purged = timestamp;
+		replica->changed = true;
+	}
+}
+
+static void load(struct replica *replica)
+{
+	replica->id = replica->config.new_id;
+	replica->summary.purged = replica->summary.vector.size = 0;
+	replica->stats.keys = replica->stats.tombstones = 0;
+	memset(replica->digests, 0, sizeof replica->digests);
+	sqlite3_stmt *statement = prepare(replica, LOAD_STATE);
+	if (step(replica, statement)) {
+		struct reader reader = {.rest = column_span(statement, 2)};
+		replica->id = (uint64_t)sqlite3_column_int64(statement, 1);
+		summary_read(&reader, &replica->summary);
+		if (sqlite3_column_int(statement, 0) != FILE_FORMAT || reader.bad)
+			clusterd_error_set(&replica->failure, CLUSTERD_ERR_VERSION,
+			                   "%s is damaged or was written by a newer version", replica->config.path);
+	}
+	advance(replica, replica->id, 0);
+	statement = prepare(replica, SCAN_ALL);
+	for (struct record record; next_record(replica, statement, &record);)
+		account(replica, &record, +1);
+	replica->loaded = !failed(replica);
+}
+
+static void save_state(struct replica *replica)
+{
+	sqlite3_stmt *statement = prepare(replica, SAVE_STATE);
+	if (statement == NULL)
+		return;
+	struct bytes summary = {0};
+	summary_write(&summary, &replica->summary);
+	sqlite3_bind_int(statement, 1, FILE_FORMAT);
+	sqlite3_bind_int64(statement, 2, (int64_t)replica->id);
+	bind_span(replica, statement, 3, bytes_span(&summary));
+	step(replica, statement);
+	bytes_finish(&summary);
+}
+
+static void open_file(struct replica *replica)
+{
+	check(replica, sqlite3_open(replica->config.path, &replica->db));
+	execute(replica, schema);
+	if (failed(replica)) {
+		sqlite3_close(replica->db);
+		replica->db = NULL;
+	}
+}
+
+struct replica *replica_create(const struct replica_config *config)
+{
+	struct replica *replica = allocate(sizeof *replica);
+	replica->config = *config;
+	return replica;
+}
+
+void replica_destroy(struct replica *replica)
+{
+	for (int i = 0; i < STATEMENT_COUNT; i++)
+		sqlite3_finalize(replica->statements[i]);
+	sqlite3_close(replica->db);
+	bytes_finish(&replica->summary.vector);
+	free(replica);
+}
+
+struct replica_stats replica_stats(const struct replica *replica)
+{
+	return replica->stats;
+}
+
+void replica_begin(struct replica *replica)
+{
+	replica->failure.code = 0;
+	replica->changed = false;
+	if (replica->db == NULL)
+		open_file(replica);
+	execute(replica, "BEGIN");
+	if (!replica->loaded)
+		load(replica);
+}
+
+int replica_end(struct replica *replica, struct clusterd_error *error)
+{
+	if (replica->changed)
+		save_state(replica);
+	for (int i = 0; i < STATEMENT_COUNT; i++)
+		sqlite3_reset(replica->statements[i]);
+	execute(replica, "COMMIT");
+	if (!failed(replica))
+		return 0;
+	if (replica->db != NULL)
+		sqlite3_exec(replica->db, "ROLLBACK", NULL, NULL, NULL);
+	if (replica->changed)
+		replica->loaded = false;
+	*error = replica->failure;
+	return error->code;
+}
+
+bool replica_find(struct replica *replica, struct span name, bool with_value, struct record *ret_record)
+{
+	sqlite3_stmt *statement = prepare_at(replica, FIND, bucket_of(name), name);
+	if (statement == NULL)
+		return false;
+	sqlite3_bind_int(statement, 3, with_value);
+	return next_record(replica, statement, ret_record);
+}
+
+void replica_scan(struct replica *replica, uint32_t bucket, struct span after, record_visitor *visit, void *context)
+{
+	sqlite3_stmt *statement = prepare_at(replica, SCAN, bucket, after);
+	for (struct record record; next_record(replica, statement, &record);)
+		if (!visit(context, &record))
+			break;
+}
+
+const uint64_t *replica_digests(const struct replica *replica)
+{
+	return replica->digests;
+}
+
+const struct summary *replica_summary(const struct replica *replica)
+{
+	return &replica->summary;
+}
+
+/* The replica's own entry in the vector is raised to every timestamp that it sees, and local writes lie above it. */
+uint64_t replica_highest(struct replica *replica)
+{
+	return summary_find(&replica->summary, replica->id)->timestamp;
+}
+
+static void put_record(struct replica *replica, const struct record *record)
+{
+	struct record old;
+	replica->changed = true;
+	if (replica_find(replica, record->name, false, &old))
+		account(replica, &old, -1);
+	account(replica, record, +1);
+	advance(replica, record->origin, 0);
+	advance(replica, replica->id, record->timestamp);
+	sqlite3_stmt *statement = prepare_at(replica, STORE, bucket_of(record->name), record->name);
+	if (statement == NULL)
+		return;
+	sqlite3_bind_int64(statement, 3, (int64_t)record->timestamp);
+	sqlite3_bind_int64(statement, 4, (int64_t)record->origin);
+	sqlite3_bind_int(statement, 5, record->deleted);
+	bind_span(replica, statement, 6, record->value);
+	step(replica, statement);
+}
+
+void replica_write(struct replica *replica, struct record *record)
+{
+	uint64_t now = replica->config.now(replica->config.context);
+	uint64_t highest = replica_highest(replica);
+	record->timestamp = now > highest ? now : highest + 1;
+	record->origin = replica->id;
+	put_record(replica, record);
+}
+
+void replica_observe(struct replica *replica, uint64_t timestamp)
+{
+	if (timestamp > replica_highest(replica) && replica->config.observe(replica->config.context, timestamp) != 0)
+		replica_fail(replica, CLUSTERD_ERR_LIMIT,
+		             "a node has writes that are more than 60 s ahead of another's clock; correct the clocks");
+}
+
+bool replica_wants(struct replica *replica, const struct record *record)
+{
+	struct record old;
+	if (replica_find(replica, record->name, false, &old) && record_compare(record, &old) <= 0)
+		return false;
+	return !summary_covers(&replica->summary, record);
+}
+
+void replica_merge(struct replica *replica, const struct record *record)
+{
+	if (replica_wants(replica, record)) {
+		put_record(replica, record);
+		replica->stats.merged++;
+	}
+}
+
+/* Removing the record would not do: until the summary is adopted, a third replica could supply it again. */
+void replica_discard(struct replica *replica, const struct record *record)
+{
+	struct record tombstone = *record;
+	tombstone.deleted = true;
+	tombstone.value.size = 0;
+	put_record(replica, &tombstone);
+}
+
+void replica_introduce(struct replica *replica, uint64_t origin)
+{
+	advance(replica, origin, 0);
+}
+
+void replica_adopt(struct replica *replica, const struct summary *summary)
+{
+	size_t count;
+	const struct progress *entries = summary_entries(summary, &count);
+	for (size_t i = 0; i < count; i++) {
+		advance(replica, entries[i].origin, entries[i].timestamp);
+		advance(replica, replica->id, entries[i].timestamp);
+	}
+	raise_purged(replica, summary->purged);
+}
+
+static uint64_t earlier_by(uint64_t timestamp, int64_t milliseconds)
+{
+	return timestamp >> 16 > (uint64_t)milliseconds ? timestamp - ((uint64_t)milliseconds << 16) : 0;
+}
+
+static uint64_t purge_limit(const struct replica *replica)
+{
+	const struct replica_config *config = &replica->config;
+	uint64_t now = config->now(config->context);
+	uint64_t limit = earlier_by(now, config->retention_ms);
+	size_t count;
+	const struct progress *entries = summary_entries(&replica->summary, &count);
+	for (size_t i = 0; i < count; i++)
+		if (entries[i].timestamp < limit)
+			limit = entries[i].timestamp;
+	uint64_t forced = config->max_retention_ms != 0 ? earlier_by(now, config->max_retention_ms) : 0;
+	return forced > limit ? forced : limit;
+}
+
+void replica_purge(struct replica *replica)
+{
+	uint64_t limit = purge_limit(replica);
+	for (int i = 0; i < PURGE_BATCH; i++) {
+		struct record record;
+		sqlite3_stmt *expired = prepare(replica, EXPIRED);
+		if (expired == NULL)
+			break;
+		sqlite3_bind_int64(expired, 1, (int64_t)limit);
+		if (!next_record(replica, expired, &record))
+			break;
+		replica->changed = true;
+		account(replica, &record, -1);
+		raise_purged(replica, record.timestamp);
+		step(replica, prepare_at(replica, REMOVE, bucket_of(record.name), record.name));
+	}
+}

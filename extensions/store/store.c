@@ -1,0 +1,321 @@
+/* The store extension: an eventually consistent key-value store that every node can write, with or without a Raft
+ * quorum. This file starts and stops it, moves disk work to the worker thread, and runs anti-entropy on a timer. */
+#include "store.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+
+#define REQUESTS_MAX 1024
+#define REQUEST_BYTES_MAX (64u << 20)
+#define LOG_INTERVAL_MS 60000
+#define DAY_MS INT64_C(86400000)
+
+struct work *work_create(struct store *store, const void *input, size_t size, void *context)
+{
+	struct work *work = allocate(sizeof *work);
+	work->store = store;
+	work->context = context;
+	bytes_append(&work->input, input, size);
+	return work;
+}
+
+void work_destroy(struct work *work)
+{
+	bytes_finish(&work->input);
+	bytes_finish(&work->output);
+	free(work);
+}
+
+static void run_work(void *context)
+{
+	struct work *work = context;
+	work->run(work);
+	work->stats = replica_stats(work->store->replica);
+}
+
+static void finish_work(void *context)
+{
+	struct work *work = context;
+	struct store *store = work->store;
+	clusterd_extension_metric(store->extension, "keys", work->stats.keys);
+	clusterd_extension_metric(store->extension, "tombstones", work->stats.tombstones);
+	clusterd_extension_metric(store->extension, "merged", work->stats.merged);
+	clusterd_extension_metric(store->extension, "sync_rounds", store->rounds);
+	clusterd_extension_metric(store->extension, "sync_bytes", store->sync_bytes);
+	work->done(work);
+}
+
+void work_submit(struct work *work, int (*run)(struct work *work), void (*done)(struct work *work))
+{
+	work->run = run;
+	work->done = done;
+	int code = clusterd_extension_work(work->store->extension, run_work, finish_work, work);
+	if (code != 0) {
+		clusterd_error_set(&work->error, code, "the store is stopping or cannot start its thread");
+		done(work);
+	}
+}
+
+bool store_admit(struct store *store, const struct clusterd_rpc_message *message)
+{
+	if (store->requests == REQUESTS_MAX || store->request_bytes + message->size > REQUEST_BYTES_MAX) {
+		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_BUSY,
+		                  "the store has too many requests in progress; try again later");
+		return false;
+	}
+	store->requests++;
+	store->request_bytes += message->size;
+	return true;
+}
+
+void store_respond(const struct work *work, uint64_t call, size_t size)
+{
+	struct store *store = work->store;
+	store->requests--;
+	store->request_bytes -= size;
+	if (work->error.code != 0)
+		clusterd_rpc_fail(store->extension, call, work->error.code, work->error.text);
+	else
+		clusterd_rpc_reply(store->extension, call, bytes_span(&work->output).data, work->output.size);
+}
+
+/* Requests of other replicas */
+
+static int serve_peer(struct work *work)
+{
+	return sync_serve(work->store->replica, bytes_span(&work->input), &work->output, &work->error);
+}
+
+static void peer_served(struct work *work)
+{
+	uint64_t *call = work->context;
+	store_respond(work, *call, work->input.size);
+	free(call);
+	work_destroy(work);
+}
+
+static void handle_peer(void *context, const struct clusterd_rpc_message *message)
+{
+	struct store *store = context;
+	if (strcmp(message->method, REPLICA_METHOD) != 0) {
+		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_VERSION,
+		                  "the store on this node speaks only protocol " REPLICA_METHOD);
+	} else if (store_admit(store, message)) {
+		uint64_t *call = allocate(sizeof *call);
+		*call = message->call;
+		work_submit(work_create(store, message->data, message->size, call), serve_peer, peer_served);
+	}
+}
+
+/* Anti-entropy: after each interval, purge tombstones and pull from a live node. */
+
+static bool is_worth_logging(const struct store *store, int code, int64_t now)
+{
+	/* Nodes that are down or do not run the store are not the store's problem. */
+	if (code == 0 || code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_CLOSED ||
+	    code == CLUSTERD_ERR_UNSUPPORTED)
+		return false;
+	return code != store->logged_code || now - store->logged_ms >= LOG_INTERVAL_MS;
+}
+
+static void end_round(struct store *store, const struct clusterd_error *error)
+{
+	int64_t now = clusterd_extension_now_ms(store->extension);
+	if (is_worth_logging(store, error->code, now)) {
+		clusterd_extension_log(store->extension, CLUSTERD_LOG_WARNING, "anti-entropy failed: %s", error->text);
+		store->logged_code = error->code;
+		store->logged_ms = now;
+	}
+	store->rounds += error->code == 0 && store->round.phase == ROUND_COMPLETE;
+	round_finish(&store->round);
+	clusterd_timer_set(store->timer, store->sync_interval_ms);
+}
+
+static int step_round(struct work *work)
+{
+	struct store *store = work->store;
+	return round_step(&store->round, store->replica, bytes_span(&work->input), &work->output, &work->error);
+}
+
+static void round_stepped(struct work *work);
+
+static void peer_replied(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
+{
+	struct store *store = context;
+	if (reply == NULL) {
+		end_round(store, error);
+		return;
+	}
+	store->sync_bytes += (int64_t)reply->size;
+	work_submit(work_create(store, reply->data, reply->size, NULL), step_round, round_stepped);
+}
+
+static void round_stepped(struct work *work)
+{
+	struct store *store = work->store;
+	if (work->error.code != 0 || store->round.phase == ROUND_COMPLETE)
+		end_round(store, &work->error);
+	else
+		clusterd_rpc_call(store->extension, store->peer, REPLICA_SERVICE, REPLICA_METHOD, work->output.data,
+		                  work->output.size, (int)store->timeout_ms, peer_replied, store);
+	work_destroy(work);
+}
+
+/* A random peer spreads a write to all nodes in a logarithmic number of rounds. */
+static bool choose_peer(struct store *store)
+{
+	struct clusterd_node self;
+	size_t count;
+	size_t live = 0;
+	uint32_t draw = 0;
+	clusterd_extension_self(store->extension, &self);
+	struct clusterd_node *nodes = clusterd_extension_nodes(store->extension, &count);
+	for (size_t i = 0; i < count; i++)
+		if (nodes[i].live && nodes[i].id != self.id)
+			nodes[live++] = nodes[i];
+	if (getrandom(&draw, sizeof draw, GRND_NONBLOCK) != sizeof draw)
+		draw = (uint32_t)clusterd_extension_now_ms(store->extension);
+	if (live != 0)
+		store->peer = nodes[draw % live].id;
+	clusterd_free(nodes);
+	return live != 0;
+}
+
+static int purge(struct work *work)
+{
+	replica_begin(work->store->replica);
+	replica_purge(work->store->replica);
+	return replica_end(work->store->replica, &work->error);
+}
+
+static void skip_round(struct work *work)
+{
+	end_round(work->store, &work->error);
+	work_destroy(work);
+}
+
+static void purged(struct work *work)
+{
+	if (work->error.code == 0 && choose_peer(work->store))
+		work_submit(work, step_round, round_stepped);
+	else
+		skip_round(work);
+}
+
+static void start_round(void *context)
+{
+	work_submit(work_create(context, NULL, 0, NULL), purge, purged);
+}
+
+/* Starting and stopping */
+
+static bool parse_duration(const char *text, int64_t limit_ms, int64_t *ret_ms)
+{
+	static const struct {
+		const char *name;
+		int64_t ms;
+	} units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", DAY_MS}};
+	char *unit;
+	double number = strtod(text, &unit);
+	for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+		double ms = number * (double)units[i].ms;
+		if (strcmp(unit, units[i].name) == 0 && ms >= 1 && ms <= (double)limit_ms) {
+			*ret_ms = (int64_t)ms;
+			return true;
+		}
+	}
+	return false;
+}
+
+static int read_options(struct store *store, struct replica_config *config, struct clusterd_error *error)
+{
+	const struct {
+		const char *key;
+		int64_t *value;
+		int limit_days;
+	} options[] = {{"sync_interval", &store->sync_interval_ms, 1},
+	               {"timeout", &store->timeout_ms, 1},
+	               {"retention", &config->retention_ms, 3650},
+	               {"max_retention", &config->max_retention_ms, 3650}};
+	const size_t count = sizeof options / sizeof options[0];
+	const char *key;
+	for (size_t i = 0; (key = clusterd_extension_option_key(store->extension, i)) != NULL; i++) {
+		size_t at = 0;
+		while (at < count && strcmp(key, options[at].key) != 0)
+			at++;
+		if (at == count)
+			return clusterd_error_set(
+				error, CLUSTERD_ERR_INVALID,
+				"unknown option %s; use sync_interval, timeout, retention or max_retention", key);
+		const char *text = clusterd_extension_option(store->extension, key);
+		if (!parse_duration(text, options[at].limit_days * DAY_MS, options[at].value))
+			return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+			                          "%s must be a duration from 1ms to %dd, such as 30s, not \"%s\"", key,
+			                          options[at].limit_days, text);
+	}
+	if (config->max_retention_ms != 0 && config->max_retention_ms < config->retention_ms)
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "max_retention must not be less than retention");
+	return 0;
+}
+
+static uint64_t clock_now(void *context)
+{
+	return clusterd_clock_now(context);
+}
+
+static int clock_observe(void *context, uint64_t timestamp)
+{
+	return clusterd_clock_observe(context, timestamp);
+}
+
+static void stop(void *state)
+{
+	struct store *store = state;
+	if (store->replica != NULL)
+		replica_destroy(store->replica);
+	round_finish(&store->round);
+	bytes_finish(&store->path);
+	free(store);
+}
+
+static int add_service(struct store *store, const char *name, clusterd_rpc_handler *handler,
+                       struct clusterd_error *error)
+{
+	int code = clusterd_rpc_add_service(store->extension, name, handler, store);
+	return code == 0 ? 0 : clusterd_error_set(error, code, "another extension provides the service %s", name);
+}
+
+static int start(struct clusterd_extension *extension, void **ret_state, struct clusterd_error *error)
+{
+	static const char file[] = "/store.db";
+	struct store *store = allocate(sizeof *store);
+	*store = (struct store){.extension = extension, .sync_interval_ms = 1000, .timeout_ms = 5000};
+	const char *directory = clusterd_extension_directory(extension);
+	bytes_append(&store->path, directory, strlen(directory));
+	bytes_append(&store->path, file, sizeof file);
+	struct replica_config config = {.path = store->path.data,
+	                                .retention_ms = DAY_MS,
+	                                .now = clock_now,
+	                                .observe = clock_observe,
+	                                .context = extension};
+	int code = read_options(store, &config, error);
+	if (code == 0 && getrandom(&config.new_id, sizeof config.new_id, 0) != sizeof config.new_id)
+		code = clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot get random bytes for the replica's id");
+	if (code == 0)
+		code = add_service(store, CLIENT_SERVICE, store_handle_client, error);
+	if (code == 0)
+		code = add_service(store, REPLICA_SERVICE, handle_peer, error);
+	if (code != 0) {
+		stop(store);
+		return code;
+	}
+	store->replica = replica_create(&config);
+	store->timer = clusterd_timer_create(extension, start_round, store);
+	/* This opens the file and then starts the timer. */
+	work_submit(work_create(store, NULL, 0, NULL), purge, skip_round);
+	*ret_state = store;
+	return 0;
+}
+
+CLUSTERD_EXTENSION("1", start, stop);

@@ -1,0 +1,328 @@
+/* Both sides of the protocol between replicas. A request starts with its kind:
+ *
+ *   request                    reply
+ *   COMPARE root digest        summary, and the digests of all buckets if the root differs
+ *   LIST    buckets, cursor    purged, whether this is the last page, records without values
+ *   FETCH   names              purged, the number of names left unanswered, records
+ *   PUSH    records            nothing
+ */
+#include "sync.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The simulation uses tiny pages, so that rounds have many steps. */
+#ifndef PAGE_RECORDS
+#define PAGE_RECORDS 500
+#endif
+#ifndef PAGE_BYTES
+#define PAGE_BYTES 1000000
+#endif
+
+enum kind { KIND_COMPARE = 1, KIND_LIST, KIND_FETCH, KIND_PUSH };
+
+static const struct span empty = {"", 0};
+
+static void write_record(struct bytes *out, const struct record *record)
+{
+	write_string(out, record->name);
+	write_number(out, record->timestamp);
+	write_number(out, record->origin);
+	write_number(out, record->deleted);
+	write_string(out, record->value);
+}
+
+static bool read_record(struct reader *reader, struct record *record)
+{
+	if (!reader_has_more(reader))
+		return false;
+	record->name = read_string(reader);
+	record->timestamp = read_number(reader);
+	record->origin = read_number(reader);
+	record->deleted = read_number(reader) != 0;
+	record->value = read_string(reader);
+	if (record->name.size == 0 || record->name.size > KEYSPACE_MAX + 1 + KEY_MAX || record->value.size > VALUE_MAX)
+		reader->bad = true;
+	return !reader->bad;
+}
+
+static int end_message(struct replica *replica, const struct reader *reader, struct clusterd_error *error)
+{
+	if (reader->bad || reader->rest.size != 0)
+		replica_fail(replica, CLUSTERD_ERR_INVALID, "malformed message between replicas of the store");
+	return replica_end(replica, error);
+}
+
+static uint64_t root_digest(const struct replica *replica)
+{
+	const uint64_t *digests = replica_digests(replica);
+	uint64_t root = 0;
+	for (uint32_t bucket = 0; bucket < BUCKETS; bucket++)
+		root ^= digests[bucket];
+	return root;
+}
+
+/* Visits the records of the chosen buckets, ordered by bucket and name, from after `cursor` until `*stop` is set. */
+static void scan_from(struct replica *replica, const char *chosen, struct span cursor, record_visitor *visit,
+                      void *context, const bool *stop)
+{
+	for (uint32_t bucket = cursor.size != 0 ? bucket_of(cursor) : 0; bucket < BUCKETS && !*stop; bucket++) {
+		if (chosen[bucket / 8] >> bucket % 8 & 1)
+			replica_scan(replica, bucket, cursor, visit, context);
+		cursor = empty;
+	}
+}
+
+static int compare_positions(const void *left, const void *right)
+{
+	const struct record *a = left;
+	const struct record *b = right;
+	int order = (int)bucket_of(a->name) - (int)bucket_of(b->name);
+	return order != 0 ? order : span_compare(a->name, b->name);
+}
+
+static void merge_records(struct replica *replica, struct reader *reader)
+{
+	for (struct record record; read_record(reader, &record);) {
+		replica_observe(replica, record.timestamp);
+		replica_merge(replica, &record);
+	}
+}
+
+/* The serving side */
+
+static void serve_compare(struct replica *replica, struct reader *request, struct bytes *reply)
+{
+	summary_write(reply, replica_summary(replica));
+	if (read_number(request) != root_digest(replica))
+		for (uint32_t bucket = 0; bucket < BUCKETS; bucket++)
+			write_number(reply, replica_digests(replica)[bucket]);
+}
+
+struct listing {
+	struct bytes records;
+	size_t count;
+	bool full;
+};
+
+static bool list_record(void *context, const struct record *record)
+{
+	struct listing *listing = context;
+	write_record(&listing->records, record);
+	listing->full = ++listing->count == PAGE_RECORDS;
+	return !listing->full;
+}
+
+static void serve_list(struct replica *replica, struct reader *request, struct bytes *reply)
+{
+	struct span chosen = read_string(request);
+	struct span cursor = read_string(request);
+	if (chosen.size != BUCKETS / 8) {
+		request->bad = true;
+		return;
+	}
+	struct listing listing = {0};
+	scan_from(replica, chosen.data, cursor, list_record, &listing, &listing.full);
+	write_number(reply, replica_summary(replica)->purged);
+	write_number(reply, !listing.full);
+	bytes_append(reply, listing.records.data, listing.records.size);
+	bytes_finish(&listing.records);
+}
+
+static void serve_fetch(struct replica *replica, struct reader *request, struct bytes *reply)
+{
+	struct bytes records = {0};
+	uint64_t unanswered = 0;
+	while (reader_has_more(request)) {
+		struct span name = read_string(request);
+		struct record record;
+		size_t before = records.size;
+		if (unanswered == 0 && replica_find(replica, name, true, &record))
+			write_record(&records, &record);
+		if (unanswered != 0 || (records.size > PAGE_BYTES && before != 0)) {
+			records.size = before;
+			unanswered++;
+		}
+	}
+	write_number(reply, replica_summary(replica)->purged);
+	write_number(reply, unanswered);
+	bytes_append(reply, records.data, records.size);
+	bytes_finish(&records);
+}
+
+int sync_serve(struct replica *replica, struct span request, struct bytes *reply, struct clusterd_error *error)
+{
+	struct reader reader = {.rest = request};
+	replica_begin(replica);
+	switch (read_number(&reader)) {
+	case KIND_COMPARE:
+		serve_compare(replica, &reader, reply);
+		break;
+	case KIND_LIST:
+		serve_list(replica, &reader, reply);
+		break;
+	case KIND_FETCH:
+		serve_fetch(replica, &reader, reply);
+		break;
+	case KIND_PUSH:
+		merge_records(replica, &reader);
+		break;
+	default:
+		reader.bad = true;
+	}
+	return end_message(replica, &reader, error);
+}
+
+/* Reads and writes at a consistency level */
+
+void sync_add_push(struct bytes *request, const struct record *record)
+{
+	if (request->size == 0)
+		write_number(request, KIND_PUSH);
+	write_record(request, record);
+}
+
+void sync_add_fetch(struct bytes *request, struct span name)
+{
+	if (request->size == 0)
+		write_number(request, KIND_FETCH);
+	write_string(request, name);
+}
+
+int sync_merge_fetched(struct replica *replica, struct span reply, struct clusterd_error *error)
+{
+	struct reader reader = {.rest = reply};
+	replica_begin(replica);
+	read_number(&reader);
+	if (read_number(&reader) != 0)
+		replica_fail(replica, CLUSTERD_ERR_LIMIT, "the values do not fit into one reply; request fewer keys");
+	merge_records(replica, &reader);
+	return end_message(replica, &reader, error);
+}
+
+/* Anti-entropy */
+
+static void take_digests(struct round *round, struct replica *replica, struct reader *reply)
+{
+	size_t count;
+	summary_read(reply, &round->summary);
+	const struct progress *entries = summary_entries(&round->summary, &count);
+	for (size_t i = 0; i < count; i++) {
+		replica_observe(replica, entries[i].timestamp);
+		replica_introduce(replica, entries[i].origin);
+	}
+	round->listed_all = !reader_has_more(reply);
+	for (uint32_t bucket = 0; bucket < BUCKETS && !round->listed_all; bucket++)
+		if (read_number(reply) != replica_digests(replica)[bucket])
+			round->differing[bucket / 8] = (char)(round->differing[bucket / 8] | 1 << bucket % 8);
+}
+
+/* Compares the local records with a page of the peer's. */
+struct sweep {
+	const struct round *round;
+	struct record page[PAGE_RECORDS];
+	size_t count;
+	bool past_page;
+	struct bytes deleted; /* local records that the peer has seen and no longer has */
+};
+
+static bool sweep_record(void *context, const struct record *record)
+{
+	struct sweep *sweep = context;
+	sweep->past_page = !sweep->round->listed_all && compare_positions(record, &sweep->page[sweep->count - 1]) > 0;
+	if (sweep->past_page)
+		return false;
+	if (record->deleted || !summary_covers(&sweep->round->summary, record))
+		return true;
+	const struct record *theirs = bsearch(record, sweep->page, sweep->count, sizeof *record, compare_positions);
+	if (theirs == NULL || record_compare(theirs, record) < 0)
+		write_record(&sweep->deleted, record);
+	return true;
+}
+
+static void take_page(struct round *round, struct replica *replica, struct reader *reply)
+{
+	struct sweep *sweep = allocate(sizeof *sweep);
+	sweep->round = round;
+	round->summary.purged = read_number(reply);
+	round->listed_all = read_number(reply) != 0;
+	while (sweep->count < PAGE_RECORDS && read_record(reply, &sweep->page[sweep->count]))
+		sweep->count++;
+	if (sweep->count == 0 && !round->listed_all)
+		reply->bad = true;
+	if (!reply->bad)
+		scan_from(replica, round->differing, bytes_span(&round->cursor), sweep_record, sweep,
+		          &sweep->past_page);
+	struct reader deleted = {.rest = bytes_span(&sweep->deleted)};
+	for (struct record record; read_record(&deleted, &record);)
+		replica_discard(replica, &record);
+	for (size_t i = 0; i < sweep->count; i++)
+		if (replica_wants(replica, &sweep->page[i]))
+			write_string(&round->wanted, sweep->page[i].name);
+	if (sweep->count != 0)
+		bytes_assign(&round->cursor, sweep->page[sweep->count - 1].name);
+	bytes_finish(&sweep->deleted);
+	free(sweep);
+}
+
+static void take_records(struct round *round, struct replica *replica, struct reader *reply)
+{
+	round->summary.purged = read_number(reply);
+	uint64_t unanswered = read_number(reply);
+	merge_records(replica, reply);
+	uint64_t count = 0;
+	struct reader names = {.rest = bytes_span(&round->wanted)};
+	for (struct reader all = names; reader_has_more(&all); count++)
+		read_string(&all);
+	if (unanswered >= count)
+		reply->bad = true;
+	for (; count > unanswered; count--)
+		read_string(&names);
+	memmove(round->wanted.data, names.rest.data, names.rest.size);
+	round->wanted.size = names.rest.size;
+}
+
+static void next_request(struct round *round, struct replica *replica, struct bytes *request)
+{
+	request->size = 0;
+	if (round->phase == ROUND_NEW) {
+		round->phase = ROUND_COMPARING;
+		write_number(request, KIND_COMPARE);
+		write_number(request, root_digest(replica));
+	} else if (round->wanted.size != 0) {
+		round->phase = ROUND_FETCHING;
+		write_number(request, KIND_FETCH);
+		bytes_append(request, round->wanted.data, round->wanted.size);
+	} else if (!round->listed_all) {
+		round->phase = ROUND_LISTING;
+		write_number(request, KIND_LIST);
+		write_string(request, (struct span){round->differing, sizeof round->differing});
+		write_string(request, bytes_span(&round->cursor));
+	} else {
+		round->phase = ROUND_COMPLETE;
+		replica_adopt(replica, &round->summary);
+	}
+}
+
+int round_step(struct round *round, struct replica *replica, struct span reply, struct bytes *request,
+               struct clusterd_error *error)
+{
+	struct reader reader = {.rest = reply};
+	replica_begin(replica);
+	if (round->phase == ROUND_COMPARING)
+		take_digests(round, replica, &reader);
+	else if (round->phase == ROUND_LISTING)
+		take_page(round, replica, &reader);
+	else if (round->phase == ROUND_FETCHING)
+		take_records(round, replica, &reader);
+	next_request(round, replica, request);
+	return end_message(replica, &reader, error);
+}
+
+void round_finish(struct round *round)
+{
+	bytes_finish(&round->summary.vector);
+	bytes_finish(&round->cursor);
+	bytes_finish(&round->wanted);
+	*round = (struct round){0};
+}

@@ -1,0 +1,37 @@
+/* The messages between replicas, and anti-entropy. This module does no networking: it turns one message into the next.
+ * Each function with an `error` is one transaction on the replica, and blocks.
+ *
+ * In a round of anti-entropy one replica pulls from another. It compares the digests of their buckets, lists the
+ * versions in the buckets that differ, fetches the records that it lacks, and finally adopts the other's summary. */
+#ifndef STORE_SYNC_H
+#define STORE_SYNC_H
+
+#include "replica.h"
+
+/* Start with {0}. A round may be abandoned at any point. */
+struct round {
+	enum { ROUND_NEW, ROUND_COMPARING, ROUND_LISTING, ROUND_FETCHING, ROUND_COMPLETE } phase;
+	struct summary summary;      /* the peer's, from the start of the round */
+	char differing[BUCKETS / 8]; /* a bit for each bucket */
+	struct bytes cursor;         /* the last name listed */
+	bool listed_all;
+	struct bytes wanted; /* names that are still to be fetched */
+};
+
+/* Takes the reply to the previous request (empty at first). Unless the phase is then ROUND_COMPLETE, `request` is the
+ * next one to send. */
+int round_step(struct round *round, struct replica *replica, struct span reply, struct bytes *request,
+               struct clusterd_error *error);
+void round_finish(struct round *round);
+
+/* Answers a request from another replica. */
+int sync_serve(struct replica *replica, struct span request, struct bytes *reply, struct clusterd_error *error);
+
+/* Appends a record to a request, at first empty, that makes another replica store it. */
+void sync_add_push(struct bytes *request, const struct record *record);
+/* Appends a name to a request, at first empty, for another replica's records. */
+void sync_add_fetch(struct bytes *request, struct span name);
+/* Merges the reply to such a request. CLUSTERD_ERR_LIMIT: the records did not fit into one message. */
+int sync_merge_fetched(struct replica *replica, struct span reply, struct clusterd_error *error);
+
+#endif

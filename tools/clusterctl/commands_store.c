@@ -1,0 +1,41 @@
+/* The commands of the store extension. Help, completion, the manual page and the reference are generated from this
+ * table. */
+#include "command.h"
+
+#define LEVELS "none (default), one, two, three, quorum, local_quorum, each_quorum or all"
+
+static const struct command_line commands[] = {
+	{
+		.words = "store put",
+		.usage = "KEYSPACE KEY [VALUE [KEY VALUE]…]",
+		.summary = "write keys, even without a leader; without VALUE, or with -, read one value from stdin",
+		.example = "clusterctl store put sensors door open --level quorum",
+		.values_min = 2,
+		.values_max = -1,
+		.flags = {{"--level", NULL, "LEVEL", "other nodes that must store the write: " LEVELS}},
+		.run = run_store_put,
+	},
+	{
+		.words = "store get",
+		.usage = "KEYSPACE KEY…",
+		.summary = "print the value of a key, or a table of those of several keys that exist",
+		.example = "clusterctl store get sensors door",
+		.values_min = 2,
+		.values_max = -1,
+		.flags = {{"--level", NULL, "LEVEL", "other nodes to read from: " LEVELS}},
+		.run = run_store_get,
+	},
+	{
+		.words = "store delete",
+		.usage = "KEYSPACE KEY…",
+		.summary = "delete keys, whether or not they exist",
+		.example = "clusterctl store delete sensors door window",
+		.values_min = 2,
+		.values_max = -1,
+		.flags = {{"--level", NULL, "LEVEL", "other nodes that must store the deletion: " LEVELS}},
+		.run = run_store_delete,
+	},
+};
+
+const struct command_topic commands_store = {"Eventually consistent store (an extension)", commands,
+                                             sizeof commands / sizeof commands[0]};
