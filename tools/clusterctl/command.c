@@ -26,6 +26,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_cluster,
 	&commands_catalog,
 	&commands_extensions,
+	&commands_store,
 	&commands_shell,
 	NULL,
 };
