@@ -1,0 +1,169 @@
+/* The Kafka extension's life cycle. All nodes that load it join an election, and the winner runs the bridge. The bridge
+ * keeps nothing on its node: its positions are in Kafka and in the cluster, so any node can take over. If two nodes run
+ * it for a moment, the only effect is duplicate messages. */
+#include "bridge.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TICK_MS 100
+#define CONFIRMATION_POLL_MS 5
+#define WARNING_INTERVAL_MS 5000
+#define FAILURE_PAUSE_MS 5000
+
+static const char *const metric_names[METRICS] = {
+	"active",          "position",     "events_missed", "assignments", "commands",
+	"results_ignored", "dead_letters", "queued_bytes",  "errors",
+};
+
+void bridge_wake(void *bridge)
+{
+	clusterd_timer_set(((struct bridge *)bridge)->timer, 0);
+}
+
+void bridge_warn(struct bridge *bridge, const char *format, ...)
+{
+	char text[1024];
+	va_list arguments;
+	bridge->metrics[METRIC_ERRORS]++;
+	if (bridge->now_ms < bridge->quiet_ms)
+		return;
+	bridge->quiet_ms = bridge->now_ms + WARNING_INTERVAL_MS;
+	va_start(arguments, format);
+	vsnprintf(text, sizeof text, format, arguments);
+	va_end(arguments);
+	clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING, "%s", text);
+}
+
+static void election_changed(void *context, enum clusterd_standing standing, uint64_t token,
+                             const struct clusterd_error *error)
+{
+	struct bridge *bridge = context;
+	(void)token;
+	if (standing == CLUSTERD_LOST)
+		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING, "this node does not run the bridge: %s",
+		                       error->text);
+	bridge_wake(bridge);
+}
+
+static void join_election(struct bridge *bridge)
+{
+	struct clusterd_contender_options options = CLUSTERD_CONTENDER_OPTIONS;
+	struct clusterd_node self;
+	char name[TOPIC_NAME_SIZE];
+	snprintf(name, sizeof name, "kafka.%s", bridge->options.prefix);
+	clusterd_extension_self(bridge->extension, &self);
+	options.name = name;
+	options.value = self.name;
+	options.value_size = strlen(self.name);
+	options.ttl_ms = bridge->options.takeover_ms;
+	options.changed = election_changed;
+	options.context = bridge;
+	bridge->contender = clusterd_campaign_create(bridge->client, &options);
+}
+
+static void leave_election(struct bridge *bridge)
+{
+	for (size_t i = 0; i < INPUT_TOPICS; i++) {
+		reader_destroy(bridge->readers[i]);
+		bridge->readers[i] = NULL;
+	}
+	calls_destroy(bridge->calls);
+	results_destroy(bridge->results);
+	connection_close(bridge->connection);
+	clusterd_contender_destroy(bridge->contender);
+	bridge->calls = NULL;
+	bridge->results = NULL;
+	bridge->connection = NULL;
+	bridge->contender = NULL;
+	bridge->campaign_ms = bridge->now_ms + (bridge->failed ? FAILURE_PAUSE_MS : RETRY_MS);
+	bridge->failed = false;
+	bridge->metrics[METRIC_ACTIVE] = 0;
+}
+
+static void activate(struct bridge *bridge)
+{
+	clusterd_extension_log(bridge->extension, CLUSTERD_LOG_INFO, "this node runs the bridge for the topics %s.*",
+	                       bridge->options.prefix);
+	bridge->metrics[METRIC_ACTIVE] = 1;
+	if (bridge->options.results)
+		bridge->results = results_create(bridge);
+	if (bridge->options.consumes[TOPIC_COMMAND])
+		bridge->readers[TOPIC_COMMAND] = reader_create(bridge, TOPIC_COMMAND, command_handle);
+	if (!bridge->options.consumes[TOPIC_SEQUENCE_REQUEST])
+		return;
+	bridge->calls = calls_create(bridge);
+	if (bridge->calls != NULL)
+		bridge->readers[TOPIC_SEQUENCE_REQUEST] = reader_create(bridge, TOPIC_SEQUENCE_REQUEST, calls_handle);
+	else
+		bridge->failed = true;
+}
+
+static void run_flows(struct bridge *bridge)
+{
+	if (bridge->connection == NULL)
+		bridge->connection = connection_open(bridge);
+	if (bridge->connection == NULL) {
+		bridge->failed = true;
+		return;
+	}
+	if (!connection_run(bridge->connection))
+		return;
+	if (bridge->metrics[METRIC_ACTIVE] == 0)
+		activate(bridge);
+	for (size_t i = 0; i < INPUT_TOPICS; i++) {
+		if (bridge->readers[i] != NULL)
+			reader_run(bridge->readers[i]);
+	}
+	if (bridge->results != NULL)
+		results_run(bridge->results);
+	if (bridge->calls != NULL)
+		calls_run(bridge->calls);
+}
+
+static void run(void *context)
+{
+	struct bridge *bridge = context;
+	bool confirming = bridge->calls != NULL && calls_unconfirmed(bridge->calls);
+	bridge->now_ms = clusterd_extension_now_ms(bridge->extension);
+	clusterd_timer_set(bridge->timer, confirming ? CONFIRMATION_POLL_MS : TICK_MS);
+	if (bridge->contender == NULL && bridge->now_ms >= bridge->campaign_ms)
+		join_election(bridge);
+	if (bridge->contender != NULL) {
+		enum clusterd_standing standing = clusterd_contender_standing(bridge->contender);
+		if (standing == CLUSTERD_HOLDS && !bridge->failed)
+			run_flows(bridge);
+		if (standing == CLUSTERD_LOST || bridge->failed)
+			leave_election(bridge);
+	}
+	for (size_t i = 0; i < METRICS; i++)
+		clusterd_extension_metric(bridge->extension, metric_names[i], bridge->metrics[i]);
+}
+
+static void stop(void *state)
+{
+	struct bridge *bridge = state;
+	leave_election(bridge);
+	options_finish(&bridge->options);
+	free(bridge);
+}
+
+static int start(struct clusterd_extension *extension, void **ret_state, struct clusterd_error *error)
+{
+	struct bridge *bridge = allocated(calloc(1, sizeof *bridge));
+	bridge->extension = extension;
+	int code = options_read(&bridge->options, extension, error);
+	if (code == 0 && (bridge->client = clusterd_extension_client(extension)) == NULL)
+		code = clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot create a client of this node");
+	if (code != 0) {
+		stop(bridge);
+		return code;
+	}
+	bridge->timer = clusterd_timer_create(extension, run, bridge);
+	bridge_wake(bridge);
+	*ret_state = bridge;
+	return 0;
+}
+
+CLUSTERD_EXTENSION("1.0", start, stop);

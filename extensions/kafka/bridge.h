@@ -1,0 +1,172 @@
+/* The parts of the Kafka bridge. docs/guides/kafka.md describes its topics, messages and guarantees.
+ *
+ * Callbacks only record what happened and call bridge_wake. Each part then advances in its _run function, which never
+ * blocks and leaves what it cannot do yet for a later turn. */
+#ifndef KAFKA_BRIDGE_H
+#define KAFKA_BRIDGE_H
+
+#include "scan.h"
+
+#include <clusterd_extension.h>
+#include <librdkafka/rdkafka.h>
+#include <sys/queue.h>
+
+#define REQUEST_TIMEOUT_MS 10000
+#define RETRY_MS 500
+#define MESSAGE_OVERHEAD 2048 /* reserved in each message for its key, headers and framing */
+#define TOPIC_NAME_SIZE 128
+
+/* The bridge consumes the first INPUT_TOPICS of these and produces the others. */
+enum topic { TOPIC_COMMAND, TOPIC_SEQUENCE_REQUEST, TOPIC_ASSIGNMENT, TOPIC_RESULTS, TOPIC_DEAD_LETTER, TOPICS };
+#define INPUT_TOPICS 2
+
+/* options.c */
+
+struct options {
+	const char *prefix;
+	char topics[TOPICS][TOPIC_NAME_SIZE];
+	bool consumes[INPUT_TOPICS];
+	bool results;
+	char *process_names;
+	struct clusterd_offer *offers; /* point into process_names */
+	size_t offer_count;
+	uint64_t concurrency;
+	uint64_t takeover_ms;
+	size_t value_max; /* of a produced message */
+	rd_kafka_conf_t *producer;
+	rd_kafka_conf_t *consumer;
+};
+
+/* The caller calls options_finish, also after a failure. */
+int options_read(struct options *options, const struct clusterd_extension *extension, struct clusterd_error *error);
+void options_finish(struct options *options);
+
+/* bridge.c */
+
+/* clang-format off */
+enum metric {
+	METRIC_ACTIVE, METRIC_POSITION, METRIC_EVENTS_MISSED, METRIC_ASSIGNMENTS, METRIC_COMMANDS, METRIC_IGNORED,
+	METRIC_DEAD_LETTERS, METRIC_QUEUED_BYTES, METRIC_ERRORS, METRICS
+};
+/* clang-format on */
+
+struct bridge {
+	struct clusterd_extension *extension;
+	struct clusterd_client *client;
+	struct options options;
+	struct clusterd_timer *timer;
+	struct clusterd_contender *contender;
+	int64_t now_ms;
+	int64_t campaign_ms; /* when to join the election again */
+	int64_t quiet_ms;    /* no warning is logged before this time */
+	bool failed;         /* this node must hand the bridge over */
+	int64_t metrics[METRICS];
+	/* These exist only while this node runs the bridge. */
+	struct connection *connection;
+	struct reader *readers[INPUT_TOPICS];
+	struct results *results;
+	struct calls *calls;
+};
+
+void bridge_wake(void *bridge);
+/* Counts an error, and logs it unless another one was logged recently. */
+void bridge_warn(struct bridge *bridge, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* connection.c */
+
+/* Receives the broker's answer to each message. It must stay valid until then, or until the connection is closed. */
+struct delivery {
+	void (*done)(void *context, bool delivered);
+	void *context;
+};
+
+struct output {
+	enum topic topic;
+	struct span key;
+	struct span value;
+	rd_kafka_headers_t *headers; /* may be NULL; connection_send takes them */
+	struct delivery *delivery;
+};
+
+struct connection *connection_open(struct bridge *bridge); /* NULL: it failed, and the reason is logged */
+void connection_close(struct connection *connection);      /* returns immediately; accepts NULL */
+/* Reports deliveries and errors. The functions below may be called once this has returned true. */
+bool connection_run(struct connection *connection);
+/* False: the message was not queued, usually because the queue is full; try again later. */
+bool connection_send(struct connection *connection, const struct output *output);
+rd_kafka_message_t *connection_receive(struct connection *connection, enum topic topic);
+/* Lets the consumer commit the offsets up to and including `offset`. */
+void connection_acknowledge(struct connection *connection, enum topic topic, int32_t partition, int64_t offset);
+
+/* reader.c */
+
+enum input_state {
+	INPUT_PENDING,    /* the handler is called at due_ms */
+	INPUT_REQUESTING, /* `request` is in progress */
+	INPUT_COMMITTING, /* the worker has the result, and the cluster has not confirmed it */
+	INPUT_REJECTED,   /* its dead letter is sent at due_ms */
+	INPUT_FORWARDING, /* the broker has not confirmed its dead letter */
+	INPUT_DONE
+};
+
+/* A consumed message whose offset cannot be committed yet. */
+struct input {
+	TAILQ_ENTRY(input) entry;
+	struct bridge *bridge;
+	enum input_state state;
+	int32_t partition;
+	int64_t offset;
+	int64_t timestamp;
+	struct span key;
+	struct span value;
+	struct span object; /* the value, once it is known to be a JSON object */
+	int64_t received_ms;
+	int64_t due_ms;
+	struct clusterd_request *request;
+	uint64_t instance; /* that it refers to, once the handler knows */
+	bool ordered;      /* it is known to wait for the earlier messages of its partition */
+	char reason[CLUSTERD_ERROR_TEXT];
+	struct delivery delivery;
+	char bytes[];
+};
+
+struct reader {
+	struct bridge *bridge;
+	enum topic topic;
+	void (*handler)(struct input *input);
+	TAILQ_HEAD(input_list, input) inputs;
+	size_t count;
+	size_t bytes;
+};
+
+struct reader *reader_create(struct bridge *bridge, enum topic topic, void (*handler)(struct input *input));
+void reader_destroy(struct reader *reader); /* accepts NULL */
+void reader_run(struct reader *reader);
+void input_reject(struct input *input, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void input_await(struct input *input, struct clusterd_request *request);
+/* To be called first by the request's callback. If the request failed, it rejects the input or schedules another try,
+ * and returns false. */
+bool input_answered(struct input *input, const struct clusterd_error *error);
+/* Whether an earlier message of the same partition has yet to take effect. */
+bool input_has_predecessor(const struct input *input);
+
+/* commands.c */
+
+void command_handle(struct input *input);
+
+/* calls.c */
+
+struct calls *calls_create(struct bridge *bridge); /* NULL: it failed, and the reason is logged */
+void calls_destroy(struct calls *calls);           /* accepts NULL */
+void calls_run(struct calls *calls);
+/* Whether results are waiting for the cluster's confirmation, which no callback announces. */
+bool calls_unconfirmed(const struct calls *calls);
+void calls_handle(struct input *input);
+
+/* results.c */
+
+struct results *results_create(struct bridge *bridge);
+void results_destroy(struct results *results); /* accepts NULL */
+void results_run(struct results *results);
+
+#endif

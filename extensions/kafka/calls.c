@@ -1,0 +1,306 @@
+/* Serves processes through Kafka. The bridge is an ordinary worker of the cluster: it publishes each call that it gets
+ * on the Assignment topic, and answers it with the matching message of the SequenceRequest topic.
+ *
+ * An output is accepted from any attempt of a call, so work that was done during a takeover is kept. An error or a
+ * heartbeat counts only for its own attempt, so that a duplicate cannot use up the retries. */
+#include "bridge.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#define UNMATCHED_WAIT_MS 30000 /* for an open call to reach this worker */
+
+enum { CALL, OUTPUT, METADATA, ERROR, RETRY, HEARTBEAT, MEMBERS };
+static const char *const names[] = {"call", "output", "metadata", "error", "retry", "heartbeat", NULL};
+
+struct call_key {
+	uint64_t instance;
+	uint64_t ref;
+};
+
+/* Exists until the call has ended and the producer no longer refers to `delivery`. */
+struct assignment {
+	struct calls *calls;
+	struct call_key key;
+	struct clusterd_call *call; /* NULL: it has ended */
+	enum { UNSENT, SENDING, SENT } state;
+	int64_t due_ms;
+	struct delivery delivery;
+	TAILQ_ENTRY(assignment) entry;
+	UT_hash_handle hh;
+};
+
+struct calls {
+	struct bridge *bridge;
+	struct clusterd_worker *worker;
+	TAILQ_HEAD(, assignment) assignments;
+	struct assignment *open; /* by key */
+};
+
+static void assignment_free(struct assignment *assignment)
+{
+	TAILQ_REMOVE(&assignment->calls->assignments, assignment, entry);
+	free(assignment);
+}
+
+/* Returns the call, for the caller to answer. */
+static struct clusterd_call *assignment_end(struct assignment *assignment)
+{
+	struct clusterd_call *call = assignment->call;
+	HASH_DELETE(hh, assignment->calls->open, assignment);
+	assignment->call = NULL;
+	if (assignment->state != SENDING)
+		assignment_free(assignment);
+	return call;
+}
+
+static void assignment_delivered(void *context, bool delivered)
+{
+	struct assignment *assignment = context;
+	assignment->state = delivered ? SENT : UNSENT;
+	assignment->calls->bridge->metrics[METRIC_ASSIGNMENTS] += delivered;
+	if (assignment->call == NULL)
+		assignment_free(assignment);
+}
+
+/* Returns false if the producer takes no more for now. */
+static bool assignment_send(struct assignment *assignment)
+{
+	struct bridge *bridge = assignment->calls->bridge;
+	const struct clusterd_call *call = assignment->call;
+	char key[48];
+	char *value;
+	snprintf(key, sizeof key, "%" PRIu64 ".%" PRIu64, assignment->key.instance, assignment->key.ref);
+	int size = asprintf(&value,
+	                    "{\"call\":\"%s.%" PRIu64 "\",\"instance\":%" PRIu64 ",\"ref\":%" PRIu64
+	                    ",\"attempt\":%" PRIu64 ",\"process\":\"%s\",\"timeout_ms\":%" PRIu64
+	                    ",\"heartbeat_ms\":%" PRIu64 ",\"input\":%s}",
+	                    key, clusterd_call_attempt(call), assignment->key.instance, assignment->key.ref,
+	                    clusterd_call_attempt(call), clusterd_call_process(call), clusterd_call_timeout_ms(call),
+	                    clusterd_call_heartbeat_ms(call), clusterd_call_arguments(call, NULL));
+	if (size < 0)
+		abort();
+	struct output output = {
+		TOPIC_ASSIGNMENT, {key, strlen(key)}, {value, (size_t)size}, NULL, &assignment->delivery};
+	bool accepted = true;
+	flatten_lines(value);
+	if (output.value.size > bridge->options.value_max) {
+		clusterd_call_fail(assignment_end(assignment),
+		                   "the arguments do not fit in a Kafka message; raise the property message.max.bytes",
+		                   true);
+	} else if (connection_send(bridge->connection, &output)) {
+		assignment->state = SENDING;
+		assignment->due_ms = bridge->now_ms + RETRY_MS;
+	} else {
+		accepted = false;
+	}
+	free(value);
+	return accepted;
+}
+
+static void called(void *context, struct clusterd_call *call)
+{
+	struct calls *calls = context;
+	struct assignment *assignment = allocated(calloc(1, sizeof *assignment));
+	struct input *input;
+	assignment->calls = calls;
+	assignment->key = (struct call_key){clusterd_call_instance(call), clusterd_call_reference(call)};
+	assignment->call = call;
+	assignment->delivery = (struct delivery){assignment_delivered, assignment};
+	clusterd_call_set_data(call, assignment);
+	TAILQ_INSERT_TAIL(&calls->assignments, assignment, entry);
+	HASH_ADD(hh, calls->open, key, sizeof assignment->key, assignment);
+	/* Its output may be here already. The reader runs first, so the call is then not published again. */
+	TAILQ_FOREACH (input, &calls->bridge->readers[TOPIC_SEQUENCE_REQUEST]->inputs, entry) {
+		if (input->state == INPUT_PENDING && input->instance == assignment->key.instance)
+			input->due_ms = 0;
+	}
+	bridge_wake(calls->bridge);
+}
+
+static void abandoned(void *context, struct clusterd_call *call)
+{
+	(void)context;
+	assignment_end(clusterd_call_data(call));
+}
+
+static void connection_changed(void *context, const struct clusterd_error *error)
+{
+	struct calls *calls = context;
+	if (error != NULL)
+		bridge_warn(calls->bridge, "cannot serve calls: %s", error->text);
+}
+
+static void ignore(struct input *input)
+{
+	input->state = INPUT_DONE;
+	input->bridge->metrics[METRIC_IGNORED]++;
+}
+
+static void call_found(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct input *input = context;
+	struct span rows;
+	struct span row;
+	if (!input_answered(input, error))
+		return;
+	rows.data = clusterd_reply_value(reply, &rows.size);
+	if (!scan_next(&rows, NULL, &row))
+		ignore(input);
+	else if (input->bridge->now_ms - input->received_ms > UNMATCHED_WAIT_MS)
+		ignore(input); /* The call is still open, so it will be published again. */
+	else
+		input->due_ms = input->bridge->now_ms + RETRY_MS;
+}
+
+/* An output for a call that this worker does not have is either a duplicate, or ahead of the call's next attempt. */
+static void find_call(struct input *input, struct call_key key)
+{
+	char sql[192];
+	snprintf(sql, sizeof sql,
+	         "SELECT 1 FROM pi_call WHERE instance = %" PRIu64 " AND ref = %" PRIu64
+	         " AND kind = 'process' AND state IN ('ready', 'running', 'backoff')",
+	         key.instance, key.ref);
+	input->instance = key.instance;
+	input_await(input,
+	            clusterd_query_begin(input->bridge->client, sql, NULL, 0, REQUEST_TIMEOUT_MS, call_found, input));
+}
+
+static void answer(struct input *input, struct clusterd_call *call, const struct span *members)
+{
+	if (members[METADATA].size != 0)
+		clusterd_call_set_metadata(call, members[METADATA].data, members[METADATA].size);
+	if (members[ERROR].size != 0) {
+		char *reason = span_unquote(members[ERROR]);
+		clusterd_call_fail(call, reason, span_is(members[RETRY], "false"));
+		free(reason);
+	} else {
+		clusterd_call_complete(call, members[OUTPUT].data, members[OUTPUT].size);
+	}
+	input->state = INPUT_COMMITTING;
+	bridge_wake(input->bridge);
+}
+
+/* Parses "INSTANCE.REF.ATTEMPT". */
+static bool parse_call(struct span call, struct call_key *ret_key, uint64_t *ret_attempt)
+{
+	uint64_t *parts[] = {&ret_key->instance, &ret_key->ref, ret_attempt};
+	if (!span_is_string(call))
+		return false;
+	const char *at = call.data + 1;
+	for (size_t i = 0; i < 3; i++) {
+		size_t size = strcspn(at, ".\"");
+		if (!span_integer((struct span){at, size}, parts[i]) || at[size] != (i < 2 ? '.' : '"'))
+			return false;
+		at += size + 1;
+	}
+	return true;
+}
+
+/* Returns what is wrong with the message, or NULL. */
+static const char *check(const struct span *members)
+{
+	if (members[ERROR].size != 0 && !span_is_string(members[ERROR]))
+		return "\"error\" must be a string";
+	if (members[ERROR].size != 0 && members[OUTPUT].size != 0 && !span_is(members[OUTPUT], "null"))
+		return "a result cannot have both \"output\" and \"error\"";
+	if (members[ERROR].size == 0 && members[OUTPUT].size == 0 && !span_is(members[HEARTBEAT], "true"))
+		return "a result must have \"output\", \"error\" or \"heartbeat\":true";
+	if (members[METADATA].size != 0 && !span_is_object(members[METADATA]))
+		return "\"metadata\" must be an object";
+	if (members[RETRY].size != 0 && !span_is(members[RETRY], "true") && !span_is(members[RETRY], "false"))
+		return "\"retry\" must be true or false";
+	return NULL;
+}
+
+void calls_handle(struct input *input)
+{
+	struct span members[MEMBERS] = {{0}};
+	struct assignment *assignment;
+	struct call_key key = {0};
+	uint64_t attempt = 0;
+	scan_members(input->object, names, "output", members); /* A worker may echo the assignment's members. */
+	const char *problem = parse_call(members[CALL], &key, &attempt) ? check(members)
+	                                                                : "\"call\" must be copied from an assignment";
+	if (problem != NULL) {
+		input_reject(input, "%s", problem);
+		return;
+	}
+	HASH_FIND(hh, input->bridge->calls->open, &key, sizeof key, assignment);
+	bool failure = members[ERROR].size != 0;
+	bool heartbeat = !failure && span_is(members[HEARTBEAT], "true") &&
+	                 (members[OUTPUT].size == 0 || span_is(members[OUTPUT], "null"));
+	if ((failure || heartbeat) && (assignment == NULL || clusterd_call_attempt(assignment->call) != attempt)) {
+		ignore(input);
+	} else if (assignment == NULL) {
+		find_call(input, key);
+	} else if (heartbeat) {
+		clusterd_call_heartbeat(assignment->call);
+		input->state = INPUT_DONE;
+	} else {
+		answer(input, assignment_end(assignment), members);
+	}
+}
+
+bool calls_unconfirmed(const struct calls *calls)
+{
+	return clusterd_worker_results(calls->worker) != 0;
+}
+
+void calls_run(struct calls *calls)
+{
+	struct bridge *bridge = calls->bridge;
+	struct assignment *next;
+	struct input *input;
+	for (struct assignment *assignment = TAILQ_FIRST(&calls->assignments); assignment != NULL; assignment = next) {
+		next = TAILQ_NEXT(assignment, entry);
+		if (assignment->state == UNSENT && assignment->due_ms <= bridge->now_ms && !assignment_send(assignment))
+			break;
+	}
+	/* Under constant load this still ends, because the reader's window fills up. */
+	if (calls_unconfirmed(calls))
+		return;
+	TAILQ_FOREACH (input, &bridge->readers[TOPIC_SEQUENCE_REQUEST]->inputs, entry) {
+		if (input->state == INPUT_COMMITTING) {
+			input->state = INPUT_DONE;
+			bridge_wake(bridge);
+		}
+	}
+}
+
+struct calls *calls_create(struct bridge *bridge)
+{
+	struct clusterd_worker_options options = CLUSTERD_WORKER_OPTIONS;
+	struct clusterd_error error;
+	struct calls *calls = allocated(calloc(1, sizeof *calls));
+	calls->bridge = bridge;
+	TAILQ_INIT(&calls->assignments);
+	options.offers = bridge->options.offers;
+	options.offer_count = bridge->options.offer_count;
+	options.credit = (uint32_t)bridge->options.concurrency;
+	options.called = called;
+	options.abandoned = abandoned;
+	options.told = connection_changed;
+	options.context = calls;
+	if (clusterd_worker_create(bridge->client, &options, &calls->worker, &error) == 0)
+		return calls;
+	bridge_warn(bridge, "cannot serve calls: %s", error.text);
+	free(calls);
+	return NULL;
+}
+
+void calls_destroy(struct calls *calls)
+{
+	struct assignment *next;
+	if (calls == NULL)
+		return;
+	clusterd_worker_destroy(calls->worker);
+	HASH_CLEAR(hh, calls->open);
+	for (struct assignment *assignment = TAILQ_FIRST(&calls->assignments); assignment != NULL; assignment = next) {
+		next = TAILQ_NEXT(assignment, entry);
+		free(assignment);
+	}
+	free(calls);
+}

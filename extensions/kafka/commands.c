@@ -1,0 +1,126 @@
+/* Starts workflows and sends signals for the messages of the Command topic. Each request carries an idempotency key, so
+ * a message that is consumed again after a takeover has no second effect. */
+#include "bridge.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { START, ARGUMENTS, SIGNAL, INSTANCE, KEY, VALUE, ID, MEMBERS };
+static const char *const names[] = {"start", "arguments", "signal", "instance", "key", "value", "id", NULL};
+
+#define NAME_MAX_BYTES 1024 /* above the cluster's limits, and far below the size of a request */
+
+/* The timestamp distinguishes messages at the same offset of a topic that was deleted and created again. */
+static char *idempotency_key(const struct input *input, struct span id)
+{
+	char key[256];
+	if (id.size != 0)
+		return span_unquote(id);
+	snprintf(key, sizeof key, "kafka:%s:%" PRId32 ":%" PRId64 ":%" PRId64, input->bridge->options.prefix,
+	         input->partition, input->offset, input->timestamp);
+	return allocated(strdup(key));
+}
+
+static void applied(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct input *input = context;
+	(void)reply;
+	if (!input_answered(input, error))
+		return;
+	input->state = INPUT_DONE;
+	input->bridge->metrics[METRIC_COMMANDS]++;
+}
+
+static void start_workflow(struct input *input, const struct span *members)
+{
+	char *workflow = span_unquote(members[START]);
+	char *arguments = span_copy(members[ARGUMENTS]);
+	char *id = idempotency_key(input, members[ID]);
+	input_await(input, clusterd_workflow_start_begin(input->bridge->client, workflow, arguments, id,
+	                                                 REQUEST_TIMEOUT_MS, applied, input));
+	free(id);
+	free(arguments);
+	free(workflow);
+}
+
+static void instance_found(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct input *input = context;
+	struct span rows;
+	struct span row;
+	struct span id;
+	if (!input_answered(input, error))
+		return;
+	rows.data = clusterd_reply_value(reply, &rows.size);
+	if (!scan_next(&rows, NULL, &row) || !scan_next(&row, NULL, &id) || !span_integer(id, &input->instance))
+		input_reject(input, "no instance has the key given in \"instance\"");
+}
+
+static void find_instance(struct input *input, struct span quoted)
+{
+	char *key = span_unquote(quoted);
+	const char *parameters[] = {key};
+	input_await(input, clusterd_query_begin(input->bridge->client, "SELECT id FROM pi_instance WHERE key = ?1",
+	                                        parameters, 1, REQUEST_TIMEOUT_MS, instance_found, input));
+	free(key);
+}
+
+static void send_signal(struct input *input, const struct span *members)
+{
+	char *name = span_unquote(members[SIGNAL]);
+	char *key = span_copy(members[KEY]);
+	char *value = span_copy(members[VALUE]);
+	char *id = idempotency_key(input, members[ID]);
+	input_await(input, clusterd_workflow_signal_once_begin(input->bridge->client, input->instance, name, key, value,
+	                                                       id, REQUEST_TIMEOUT_MS, applied, input));
+	free(id);
+	free(value);
+	free(key);
+	free(name);
+}
+
+static bool is_name(struct span value)
+{
+	return span_is_string(value) && value.size > 2 && value.size <= NAME_MAX_BYTES;
+}
+
+/* Returns what is wrong with the message, or NULL. */
+static const char *check(struct input *input, const struct span *members)
+{
+	if ((members[START].size != 0) == (members[SIGNAL].size != 0))
+		return "a command must have either \"start\" or \"signal\"";
+	if (members[ID].size != 0 && !is_name(members[ID]))
+		return "\"id\" must be a string of 1 to 256 bytes";
+	if (members[START].size != 0) {
+		if (members[INSTANCE].size != 0 || members[KEY].size != 0 || members[VALUE].size != 0)
+			return "a start takes only \"arguments\" and \"id\"";
+		return is_name(members[START]) ? NULL : "\"start\" must be the name of a workflow";
+	}
+	if (members[ARGUMENTS].size != 0)
+		return "a signal takes \"value\", not \"arguments\"";
+	if (!is_name(members[INSTANCE]) && !span_integer(members[INSTANCE], &input->instance))
+		return "\"instance\" must be the number or the key of an instance";
+	return is_name(members[SIGNAL]) ? NULL : "\"signal\" must be the name of a signal";
+}
+
+void command_handle(struct input *input)
+{
+	struct span members[MEMBERS] = {{0}};
+	if (input->ordered && input_has_predecessor(input))
+		return;
+	struct span unexpected = scan_members(input->object, names, "", members);
+	const char *problem = check(input, members);
+	if (unexpected.size != 0)
+		input_reject(input, "unknown or repeated member %.*s", SPAN_ARGS(unexpected));
+	else if (problem != NULL)
+		input_reject(input, "%s", problem);
+	else if (members[START].size != 0)
+		start_workflow(input, members);
+	else if (input_has_predecessor(input))
+		input->ordered = true; /* A signal must follow the start of its instance, and earlier signals. */
+	else if (input->instance == 0 && span_is_string(members[INSTANCE]))
+		find_instance(input, members[INSTANCE]);
+	else
+		send_signal(input, members);
+}

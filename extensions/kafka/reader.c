@@ -1,0 +1,169 @@
+/* Consumes one topic through a bounded window of messages. The messages in the window take effect concurrently, but
+ * they leave it in order, and an offset is committed only when its message has left: after the cluster has committed
+ * its effect, or the broker has stored its dead letter. */
+#include "bridge.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define WINDOW_MESSAGES 256
+#define WINDOW_BYTES (4 << 20)
+#define DEAD_LETTER_KEY_MAX 1024
+
+void input_reject(struct input *input, const char *format, ...)
+{
+	va_list arguments;
+	va_start(arguments, format);
+	vsnprintf(input->reason, sizeof input->reason, format, arguments);
+	va_end(arguments);
+	input->state = INPUT_REJECTED;
+	input->due_ms = 0;
+}
+
+void input_await(struct input *input, struct clusterd_request *request)
+{
+	input->request = request;
+	input->state = INPUT_REQUESTING;
+}
+
+static bool is_permanent(int code)
+{
+	return code == CLUSTERD_ERR_INVALID || code == CLUSTERD_ERR_TYPE || code == CLUSTERD_ERR_LIMIT ||
+	       code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXISTS || code == CLUSTERD_ERR_CONFLICT;
+}
+
+bool input_answered(struct input *input, const struct clusterd_error *error)
+{
+	input->request = NULL;
+	input->state = INPUT_PENDING;
+	bridge_wake(input->bridge);
+	if (error == NULL)
+		return true;
+	if (is_permanent(error->code)) {
+		input_reject(input, "%s", error->text);
+	} else {
+		bridge_warn(input->bridge, "cannot apply a message, retrying: %s", error->text);
+		input->due_ms = input->bridge->now_ms + RETRY_MS;
+	}
+	return false;
+}
+
+bool input_has_predecessor(const struct input *input)
+{
+	const struct input *other = input;
+	while ((other = TAILQ_PREV(other, input_list, entry)) != NULL) {
+		if (other->partition == input->partition &&
+		    (other->state == INPUT_PENDING || other->state == INPUT_REQUESTING))
+			return true;
+	}
+	return false;
+}
+
+static void dead_letter_delivered(void *context, bool delivered)
+{
+	struct input *input = context;
+	input->state = delivered ? INPUT_DONE : INPUT_REJECTED;
+	input->bridge->metrics[METRIC_DEAD_LETTERS] += delivered;
+}
+
+static void send_dead_letter(struct reader *reader, struct input *input)
+{
+	struct bridge *bridge = reader->bridge;
+	struct output output = {TOPIC_DEAD_LETTER, input->key, input->value, rd_kafka_headers_new(5), &input->delivery};
+	char number[24];
+	rd_kafka_header_add(output.headers, "error", -1, input->reason, -1);
+	rd_kafka_header_add(output.headers, "topic", -1, bridge->options.topics[reader->topic], -1);
+	snprintf(number, sizeof number, "%" PRId32, input->partition);
+	rd_kafka_header_add(output.headers, "partition", -1, number, -1);
+	snprintf(number, sizeof number, "%" PRId64, input->offset);
+	rd_kafka_header_add(output.headers, "offset", -1, number, -1);
+	if (output.key.size > DEAD_LETTER_KEY_MAX)
+		output.key.size = DEAD_LETTER_KEY_MAX;
+	if (output.value.size > bridge->options.value_max)
+		output.value.size = bridge->options.value_max;
+	if (output.key.size != input->key.size || output.value.size != input->value.size)
+		rd_kafka_header_add(output.headers, "truncated", -1, "true", -1);
+	input->due_ms = bridge->now_ms + RETRY_MS;
+	if (connection_send(bridge->connection, &output))
+		input->state = INPUT_FORWARDING;
+}
+
+static void admit(struct reader *reader, const rd_kafka_message_t *message)
+{
+	struct input *input = allocated(calloc(1, sizeof *input + message->key_len + message->len + 1));
+	char *value = input->bytes + message->key_len;
+	if (message->key != NULL)
+		input->key = (struct span){memcpy(input->bytes, message->key, message->key_len), message->key_len};
+	if (message->payload != NULL)
+		input->value = (struct span){memcpy(value, message->payload, message->len), message->len};
+	input->bridge = reader->bridge;
+	input->partition = message->partition;
+	input->offset = message->offset;
+	input->timestamp = rd_kafka_message_timestamp(message, NULL);
+	input->received_ms = reader->bridge->now_ms;
+	input->delivery = (struct delivery){dead_letter_delivered, input};
+	if (!scan_document(value, message->len, &input->object) || !span_is_object(input->object))
+		input_reject(input, "the message is not a valid JSON object in UTF-8");
+	TAILQ_INSERT_TAIL(&reader->inputs, input, entry);
+	reader->count++;
+	reader->bytes += input->key.size + input->value.size;
+}
+
+static void release(struct reader *reader, struct input *input)
+{
+	TAILQ_REMOVE(&reader->inputs, input, entry);
+	reader->count--;
+	reader->bytes -= input->key.size + input->value.size;
+	clusterd_request_cancel(input->request);
+	free(input);
+}
+
+void reader_run(struct reader *reader)
+{
+	struct bridge *bridge = reader->bridge;
+	struct input *input;
+	struct input *next;
+	while (reader->count < WINDOW_MESSAGES && reader->bytes < WINDOW_BYTES) {
+		rd_kafka_message_t *message = connection_receive(bridge->connection, reader->topic);
+		if (message == NULL)
+			break;
+		admit(reader, message);
+		rd_kafka_message_destroy(message);
+	}
+	TAILQ_FOREACH (input, &reader->inputs, entry) {
+		if (input->state == INPUT_PENDING && input->due_ms <= bridge->now_ms)
+			reader->handler(input);
+		if (input->state == INPUT_REJECTED && input->due_ms <= bridge->now_ms)
+			send_dead_letter(reader, input);
+	}
+	for (input = TAILQ_FIRST(&reader->inputs); input != NULL && input->state == INPUT_DONE; input = next) {
+		next = TAILQ_NEXT(input, entry);
+		connection_acknowledge(bridge->connection, reader->topic, input->partition, input->offset);
+		release(reader, input);
+		bridge_wake(bridge);
+	}
+}
+
+struct reader *reader_create(struct bridge *bridge, enum topic topic, void (*handler)(struct input *input))
+{
+	struct reader *reader = allocated(calloc(1, sizeof *reader));
+	reader->bridge = bridge;
+	reader->topic = topic;
+	reader->handler = handler;
+	TAILQ_INIT(&reader->inputs);
+	return reader;
+}
+
+void reader_destroy(struct reader *reader)
+{
+	struct input *next;
+	if (reader == NULL)
+		return;
+	for (struct input *input = TAILQ_FIRST(&reader->inputs); input != NULL; input = next) {
+		next = TAILQ_NEXT(input, entry);
+		release(reader, input);
+	}
+	free(reader);
+}

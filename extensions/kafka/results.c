@@ -1,0 +1,265 @@
+/* Copies the workflow history to the Results topic, one page at a time: read the page, produce its events, wait until
+ * the broker has all of them, and store the last seq in a replicated key. While the broker is unavailable, the backlog
+ * therefore stays in the catalog and not in memory. Events are numbered without gaps, so a jump in seq shows that
+ * events were deleted before they could be published. */
+#include "bridge.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PAGE_EVENTS 500
+#define IDLE_MS 100
+
+enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, COLUMNS };
+static const char *const names[COLUMNS] = {"seq",     "instance", "time_ms", "kind",  "ref",
+                                           "process", "args",     "result",  "error", "detail"};
+
+struct results {
+	struct bridge *bridge;
+	char key[TOPIC_NAME_SIZE + 16];
+	enum { LOADING, READING, PUBLISHING, SAVING } step;
+	struct clusterd_request *request;
+	int64_t due_ms;
+	int64_t asked_ms;
+	uint64_t position; /* the broker has all events up to this one */
+	/* The current page */
+	struct clusterd_reply *page;
+	struct span rows; /* those not yet produced */
+	uint64_t produced;
+	uint64_t missed;
+	size_t unacknowledged;
+	bool undelivered;
+	struct delivery delivery;
+};
+
+static bool answered(struct results *results, const char *action, const struct clusterd_error *error)
+{
+	results->request = NULL;
+	bridge_wake(results->bridge);
+	if (error != NULL) {
+		bridge_warn(results->bridge, "cannot %s, retrying: %s", action, error->text);
+		results->due_ms = results->bridge->now_ms + RETRY_MS;
+	}
+	return error == NULL;
+}
+
+static void position_loaded(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct results *results = context;
+	struct clusterd_error invalid;
+	struct span text;
+	if (error == NULL) {
+		text.data = clusterd_reply_value(reply, &text.size);
+		if (!scan_document(text.data, text.size, &text) || !span_integer(text, &results->position)) {
+			clusterd_error_set(&invalid, CLUSTERD_ERR_INVALID, "the key %s is not a number", results->key);
+			error = &invalid;
+		}
+	} else if (error->code == CLUSTERD_ERR_NOT_FOUND) {
+		error = NULL;
+	}
+	if (!answered(results, "read the position", error))
+		return;
+	results->bridge->metrics[METRIC_POSITION] = (int64_t)results->position;
+	results->step = READING;
+}
+
+static void position_saved(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct results *results = context;
+	if (!answered(results, "store the position", error))
+		return;
+	if (clusterd_reply_held(reply))
+		results->bridge->metrics[METRIC_POSITION] = (int64_t)results->position;
+	else
+		results->bridge->failed = true;
+	results->step = READING;
+}
+
+/* The comparison keeps a node that has lost the election from moving the position. */
+static struct clusterd_request *save_position(struct results *results)
+{
+	struct bridge *bridge = results->bridge;
+	struct clusterd_transaction *transaction = clusterd_transaction_create();
+	char text[24];
+	snprintf(text, sizeof text, "%" PRIu64, results->position);
+	clusterd_transaction_compare(transaction, clusterd_contender_key(bridge->contender),
+	                             clusterd_contender_token(bridge->contender));
+	clusterd_transaction_put(transaction, results->key, text, strlen(text), 0);
+	struct clusterd_request *request = clusterd_transaction_commit_begin(
+		bridge->client, transaction, REQUEST_TIMEOUT_MS, position_saved, results);
+	clusterd_transaction_destroy(transaction);
+	return request;
+}
+
+static void page_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct results *results = context;
+	struct bridge *bridge = results->bridge;
+	struct span row;
+	if (!answered(results, "read the history", error))
+		return;
+	results->rows.data = clusterd_reply_value(reply, &results->rows.size);
+	struct span rows = results->rows;
+	if (!scan_next(&rows, NULL, &row)) {
+		if (clusterd_reply_truncated(reply))
+			bridge_warn(bridge, "cannot read the event after %" PRIu64 ": it is too large",
+			            results->position);
+		/* Slow queries become rarer. */
+		int64_t now_ms = clusterd_extension_now_ms(bridge->extension);
+		int64_t took_ms = now_ms - results->asked_ms;
+		results->due_ms = now_ms + IDLE_MS + 4 * (took_ms < IDLE_MS ? took_ms : IDLE_MS);
+		return;
+	}
+	results->page = clusterd_reply_hold(reply);
+	results->produced = results->position;
+	results->missed = 0;
+	results->undelivered = false;
+	results->step = PUBLISHING;
+}
+
+static void event_delivered(void *context, bool delivered)
+{
+	struct results *results = context;
+	results->unacknowledged--;
+	results->undelivered |= !delivered;
+}
+
+static bool produce(struct results *results, struct span key, struct span value, uint64_t seq)
+{
+	struct output output = {TOPIC_RESULTS, key, value, NULL, &results->delivery};
+	if (!connection_send(results->bridge->connection, &output))
+		return false;
+	results->unacknowledged++;
+	results->produced = seq;
+	return true;
+}
+
+static bool produce_gap(struct results *results, uint64_t last)
+{
+	char value[128];
+	uint64_t count = last - results->produced;
+	snprintf(value, sizeof value, "{\"seq\":%" PRIu64 ",\"kind\":\"gap\",\"first_seq\":%" PRIu64 "}", last,
+	         results->produced + 1);
+	if (!produce(results, (struct span){"gap", 3}, (struct span){value, strlen(value)}, last))
+		return false;
+	results->missed += count;
+	return true;
+}
+
+/* The catalog stores JSON as text, which the event embeds. */
+static void write_embedded(FILE *out, struct span column)
+{
+	struct span value;
+	char *text = span_is_string(column) ? span_unquote(column) : NULL;
+	if (text == NULL || !scan_document(text, strlen(text), &value))
+		value = column;
+	fwrite(value.data, 1, value.size, out);
+	free(text);
+}
+
+static char *format_event(const struct span *columns, bool truncated, size_t *ret_size)
+{
+	char *text = NULL;
+	FILE *out = allocated(open_memstream(&text, ret_size));
+	for (size_t i = 0; i < COLUMNS; i++) {
+		fprintf(out, "%c\"%s\":", i == 0 ? '{' : ',', names[i]);
+		if (truncated && i >= ARGS)
+			fputs("null", out);
+		else if (i == ARGS || i == RESULT || i == DETAIL)
+			write_embedded(out, columns[i]);
+		else
+			fwrite(columns[i].data, 1, columns[i].size, out);
+	}
+	fputs(truncated ? ",\"truncated\":true}" : "}", out);
+	if (ferror(out) != 0 || fclose(out) != 0)
+		abort();
+	flatten_lines(text);
+	return text;
+}
+
+static bool produce_event(struct results *results, struct span row)
+{
+	struct span columns[COLUMNS];
+	uint64_t seq = 0;
+	size_t size;
+	for (size_t i = 0; i < COLUMNS; i++) {
+		if (!scan_next(&row, NULL, &columns[i]))
+			columns[i] = (struct span){"null", 4};
+	}
+	span_integer(columns[SEQ], &seq);
+	if (seq > results->produced + 1 && !produce_gap(results, seq - 1))
+		return false;
+	char *text = format_event(columns, false, &size);
+	if (size > results->bridge->options.value_max) {
+		free(text);
+		text = format_event(columns, true, &size);
+	}
+	bool produced = produce(results, columns[INSTANCE], (struct span){text, size}, seq);
+	free(text);
+	return produced;
+}
+
+static void publish(struct results *results)
+{
+	struct bridge *bridge = results->bridge;
+	struct span row;
+	for (struct span rest = results->rows; !results->undelivered && scan_next(&rest, NULL, &row);
+	     results->rows = rest) {
+		if (!produce_event(results, row))
+			return;
+	}
+	if (results->unacknowledged != 0)
+		return;
+	clusterd_reply_destroy(results->page);
+	results->page = NULL;
+	if (results->undelivered) {
+		results->step = READING;
+		results->due_ms = bridge->now_ms + RETRY_MS;
+		return;
+	}
+	if (results->missed != 0)
+		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
+		                       "%" PRIu64 " events before event %" PRIu64
+		                       " were deleted before they were published",
+		                       results->missed, results->produced);
+	bridge->metrics[METRIC_EVENTS_MISSED] += (int64_t)results->missed;
+	results->position = results->produced;
+	results->step = SAVING;
+}
+
+void results_run(struct results *results)
+{
+	struct bridge *bridge = results->bridge;
+	if (results->step == PUBLISHING)
+		publish(results);
+	if (results->request != NULL || bridge->now_ms < results->due_ms)
+		return;
+	results->asked_ms = bridge->now_ms;
+	if (results->step == LOADING)
+		results->request = clusterd_key_get_begin(bridge->client, results->key, REQUEST_TIMEOUT_MS,
+		                                          position_loaded, results);
+	else if (results->step == READING)
+		results->request = clusterd_history_read_begin(bridge->client, results->position, PAGE_EVENTS,
+		                                               REQUEST_TIMEOUT_MS, page_read, results);
+	else if (results->step == SAVING)
+		results->request = save_position(results);
+}
+
+struct results *results_create(struct bridge *bridge)
+{
+	struct results *results = allocated(calloc(1, sizeof *results));
+	results->bridge = bridge;
+	results->delivery = (struct delivery){event_delivered, results};
+	snprintf(results->key, sizeof results->key, "kafka/%s/position", bridge->options.prefix);
+	return results;
+}
+
+void results_destroy(struct results *results)
+{
+	if (results == NULL)
+		return;
+	clusterd_request_cancel(results->request);
+	clusterd_reply_destroy(results->page);
+	free(results);
+}

@@ -1,0 +1,5 @@
+if(TARGET extension_kafka)
+  add_executable(kafka_mock kafka_mock.c)
+  target_link_libraries(kafka_mock PRIVATE clusterd_flags PkgConfig::RDKAFKA)
+  clusterd_cluster_test(kafka 300 $<TARGET_FILE:kafka_mock>)
+endif()
