@@ -46,7 +46,7 @@ uncommitted() { # TOPIC COUNT [GROUP]
 load() { of "$1" extension load kafka "brokers=$brokers" "prefix=$prefix" processes=Double,Length "${@:2}" >/dev/null; }
 metric() { of "$1" stats -o json | sed -n "s/.*\"extension_kafka_$2\":\([0-9]*\).*/\1/p"; }
 metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
-query() { of w sql "$1" -o csv | tail -n +2 | tr -d '\r'; }
+query() { of "${2:-w}" sql "$1" | sed '1d; s/^ *//; s/ *$//'; } # SQL [NODE]
 query_is() { [ "$(query "$1")" = "$2" ]; }
 ended() { query_is "SELECT state || ' ' || coalesce(result, '') FROM pi_instance WHERE key = '$1'" "$2"; }
 lines_in() { [ "$(wc -l <"$work/$1")" -ge "$2" ]; }
@@ -122,7 +122,7 @@ until_true "repeated failures do not use up its retries" ended one "completed 2"
 until_true "duplicate and unknown results are ignored" metric_is "$first" results_ignored 5
 until_true "a malformed result becomes a dead letter" lines_in DeadLetter 8
 send SequenceRequest "{\"call\":\"$(call_for 3)\",\"error\":\"no\",\"retry\":false}"
-until_true "a worker can fail a call for good" ended three "failed "
+until_true "a worker can fail a call for good" ended three failed
 until_true "the offsets of commands are committed" uncommitted Command 0
 until_true "the position advances" metric_is "$first" position "$(query 'SELECT max(seq) FROM pi_history')"
 position=$(metric "$first" position)
@@ -137,7 +137,7 @@ send Command '{"start":"Twice","arguments":{"n":4},"id":"four"}' \
 broker down USR1
 until_true "the agent takes over" metric_is w active 1
 { printf '{"text":"' && head -c 800000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
-echo_large() { of w workflow start Echo --input "$work/large.json" >/dev/null || fail "a workflow does not start"; }
+echo_large() { of w workflow start Echo --args "$work/large.json" >/dev/null || fail "a workflow does not start"; }
 for _ in 1 2 3 4 5; do echo_large; done
 before=$(resident_kb w)
 for _ in $(seq 20); do echo_large; done
@@ -160,7 +160,7 @@ until_true "and completes" ended four "completed 8"
 
 { printf '{"text":"' && head -c 1040000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
 has "arguments too large for Kafka fail the call" \
-	"$(of w workflow start Measure --input "$work/large.json" --wait 2>&1)" "do not fit in a Kafka message"
+	"$(of w workflow start Measure --args "$work/large.json" --wait 2>&1)" "do not fit in a Kafka message"
 until_true "the bridge catches up" caught_up
 
 # Without a quorum nothing takes effect, so no offset is committed
@@ -177,7 +177,7 @@ until_true "the offsets of results are committed" uncommitted SequenceRequest 0
 
 # The Results topic has the whole history
 
-last=$(of "$server" sql 'SELECT max(seq) FROM pi_history' -o csv | tail -n 1 | tr -d '\r')
+last=$(query 'SELECT max(seq) FROM pi_history' "$server")
 compare_history() {
 	python3 - "$work/$server/catalog.db" "$work/Results" "$position" 2>"$work/node.log" <<'END'
 import json, sqlite3, sys
