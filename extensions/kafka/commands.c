@@ -9,12 +9,13 @@
 enum { START, ARGUMENTS, SIGNAL, INSTANCE, KEY, VALUE, ID, MEMBERS };
 static const char *const names[] = {"start", "arguments", "signal", "instance", "key", "value", "id", NULL};
 
-#define NAME_MAX_BYTES 1024 /* above the cluster's limits, and far below the size of a request */
+#define ID_MAX_BYTES 200    /* leaves room for a prefix in an idempotency key */
+#define NAME_MAX_BYTES 2048 /* above the cluster's limits, and far below the size of a request */
 
 /* The timestamp distinguishes messages at the same offset of a topic that was deleted and created again. */
-static char *idempotency_key(const struct input *input, struct span id)
+static char *message_id(const struct input *input, struct span id)
 {
-	char key[256];
+	char key[ID_MAX_BYTES + 1];
 	if (id.size != 0)
 		return span_unquote(id);
 	snprintf(key, sizeof key, "kafka:%s:%" PRId32 ":%" PRId64 ":%" PRId64, input->bridge->options.prefix,
@@ -36,7 +37,7 @@ static void start_workflow(struct input *input, const struct span *members)
 {
 	char *workflow = span_unquote(members[START]);
 	char *arguments = span_copy(members[ARGUMENTS]);
-	char *id = idempotency_key(input, members[ID]);
+	char *id = message_id(input, members[ID]);
 	input_await(input, clusterd_workflow_start_begin(input->bridge->client, workflow, arguments, id,
 	                                                 REQUEST_TIMEOUT_MS, applied, input));
 	free(id);
@@ -68,12 +69,15 @@ static void find_instance(struct input *input, struct span quoted)
 
 static void send_signal(struct input *input, const struct span *members)
 {
+	char scoped[ID_MAX_BYTES + 48];
 	char *name = span_unquote(members[SIGNAL]);
 	char *key = span_copy(members[KEY]);
 	char *value = span_copy(members[VALUE]);
-	char *id = idempotency_key(input, members[ID]);
+	char *id = message_id(input, members[ID]);
+	/* All clients of the cluster share one set of keys, but an id need be unique only within its instance. */
+	snprintf(scoped, sizeof scoped, "kafka-signal:%" PRIu64 ":%s", input->instance, id);
 	input_await(input, clusterd_workflow_signal_once_begin(input->bridge->client, input->instance, name, key, value,
-	                                                       id, REQUEST_TIMEOUT_MS, applied, input));
+	                                                       scoped, REQUEST_TIMEOUT_MS, applied, input));
 	free(id);
 	free(value);
 	free(key);
@@ -85,13 +89,21 @@ static bool is_name(struct span value)
 	return span_is_string(value) && value.size > 2 && value.size <= NAME_MAX_BYTES;
 }
 
+static bool is_id(struct span value)
+{
+	char *id = span_is_string(value) ? span_unquote(value) : NULL;
+	bool valid = id != NULL && id[0] != '\0' && strlen(id) <= ID_MAX_BYTES;
+	free(id);
+	return valid;
+}
+
 /* Returns what is wrong with the message, or NULL. */
 static const char *check(struct input *input, const struct span *members)
 {
 	if ((members[START].size != 0) == (members[SIGNAL].size != 0))
 		return "a command must have either \"start\" or \"signal\"";
-	if (members[ID].size != 0 && !is_name(members[ID]))
-		return "\"id\" must be a string of 1 to 256 bytes";
+	if (members[ID].size != 0 && !is_id(members[ID]))
+		return "\"id\" must be a string of 1 to 200 bytes";
 	if (members[START].size != 0) {
 		if (members[INSTANCE].size != 0 || members[KEY].size != 0 || members[VALUE].size != 0)
 			return "a start takes only \"arguments\" and \"id\"";

@@ -28,10 +28,25 @@ void input_await(struct input *input, struct clusterd_request *request)
 	input->state = INPUT_REQUESTING;
 }
 
-static bool is_permanent(int code)
+/* Whether the error is about the cluster's condition and not about the message. */
+static bool is_temporary(int code)
 {
-	return code == CLUSTERD_ERR_INVALID || code == CLUSTERD_ERR_TYPE || code == CLUSTERD_ERR_LIMIT ||
-	       code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXISTS || code == CLUSTERD_ERR_CONFLICT;
+	switch (code) {
+	case CLUSTERD_ERR_IO:
+	case CLUSTERD_ERR_NO_SPACE:
+	case CLUSTERD_ERR_CORRUPT:
+	case CLUSTERD_ERR_BUSY:
+	case CLUSTERD_ERR_NOT_LEADER:
+	case CLUSTERD_ERR_EXPIRED:
+	case CLUSTERD_ERR_VERSION:
+	case CLUSTERD_ERR_TIMEOUT:
+	case CLUSTERD_ERR_CLOSED:
+	case CLUSTERD_ERR_DENIED:
+	case CLUSTERD_ERR_UNSUPPORTED:
+		return true;
+	default:
+		return false;
+	}
 }
 
 bool input_answered(struct input *input, const struct clusterd_error *error)
@@ -41,7 +56,7 @@ bool input_answered(struct input *input, const struct clusterd_error *error)
 	bridge_wake(input->bridge);
 	if (error == NULL)
 		return true;
-	if (is_permanent(error->code)) {
+	if (!is_temporary(error->code)) {
 		input_reject(input, "%s", error->text);
 	} else {
 		bridge_warn(input->bridge, "cannot apply a message, retrying: %s", error->text);

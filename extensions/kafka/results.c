@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define PAGE_EVENTS 500
+#define TURN_BYTES (256 << 10) /* converted before the loop gets another turn */
 #define IDLE_MS 100
 
 enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, COLUMNS };
@@ -200,16 +201,29 @@ static bool produce_event(struct results *results, struct span row)
 	return produced;
 }
 
+/* Returns whether the page has nothing more to produce. */
+static bool produce_rows(struct results *results)
+{
+	struct span rest = results->rows;
+	struct span row;
+	size_t bytes = 0;
+	while (!results->undelivered && scan_next(&rest, NULL, &row)) {
+		if (!produce_event(results, row))
+			return false;
+		results->rows = rest;
+		bytes += row.size;
+		if (bytes >= TURN_BYTES) {
+			bridge_wake(results->bridge);
+			return false;
+		}
+	}
+	return true;
+}
+
 static void publish(struct results *results)
 {
 	struct bridge *bridge = results->bridge;
-	struct span row;
-	for (struct span rest = results->rows; !results->undelivered && scan_next(&rest, NULL, &row);
-	     results->rows = rest) {
-		if (!produce_event(results, row))
-			return;
-	}
-	if (results->unacknowledged != 0)
+	if (!produce_rows(results) || results->unacknowledged != 0)
 		return;
 	clusterd_reply_destroy(results->page);
 	results->page = NULL;

@@ -27,8 +27,9 @@ prefix=clusterd-test-$$-$RANDOM
 broker() { # down|up SIGNAL
 	[ -n "$mock" ] || return 0
 	kill "-$2" "$mock"
-	until_true "the broker is $1" grep -qx "$1" "$work/mock"
+	until_true "the broker is $1" broker_is "$1"
 }
+broker_is() { [ "$(tail -n 1 "$work/mock")" = "$1" ]; }
 kafka() { kcat -q -b "$brokers" "$@"; }
 send() { # TOPIC MESSAGE...: all to one partition
 	printf '%s\n' "${@:2}" | kafka -P -t "$prefix.$1" -p 0 || fail "kcat cannot write to $1"
@@ -102,11 +103,14 @@ send Command '{"start":"Twice","arguments":{"n":1},"id":"one"}' '{"start":"Twice
 	'{"start":"Twice","args":{}}' '{"signal":"number","instance":"nobody"}' '{"start":"Echo","id":"\ud800"}' \
 	$'\xef\xbb\xbf { "\\u0073tart" : "Collect", "id": "\\ud83d\\ude00", "arguments": null } ' \
 	'{"signal":"number","instance":"😀","value":1.50,"id":"s1"}' '{"signal":"number","instance":"😀","value":1.50,"id":"s1"}' \
+	'{"start":"Collect","id":"other"}' '{"signal":"number","instance":"other","value":7,"id":"s1"}' \
+	'{"signal":"number","instance":"other","value":8}' \
 	'{"start":"Echo","arguments":{"text":"no \"id\"\n"}}' \
 	'{"start":"Twice","arguments":{"n":2},"id":"two"}' '{"start":"Twice","arguments":{"n":3},"id":"three"}'
 until_true "a call reaches a consumer group" assigned 1
 until_true "so does the last one" assigned 3
-same "a repeated start takes effect once" "$(query 'SELECT count(*) FROM pi_instance')" 5
+same "a repeated start takes effect once" "$(query 'SELECT count(*) FROM pi_instance')" 6
+until_true "two instances may get signals with the same id" ended other "completed [7,8]"
 until_true "malformed commands become dead letters" lines_in DeadLetter 7
 has "with their reason and origin" "$(grep -a '^not JSON' "$work/DeadLetter")" \
 	"error=the message is not a valid JSON object in UTF-8,topic=$prefix.Command,partition=0,offset=2"
@@ -138,16 +142,16 @@ broker down USR1
 until_true "the agent takes over" metric_is w active 1
 { printf '{"text":"' && head -c 800000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
 echo_large() { of w workflow start Echo --args "$work/large.json" >/dev/null || fail "a workflow does not start"; }
-for _ in 1 2 3 4 5; do echo_large; done
+for _ in 1 2; do echo_large; done
 before=$(resident_kb w)
-for _ in $(seq 20); do echo_large; done
+for _ in $(seq 12); do echo_large; done
 if [ -n "$mock" ]; then
 	growth=$(($(resident_kb w) - before))
-	echo "# 32 MB of events without a broker: the resident size grew by $growth KiB"
+	echo "# 19 MB of events without a broker: the resident size grew by $growth KiB"
 	# A sanitizer keeps freed memory.
-	ldd "$CLUSTERD" | grep -q 'lib[at]san' || [ "$growth" -lt 12000 ] || fail "the backlog is kept in memory"
+	ldd "$CLUSTERD" | grep -q 'lib[at]san' || [ "$growth" -lt 6000 ] || fail "the backlog is kept in memory"
 	[ "$(metric w queued_bytes)" -le $((16 << 20)) ] || fail "the producer's queue exceeds its limit"
-	same "the position waits for the broker" "$(of w key get "kafka/$prefix/position")" "$position"
+	same "the position waits for the broker" "$(of w kv get "kafka/$prefix/position")" "$position"
 	has "the outage is logged" "$(grep kafka "$work/w.log")" "$brokers"
 fi
 broker up USR2
@@ -230,5 +234,13 @@ of w workflow start Echo kept --wait >/dev/null
 until_true "the gap is announced" grep -qxF "gap {\"seq\":$deleted,\"kind\":\"gap\",\"first_seq\":$((last + 1))}" "$work/Results"
 until_true "and counted" metric_is w events_missed $((deleted - last))
 until_true "later events follow" grep -q '"result":"kept"' "$work/Results"
+
+# Closing the Kafka clients does not depend on the broker
+
+broker down USR1
+of w workflow start Echo unsent --wait >/dev/null
+timeout=10s of w extension unload kafka >/dev/null || fail "unloading waits for the broker"
+load w || fail "loading waits for the broker"
+until_true "the bridge starts without a broker" metric_is w active 1
 stop_member w || fail "the node does not stop cleanly"
 finish
