@@ -139,15 +139,17 @@ send SequenceRequest "{\"call\":\"$(call_for 2)\",\"output\":4}"
 send Command '{"start":"Twice","arguments":{"n":4},"id":"four"}' \
 	'{"signal":"number","instance":"😀","value":12345678901234567890}'
 broker down USR1
+# The bridge holds the first page that it reads. This makes it a small one, read before the measurement.
+of w workflow start Echo small >/dev/null || fail "a workflow does not start"
 until_true "the agent takes over" metric_is w active 1
 { printf '{"text":"' && head -c 800000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
 echo_large() { of w workflow start Echo --args "$work/large.json" >/dev/null || fail "a workflow does not start"; }
-for _ in 1 2; do echo_large; done
+for _ in 1 2 3; do echo_large; done
 before=$(resident_kb w)
 for _ in $(seq 12); do echo_large; done
 if [ -n "$mock" ]; then
 	growth=$(($(resident_kb w) - before))
-	echo "# 19 MB of events without a broker: the resident size grew by $growth KiB"
+	echo "# 19 MB of events without a broker: the resident size grew by $growth KiB, $(metric w queued_bytes) bytes are queued"
 	# A sanitizer keeps freed memory.
 	ldd "$CLUSTERD" | grep -q 'lib[at]san' || [ "$growth" -lt 6000 ] || fail "the backlog is kept in memory"
 	[ "$(metric w queued_bytes)" -le $((16 << 20)) ] || fail "the producer's queue exceeds its limit"
