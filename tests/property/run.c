@@ -54,6 +54,13 @@ static bool wrong(struct runner *runner, const char *format, ...)
 	return false;
 }
 
+static void digest(struct run *run, uint64_t number, struct slice text)
+{
+	run->digest = (run->digest ^ number) * 0x100000001B3u;
+	for (size_t i = 0; i < text.size; i++)
+		run->digest = (run->digest ^ (unsigned char)text.data[i]) * 0x100000001B3u;
+}
+
 /* Calls. */
 
 /* The answer as a worker would give it, then as the system takes it. */
@@ -136,6 +143,8 @@ static bool open_call(struct runner *runner, const struct instance_call *call)
 	if (call->ref != runner->last_ref + 1)
 		return wrong(runner, "call %u follows call %u", call->ref, runner->last_ref);
 	runner->last_ref = call->ref;
+	digest(runner->run, call->ref, text_slice(call->args));
+	digest(runner->run, runner->step.reductions, call->process != NULL ? call->process->name : call->signal);
 	if (call->kind == INSTANCE_CALL_PROCESS) {
 		fine = open_process(runner, call, &open);
 	} else if (call->kind == INSTANCE_CALL_SIGNAL) {
@@ -183,6 +192,7 @@ static bool post(struct runner *runner, size_t index)
 		wrong(runner, "call %u does not take its result", open.ref);
 	else if (draw(runner, 4) == 0 && instance_post(runner->instance, open.ref, open.answer) != ERR_NOT_FOUND)
 		fine = wrong(runner, "call %u takes a second result", open.ref);
+	digest(runner->run, instance_size(runner->instance), SLICE(""));
 	call_record_return(open.record, open.index, runner->number);
 	text_release(open.answer);
 	return fine;
@@ -268,9 +278,31 @@ static bool check_step(struct runner *runner)
 	return false;
 }
 
+static struct instance_limits limits_of(const struct run *run)
+{
+	return (struct instance_limits){.reductions = REDUCTIONS_MAX, .each_window = run->each_window};
+}
+
+static void continue_from_checkpoint(const struct run *run, struct instance **instance)
+{
+	const struct instance_limits limits = limits_of(run);
+	struct buffer saved = BUFFER_EMPTY;
+	if (*instance == NULL)
+		return;
+	instance_save(*instance, &saved);
+	instance_destroy(*instance);
+	int code = instance_restore(run->workflow, &limits, buffer_slice(&saved), instance, NULL);
+	assert(code == 0);
+	buffer_finish(&saved);
+}
+
 static bool next_step(struct runner *runner)
 {
 	struct instance_step other;
+	if (runner->run->checkpoints && draw(runner, 2) == 0) {
+		continue_from_checkpoint(runner->run, &runner->instance);
+		continue_from_checkpoint(runner->run, &runner->twin);
+	}
 	runner->number++;
 	if (!post_group(runner))
 		return false;
@@ -291,7 +323,7 @@ static bool next_step(struct runner *runner)
 
 static bool first_step(struct runner *runner)
 {
-	const struct instance_limits limits = {.reductions = REDUCTIONS_MAX, .each_window = runner->run->each_window};
+	const struct instance_limits limits = limits_of(runner->run);
 	struct instance_step other;
 	instance_create(runner->run->workflow, runner->run->args, &limits, &runner->instance, &runner->step);
 	instance_create(runner->run->workflow, runner->run->args, &limits, &runner->twin, &other);
@@ -307,6 +339,8 @@ bool run_instance(struct run *run)
 		fine = next_step(&runner);
 	if (fine)
 		run->result = instance_result(runner.instance);
+	if (fine)
+		digest(run, run->workflow->fingerprint + run->workflow->version, text_slice(run->result));
 	run->steps = runner.number;
 	run->calls = runner.last_ref;
 	while (runner.open_count > 0)

@@ -15,6 +15,8 @@ struct run {
 	struct random random; /* orders the results */
 	bool untidy;          /* results are written as a careless program writes them */
 	uint32_t each_window; /* 0: the default */
+	bool checkpoints;     /* it continues from a checkpoint after some of its steps */
+	uint64_t digest;      /* of its references, arguments, reductions, sizes and result */
 	struct call_log log;
 	struct text *result; /* NULL: it did not get there */
 	uint32_t steps;

@@ -8,7 +8,7 @@
 
 #include <assert.h>
 
-#define RUNS 2 /* of each program */
+#define RUNS 3 /* of each program; the last one with checkpoints */
 
 struct subject {
 	struct trial *trial;
@@ -113,7 +113,7 @@ static bool check_run(struct subject *subject, struct run *run)
 	return fine;
 }
 
-static bool run_once(struct subject *subject, struct text *args)
+static bool run_once(struct subject *subject, struct text *args, bool checkpoints)
 {
 	static const uint32_t windows[] = {0, 0, 1, 2, 5};
 	struct run run = {
@@ -123,9 +123,12 @@ static bool run_once(struct subject *subject, struct text *args)
 		.random = {random_next(&subject->random)},
 		.untidy = subject->untidy,
 		.each_window = windows[random_below(&subject->random, 5)],
+		.checkpoints = checkpoints,
 		.failure = &subject->trial->failure,
 	};
 	bool fine = run_instance(&run) && check_run(subject, &run);
+	if (!checkpoints)
+		subject->trial->digest = subject->trial->digest * 31 + run.digest;
 	subject->trial->calls += run.calls;
 	subject->trial->steps += run.steps;
 	run_finish(&run);
@@ -147,7 +150,7 @@ static enum verdict run_program(struct subject *subject)
 	}
 	evaluation_finish(&evaluation);
 	for (int i = 0; i < RUNS && verdict == VERDICT_FINE; i++)
-		if (!run_once(subject, args))
+		if (!run_once(subject, args, i == RUNS - 1))
 			verdict = VERDICT_WRONG;
 	text_release(args);
 	return verdict;

@@ -16,6 +16,7 @@ struct trial {
 	struct buffer failure; /* what is wrong */
 	uint32_t calls;        /* of all runs */
 	uint32_t steps;
+	uint64_t digest; /* of the runs without checkpoints */
 };
 
 /* `seed` orders the results; the program is drawn from `choices`. To be finished whatever comes of it. */

@@ -43,6 +43,7 @@ static const char source[] =
 
 static const char *const names[FLOW_COUNT] = {
 	"Pair", "Choice", "Loop", "Each", "Slowly", "Sleep", "Signal", "Letters", "Turns", "Nested", "Brittle", "Jobs", "Versioned",
+	"Saga", "Race", "Rounds",
 };
 
 const char *flow_name(enum flow flow)
@@ -81,6 +82,41 @@ void flows_source(uint32_t latency_ms, struct buffer *out)
 	              "}\n"
 	              "workflow Jobs(x: N) -> [N] { each n in List(x) limit 4 { Fourfold(n) } }\n",
 	              haste_ms, haste_ms);
+}
+
+void flows_scoped_source(struct buffer *out)
+{
+	buffer_append_string(
+		out,
+		"type N = Number\n"
+		"process Book(x: N) -> N    { exec = [\"book\", x]" STUBBORN "}\n"
+		"process Release(n: N) -> N { pool = [\"release\"]" STUBBORN "}\n"
+		"workflow Saga(x: N) -> Text {\n"
+		"  try {\n"
+		"    a = Book(x) undo Release(a)\n"
+		"    b = Book(a + 1) with { timeout = 1s } undo Release(b) with { backoff = 10ms }\n"
+		"    c = Book(x + 2) after sleep(40ms) undo Release(c)\n"
+		"    _ = Right(c)\n"
+		"    if Fragile(x) != \"\" { fail \"no\" } else { text(b) } \n"
+		"  } else _ -> Left(x)\n"
+		"}\n"
+		"workflow Race(x: N) -> N {\n"
+		"  race {\n"
+		"    never = { a = Book(x) undo Release(a)  b = Book(a + 1) undo Release(b)  b after sleep(1d) } -> never\n"
+		"    two = Double@latest(x) -> two\n"
+		"    four = Fourfold(x) -> four / 2\n"
+		"    _ = Fragile(x) -> x + x\n"
+		"    sleep(200ms) -> 2 * x\n"
+		"  }\n"
+		"}\n"
+		"workflow Round(x: N, n: N) -> N {\n"
+		"  ones = each i in range(900) { i % 2 }\n"
+		"  if n == 0 { x } else { Round(x + ones[1], n - 1) after sleep(20ms) }\n"
+		"}\n"
+		"workflow Rounds(x: N) -> N {\n"
+		"  a = Book(x) undo Release(a)\n"
+		"  race { n = try Double(Round(a, 70)) else _ -> 0 -> n  sleep(1d) -> 0 }\n"
+		"}\n");
 }
 
 void flows_versioned_source(uint32_t depth, struct buffer *out)
@@ -160,6 +196,13 @@ void flow_expected(enum flow flow, uint64_t x, uint32_t depth, struct buffer *ou
 	case FLOW_VERSIONED:
 		buffer_format(out, "%" PRIu64, x << depth);
 		break;
+	case FLOW_SAGA:
+		buffer_format(out, "\"left %" PRIu64 "\"", x);
+		break;
+	case FLOW_RACE:
+	case FLOW_ROUNDS:
+		buffer_format(out, "%" PRIu64, 2 * (flow == FLOW_RACE ? x : x + 70));
+		break;
 	case FLOW_COUNT:
 		break;
 	}
@@ -200,6 +243,8 @@ bool flows_compute(struct slice process, struct slice args, struct buffer *out)
 		buffer_format(out, "%" PRIu64, 2 * x);
 	else if (slice_is(process, "Fourfold") || slice_is(process, "Hasty"))
 		buffer_format(out, "%" PRIu64, 4 * x);
+	else if (slice_is(process, "Book") || slice_is(process, "Release"))
+		buffer_format(out, "%" PRIu64, x);
 	else if (slice_is(process, "Fragile"))
 		buffer_format(out, "\"fragile %" PRIu64 "\"", x);
 	else

@@ -21,6 +21,10 @@ enum flow {
 	FLOW_BRITTLE, /* its call fails for good now and then, another one beside it running */
 	FLOW_JOBS,    /* its calls are batch jobs */
 	FLOW_VERSIONED, /* each version doubles a different number of times */
+	/* These need state machine version 3. */
+	FLOW_SAGA,    /* a try fails with three bookings in any state */
+	FLOW_RACE,    /* the loser has a booking */
+	FLOW_ROUNDS,  /* a loop in scopes, long enough for checkpoints */
 	FLOW_COUNT
 };
 
@@ -33,6 +37,8 @@ void flow_signal_value(enum flow flow, uint64_t x, uint32_t number, struct buffe
 #define FLOWS_FILE_TEXT "#!/bin/sh\n"
 
 void flows_source(uint32_t latency_ms, struct buffer *out); /* for a network on which messages take up to so long */
+#define FLOWS_SCOPED_SOURCE 100 /* in place of a depth, in a request to register */
+void flows_scoped_source(struct buffer *out);
 void flows_versioned_source(uint32_t depth, struct buffer *out);
 uint32_t flows_depth(struct slice source); /* of a version, from its source */
 

@@ -49,7 +49,24 @@ void audit_expect_nothing(struct sim *sim, sqlite3 *database, const char *const 
 	}
 }
 
+/* The bookings of a workflow that have returned, each with the undos that were called for it. */
+#define BOOKINGS \
+	"WITH booking AS (SELECT b.instance, b.ref, b.step, u.ref AS undo, u.state, u.called_ms, u.returned_ms FROM pi_call AS b" \
+	" LEFT JOIN pi_call AS u ON u.instance = b.instance AND u.process = 'Release' AND u.args = '{\"n\":' || b.result || '}'" \
+	" WHERE b.process = 'Book' AND b.state = 'done') "
+
 static const char *const always[] = {
+	BOOKINGS "SELECT 'call ' || ref || ' of workflow ' || instance || ' was undone twice' FROM booking"
+	" GROUP BY instance, ref HAVING count(*) > 1",
+	BOOKINGS "SELECT 'undo ' || ref || ' of workflow ' || instance || ' is for no call that returned' FROM pi_call"
+	" WHERE process = 'Release' AND (instance, ref) NOT IN (SELECT instance, undo FROM booking WHERE undo IS NOT NULL)",
+	BOOKINGS "SELECT 'undo ' || old.undo || ' of workflow ' || instance || ' started before a newer call was undone'"
+	" FROM booking AS old JOIN booking AS new USING (instance) WHERE old.step < new.step AND old.undo IS NOT NULL"
+	" AND (new.state IS NOT 'done' OR new.undo > old.undo OR new.returned_ms > old.called_ms)",
+	"SELECT 'call ' || c.ref || ' of workflow ' || i.id || ' outlived its scope' FROM pi_instance AS i"
+	" JOIN pi_call AS handler ON handler.instance = i.id AND handler.process = 'Left'"
+	" JOIN pi_call AS c ON c.instance = i.id AND c.ref <> handler.ref"
+	" WHERE i.process = 'Saga' AND (c.ref > handler.ref OR c.returned_ms IS NULL OR c.returned_ms > handler.called_ms)",
 	"SELECT 'a gap or repetition in seq before ' || seq FROM (SELECT seq, lag(seq, 1, 0) OVER (ORDER BY seq) AS last"
 	" FROM pi_history) WHERE seq <> last + 1",
 	"SELECT 'time goes back at seq ' || seq FROM (SELECT seq, time_ms, lag(time_ms, 1, 0) OVER (ORDER BY seq) AS last"
@@ -100,7 +117,13 @@ static const char *const when_done[] = {
 	 "ref || ' ' || process || ' ' || state, ', '), 'none') FROM pi_call WHERE instance = id AND state <> 'done')"
 	 " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"),
 	("SELECT 'call ' || c.ref || ' of workflow ' || i.id || ' is ' || c.state FROM pi_call AS c"
-	 " JOIN pi_instance AS i ON i.id = c.instance WHERE i.state = 'completed' AND c.state <> 'done'"),
+	 " JOIN pi_instance AS i ON i.id = c.instance WHERE i.state = 'completed' AND c.state <> 'done'"
+	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds')"),
+	(BOOKINGS "SELECT 'call ' || ref || ' of workflow ' || id || ' is ' || iif(undo IS NULL, 'not ', '') || 'undone'"
+	 " FROM booking JOIN pi_instance AS i ON id = instance"
+	 " WHERE (booking.state IS 'done') = (i.process = 'Rounds' AND i.state = 'completed')"),
+	("SELECT 'workflow ' || id || ' had no checkpoint' FROM pi_instance WHERE process = 'Rounds' AND state = 'completed'"
+	 " AND id NOT IN (SELECT instance FROM pi_checkpoint)"),
 	"SELECT 'timers are left' FROM timer",
 	"SELECT 'signals are left for workflow ' || instance FROM signal",
 };
@@ -200,6 +223,7 @@ void audit_empty(struct server *server)
 		"SELECT 'workflow ' || id || ' is left' FROM pi_instance",
 		"SELECT 'a call of workflow ' || instance || ' is left' FROM pi_call",
 		"SELECT 'history of workflow ' || instance || ' is left' FROM pi_history",
+		"SELECT 'the checkpoint of workflow ' || instance || ' is left' FROM pi_checkpoint",
 		"SELECT 'job ' || id || ' is left' FROM job",
 		"SELECT 'allocation ' || id || ' is left' FROM allocation",
 		"SELECT 'task ' || task || ' of job ' || job || ' waits' FROM job_task",

@@ -141,6 +141,8 @@ static void send_register(struct sim *sim, const struct client_request *request,
 	file->path = (char *)(uintptr_t)"sim.flow";
 	if (request->number == 0)
 		flows_source(net_latency(sim), &sim->scratch);
+	else if (request->number == FLOWS_SCOPED_SOURCE)
+		flows_scoped_source(&sim->scratch);
 	else
 		flows_versioned_source(request->number, &sim->scratch);
 	file->text.data = (uint8_t *)sim->scratch.data;
@@ -298,11 +300,24 @@ static void send_watch(struct sim *sim, struct sim_client *client, struct flow_r
 
 /* --- what a client wants next -------------------------------------------------------------------------------------- */
 
+static bool has_scoped_flows(const struct sim *sim)
+{
+	struct machine *machine = (struct machine *)(uintptr_t)newest_machine(sim);
+	return machine != NULL && registry_find(machine_registry(machine), SLICE("Saga"), 0) != NULL;
+}
+
+static bool wants_scoped_flows(const struct sim *sim, const struct sim_client *client)
+{
+	const struct machine *machine = newest_machine(sim);
+	return client->runs_wanted > 0 && !client->may_desert && open_requests(client) == 0 && machine != NULL &&
+	       machine_version(machine) >= 3 && !has_scoped_flows(sim);
+}
+
 static void want_start(struct sim *sim, struct sim_client *client)
 {
 	struct flow_run *run = mem_zero(sizeof *run);
 	do {
-		run->flow = (enum flow)sim_below(sim, FLOW_COUNT);
+		run->flow = (enum flow)sim_below(sim, has_scoped_flows(sim) ? FLOW_COUNT : FLOW_SAGA);
 	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
 	run->x = 1000 + sim->next_x++;
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
@@ -375,6 +390,10 @@ static void want(struct sim *sim, struct sim_client *client)
 	if (client->prepared < 2) {
 		if (open_requests(client) == 0)
 			request_add(client, REQUEST_REGISTER, NULL)->number = client->prepared;
+		return;
+	}
+	if (wants_scoped_flows(sim, client)) {
+		request_add(client, REQUEST_REGISTER, NULL)->number = FLOWS_SCOPED_SOURCE;
 		return;
 	}
 	if (sim_chance(sim, 40) && jobs_want(sim, client))
