@@ -89,6 +89,7 @@ static struct place *get_place(struct reader *reader, const struct places *place
 	uint64_t serial = get(reader);
 	if (serial == 0)
 		return NULL;
+	assert(places->list != NULL);
 	struct place **found = bsearch(&serial, places->list, places->count, sizeof *places->list, by_serial);
 	assert(found != NULL);
 	return *found;

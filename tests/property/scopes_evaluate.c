@@ -58,7 +58,9 @@ static uint64_t mix(uint64_t hash, int64_t number)
 struct behaviour behaviour_of(enum callee callee, int64_t key, int64_t argument)
 {
 	uint64_t hash = mix(mix(mix(0, callee), key), argument);
-	uint64_t percent = callee == CALLEE_PROCESS ? FAILURE_PERCENT : callee == CALLEE_UNDO ? UNDO_FAILURE_PERCENT : 0;
+	uint64_t percent = callee == CALLEE_PROCESS ? FAILURE_PERCENT
+	                   : callee == CALLEE_UNDO  ? UNDO_FAILURE_PERCENT
+	                                            : 0;
 	return (struct behaviour){
 		.duration = 1 + (int64_t)(hash >> 14),
 		.fails = mix(hash, 1) % 100 < percent,
@@ -272,7 +274,9 @@ static struct timed evaluate_binary(const struct node *node, const struct enviro
 	if (node->kind == NODE_EACH)
 		return sum(a, evaluate(node->a, &second_element, start, scope));
 	struct timed b = evaluate(node->b, environment, start, scope);
-	int64_t value = node->sign == '+' ? a.value + b.value : node->sign == '-' ? a.value - b.value : a.value * b.value;
+	int64_t value = node->sign == '+'   ? a.value + b.value
+	                : node->sign == '-' ? a.value - b.value
+	                                    : a.value * b.value;
 	value %= VALUE_MODULUS;
 	if (node->kind == NODE_TEXT)
 		value = snprintf(NULL, 0, "%" PRId64 "-%" PRId64 "%" PRId64, a.value, node->number, b.value);
@@ -301,7 +305,8 @@ static struct timed evaluate(const struct node *node, const struct environment *
 		return fail_at(scope, key, evaluate(node->a, environment, start, scope).time);
 	case NODE_DIVIDE:
 		a = evaluate(node->a, environment, start, scope);
-		return a.value % 3 == 0 ? fail_at(scope, DIVISION_CODE, a.time) : (struct timed){12 / (a.value % 3), a.time};
+		return a.value % 3 == 0 ? fail_at(scope, DIVISION_CODE, a.time)
+		                        : (struct timed){12 / (a.value % 3), a.time};
 	case NODE_IF:
 	case NODE_CASE:
 		return evaluate_choice(node, environment, start, scope);
@@ -327,7 +332,11 @@ struct outcome scopes_evaluate(const struct node *root, int64_t cancel_at)
 	struct outcome outcome = {ENDING_FAILED, -1, ended.scope.busy_until, ended.scope.calls};
 	if (ended.scope.undo_failed != NEVER)
 		return outcome;
-	outcome.ending = ended.value.time != NEVER ? ENDING_COMPLETED : cancel_at <= outcome.time ? ENDING_CANCELLED : ENDING_FAILED;
-	outcome.value = outcome.ending == ENDING_COMPLETED ? ended.value.value : outcome.ending == ENDING_FAILED ? ended.failure.value : 0;
+	outcome.ending = ended.value.time != NEVER   ? ENDING_COMPLETED
+	                 : cancel_at <= outcome.time ? ENDING_CANCELLED
+	                                             : ENDING_FAILED;
+	outcome.value = outcome.ending == ENDING_COMPLETED ? ended.value.value
+	                : outcome.ending == ENDING_FAILED  ? ended.failure.value
+	                                                   : 0;
 	return outcome;
 }

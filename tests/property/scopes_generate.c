@@ -26,7 +26,8 @@ static struct node *generate(struct generator *generator, struct context context
 
 static struct node *leaf(struct generator *generator, struct context context)
 {
-	return generate(generator, context, context.variables > 0 && draw(generator, 3) > 0 ? NODE_VARIABLE : NODE_CONSTANT);
+	return generate(generator, context,
+	                context.variables > 0 && draw(generator, 3) > 0 ? NODE_VARIABLE : NODE_CONSTANT);
 }
 
 static struct node *any(struct generator *generator, struct context context)

@@ -143,9 +143,10 @@ static void read_outcome(struct run *run)
 		instance_error(run->instance, &run->text);
 		const char *error = buffer_string(&run->text);
 		run->outcome.ending = ENDING_FAILED;
-		run->outcome.value = strstr(error, "an undo failed") == error  ? -1
-		                     : strstr(error, "division by zero") != NULL ? DIVISION_CODE
-		                                                                 : number_of(slice_of(strrchr(error, ' ') + 1));
+		run->outcome.value = strstr(error, "an undo failed") == error ? -1
+		                     : strstr(error, "division by zero") != NULL
+		                             ? DIVISION_CODE
+		                             : number_of(slice_of(strrchr(error, ' ') + 1));
 	}
 	assert(run->open_count == 0);
 }
@@ -181,8 +182,8 @@ struct counts {
 
 static void print_outcome(const char *by, struct outcome outcome)
 {
-	printf("%s: ending %d, value %" PRId64 ", time %" PRId64 ", calls %016" PRIx64 "\n", by, outcome.ending, outcome.value,
-	       outcome.time, outcome.calls);
+	printf("%s: ending %d, value %" PRId64 ", time %" PRId64 ", calls %016" PRIx64 "\n", by, outcome.ending,
+	       outcome.value, outcome.time, outcome.calls);
 }
 
 static bool agrees(const struct node *root, const struct definition *workflow, int64_t cancel_at, uint64_t interval,
@@ -215,7 +216,8 @@ static bool try_seed(uint64_t seed, struct counts *counts)
 	if (fine) {
 		const struct definition *workflow = registry_find(registry, SLICE("Main"), 0);
 		int64_t cancel_at = (int64_t)random_below(&random, (uint64_t)scopes_evaluate(root, NEVER).time);
-		fine = agrees(root, workflow, NEVER, 0, counts) && agrees(root, workflow, NEVER, 1 + seed % 3, counts) &&
+		fine = agrees(root, workflow, NEVER, 0, counts) &&
+		       agrees(root, workflow, NEVER, 1 + seed % 3, counts) &&
 		       agrees(root, workflow, cancel_at, seed % 3, counts);
 		registration_finish(&registration);
 	}
@@ -240,8 +242,8 @@ int main(int argc, char **argv)
 	for (uint64_t seed = first; seed < first + runs; seed++)
 		if (!try_seed(seed, &counts))
 			return EXIT_FAILURE;
-	printf("%" PRIu64 " programs: %" PRIu64 " runs completed, %" PRIu64 " failed, %" PRIu64 " were cancelled; %" PRIu64
-	       " undos\n",
+	printf("%" PRIu64 " programs: %" PRIu64 " runs completed, %" PRIu64 " failed, %" PRIu64
+	       " were cancelled; %" PRIu64 " undos\n",
 	       runs, counts.endings[ENDING_COMPLETED], counts.endings[ENDING_FAILED], counts.endings[ENDING_CANCELLED],
 	       counts.undos);
 	return EXIT_SUCCESS;

@@ -115,7 +115,7 @@ void flows_scoped_source(struct buffer *out)
 		"}\n"
 		"workflow Rounds(x: N) -> N {\n"
 		"  a = Book(x) undo Release(a)\n"
-		"  race { n = try Double(Round(a, 70)) else _ -> 0 -> n  sleep(1d) -> 0 }\n"
+		"  race { n = try Double(Round(a, 80)) else _ -> 0 -> n  sleep(1d) -> 0 }\n"
 		"}\n");
 }
 
@@ -201,7 +201,7 @@ void flow_expected(enum flow flow, uint64_t x, uint32_t depth, struct buffer *ou
 		break;
 	case FLOW_RACE:
 	case FLOW_ROUNDS:
-		buffer_format(out, "%" PRIu64, 2 * (flow == FLOW_RACE ? x : x + 70));
+		buffer_format(out, "%" PRIu64, 2 * (flow == FLOW_RACE ? x : x + 80));
 		break;
 	case FLOW_COUNT:
 		break;

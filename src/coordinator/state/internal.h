@@ -149,6 +149,7 @@ void running_destroy(struct machine *machine, struct running *running);
 struct call *call_create(struct machine *machine, struct running *running, uint32_t ref, enum instance_call_kind kind);
 void call_dirty(struct machine *machine, struct call *call);
 void running_dirty(struct machine *machine, struct running *running);
+int running_flush(struct machine *machine, const struct running *running);
 /* Keeps the list of idle instances right after calls were opened or closed. */
 void running_note_idle(struct machine *machine, struct running *running);
 void running_leave_idle(struct machine *machine, struct running *running);

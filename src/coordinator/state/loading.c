@@ -210,9 +210,9 @@ static int call_flush(struct machine *machine, const struct call *call)
 	return catalog_call_put(machine->catalog, &row);
 }
 
-static int running_flush(struct machine *machine, const struct running *running)
+int running_flush(struct machine *machine, const struct running *running)
 {
-	/* Only those that fail are written while unfinished: the step at which they stopped being reduced must be known. */
+	/* An unfinished instance is written only when it fails and at a checkpoint: then its calls do not tell its step. */
 	struct catalog_instance row = {
 		.id = running->id,
 		.state = SLICE("running"),

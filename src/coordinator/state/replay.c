@@ -187,8 +187,10 @@ int running_checkpoint(struct machine *machine, struct running *running, struct 
 	if (machine->version < 3 || !(running->must_checkpoint || instance_wants_checkpoint(running->engine)))
 		return 0;
 	running->must_checkpoint = false;
-	running_dirty(machine, running); /* its step can no longer be told from the calls that are loaded */
 	int code = checkpoint_write(machine, running->id, running->step, running->engine, &saved);
+	/* Not deferred to the end of the batch: the step would then depend on how a server batches its entries. */
+	if (code == 0)
+		code = running_flush(machine, running);
 	*ret_previous = running->engine;
 	int restored = instance_restore(running->workflow, &running->limits, buffer_slice(&saved), &running->engine,
 	                                NULL);

@@ -19,7 +19,7 @@ static const char source[] = "type N = Number\n"
 			     "workflow Plain(n: N) -> N { m = P(n)  Plain(m) after m }\n"
 			     "workflow Both(n: N) -> N * N { (signal(\"word\"), Plain(n)) }\n"
 			     "workflow Guarded(n: N) -> N { a = P(n) undo Undo(a)  (race { s = signal(\"stop\") -> s  "
-                             "m = Plain(a) -> m }) after a }\n"
+			     "m = Plain(a) -> m }) after a }\n"
 			     "workflow Rows(rows: [{a: N}]) -> [N] { each r in rows { r.a } }\n";
 
 /* Completes the calls from `first` to `last`, each with its reference, in one transaction. */
@@ -89,7 +89,18 @@ static void scopes_and_undos_outlive_their_history(void **state)
 	assert_tells(fixture, "SELECT process, args FROM pi_call WHERE returned_ms IS NULL", "Undo|{\"n\":42}");
 }
 
-/* Servers compare their tables, whenever each of them was restarted. */
+static void a_loop_with_a_wide_each_is_checkpointed(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, "process P(n: Number) -> Number\n"
+	                   "workflow Wide(n: Number) -> Number { xs = each i in range(900) { i }  m = P(xs[1])  "
+	                   "Wide(m) after m }");
+	starts(fixture, "Wide", "{\"n\":0}");
+	completes_many(fixture, 1, 100);
+	assert_tells(fixture, "SELECT step > 50 FROM pi_checkpoint", "1");
+}
+
+/* Servers compare their tables, however each of them was restarted and has batched its entries. */
 static void a_restart_does_not_change_later_checkpoints(void **state)
 {
 	struct machine_fixture *fixtures[2] = {*state, NULL};
@@ -100,7 +111,8 @@ static void a_restart_does_not_change_later_checkpoints(void **state)
 		starts(fixtures[i], "Guarded", "{\"n\":0}");
 		completes(fixtures[i], 1, 1, "42");
 		for (uint32_t first = 3; first < ROUNDS; first += 700) {
-			completes_many(fixtures[i], first, first + 699);
+			for (uint32_t part = 0, size = i == 0 ? 700 : 7; part < 700; part += size)
+				completes_many(fixtures[i], first + part, first + part + size - 1);
 			if (i == 0)
 				machine_fixture_reload(fixtures[i]);
 		}
@@ -147,6 +159,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(retention_deletes_what_a_checkpoint_covers),
 		MACHINE_TEST(scopes_and_undos_outlive_their_history),
+		MACHINE_TEST(a_loop_with_a_wide_each_is_checkpointed),
 		MACHINE_TEST(a_restart_does_not_change_later_checkpoints),
 		MACHINE_TEST(an_instance_of_version_2_gets_its_first_checkpoint_after_the_upgrade),
 		MACHINE_TEST(a_long_each_is_a_runaway_only_before_version_3),
