@@ -191,6 +191,17 @@ describe("the web UI", () => {
     await startAndCompare();
   });
 
+  it("uploads a File argument and downloads it from the result", async () => {
+    const buffer = Buffer.from([0, 255, 13, 10, 128]);
+    await open("/start/Keep");
+    await input("Upload file").setInputFiles({ name: "data.bin", mimeType: "application/octet-stream", buffer });
+    await shows(".toast", "Uploaded data.bin");
+    await button("Start workflow").click();
+    await stateIs("Completed");
+    const [download] = await Promise.all([page.waitForEvent("download"), button("data.bin (5 B)").last().click()]);
+    assert.deepEqual(fs.readFileSync(await download.path()), buffer);
+  });
+
   it("says why a call waits, and pauses and cancels its workflow", async () => {
     await open(`/workflows/${await run("workflow", "start", "Blocked", "--key", MARKUP)}`);
     await shows(".timeline", "no worker serves Unserved");
@@ -264,6 +275,15 @@ describe("the web UI", () => {
     await runJob("nightly", 'type = periodic  schedule = "0 2 29 2 *"  timezone = "Europe/Vienna"  workflow = Approve');
     await link("Schedules").click();
     await shows("tr", /nightly.*0 2 29 2 \* Europe\/Vienna.*workflow Approve.*in \d/);
+  });
+
+  it("starts a batch job from its definition", async () => {
+    await open("/definitions/greet");
+    await link("Start").click();
+    await input("name").fill("world");
+    await page.keyboard.press("Enter");
+    await link("Task 0").click();
+    await shows(".log", /hello world\s+The task has finished/);
   });
 
   it("creates, edits and deletes keys, and does not overwrite another change", async () => {

@@ -12,7 +12,7 @@ import { button, iconButton, muted } from "./widgets.js";
 /**
  * `read` returns JSON text, or null if the user entered nothing. It throws if the input is invalid.
  * A record also has `draft`, which accepts missing members.
- * @typedef {{element: HTMLElement, read: () => string | null, draft?: () => string}} Field
+ * @typedef {{element: HTMLElement, read: () => string | null, draft?: () => string | null}} Field
  */
 /**
  * `label` names the field for screen readers and in errors, `value` is its initial JSON, and `fallback` is the default
@@ -21,6 +21,8 @@ import { button, iconButton, muted } from "./widgets.js";
  */
 
 const LIST_ITEMS_MAX = 50;
+/** How a signature spells `File`. */
+const FILE_TYPE = "{name: Text, size: Number, sha256: Text}";
 
 /** Splits a JSON array or object into its [key, JSON text] entries; other JSON has none. @param {string} [text] */
 function entriesOf(text = "") {
@@ -72,11 +74,16 @@ function inputField({ label, value, fallback }, example, convert) {
   return { element, read };
 }
 
-/** @param {Options} options @returns {Field} */
+/** One line that grows: Enter submits, and Shift+Enter adds a line. @param {Options} options @returns {Field} */
 function textField({ label, value, fallback }) {
   const element = textArea(label, value?.startsWith('"') ? JSON.parse(value) : "", fallback ?? "");
   element.rows = 1;
   element.className = "line";
+  element.onkeydown = (event) => {
+    if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+    event.preventDefault();
+    element.form?.requestSubmit();
+  };
   // A text area changes line endings, so an untouched value is passed on as it came.
   const initial = element.value;
   const read = () => {
@@ -180,11 +187,12 @@ function listField(type, options) {
 function pairField(types, { label, value }) {
   const values = entriesOf(value);
   const parts = types.map((type, i) => fieldFor(type, { label: `${label}[${i}]`, value: values[i]?.[1] }));
+  const element = h("div", { class: "parts nested" }, parts[0].element, parts[1].element);
   const read = () => {
-    if (parts.every((part) => part.read() === null)) return null;
+    if (isBlank(element)) return null;
     return `[${parts.map((part, i) => required(part, types[i], `${label}[${i}]`)).join(",")}]`;
   };
-  return { element: h("div", { class: "parts nested" }, parts[0].element, parts[1].element), read };
+  return { element, read };
 }
 
 /**
@@ -199,12 +207,14 @@ export function recordField(members, { label, value, fallback }) {
     return { ...member, input, label: name };
   });
   const rows = fields.map(({ name, type, fallback, input }) => {
-    const summary = type.kind === "name" || type.kind === "list" ? type.text : type.kind;
+    const spelled = type.text.replaceAll(FILE_TYPE, "File");
+    const summary = spelled.length <= 24 || type.kind === "list" ? spelled : type.kind;
     const hint = h("span", { class: "type", title: type.text }, summary, fallback !== null && ", optional");
     return h("div", { class: "field" }, h("span", {}, name, hint), input.element);
   });
+  const element = h("div", { class: label === "" ? "form" : "form nested" }, rows);
   const read = () => {
-    if (fallback && fields.every(({ input }) => input.read() === null)) return null;
+    if (fallback && isBlank(element)) return null;
     const pairs = fields.flatMap(({ name, type, fallback, input, label }) => {
       const json = fallback === null ? required(input, type, label) : input.read();
       return json === null ? [] : `${JSON.stringify(name)}:${json}`;
@@ -212,14 +222,21 @@ export function recordField(members, { label, value, fallback }) {
     return `{${pairs.join(",")}}`;
   };
   const draft = () => {
+    if (fallback && isBlank(element)) return null;
     const pairs = fields.flatMap(({ name, type, fallback, input }) => {
       const json = (input.draft ?? input.read)() ?? (fallback === null ? (emptyValue(type) ?? "null") : null);
       return json === null ? [] : `${JSON.stringify(name)}:${json}`;
     });
     return `{${pairs.join(",")}}`;
   };
-  return { element: h("div", { class: label === "" ? "form" : "form nested" }, rows), read, draft };
+  return { element, read, draft };
 }
+
+/** Whether the user has entered nothing in any field inside the element. @param {HTMLElement} element */
+const isBlank = (element) =>
+  [...element.querySelectorAll("input, textarea, select, .item")].every(
+    (control) => "value" in control && control.value === "",
+  );
 
 /** The value of a field that has no default. @param {Field} field @param {Type} type @param {string} label */
 function required(field, type, label) {
@@ -245,6 +262,7 @@ function numberJson(text) {
 
 /** @param {Type} type @param {Options} options @returns {Field} */
 function fieldFor(type, options) {
+  if (type.text === FILE_TYPE) return fileField(options);
   if (type.kind === "record") return recordField(type.members, options);
   if (type.kind === "list") return listField(type.item, options);
   if (type.kind === "choice") return choiceField(type.labels, options);
@@ -272,8 +290,7 @@ function fieldFor(type, options) {
       );
     case "()":
       return { element: muted("No value is needed."), read: () => null };
-    case "File":
-      return fileField(options);
+
     default:
       return jsonField(options);
   }

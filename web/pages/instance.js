@@ -74,7 +74,7 @@ function cancelDialog(view, id) {
     ],
     label: "Cancel workflow",
     danger: true,
-    success: "Workflow cancelled",
+    success: "Cancelling the workflow",
     action: () => post(`instances/${id}/${skipUndo.checked ? "terminate" : "cancel"}`),
   });
 }

@@ -2,7 +2,7 @@
 import { ApiError, get, now, path, sql, sqlRow } from "../lib/api.js";
 import { h, svg } from "../lib/dom.js";
 import { tokenize } from "../lib/flow.js";
-import { capitalize, count, duration, elapsed, relative, sum } from "../lib/format.js";
+import { capitalize, count, duration, elapsed, relative, sum, timestamp } from "../lib/format.js";
 import { icon } from "../components/icons.js";
 import { live } from "../components/live.js";
 import { numberedPager, pageOffset, table } from "../components/table.js";
@@ -82,10 +82,10 @@ function timeScale(instance, calls) {
   const start = Math.min(...calls.map((call) => call.called_ms));
   const end = Math.max(start + 5, ...calls.map(endOf));
   const x = (/** @type {number} */ time) => Math.max(0, (99 * (time - start)) / (end - start));
-  const marks = ticks(start - instance.started_ms, end - instance.started_ms).map((offset) => ({
-    offset,
-    at: x(instance.started_ms + offset),
-  }));
+  // Calls that began long after the instance did are measured from the first of them.
+  const origin = start - instance.started_ms > end - start ? start : instance.started_ms;
+  const marks = ticks(start - origin, end - origin).map((offset) => ({ offset, at: x(origin + offset) }));
+  const zero = origin === instance.started_ms ? "0" : timestamp(origin).slice(11, 19);
   const grid = () => marks.map(({ at }) => svg("line", { x1: `${at}%`, x2: `${at}%`, y1: 0, y2: "100%" }));
   /** @param {string} classes @param {number} from @param {number} to @param {number} height */
   const span = (classes, from, to, height) =>
@@ -100,7 +100,7 @@ function timeScale(instance, calls) {
 
   const labels = marks
     .filter(({ at }) => at < 92)
-    .map(({ offset, at }) => svg("text", { x: `${at}%`, dx: 4, y: 21 }, offset === 0 ? "0" : duration(offset)));
+    .map(({ offset, at }) => svg("text", { x: `${at}%`, dx: 4, y: 21 }, offset === 0 ? zero : duration(offset)));
   const bar = (/** @type {Row} */ call) => {
     const tone = ui.toneOf(callState(call));
     const ran = call.kind === "process" && call.started_ms !== null && tone !== "waiting";
@@ -116,7 +116,7 @@ function timeScale(instance, calls) {
     );
   };
   return {
-    axis: svg("svg", { class: "lane", role: "img", "aria-label": "Time since the start" }, grid(), labels),
+    axis: svg("svg", { class: "lane", role: "img", "aria-label": "Time" }, grid(), labels),
     bar,
     endOf,
   };
