@@ -134,6 +134,9 @@ describe("the web UI", () => {
     await shows("[role=alert]", `broken: ${MARKUP}`);
     await shows(".attempts", "Attempt 2");
     await shows(".panel .log-output", `broken: ${MARKUP}`);
+    await link("Graph").click();
+    await shows(".node.bad", "Flaky");
+    await shows(".node.unreached", "Echo");
     await link("Logs").click();
     await shows(".log-output", "Flaky (call 1), attempt 2");
     await link("History").click();
@@ -244,6 +247,8 @@ describe("the web UI", () => {
     assert.equal(await page.locator(".timeline tbody tr").count(), 100);
     await page.locator(".timeline .row-link").last().click();
     await shows(".panel", "Call 10000");
+    await link("Graph").click();
+    await shows(".node.good", "10,000 done");
   });
 
   it("follows a job's log, and scales, reverts and stops it", async (t) => {
@@ -391,6 +396,10 @@ describe("the web UI", () => {
     if (leader === node) await run("leader", "transfer", (leader = cluster.names.find((name) => name !== node)));
     await open(`/workflows/${id}`);
     await shows(".connection", `Leader: ${leader}`);
+    await link("Graph").click();
+    await shows(".node.waiting", "decision");
+    await shows(".node.good", "Echo");
+    await shows(".node.unreached", "Echo");
     await button("Send it").click();
     await input("Value").fill('"approved"');
     await cluster.kill(leader);

@@ -21,8 +21,6 @@ import { button, iconButton, muted } from "./widgets.js";
  */
 
 const LIST_ITEMS_MAX = 50;
-/** How a signature spells `File`. */
-const FILE_TYPE = "{name: Text, size: Number, sha256: Text}";
 
 /** Splits a JSON array or object into its [key, JSON text] entries; other JSON has none. @param {string} [text] */
 function entriesOf(text = "") {
@@ -207,8 +205,7 @@ export function recordField(members, { label, value, fallback }) {
     return { ...member, input, label: name };
   });
   const rows = fields.map(({ name, type, fallback, input }) => {
-    const spelled = type.text.replaceAll(FILE_TYPE, "File");
-    const summary = spelled.length <= 24 || type.kind === "list" ? spelled : type.kind;
+    const summary = type.text.length <= 32 || type.kind === "name" || type.kind === "list" ? type.text : type.kind;
     const hint = h("span", { class: "type", title: type.text }, summary, fallback !== null && ", optional");
     return h("div", { class: "field" }, h("span", {}, name, hint), input.element);
   });
@@ -262,7 +259,6 @@ function numberJson(text) {
 
 /** @param {Type} type @param {Options} options @returns {Field} */
 function fieldFor(type, options) {
-  if (type.text === FILE_TYPE) return fileField(options);
   if (type.kind === "record") return recordField(type.members, options);
   if (type.kind === "list") return listField(type.item, options);
   if (type.kind === "choice") return choiceField(type.labels, options);
@@ -291,6 +287,8 @@ function fieldFor(type, options) {
     case "()":
       return { element: muted("No value is needed."), read: () => null };
 
+    case "File":
+      return fileField(options);
     default:
       return jsonField(options);
   }

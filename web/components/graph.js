@@ -1,21 +1,19 @@
 // Draws the data flow of a workflow.
 import { consistency, get, path } from "../lib/api.js";
+import { upstream } from "../lib/dataflow.js";
 import { h, svg } from "../lib/dom.js";
 import { count, shorten } from "../lib/format.js";
 import { layOut } from "../lib/layout.js";
 import { iconPath } from "./icons.js";
 import { empty } from "./widgets.js";
 
-/** @typedef {{id: string | number, kind: string, label: string, group: string | number | null}} GraphNode */
-/**
- * @typedef {{name: string, nodes: GraphNode[], edges: {from: GraphNode["id"], to: GraphNode["id"], label: string | null}[],
- *   groups: {id: GraphNode["id"], label: string}[]}} Graph
- */
-/** @typedef {{tone?: import("./widgets.js").Tone | "unreached", detail?: string, address?: string}} Decoration */
+/** @typedef {import("../lib/dataflow.js").Graph} Graph */
+/** @typedef {import("../lib/dataflow.js").GraphNode} GraphNode */
+/** @typedef {{tone?: import("./widgets.js").Tone | "unreached", dashed?: boolean, detail?: string, address?: string}} Decoration */
 /** @typedef {import("../lib/layout.js").Box} Box */
 
-const NODES_MAX = 300;
-const EDGES_MAX = 1000;
+export const NODES_MAX = 200;
+const EDGES_MAX = 600;
 /** @type {Map<string, import("./icons.js").IconName>} The kinds of nodes that do work. */
 const STEP_ICONS = new Map([
   ["process", "job"],
@@ -32,7 +30,7 @@ export const loadGraph = (name, version) =>
 export const isStep = ({ kind }) => STEP_ICONS.has(kind);
 
 /** @param {GraphNode} node @param {Decoration} decoration @param {string | undefined} group The label of its group. */
-function shape({ kind, label }, { tone, detail, address }, group) {
+function shape({ kind, label }, { tone, dashed, detail, address }, group) {
   const text = shorten(label || kind, 32);
   const name = STEP_ICONS.get(kind);
   const second = detail ?? kind;
@@ -40,7 +38,7 @@ function shape({ kind, label }, { tone, detail, address }, group) {
   const height = name ? 48 : 26;
   const parts = [
     svg("title", {}, `${kind} ${label}`, group && `, in ${group}`),
-    svg("rect", { width, height, rx: name ? 9 : 13 }),
+    svg("rect", { width, height, rx: name ? 9 : 13, "stroke-dasharray": dashed && "4 3" }),
     name
       ? [
           svg("path", { d: iconPath(tone && tone !== "unreached" ? tone : name), transform: "translate(11 16)" }),
@@ -61,7 +59,7 @@ function shape({ kind, label }, { tone, detail, address }, group) {
   return { width, height, draw };
 }
 
-/** @param {Box[]} route @param {string | null} label @param {(along: number, across: number) => number[]} point */
+/** @param {Box[]} route @param {string} label @param {(along: number, across: number) => number[]} point */
 function arrow(route, label, point) {
   const sign = Math.sign(route[1].along - route[0].along);
   const exit = (/** @type {Box} */ box) => box.along + (sign * box.length) / 2;
@@ -81,8 +79,23 @@ function arrow(route, label, point) {
   };
 }
 
-/** The graph runs from left to right if that fits the page, and downwards otherwise. @param {Graph} graph @param {(node: GraphNode) => Decoration} decorate */
-export function drawGraph({ name, nodes, edges, groups }, decorate) {
+/**
+ * Parameters are used almost everywhere. To keep the drawing readable, one is linked only to the first nodes that it reaches.
+ * @param {Graph} graph
+ */
+function visibleEdges(graph) {
+  const inputs = new Set(graph.nodes.filter(({ kind }) => kind === "input").map(({ id }) => id));
+  const implied = (/** @type {import("../lib/dataflow.js").Edge} */ edge) =>
+    inputs.has(edge.from) && upstream(graph, edge.to).some(({ from, to }) => from === edge.from && to !== edge.to);
+  return graph.edges.filter((edge) => edge.from !== edge.to && !implied(edge));
+}
+
+/**
+ * The graph runs from left to right if that fits the page, and downwards otherwise.
+ * @param {Graph} graph @param {(node: GraphNode) => Decoration} decorate
+ */
+export function drawGraph(graph, decorate) {
+  const { name, nodes, edges, groups } = graph;
   if (nodes.length === 0) return empty("workflow", "This workflow has no steps");
   if (nodes.length > NODES_MAX || edges.length > EDGES_MAX)
     return empty(
@@ -91,7 +104,7 @@ export function drawGraph({ name, nodes, edges, groups }, decorate) {
       `Export it with clusterctl workflow graph ${name}.`,
     );
   const index = new Map(nodes.map(({ id }, i) => [id, i]));
-  const links = edges.filter(({ from, to }) => from !== to);
+  const links = visibleEdges(graph);
   const pairs = links.map(({ from, to }) => /** @type {[number, number]} */ ([index.get(from), index.get(to)]));
   const shapes = nodes.map((node) => shape(node, decorate(node), groups.find(({ id }) => id === node.group)?.label));
   const sideways = layOut(

@@ -7,7 +7,7 @@
  * @typedef {{length: number, breadth: number, rank: number, along: number, across: number, before: Box[], after: Box[]}} Box
  */
 
-const LAYER_GAP = 46;
+const LAYER_GAP = 56;
 const NODE_GAP = 18;
 const SWEEPS = 7;
 

@@ -108,7 +108,7 @@ function details(view, { name, version, kind, source, signature }, versions) {
     kind === "job" && ui.linkButton("Show jobs", null, href(["jobs"], { name, state: "all" })),
     startable && ui.linkButton("Start", "play", href(["start", name], { version }), "primary"),
   ];
-  const graph = (/** @type {import("../components/graph.js").Graph} */ loaded) =>
+  const graph = (/** @type {import("../lib/dataflow.js").Graph} */ loaded) =>
     ui.card(
       "Graph",
       drawGraph(loaded, ({ kind, label }) =>

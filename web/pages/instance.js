@@ -19,7 +19,7 @@ import { STATE_GROUP, timeline } from "./instance_timeline.js";
 
 const EVENTS_PER_PAGE = 100;
 /** Values up to this length are wrapped instead of indented, to leave room for the timeline. */
-const SUMMARY_WIDTH = 120;
+const SUMMARY_WIDTH = 240;
 
 /** @param {string} id @param {ReturnType<typeof cachedRow>} values */
 async function load(id, values) {

@@ -83,7 +83,10 @@ function render(view, { call, failures, job, reason }) {
       ],
       [isProcess ? "Next attempt" : "Ends", open && due_ms !== null && state !== "ready" && relative(due_ms)],
     ]),
-    args !== null && kind !== "sleep" && part(isProcess ? "Arguments" : "Key", codeBlock(args, "json")),
+    args !== null &&
+      args !== "null" &&
+      kind !== "sleep" &&
+      part(isProcess ? "Arguments" : "Key", codeBlock(args, "json")),
     result !== null && kind !== "sleep" && part("Result", codeBlock(result, "json")),
     error !== null && failures.length === 0 && part("Error", codeBlock(error, "text")),
     failures.length > 0 && part("Failed attempts", h("ul", { class: "attempts" }, failures.map(attempt))),

@@ -1,24 +1,24 @@
-// The graph of an instance's workflow, colored by the state of its calls. The catalog records which process a call
-// belongs to, but not its place in the source, so nodes for the same process show the same calls.
+// The graph of an instance's workflow, colored by the state of its calls.
 import { sql, sqlRow } from "../lib/api.js";
+import { matchCalls } from "../lib/dataflow.js";
+import { h } from "../lib/dom.js";
 import { count, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
-import { drawGraph, isStep, loadGraph } from "../components/graph.js";
+import { NODES_MAX, drawGraph, isStep, loadGraph } from "../components/graph.js";
 import { live, once } from "../components/live.js";
-import { card, empty, toneOf } from "../components/widgets.js";
+import { card, empty, muted, toneOf } from "../components/widgets.js";
 import { callState } from "./instance_timeline.js";
 
-/** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
-/** @typedef {import("../components/graph.js").Graph} Graph */
-/** @typedef {import("../components/graph.js").GraphNode} GraphNode */
+/** @typedef {import("../lib/dataflow.js").Graph} Graph */
+/** @typedef {import("../lib/dataflow.js").GraphNode} GraphNode */
+/** @typedef {{process: string, state: string, total: number, ref: number}} Calls Some calls that are in one state. */
+/** @typedef {{calls: Calls[], certain: boolean}} Match */
 
 const SUBWORKFLOWS_MAX = 20;
 /** The first of these states that any call has gives the node its color. */
 const URGENCY = ["failed", "running", "backoff", "ready", "waiting", "done", "cancelled"];
-
-/** The value of `pi_call.process` for the calls of a node. @param {GraphNode} node */
-const processOf = ({ kind, label }) => (kind === "sleep" ? "sleep" : label);
+const SHARED_NOTE = "Shared: these nodes call the same process, and the counts are for all of them together.";
 
 /** Loads the graph of the instance and those of the workflows that it calls. @param {string} id */
 async function loadGraphs(id) {
@@ -37,61 +37,82 @@ async function loadGraphs(id) {
   return { root: graphs.get(process), graphs };
 }
 
+/** One row for each call of a process that has few, and one for each state otherwise. @param {string} id */
+async function loadCalls(id) {
+  const rows = await sql(
+    `SELECT process, kind, state, count(*) AS total, min(ref) AS ref
+      FROM (SELECT process, kind, state, ref, count(*) OVER (PARTITION BY process) AS siblings FROM pi_call WHERE instance = ?1)
+      GROUP BY process, kind, state, iif(siblings <= ${NODES_MAX}, ref, 0) ORDER BY 5`,
+    id,
+  );
+  return rows.map((row) => /** @type {Calls} */ ({ ...row, state: callState(row) }));
+}
+
 /** The processes whose calls a node stands for. @param {GraphNode} node @param {Map<string, Graph>} graphs */
 function processesOf(node, graphs) {
   const reached = new Set([node]);
   for (const { kind, label } of reached)
     if (kind === "workflow") for (const inner of graphs.get(label)?.nodes ?? []) reached.add(inner);
-  return new Set([...reached].filter((inner) => isStep(inner) && inner.kind !== "workflow").map(processOf));
+  return new Set([...reached].flatMap(({ process }) => process ?? []));
 }
 
 /**
- * @param {View} view @param {GraphNode} node @param {Row[]} groups The calls of the node, counted by state.
- * @returns {import("../components/graph.js").Decoration}
+ * A call of the workflow itself stands for no calls: those of every round are shown on the same nodes.
+ * @param {Graph} root @param {Map<string, Graph>} graphs @param {Calls[]} calls @returns {Map<GraphNode, Match>}
  */
-function decorate(view, node, groups) {
-  const totals = URGENCY.map((state) => ({
+function matchNodes(root, graphs, calls) {
+  const isRecursion = (/** @type {GraphNode} */ node) => node.kind === "workflow" && node.label === root.name;
+  const steps = root.nodes.slice(0, NODES_MAX).filter((node) => isStep(node) && !isRecursion(node));
+  const processes = new Map(steps.map((node) => [node, processesOf(node, graphs)]));
+  const callers = (/** @type {string} */ process) => steps.filter((node) => processes.get(node)?.has(process));
+  /** @type {Map<GraphNode, Match>} */
+  const matches = new Map();
+  for (const node of steps) {
+    if (matches.has(node)) continue;
+    const own = calls.filter(({ process }) => processes.get(node)?.has(process));
+    const rivals = [...new Set(own.map(({ process }) => process))].flatMap(callers);
+    const direct = rivals.every(({ process }) => process) && own.every(({ total }) => total === 1);
+    if (rivals.length > 1 && direct && !root.nodes.some(isRecursion))
+      for (const [rival, match] of matchCalls(root, rivals, own)) matches.set(rival, match);
+    else matches.set(node, { calls: own, certain: rivals.every((rival) => rival === node) });
+  }
+  return matches;
+}
+
+/** @param {View} view @param {GraphNode} node @param {Match} match @returns {import("../components/graph.js").Decoration} */
+function decorate(view, node, { calls, certain }) {
+  const present = URGENCY.map((state) => ({
     state,
-    total: sum(groups, (row) => (callState(row) === state ? row.total : 0)),
-  }));
-  const present = totals.filter(({ total }) => total > 0);
+    total: sum(calls, (row) => (row.state === state ? row.total : 0)),
+  })).filter(({ total }) => total > 0);
   if (present.length === 0) return { tone: "unreached", detail: "not reached" };
-  const single = groups.length === 1 && groups[0].total === 1;
-  const detail = single
-    ? present[0].state
-    : present
-        .slice(0, 3)
-        .map(({ state, total }) => `${count(total)} ${state}`)
-        .join(", ");
-  const target = single ? { call: groups[0].ref } : { tab: null, process: processOf(node) };
+  const single = calls.length === 1 && calls[0].total === 1;
+  const counts = present.slice(0, 3).map(({ state, total }) => `${count(total)} ${state}`);
+  const detail = !certain ? `shared: ${counts.join(", ")}` : single ? present[0].state : counts.join(", ");
+  const target = single ? { call: calls[0].ref } : { tab: null, process: node.process };
   const address = node.kind === "workflow" ? href(["definitions", node.label]) : view.link(target);
-  return { tone: toneOf(present[0].state), detail, address };
+  return { tone: toneOf(present[0].state), dashed: !certain, detail, address };
 }
 
 /** @param {View} view @param {string} id */
 export function instanceGraph(view, id) {
-  const loadCalls = () =>
-    sql(
-      "SELECT process, kind, state, count(*) AS total, max(ref) AS ref FROM pi_call WHERE instance = ?1 GROUP BY 1, 2, 3",
-      id,
-    );
   return once(
     view,
     () => loadGraphs(id),
     ({ root, graphs }) => {
       if (!root) return card(null, empty("workflow", "This instance is a single call of a process"));
-      const render = (/** @type {Row[]} */ calls) =>
-        drawGraph(root, (node) => {
-          const processes = processesOf(node, graphs);
-          return isStep(node)
-            ? decorate(
-                view,
-                node,
-                calls.filter(({ process }) => processes.has(process)),
-              )
-            : {};
+      const render = (/** @type {Calls[]} */ calls) => {
+        const matches = matchNodes(root, graphs, calls);
+        const drawing = drawGraph(root, (node) => {
+          const match = matches.get(node);
+          return match ? decorate(view, node, match) : {};
         });
-      return card(null, live(view, loadCalls, render, 1000));
+        return card(null, [
+          drawing,
+          [...matches.values()].some(({ certain }) => !certain) && h("footer", {}, muted(SHARED_NOTE)),
+        ]);
+      };
+      return live(view, () => loadCalls(id), render, 1000);
     },
   );
 }

@@ -24,9 +24,11 @@ export function taskProgress({ type, state, count: wanted, running, completed, n
   if (type === "periodic") return finished_ms === null ? ui.muted("next run ", ui.time(next_ms)) : ui.muted("–");
   const total = type === "system" ? running : wanted;
   const isBatch = type === "batch";
-  const label = isBatch
-    ? `${count(completed)} of ${count(total)} done`
-    : `${count(running)} of ${count(total)} running`;
+  const active =
+    running > total
+      ? `${count(running)} running, ${count(total)} wanted`
+      : `${count(running)} of ${count(total)} running`;
+  const label = isBatch ? `${count(completed)} of ${count(total)} done` : active;
   /** @type {[ui.Tone, number][]} */
   const parts = [
     ["good", completed],
