@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs the browser tests of the web UI. They are skipped if Node.js or Chromium is missing, except in CI.
-#   run.sh CLUSTERD CLUSTERCTL [NODE OPTION...]    for example, --test-name-pattern=keys
+#   run.sh CLUSTERD CLUSTERCTL
 set -eu
 here=$(dirname "$0")
 for tool in node npm chromium; do
@@ -9,4 +9,4 @@ for tool in node npm chromium; do
 	if [ -n "${CI:-}" ]; then exit 1; else exit 77; fi
 done
 "$here/../../tools/npm-install"
-CLUSTERD=$(realpath "$1") CLUSTERCTL=$(realpath "$2") exec node "${@:3}" "$here/ui.test.js"
+CLUSTERD=$(realpath "$1") CLUSTERCTL=$(realpath "$2") exec node --test-reporter=spec "$here/ui.test.js"

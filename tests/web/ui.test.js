@@ -349,7 +349,10 @@ describe("the web UI", () => {
     const target = `${cluster.url(node)}/v1/transactions`;
     const body = JSON.stringify({ then: [{ key: "foreign", value: "x" }] });
     const site = http.createServer((_, response) => response.end("another site")).listen(0, "127.0.0.1");
-    t.after(() => site.close().closeAllConnections());
+    t.after(() => {
+      site.close();
+      site.closeAllConnections();
+    });
     await once(site, "listening");
     const origin = `http://127.0.0.1:${site.address().port}`;
     const tab = await page.context().newPage();
