@@ -167,6 +167,27 @@ until_true "and completes" ended four "completed 8"
 { printf '{"text":"' && head -c 1040000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
 has "arguments too large for Kafka fail the call" \
 	"$(of w workflow start Measure --args "$work/large.json" --wait 2>&1)" "do not fit in a Kafka message"
+
+# More messages than fit in a window or a page, in all partitions
+
+scatter() { kafka -P -t "$prefix.$1" -X sticky.partitioning.linger.ms=0; }
+served=$(wc -l <"$work/Assignment")
+serve_burst() {
+	local count
+	count=$(wc -l <"$work/Assignment")
+	head -n "$count" "$work/Assignment" | tail -n "+$((served + 1))" |
+		sed 's/"input":{"n":\([0-9]*\)}/"output":\1/' | scatter SequenceRequest
+	served=$count
+	query_is "SELECT count(*) FROM pi_instance WHERE key = 'burst' || result" 300
+}
+seq 1001 1300 | sed 's/.*/{"start":"Twice","arguments":{"n":&},"id":"burst&"}/' | scatter Command
+until_true "each call of a burst gets its own result" serve_burst
+send Command '{"start":"Twice","arguments":{"n":5},"id":"five"}'
+until_true "one more call is assigned" assigned 5
+send SequenceRequest "{\"call\":\"$(call_for 5)\",\"output\":\"ten\"}"
+until_true "an output of the wrong type fails the attempt" assigned 5 2
+send SequenceRequest "{\"call\":\"$(call_for 5 2)\",\"output\":10}"
+until_true "and the next one completes the call" ended five "completed 10"
 until_true "the bridge catches up" caught_up
 
 # Without a quorum nothing takes effect, so no offset is committed
