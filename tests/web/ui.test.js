@@ -413,6 +413,10 @@ describe("the web UI", () => {
 
     await cluster.kill(cluster.names.find((name) => name !== node && name !== leader));
     await shows(".banner", "This node has no leader");
+    await open("/");
+    await page.reload();
+    await shows(".tile", /Leader\s*None/);
+    await shows(".problem", `Node ${leader} does not respond`);
     await open("/workflows");
     await link(`Approve #${id}`).waitFor();
     await cluster.kill(node);

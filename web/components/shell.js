@@ -1,5 +1,5 @@
 // The frame around every page: navigation, the state of the connection, and keyboard shortcuts.
-import { get, logOut, messageOf, readLocally } from "../lib/api.js";
+import { getStatus, logOut, messageOf, readLocally } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { capitalize } from "../lib/format.js";
 import { currentAddress, href, navigate } from "../lib/view.js";
@@ -94,9 +94,9 @@ async function watchConnection(view, indicator, banner) {
     patch(indicator, h("i", { class: `dot ${tone}` }), h("div", {}, h("strong", {}, title), h("span", {}, detail)));
   while (!view.signal.aborted) {
     try {
-      const { node, state, leader, problem } = await get("status");
+      const { node, role, state, leader, problem } = await getStatus();
       const leaderless = state === "inactive";
-      const effect = "Changes are not possible, and the data comes from this node's own copy.";
+      const effect = `Changes are not possible${role === "server" ? ", and the data comes from this node's own copy" : ""}.`;
       readLocally(leaderless);
       indicate(leaderless ? "waiting" : "good", `Connected to ${node}`, leaderless ? "No leader" : `Leader: ${leader}`);
       patch(banner, leaderless && notice("waiting", "This node has no leader", [effect, h("br"), capitalize(problem)]));

@@ -9,12 +9,19 @@ export const EMPTY = Symbol("empty");
 const TOKEN_KEY = "clusterd.token";
 const WRITE_ATTEMPTS = 4;
 const READ_TIMEOUT_MS = 20_000;
+/** A browser opens six connections to a host. Reads that wait for a leader must leave some for the status and for writes. */
+const READS_MAX = 4;
 
 /** Emits "logout" when the node no longer accepts the token. */
 export const session = new EventTarget();
 
 let clockOffset = 0;
 let localReads = false;
+/** Aborted when the leader is lost, so that reads that wait for one start again on the node's own copy. */
+let leaderLost = new AbortController();
+let activeReads = 0;
+/** @type {(() => void)[]} */
+const queuedReads = [];
 
 export class ApiError extends Error {
   /** @param {number} status The HTTP status, or 0 if the node did not respond. @param {string} message */
@@ -35,8 +42,14 @@ export const now = () => Date.now() + clockOffset;
 
 /** Without a leader, only the node's own copy of the catalog can be read. @param {boolean} local */
 export function readLocally(local) {
+  if (local && !localReads) {
+    leaderLost.abort();
+    leaderLost = new AbortController();
+  }
   localReads = local;
 }
+
+export const hasLeader = () => !localReads;
 
 /** The query parameter for reads of the catalog. */
 export const consistency = () => ({ consistency: localReads ? "local" : null });
@@ -80,8 +93,11 @@ async function send(method, route, query, options) {
   const headers = new Headers(options.headers);
   if (token !== null) headers.set("Authorization", `Bearer ${token}`);
   const url = `../v1/${route}${queryString(query)}`;
-  const response = await fetch(url, { ...options, method, headers, cache: "no-store" }).catch(() => {
-    throw new ApiError(0, "The node does not respond.");
+  const response = await fetch(url, { ...options, method, headers, cache: "no-store" }).catch((error) => {
+    throw new ApiError(
+      0,
+      error.name === "TimeoutError" ? "The node did not respond in time." : "The node does not respond.",
+    );
   });
   // The Date header has whole seconds, so it only corrects a clock that is clearly wrong.
   const offset = Date.parse(response.headers.get("Date") ?? "") + 500 - Date.now();
@@ -100,9 +116,38 @@ async function readJson(response) {
   return /\d{16}/.test(text) ? JSON.parse(text, keepLargeIntegers) : JSON.parse(text);
 }
 
+/**
+ * @param {string} method @param {string} route
+ * @param {Query} query If it has `consistency`, that is kept current.
+ * @param {string} [body]
+ */
+async function read(method, route, query, body) {
+  if (activeReads < READS_MAX) activeReads++;
+  else await new Promise((resolve) => queuedReads.push(() => resolve(null)));
+  try {
+    for (;;) {
+      const interrupted = leaderLost.signal;
+      const signal = AbortSignal.any([interrupted, AbortSignal.timeout(READ_TIMEOUT_MS)]);
+      const current = "consistency" in query ? { ...query, ...consistency() } : query;
+      try {
+        return await readJson(await send(method, route, current, { body, signal }));
+      } catch (error) {
+        if (!interrupted.aborted) throw error;
+      }
+    }
+  } finally {
+    const next = queuedReads.shift();
+    if (next) next();
+    else activeReads--;
+  }
+}
+
 /** @param {string} route Relative to /v1/. @param {Query} [query] */
-export async function get(route, query = {}) {
-  return readJson(await send("GET", route, query, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }));
+export const get = (route, query = {}) => read("GET", route, query);
+
+/** The status of the node. It never waits for a leader, or for other reads. */
+export async function getStatus() {
+  return readJson(await send("GET", "status", {}, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }));
 }
 
 /** Returns the items of all pages of a list. @param {string} route @returns {Promise<Row[]>} */
@@ -151,10 +196,8 @@ export async function download(sha256) {
  * @param {string} statement @param {(string | number)[]} parameters @param {number} limit
  * @returns {Promise<{columns: string[], rows: any[][], truncated: boolean}>}
  */
-export async function runSql(statement, parameters, limit) {
-  const body = JSON.stringify({ sql: statement, parameters, limit });
-  return readJson(await send("POST", "sql", consistency(), { body, signal: AbortSignal.timeout(READ_TIMEOUT_MS) }));
-}
+export const runSql = (statement, parameters, limit) =>
+  read("POST", "sql", consistency(), JSON.stringify({ sql: statement, parameters, limit }));
 
 /**
  * Runs a query and returns its rows as objects.

@@ -87,7 +87,7 @@ function render(view, { call, failures, job, reason }) {
       args !== "null" &&
       kind !== "sleep" &&
       part(isProcess ? "Arguments" : "Key", codeBlock(args, "json")),
-    result !== null && kind !== "sleep" && part("Result", codeBlock(result, "json")),
+    result !== null && kind !== "sleep" && part(state === "failed" ? "Failure" : "Result", codeBlock(result, "json")),
     error !== null && failures.length === 0 && part("Error", codeBlock(error, "text")),
     failures.length > 0 && part("Failed attempts", h("ul", { class: "attempts" }, failures.map(attempt))),
   ];

@@ -1,5 +1,5 @@
 // The calls of an instance on a time axis. One page of calls is loaded at a time, so large instances stay fast.
-import { ApiError, get, now, path, sql, sqlRow } from "../lib/api.js";
+import { ApiError, get, hasLeader, now, path, sql, sqlRow } from "../lib/api.js";
 import { h, svg } from "../lib/dom.js";
 import { tokenize } from "../lib/flow.js";
 import { capitalize, count, duration, elapsed, relative, sum, timestamp } from "../lib/format.js";
@@ -24,6 +24,7 @@ export const callState = ({ state, kind }) => (state === "running" && kind !== "
  * @param {string} id @returns {Promise<Map<number, string>>}
  */
 export async function waitingReasons(id) {
+  if (!hasLeader()) return new Map();
   const request = get(path`instances/${id}/waiting`).catch((error) => {
     if (!(error instanceof ApiError)) throw error;
   });

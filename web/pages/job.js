@@ -1,5 +1,5 @@
 // One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
-import { ApiError, get, path, post, sql, sqlRow } from "../lib/api.js";
+import { ApiError, get, hasLeader, path, post, sql, sqlRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, timestamp } from "../lib/format.js";
@@ -42,7 +42,7 @@ async function load(id) {
   ]);
   const short = job.finished_ms === null && job.type !== "periodic" && job.running + job.completed < job.count;
   /** @type {Row | undefined} */
-  const waiting = short ? await get(`jobs/${id}/explain`).catch(ignoreApiError) : undefined;
+  const waiting = short && hasLeader() ? await get(`jobs/${id}/explain`).catch(ignoreApiError) : undefined;
   return { job, rollout, waiting };
 }
 

@@ -1,5 +1,5 @@
 // The overview: the state of the cluster, its capacity, the rate of work, and what needs attention.
-import { get, getAll, now, sql } from "../lib/api.js";
+import { getAll, getStatus, now, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, capitalize, count, duration, plural, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -31,7 +31,7 @@ const OPEN_CALLS = `FROM pi_instance AS i CROSS JOIN pi_call AS c ON c.instance 
 
 async function loadCluster() {
   const [status, members, nodes, calls, [totals]] = await Promise.all([
-    get("status"),
+    getStatus(),
     getAll("members"),
     sql(`SELECT n.id, cpu, memory, eligible, coalesce(tasks, 0) AS tasks FROM node AS n LEFT JOIN
       (SELECT node, count(*) AS tasks FROM allocation WHERE finished_ms IS NULL GROUP BY node) AS a ON a.node = n.id`),
@@ -63,7 +63,11 @@ function tiles({ status, members, calls, totals }) {
     "div",
     { class: "tiles" },
     tile("Leader", status.leader || "None", `Term ${count(status.term)}`),
-    tile("Nodes alive", `${alive.length} of ${present.length}`, `Quorum of ${status.quorum}`),
+    tile(
+      "Nodes alive",
+      `${alive.length} of ${present.length}`,
+      plural(members.filter(({ seat }) => seat === "voter").length, "voter"),
+    ),
     tile("Capacity", plural(cores, "core"), `${bytes(sum(alive, ({ memory }) => memory ?? 0))} of memory`),
     tile("Workflows", count(totals.instances), "in progress", href(["workflows"], { state: "running" })),
     tile("Steps running", count(running), `${count(waiting)} waiting`),
@@ -144,9 +148,8 @@ function rateCard(view, { rows, start, step }) {
   );
 }
 
-/** @returns {Promise<Problem[]>} */
-async function clusterProblems() {
-  const [{ node, problem }, members] = await Promise.all([get("status"), getAll("members")]);
+/** @param {Awaited<ReturnType<typeof loadCluster>>} cluster @returns {Problem[]} */
+function clusterProblems({ status: { node, problem }, members }) {
   /** @type {Problem[]} */
   const problems = members
     .filter(({ state }) => state !== "alive" && state !== "left")
@@ -228,13 +231,18 @@ function problemsCard(problems) {
 
 /** @param {View} view */
 export function overviewPage(view) {
-  const loadProblems = async () => (await Promise.all([clusterProblems(), jobProblems(), workflowProblems()])).flat();
+  const loadProblems = async () => (await Promise.all([jobProblems(), workflowProblems()])).flat();
   const load = () => Promise.all([loadCluster(), loadRate(view), loadProblems()]);
   return [
     pageHeader("Overview", { actions: linkButton("Start workflow", "play", href(["start"]), "primary") }),
     live(view, load, ([cluster, rate, problems]) => [
       tiles(cluster),
-      h("div", { class: "columns wide-first" }, rateCard(view, rate), problemsCard(problems)),
+      h(
+        "div",
+        { class: "columns wide-first" },
+        rateCard(view, rate),
+        problemsCard([...clusterProblems(cluster), ...problems]),
+      ),
       card("Nodes", membersTable(cluster.members)),
     ]),
   ];
