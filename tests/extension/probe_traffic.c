@@ -27,6 +27,7 @@ struct transfer {
 	uint64_t to_send; /* chunks */
 	uint64_t chunks;
 	uint64_t checksum;
+	size_t checked_size; /* of each chunk */
 	uint64_t chunks_while_paused;
 	int64_t started_ms;
 	struct clusterd_timer *pause; /* NULL: not paused */
@@ -36,6 +37,7 @@ struct transfer {
 struct plan {
 	uint64_t chunks_down; /* 0: the caller sends */
 	int64_t pause_ms;
+	uint64_t checked_size;
 };
 
 struct receipt {
@@ -91,7 +93,7 @@ static void send_chunks(void *context)
 		memcpy(transfer->chunk, &transfer->chunks, sizeof transfer->chunks);
 		if (clusterd_rpc_send(probe, transfer->call, transfer->chunk, CHUNK_SIZE, last) != 0)
 			return;
-		transfer->checksum = XXH3_64bits_withSeed(transfer->chunk, CHUNK_SIZE, transfer->checksum);
+		transfer->checksum = XXH3_64bits_withSeed(transfer->chunk, transfer->checked_size, transfer->checksum);
 		transfer->chunks++;
 	}
 }
@@ -107,7 +109,8 @@ static void send_receipt(struct transfer *transfer)
 static void receive_chunk(void *context, const struct clusterd_rpc_message *message)
 {
 	struct transfer *transfer = context;
-	transfer->checksum = XXH3_64bits_withSeed(message->data, message->size, transfer->checksum);
+	if (message->size == CHUNK_SIZE)
+		transfer->checksum = XXH3_64bits_withSeed(message->data, transfer->checked_size, transfer->checksum);
 	transfer->chunks++;
 	transfer->chunks_while_paused += transfer->pause != NULL;
 	if (message->last && transfer->command == 0)
@@ -140,10 +143,11 @@ static void on_writable(void *context)
 
 static const struct clusterd_rpc_callbacks callbacks = {receive_chunk, on_writable, transfer_ended};
 
-static struct transfer *transfer_create(uint64_t chunks)
+static struct transfer *transfer_create(uint64_t chunks, struct plan plan)
 {
 	struct transfer *transfer = allocate(sizeof *transfer);
 	transfer->to_send = chunks;
+	transfer->checked_size = plan.checked_size < CHUNK_SIZE ? plan.checked_size : CHUNK_SIZE;
 	transfer->started_ms = clusterd_extension_now_ms(probe);
 	for (size_t i = 0; i < CHUNK_SIZE; i++)
 		transfer->chunk[i] = (char)(i * 7 % 127);
@@ -152,22 +156,24 @@ static struct transfer *transfer_create(uint64_t chunks)
 
 static void open_transfer(const struct command *command, uint64_t chunks_up, struct plan plan)
 {
-	struct transfer *transfer = transfer_create(chunks_up);
+	struct transfer *transfer = transfer_create(chunks_up, plan);
 	transfer->command = command->request->call;
 	transfer->call = clusterd_rpc_open(probe, node_named(command->words[0]), "traffic", "stream", &plan,
 	                                   sizeof plan, TIMEOUT_MS, &callbacks, transfer);
 	send_chunks(transfer);
 }
 
-/* NODE CHUNKS PAUSE_MS: answers "intact", the chunks, those that arrived during the pause, and the duration. */
+/* NODE CHUNKS PAUSE_MS: answers "intact", the chunks, those that arrived during the pause, and the duration.
+ * With "unchecked" for the pause, the checksum covers only the chunks' numbers, as the baseline has none. */
 void run_upload(const struct command *command)
 {
-	open_transfer(command, (uint64_t)number(command->words[1]), (struct plan){0, number(command->words[2])});
+	uint64_t checked = strcmp(command->words[2], "unchecked") == 0 ? sizeof(uint64_t) : CHUNK_SIZE;
+	open_transfer(command, (uint64_t)number(command->words[1]), (struct plan){0, number(command->words[2]), checked});
 }
 
 void run_download(const struct command *command)
 {
-	open_transfer(command, 0, (struct plan){(uint64_t)number(command->words[1]), 0});
+	open_transfer(command, 0, (struct plan){(uint64_t)number(command->words[1]), 0, CHUNK_SIZE});
 }
 
 static void resume(void *context)
@@ -187,7 +193,7 @@ void serve_traffic(void *context, const struct clusterd_rpc_message *request)
 		return;
 	}
 	memcpy(&plan, request->data, sizeof plan);
-	struct transfer *transfer = transfer_create(plan.chunks_down);
+	struct transfer *transfer = transfer_create(plan.chunks_down, plan);
 	transfer->call = request->call;
 	clusterd_rpc_accept(probe, transfer->call, &callbacks, transfer);
 	if (plan.pause_ms > 0) {
