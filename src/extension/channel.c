@@ -9,6 +9,8 @@
 #include <endian.h>
 
 #define ACK_BYTES (RPC_WINDOW / 4)
+#define BATCH_FRAME_MAX 4096 /* smaller frames share a FRAME_RPC and its checksum */
+#define BATCH_MAX 32768
 #define RETRY_MS 50
 #define GIVE_UP_MS 5000
 
@@ -32,6 +34,9 @@ struct channel {
 	bool must_reset;
 	uint64_t reset_position;
 	msec waiting_since; /* for the connection; 0: not waiting */
+	struct buffer batch;
+	bool batching; /* it is in the runtime's list */
+	SLIST_ENTRY(channel) batching_entry;
 	struct loop_timer *timer;
 	UT_hash_handle hh;
 };
@@ -54,23 +59,26 @@ static void write_header(struct channel *channel, const struct rpc_frame *frame,
 	put_u64(header, (uint64_t)frame->kind | (uint64_t)frame->flags << 8 | frame->service.size << 16 |
 	                        frame->method.size << 24 | (uint64_t)frame->value << 32);
 	put_u64(header + 8, frame->call);
-	put_u64(header + 16, clusterd_clock_now(&channel->runtime->builtin));
+	put_u64(header + 16, clock_stamp(channel->runtime, loop_wall(channel->runtime->loop)));
 	put_u64(header + 24, position);
 	put_u64(header + 32, 0);
+	put_u64(header + 40, frame->data.size);
 }
 
-static bool parse(struct slice bytes, struct rpc_frame *ret_frame)
+/* Returns the size of the first frame in `bytes`, or 0 if it is invalid. */
+static size_t parse(struct slice bytes, struct rpc_frame *ret_frame)
 {
 	if (bytes.size < RPC_HEADER_SIZE)
-		return false;
+		return 0;
 	uint64_t head = get_u64(bytes.data);
 	uint8_t kind = (uint8_t)head;
 	size_t service = (uint8_t)(head >> 16);
 	size_t method = (uint8_t)(head >> 24);
+	uint64_t size = get_u64(bytes.data + 40);
 	size_t rest = bytes.size - RPC_HEADER_SIZE;
 	const char *names = bytes.data + RPC_HEADER_SIZE;
-	if (kind == 0 || kind >= RPC_KIND_END || service + method > rest)
-		return false;
+	if (kind == 0 || kind >= RPC_KIND_END || service + method > rest || size > rest - service - method)
+		return 0;
 	*ret_frame = (struct rpc_frame){
 		.kind = (enum rpc_kind)kind,
 		.flags = (uint8_t)(head >> 8),
@@ -79,9 +87,9 @@ static bool parse(struct slice bytes, struct rpc_frame *ret_frame)
 		.timestamp = get_u64(bytes.data + 16),
 		.service = {names, service},
 		.method = {names + service, method},
-		.data = {names + service + method, rest - service - method},
+		.data = {names + service + method, (size_t)size},
 	};
-	return true;
+	return RPC_HEADER_SIZE + service + method + (size_t)size;
 }
 
 static struct channel *find(const struct extensions *runtime, uint64_t node)
@@ -105,7 +113,28 @@ static void clear_queue(struct channel *channel)
 		frame = next;
 	}
 	STAILQ_INIT(&channel->queue);
+	buffer_finish(&channel->batch);
 	channel->acked = channel->sent = channel->last;
+}
+
+static void send_batch(struct channel *channel)
+{
+	struct extensions *runtime = channel->runtime;
+	struct slice bytes = buffer_slice(&channel->batch);
+	/* If the connection was replaced since the batch began, extensions_peer_down follows. */
+	if (bytes.size != 0 && runtime->handler->connect(runtime->context, channel->node) != 0)
+		runtime->handler->send(runtime->context, channel->node, &bytes, 1);
+	buffer_clear(&channel->batch);
+}
+
+void channels_send_batches(struct extensions *runtime)
+{
+	struct channel *channel;
+	while ((channel = SLIST_FIRST(&runtime->batching)) != NULL) {
+		SLIST_REMOVE_HEAD(&runtime->batching, batching_entry);
+		channel->batching = false;
+		send_batch(channel);
+	}
 }
 
 /* `header` is where the first part points. */
@@ -114,7 +143,18 @@ static void transmit(struct channel *channel, char *header, const struct slice *
 	struct extensions *runtime = channel->runtime;
 	put_u64(header + 32, channel->received);
 	channel->unreported = 0;
-	runtime->handler->send(runtime->context, channel->node, parts, count);
+	bool large = parts[count - 1].size > BATCH_FRAME_MAX;
+	if (large || channel->batch.size > BATCH_MAX)
+		send_batch(channel);
+	if (large) {
+		runtime->handler->send(runtime->context, channel->node, parts, count);
+		return;
+	}
+	for (size_t i = 0; i < count; i++)
+		buffer_append_slice(&channel->batch, parts[i]);
+	if (!channel->batching)
+		SLIST_INSERT_HEAD(&runtime->batching, channel, batching_entry);
+	channel->batching = true;
 }
 
 static void send_control(struct channel *channel, enum rpc_kind kind, uint64_t argument)
@@ -173,7 +213,7 @@ static void deliver_locally(struct channel *channel)
 		STAILQ_REMOVE_HEAD(&channel->queue, entry);
 		channel->sent += queued->size;
 		runtime->counts.bytes_received += queued->size;
-		if (parse((struct slice){queued->bytes, queued->size}, &frame))
+		if (parse((struct slice){queued->bytes, queued->size}, &frame) != 0)
 			rpc_receive(runtime, channel->node, &frame);
 		mem_free(queued);
 	}
@@ -250,28 +290,36 @@ bool channel_is_full(const struct extensions *runtime, uint64_t node)
 	return channel != NULL && channel->last - channel->sent >= RPC_QUEUE_MAX;
 }
 
-void extensions_frame(struct extensions *extensions, uint64_t member, struct slice payload)
+static void receive(struct channel *channel, struct slice bytes, struct rpc_frame *frame)
 {
-	struct rpc_frame frame;
-	if (!parse(payload, &frame)) {
-		extensions->counts.invalid_frames++;
-		rpc_warn(extensions, "ignored an invalid RPC frame from %s", members_name(extensions, member));
-		return;
-	}
-	struct channel *channel = find_or_create(extensions, member);
-	uint64_t position = get_u64(payload.data + 24);
-	uint64_t acked = get_u64(payload.data + 32);
+	struct extensions *runtime = channel->runtime;
+	uint64_t position = get_u64(bytes.data + 24);
+	uint64_t acked = get_u64(bytes.data + 32);
 	if (acked > channel->acked && acked <= channel->sent)
 		channel->acked = acked;
 	if (position != 0) {
 		channel->received = position;
-		channel->unreported += payload.size;
-		extensions->counts.bytes_received += payload.size;
+		channel->unreported += bytes.size;
+		runtime->counts.bytes_received += bytes.size;
 	}
-	if (frame.kind == RPC_RESET && (frame.call < channel->first || frame.call > channel->last))
-		frame.call = 0;
-	clusterd_clock_observe(&extensions->builtin, frame.timestamp);
-	rpc_receive(extensions, member, &frame);
+	if (frame->kind == RPC_RESET && (frame->call < channel->first || frame->call > channel->last))
+		frame->call = 0;
+	clock_witness(runtime, frame->timestamp, loop_wall(runtime->loop));
+	rpc_receive(runtime, channel->node, frame);
+}
+
+void extensions_frame(struct extensions *extensions, uint64_t member, struct slice payload)
+{
+	struct channel *channel = find_or_create(extensions, member);
+	struct rpc_frame frame;
+	for (size_t size; (size = parse(payload, &frame)) != 0;) {
+		receive(channel, (struct slice){payload.data, size}, &frame);
+		payload = (struct slice){payload.data + size, payload.size - size};
+	}
+	if (payload.size != 0) {
+		extensions->counts.invalid_frames++;
+		rpc_warn(extensions, "ignored an invalid RPC frame from %s", members_name(extensions, member));
+	}
 	if (!STAILQ_EMPTY(&channel->queue) || channel->unreported >= ACK_BYTES)
 		flush(channel);
 }
@@ -281,6 +329,8 @@ void extensions_peer_up(struct extensions *extensions, uint64_t member)
 	struct channel *channel = extensions != NULL ? find(extensions, member) : NULL;
 	if (channel == NULL)
 		return;
+	if (channel->sent != channel->acked) /* The previous connection was dropped without notice. */
+		extensions_peer_down(extensions, member);
 	channel->open = false;
 	flush(channel);
 }

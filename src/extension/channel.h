@@ -1,4 +1,4 @@
-/* RPC frames, and the ordered channel that carries them to one node. A frame is the payload of a FRAME_RPC:
+/* RPC frames, and the ordered channel that carries them to one node. The payload of a FRAME_RPC is a sequence of them:
  *
  *   offset  size
  *        0     1  kind
@@ -10,7 +10,8 @@
  *       16     8  timestamp
  *       24     8  position: the channel's byte count after this frame; 0 in RPC_ACK and RPC_RESET
  *       32     8  the last position that the sender has received
- *       40        service, method, data
+ *       40     8  size of the data
+ *       48        service, method, data
  *
  * Integers are little-endian. */
 #ifndef CLUSTERD_EXTENSION_CHANNEL_H
@@ -19,9 +20,8 @@
 #include "base/slice.h"
 
 #include <stdint.h>
-#include <uthash.h>
 
-#define RPC_HEADER_SIZE 40
+#define RPC_HEADER_SIZE 48
 #define RPC_WINDOW (512u << 10)   /* unacknowledged bytes of a channel, and also of one direction of a call */
 #define RPC_QUEUE_MAX (32u << 20) /* bytes waiting for a channel; beyond it, requests and replies are refused */
 
@@ -54,6 +54,8 @@ struct rpc_frame {
 /* Sends or queues a frame with a new timestamp, and returns its position. */
 uint64_t channel_send(struct extensions *runtime, uint64_t node, const struct rpc_frame *frame);
 bool channel_is_full(const struct extensions *runtime, uint64_t node);
+/* Hands the small frames of this loop iteration to their connections. */
+void channels_send_batches(struct extensions *runtime);
 void channels_destroy(struct extensions *runtime);
 
 #endif

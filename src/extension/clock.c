@@ -12,24 +12,30 @@ static msec wall_clock(void)
 	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-uint64_t clusterd_clock_now(struct clusterd_extension *extension)
+uint64_t clock_stamp(struct extensions *runtime, msec wall)
 {
-	struct extensions *runtime = extension->runtime;
-	msec wall = wall_clock();
 	pthread_mutex_lock(&runtime->clock_lock);
 	uint64_t timestamp = clock_next(&runtime->clock, wall);
 	pthread_mutex_unlock(&runtime->clock_lock);
 	return timestamp;
 }
 
-int clusterd_clock_observe(struct clusterd_extension *extension, uint64_t timestamp)
+int clock_witness(struct extensions *runtime, uint64_t timestamp, msec wall)
 {
-	struct extensions *runtime = extension->runtime;
-	msec wall = wall_clock();
 	pthread_mutex_lock(&runtime->clock_lock);
 	int code = clock_observe(&runtime->clock, timestamp, wall);
 	pthread_mutex_unlock(&runtime->clock_lock);
 	return code;
+}
+
+uint64_t clusterd_clock_now(struct clusterd_extension *extension)
+{
+	return clock_stamp(extension->runtime, wall_clock());
+}
+
+int clusterd_clock_observe(struct clusterd_extension *extension, uint64_t timestamp)
+{
+	return clock_witness(extension->runtime, timestamp, wall_clock());
 }
 
 int clusterd_clock_compare(uint64_t left, uint64_t left_node, uint64_t right, uint64_t right_node)

@@ -24,6 +24,7 @@ static void end_of_iteration(void *context)
 {
 	struct extensions *runtime = context;
 	struct clusterd_extension *extension;
+	channels_send_batches(runtime);
 	arena_reset(&runtime->strings);
 	TAILQ_FOREACH (extension, &runtime->loaded, entry)
 		resources_schedule_client(extension);
@@ -46,6 +47,7 @@ struct extensions *extensions_create(struct loop *loop, const struct extensions_
 	TAILQ_INIT(&runtime->loaded);
 	pthread_mutex_init(&runtime->clock_lock, NULL);
 	clock_init(&runtime->clock, 0, CLUSTERD_CLOCK_DRIFT_MS);
+	rpc_init(runtime);
 	runtime->builtin.runtime = runtime;
 	memcpy(runtime->builtin.name, BUILTIN_NAME, sizeof BUILTIN_NAME);
 	clusterd_rpc_add_service(&runtime->builtin, BUILTIN_NAME, admin_serve, runtime);
@@ -60,6 +62,7 @@ void extensions_destroy(struct extensions *extensions)
 	loader_stop_all(extensions);
 	services_remove_all(&extensions->builtin);
 	rpc_end_calls(&extensions->builtin);
+	rpc_finish(extensions);
 	channels_destroy(extensions);
 	loop_forget_turn_end(extensions->loop, end_of_iteration, extensions);
 	pthread_mutex_destroy(&extensions->clock_lock);

@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_EXTENSION_INTERNAL_H
 #define CLUSTERD_EXTENSION_INTERNAL_H
 
+#include "base/heap.h"
 #include "base/json_writer.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -13,6 +14,21 @@
 
 #include <pthread.h>
 #include <sys/queue.h>
+
+/* Most keys are one or two 64-bit ids, for which uthash's default function costs more than the rest of a lookup. */
+static inline unsigned hash_key(const void *key, size_t size)
+{
+	uint64_t hash = 0;
+	for (size_t at = 0; at < size; at += sizeof hash) {
+		uint64_t word = 0;
+		memcpy(&word, (const char *)key + at, size - at < sizeof word ? size - at : sizeof word);
+		hash = (hash ^ word ^ hash >> 32) * UINT64_C(0x9E3779B97F4A7C15);
+	}
+	return (unsigned)(hash >> 32);
+}
+#include <uthash.h>
+#undef HASH_FUNCTION
+#define HASH_FUNCTION(key, size, hash) ((hash) = hash_key(key, size))
 
 #define EXTENSION_NAME_MAX 40
 #define EXTENSION_METRICS_MAX 64
@@ -83,9 +99,14 @@ struct extensions {
 	struct clock clock;
 
 	struct channel *channels;
+	SLIST_HEAD(, channel) batching; /* the channels that have started a batch in this loop iteration */
 	struct service_entry *services;
-	struct call *calls;  /* both sides, by local id */
-	struct call *served; /* the serving side, by the caller's node and id */
+	struct call *calls;    /* both sides, by local id */
+	struct call *served;   /* the serving side, by the caller's node and id */
+	struct call *arriving; /* the call whose handler is running; it is in neither table yet */
+	struct heap deadlines;
+	struct loop_timer *deadline_timer;
+	msec deadline_timer_due;
 	uint64_t last_call;
 	struct rpc_counts counts;
 	msec quiet_until; /* for warnings about RPC */
@@ -110,9 +131,14 @@ int members_check_callable(const struct extensions *runtime, uint64_t id, struct
 const char *members_name(const struct extensions *runtime, uint64_t id);
 
 /* clock.c */
+/* Like the public functions, but for the loop's thread, where the wall clock has already been read. */
+uint64_t clock_stamp(struct extensions *runtime, msec wall);
+int clock_witness(struct extensions *runtime, uint64_t timestamp, msec wall);
 struct clock clock_snapshot(struct extensions *runtime);
 
 /* rpc.c */
+void rpc_init(struct extensions *runtime);
+void rpc_finish(struct extensions *runtime);
 void rpc_receive(struct extensions *runtime, uint64_t node, const struct rpc_frame *frame);
 void rpc_connection_lost(struct extensions *runtime, uint64_t node);
 /* Ends the calls of an extension. Its callbacks run unless it has failed. */

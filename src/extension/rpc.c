@@ -22,7 +22,8 @@ struct call {
 	char service[CLUSTERD_RPC_NAME_MAX + 1];
 	uint64_t position; /* of the request in the channel; 0 if this side has not sent one */
 	uint32_t timeout_ms;
-	struct loop_timer *timer;
+	msec deadline;
+	size_t deadline_index;
 	struct clusterd_error *refusal; /* why the request was not sent; the timer reports it */
 	struct clusterd_rpc_callbacks callbacks;
 	void *context;
@@ -55,8 +56,9 @@ size_t rpc_open_calls(const struct extensions *runtime)
 
 static struct call *find(const struct extensions *runtime, uint64_t id)
 {
-	struct call *call;
-	HASH_FIND(hh, runtime->calls, &id, sizeof id, call);
+	struct call *call = runtime->arriving;
+	if (call == NULL || call->id != id)
+		HASH_FIND(hh, runtime->calls, &id, sizeof id, call);
 	return call;
 }
 
@@ -78,24 +80,48 @@ static struct call *find_for_frame(const struct extensions *runtime, uint64_t no
 	return call != NULL && call->position != 0 && call->key.node == node ? call : NULL;
 }
 
-static struct call *call_create(struct clusterd_extension *owner, uint64_t node)
+static void call_init(struct call *call, struct clusterd_extension *owner, uint64_t node)
 {
-	struct call *call = mem_alloc(sizeof *call);
 	uint64_t id = ++owner->runtime->last_call;
 	*call = (struct call){.id = id, .key = {node, id}, .owner = owner};
 	owner->open_calls++;
-	HASH_ADD(hh, owner->runtime->calls, id, sizeof call->id, call);
-	return call;
+}
+
+/* The timer is only ever moved earlier, because most calls end long before their deadline. */
+static void schedule_deadline(struct extensions *runtime)
+{
+	const struct call *first = heap_top(&runtime->deadlines);
+	if (first == NULL || first->deadline >= runtime->deadline_timer_due)
+		return;
+	runtime->deadline_timer_due = first->deadline;
+	loop_timer_set(runtime->deadline_timer, first->deadline);
+}
+
+/* Enters a copy of a call into the tables. */
+static void call_keep(const struct call *original, msec delay)
+{
+	struct extensions *runtime = original->owner->runtime;
+	struct call *call = mem_copy(original, sizeof *call);
+	call->deadline = loop_now(runtime->loop) + delay;
+	HASH_ADD(hh, runtime->calls, id, sizeof call->id, call);
+	if (call->serving)
+		HASH_ADD(served_hh, runtime->served, key, sizeof call->key, call);
+	heap_insert(&runtime->deadlines, call);
+	schedule_deadline(runtime);
 }
 
 static void call_destroy(struct call *call)
 {
 	struct extensions *runtime = call->owner->runtime;
 	call->owner->open_calls--;
+	if (call == runtime->arriving) {
+		runtime->arriving = NULL;
+		return;
+	}
 	HASH_DELETE(hh, runtime->calls, call);
 	if (call->serving)
 		HASH_DELETE(served_hh, runtime->served, call);
-	loop_timer_destroy(call->timer);
+	heap_remove(&runtime->deadlines, call->deadline_index);
 	mem_free(call->refusal);
 	mem_free(call);
 }
@@ -138,9 +164,8 @@ static void finish(struct call *call, const struct clusterd_rpc_message *reply, 
 		done(context, reply, error);
 }
 
-static void on_deadline(void *context)
+static void expire(struct call *call)
 {
-	struct call *call = context;
 	struct extensions *runtime = call->owner->runtime;
 	struct clusterd_error error;
 	if (call->refusal != NULL)
@@ -154,11 +179,42 @@ static void on_deadline(void *context)
 	finish(call, NULL, &error);
 }
 
-static void set_deadline(struct call *call, msec delay)
+static void on_deadline(void *context)
 {
-	struct loop *loop = call->owner->runtime->loop;
-	call->timer = loop_timer_create(loop, on_deadline, call);
-	loop_timer_set(call->timer, loop_now(loop) + delay);
+	struct extensions *runtime = context;
+	uint64_t last =
+		runtime->last_call; /* A call that a callback starts, and that is refused, waits for the next round. */
+	struct call *call;
+	runtime->deadline_timer_due = MSEC_NEVER;
+	while ((call = heap_top(&runtime->deadlines)) != NULL && call->deadline <= loop_now(runtime->loop) &&
+	       call->id <= last)
+		expire(call);
+	schedule_deadline(runtime);
+}
+
+static bool expires_before(const void *left, const void *right)
+{
+	const struct call *a = left;
+	const struct call *b = right;
+	return a->deadline != b->deadline ? a->deadline < b->deadline : a->id < b->id;
+}
+
+static void note_index(void *call, size_t index)
+{
+	((struct call *)call)->deadline_index = index;
+}
+
+void rpc_init(struct extensions *runtime)
+{
+	runtime->deadlines = (struct heap){.before = expires_before, .moved = note_index};
+	runtime->deadline_timer = loop_timer_create(runtime->loop, on_deadline, runtime);
+	runtime->deadline_timer_due = MSEC_NEVER;
+}
+
+void rpc_finish(struct extensions *runtime)
+{
+	loop_timer_destroy(runtime->deadline_timer);
+	heap_finish(&runtime->deadlines);
 }
 
 static int check_size(size_t size, struct clusterd_error *error)
@@ -206,22 +262,23 @@ static uint64_t start(struct clusterd_extension *extension, uint64_t node, struc
 	node = node != 0 ? node : runtime->node_id;
 	bool refused = check_request(&request, &error) != 0 || check_capacity(extension, &error) != 0 ||
 	               members_check_callable(runtime, node, &error) != 0 || check_queue(runtime, node, &error) != 0;
-	struct call *call = call_create(extension, node);
+	struct call call;
+	call_init(&call, extension, node);
 	if (callbacks != NULL)
-		call->callbacks = *callbacks;
-	call->context = context;
-	call->sent_last = (request.flags & RPC_LAST) != 0;
-	call->timeout_ms = timeout_ms > 0 ? (uint32_t)timeout_ms : CLUSTERD_RPC_TIMEOUT_MS;
+		call.callbacks = *callbacks;
+	call.context = context;
+	call.sent_last = (request.flags & RPC_LAST) != 0;
+	call.timeout_ms = timeout_ms > 0 ? (uint32_t)timeout_ms : CLUSTERD_RPC_TIMEOUT_MS;
 	runtime->counts.started++;
 	if (refused) {
-		call->refusal = mem_copy(&error, sizeof error);
+		call.refusal = mem_copy(&error, sizeof error);
 	} else {
-		memcpy(call->service, request.service.data, request.service.size);
-		request.value = call->timeout_ms;
-		call->position = send_frame(call, request);
+		memcpy(call.service, request.service.data, request.service.size);
+		request.value = call.timeout_ms;
+		call.position = send_frame(&call, request);
 	}
-	set_deadline(call, refused ? 0 : call->timeout_ms);
-	return call->id;
+	call_keep(&call, refused ? 0 : call.timeout_ms);
+	return call.id;
 }
 
 uint64_t clusterd_rpc_open(struct clusterd_extension *extension, uint64_t node, const char *service, const char *method,
@@ -373,22 +430,23 @@ static void receive_request(struct extensions *runtime, uint64_t node, const str
 		channel_send(runtime, node, &refusal);
 		return;
 	}
-	struct call *call = call_create(service->owner, node);
-	call->serving = true;
-	call->key.id = request->call;
-	call->timeout_ms = request->value;
-	memcpy(call->service, service->name, sizeof call->service);
-	HASH_ADD(served_hh, runtime->served, key, sizeof call->key, call);
+	struct call call; /* Most handlers reply before they return, and then the call is never allocated. */
+	call_init(&call, service->owner, node);
+	call.serving = true;
+	call.key.id = request->call;
+	call.timeout_ms = request->value;
+	memcpy(call.service, service->name, sizeof call.service);
 	runtime->counts.served++;
 	service->calls++;
 
-	struct clusterd_rpc_message message = message_of(call, request);
+	struct clusterd_rpc_message message = message_of(&call, request);
 	memcpy(method, request->method.data, request->method.size);
 	message.method = method;
+	runtime->arriving = &call;
 	service->handler(service->context, &message);
-	call = find(runtime, message.call);
-	if (call != NULL)
-		set_deadline(call, call->timeout_ms);
+	if (runtime->arriving != NULL)
+		call_keep(&call, call.timeout_ms);
+	runtime->arriving = NULL;
 }
 
 static void receive_message(struct call *call, const struct rpc_frame *frame)

@@ -93,4 +93,12 @@ has "a failure at startup is listed" "$(list)" "missing.so does not exist"
 stop_member a || fail "stop"
 start_again
 same "--extension is not saved" "$(list)" "[]"
+stop_member a || fail "stop"
+
+# The default directory is relative to the program, so an installation can be moved.
+unset CLUSTERD_EXTENSION_DIR
+mkdir -p "$work/prefix/bin"
+cp "$CLUSTERD" "$work/prefix/bin"
+CLUSTERD=$work/prefix/bin/clusterd start_again
+refused "the default directory" 1 "/prefix/bin/../lib" of a extension load probe
 finish

@@ -168,7 +168,8 @@ static void open_transfer(const struct command *command, uint64_t chunks_up, str
 void run_upload(const struct command *command)
 {
 	uint64_t checked = strcmp(command->words[2], "unchecked") == 0 ? sizeof(uint64_t) : CHUNK_SIZE;
-	open_transfer(command, (uint64_t)number(command->words[1]), (struct plan){0, number(command->words[2]), checked});
+	open_transfer(command, (uint64_t)number(command->words[1]),
+	              (struct plan){0, number(command->words[2]), checked});
 }
 
 void run_download(const struct command *command)

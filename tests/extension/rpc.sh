@@ -2,6 +2,7 @@
 # RPC between three nodes: services, deadlines, cancellation, limits, streams, and nodes that stop or crash.
 # shellcheck disable=SC2154 # variables of the sourced files
 . "$(dirname "$0")/probe_lib.sh"
+mischief=$4
 export CLUSTERD_EXTENSION=probe
 export ASAN_OPTIONS=${ASAN_OPTIONS:-}:quarantine_size_mb=8 # The test measures memory.
 
@@ -40,6 +41,12 @@ refused "clusterctl refuses a larger one" 1 "exceeds the limit" remote B say - <
 has "so does the node" "$(probe a call b echo 0 1048577)" "-5 "
 refused "and an oversized reply" 1 "exceeds the limit" remote probe huge_reply
 
+misbehave() { "$mischief" "$(address_of b)" peer "$1" "$(cat "$secret")"; }
+misbehave rpc >/dev/null
+same "invalid RPC frames are counted" "$(stat_of b rpc_invalid_frames)" 5
+has "an oversized frame ends its connection" "$(misbehave oversize)" "(limit 17825792)"
+same "the node still answers" "$(remote B say alive)" alive
+
 term=$(status_field a term)
 before_a=$(peak_kib a) before_b=$(peak_kib b)
 has "1 GiB is streamed" "$(timeout=100s probe a upload b 16384)" "intact 16384 "
@@ -54,14 +61,15 @@ has "many calls" "$(probe a flood b 20000 64 16)" "20000 "
 same "no election" "$(status_field a term)" "$term"
 
 # The node hands only one window to a connection, so Raft's messages never queue behind more.
+timeout=100s of a rpc call --node c probe never >/dev/null 2>&1 &
+until_true "a call with a long deadline is in flight" stat_is c extension_probe_held 1
 kill -STOP "${pid_of[c]}"
-probe a flood c 40 40 1000000 >"$work/flood" &
-flood=$!
-wait "$flood"
+probe a flood c 40 40 1000000 >"$work/flood"
 has "calls to a frozen node end when it is declared failed" "$(cat "$work/flood")" "0 "
 kill -CONT "${pid_of[c]}"
 until_true "it comes back" all_see 3 alive a b c
 until_true "calls to it work again" answers a --node c
+until_true "it learns that the earlier call has ended" stat_is c extension_probe_held 0
 between "bytes that reached it of 40 MB" "$(stat_of c rpc_received_bytes)" 0 1600000
 read -r answered _ < <(probe a flood c 40 40 1000000)
 between "calls beyond the queue's limit are refused" "$answered" 32 36
@@ -76,5 +84,5 @@ restart b --join "$(address_of a)"
 until_true "the restarted node can call" answers b --node a
 has "and stream" "$(probe b upload a 100)" "intact 100 "
 has "and be called" "$(probe a upload b 100)" "intact 100 "
-until_true "no call is left open but this one's two ends" stat_is a rpc_open 2
+until_true "no call is left open but this one" stat_is a rpc_open 1
 finish

@@ -131,6 +131,7 @@ static void take_frame(struct link *link, const struct frame *frame, struct buff
 	ProtobufCMessage *message = NULL;
 	struct error error = {0};
 	peers->counts.frames_received++;
+	stream_set_bulk(link->stream, frame->type == FRAME_RPC && frame->payload.size >= STREAM_READ_SIZE);
 	if (message_of_frame(frame->type) == NULL && frame->message.size != 0) {
 		error_set(&error, ERR_INVALID, "%s frame with an unexpected message of %zu bytes", frame_type_name(frame->type),
 		          frame->message.size);
