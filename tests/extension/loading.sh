@@ -63,6 +63,8 @@ has "it is loaded again after a restart, with its options" "$(probe a self)" "gr
 probe a never >"$work/never" 2>&1 &
 caller=$!
 until_true "a call is in flight" stat_is a extension_probe_held 1
+has "its metric is exported" "$(curl -s --noproxy '*' -H "Authorization: Bearer $(cat "$work/a/token")" \
+	"$(head -n 1 "$work/a/http-endpoint")/metrics")" $'\nclusterd_extension_probe_held 1\n'
 probe a watch >/dev/null
 probe a slow_work >/dev/null
 of a extension unload probe &

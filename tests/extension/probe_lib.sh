@@ -2,6 +2,7 @@
 # For scripts that are run as SCRIPT CLUSTERD CLUSTERCTL DIRECTORY_OF_TEST_EXTENSIONS.
 CLUSTERD=$1 CLUSTERCTL=$2 libraries=$3
 . "$(dirname "${BASH_SOURCE[0]}")/../cluster/node.sh"
+# shellcheck source=../cluster/nodes.sh
 . "$here/nodes.sh"
 export CLUSTERD_EXTENSION_DIR=$libraries
 

@@ -36,7 +36,8 @@ same "a call is cancelled once" "$(probe a cancel b)" "0 -15"
 until_true "the serving side learns of it" logged b "held call ended: the call was cancelled"
 
 head -c 1048576 /dev/urandom >"$work/largest"
-remote B say - <"$work/largest" | cmp - "$work/largest" || fail "the largest message is damaged"
+remote B say - <"$work/largest" >"$work/echoed"
+cmp "$work/echoed" "$work/largest" || fail "the largest message is damaged"
 refused "clusterctl refuses a larger one" 1 "exceeds the limit" remote B say - < <(cat "$work/largest" "$work/largest")
 has "so does the node" "$(probe a call b echo 0 1048577)" "-5 "
 refused "and an oversized reply" 1 "exceeds the limit" remote probe huge_reply
