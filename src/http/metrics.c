@@ -100,6 +100,24 @@ static void write_status(struct buffer *out, struct slice status)
 	            !field_is(status, "problem", "\"\""));
 }
 
+/* Extensions name their own metrics, and do not say which are counters. */
+static void write_extensions(struct buffer *out, struct slice status)
+{
+	const struct slice prefix = SLICE("extension_");
+	struct json_iterator fields;
+	struct slice key;
+	struct slice value;
+	json_iterate(&fields, status);
+	while (json_next(&fields, &key, &value)) {
+		if (key.size <= prefix.size || memcmp(key.data, prefix.data, prefix.size) != 0)
+			continue;
+		char *name = mem_format("clusterd_%.*s", SLICE_ARGS(key));
+		describe(out, name, "untyped", "Reported by an extension.");
+		buffer_format(out, "%s %.*s\n", name, SLICE_ARGS(value));
+		mem_free(name);
+	}
+}
+
 static void write_work(struct buffer *out, const struct node *node)
 {
 	const struct node_metrics *metrics = node_metrics(node);
@@ -124,6 +142,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	const struct http *http = exchange->http;
 	struct buffer *out = &exchange->out;
 	write_status(out, payload);
+	write_extensions(out, payload);
 	write_work(out, http->node);
 	write_histogram(out, "clusterd_raft_fsync_duration_seconds",
 	                "The time to write and sync a batch of log entries.", http->options.sync_times);

@@ -40,6 +40,7 @@ struct stream {
 	bool is_socket;
 	bool can_read;
 	bool can_write;
+	bool bulk;
 	bool reading;        /* as the owner wants it */
 	bool read_ended;     /* end of file, or an error */
 	bool write_ended;    /* an error, or finished */
@@ -216,10 +217,11 @@ static void show_input(struct stream *stream, struct buffer *input)
 /* Reads to the end of `input`. false: nothing came. */
 static bool read_into(struct stream *stream, struct buffer *input)
 {
-	char *place = buffer_reserve(input, STREAM_READ_SIZE);
+	size_t size = stream->bulk ? STREAM_BULK_READ_SIZE : STREAM_READ_SIZE;
+	char *place = buffer_reserve(input, size);
 	ssize_t count;
 	do
-		count = read(stream->descriptor, place, STREAM_READ_SIZE);
+		count = read(stream->descriptor, place, size);
 	while (count < 0 && errno == EINTR);
 	if (count > 0) {
 		input->size += (size_t)count;
@@ -256,6 +258,11 @@ static bool read_some(struct stream *stream)
 	buffer_finish(&stream->input);
 	show_input(stream, scratch);
 	return true;
+}
+
+void stream_set_bulk(struct stream *stream, bool bulk)
+{
+	stream->bulk = bulk;
 }
 
 void stream_set_reading(struct stream *stream, bool reading)

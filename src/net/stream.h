@@ -28,6 +28,7 @@ struct stream_handler {
 #define STREAM_QUEUE_MAX (64u << 20) /* queued for a peer that does not read: past it the stream is closed */
 #define STREAM_INPUT_MAX (18u << 20) /* come and not consumed (a frame fits): past it the stream is closed */
 #define STREAM_READ_SIZE (64u << 10) /* bytes read of one stream in one turn of the loop at most */
+#define STREAM_BULK_READ_SIZE (192u << 10) /* the same after stream_set_bulk */
 
 /* Takes the descriptor (socket or one end of a pipe), makes it non-blocking. */
 struct stream *stream_create(struct loop *loop, int take_descriptor, const struct stream_handler *handler,
@@ -44,6 +45,8 @@ size_t stream_queued(const struct stream *stream); /* bytes not yet taken by the
 /* false: bytes are left in the system until it is true again; that is how a fast peer is slowed down. What the handler
  * had not consumed is then shown to it again. While it is false, nobody notices that the peer closes. */
 void stream_set_reading(struct stream *stream, bool reading);
+/* For data that is cheap to process, larger reads save loop iterations. */
+void stream_set_bulk(struct stream *stream, bool bulk);
 /* Somebody else takes it over; what the former handler has not consumed is shown to the new one, not from inside this call. */
 void stream_set_handler(struct stream *stream, const struct stream_handler *handler, void *context);
 /* TCP: it fails when the other host has not acknowledged what was sent for so long (its network or power is gone). */

@@ -87,6 +87,20 @@ static void converse(struct conversation *with)
 	}
 }
 
+/* Five invalid RPC frames, then a frame that makes the node answer and close. */
+static void append_invalid_rpc(struct buffer *out)
+{
+	static char frame[48 + 2 + (2 << 20)] = {1, 1, 1, 1}; /* a request with names of one byte */
+	frame_append(out, FRAME_RPC, 0, SLICE(""), SLICE("too short"));
+	frame_append(out, FRAME_RPC, 0, SLICE(""), (struct slice){frame + 100, 100}); /* of no kind */
+	frame_append(out, FRAME_RPC, 0, SLICE(""), (struct slice){frame, 50});        /* NUL in its names */
+	frame[48] = frame[49] = 'x';
+	frame[42] = 0x20; /* 2 MiB of data: missing, then present */
+	frame_append(out, FRAME_RPC, 0, SLICE(""), (struct slice){frame, 50});
+	frame_append(out, FRAME_RPC, 0, SLICE(""), (struct slice){frame, sizeof frame});
+	frame_append(out, FRAME_REQUEST, 1, SLICE(""), SLICE(""));
+}
+
 static void misbehave(struct conversation *with, const char *what)
 {
 	struct buffer out = BUFFER_EMPTY;
@@ -100,6 +114,8 @@ static void misbehave(struct conversation *with, const char *what)
 		frame_append(&out, FRAME_REQUEST, 1, SLICE(""), SLICE(""));
 	} else if (strcmp(what, "message") == 0) {
 		frame_append(&out, FRAME_RAFT, 0, SLICE("\x0a\xff\xff\xff\xff\x0f"), SLICE(""));
+	} else if (strcmp(what, "rpc") == 0) {
+		append_invalid_rpc(&out);
 	} else {
 		puts("open");
 		with->over = true;

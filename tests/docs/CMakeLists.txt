@@ -11,7 +11,7 @@ foreach(page README.md ${pages})
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh ${CMAKE_SOURCE_DIR}/${page} ${CMAKE_SOURCE_DIR} ${programs})
 endforeach()
 # Programs of this document are compiled: with the library as it is built here.
-set_tests_properties(docs/guides/library PROPERTIES ENVIRONMENT
+set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIRONMENT
   "PKG_CONFIG_PATH=${CMAKE_BINARY_DIR}/src/client;LD_LIBRARY_PATH=${CMAKE_BINARY_DIR}/src/client")
 add_test(NAME docs/runner COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_run_docs.sh)
 add_test(NAME docs/index COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_index.sh ${CMAKE_SOURCE_DIR})

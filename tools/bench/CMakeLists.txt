@@ -43,6 +43,10 @@ add_executable(clusterd-asks asks.c line.c process.c)
 target_include_directories(clusterd-asks PRIVATE ${CMAKE_SOURCE_DIR}/tools)
 target_link_libraries(clusterd-asks PRIVATE clusterd_wire clusterd_net clusterd_base)
 
+# For rpc.sh.
+add_executable(clusterd-rpc-baseline rpc_baseline.c)
+target_link_libraries(clusterd-rpc-baseline PRIVATE clusterd_flags PkgConfig::LIBEVENT)
+
 # The scheduler of jobs alone.
 add_executable(clusterd-bench-scheduler scheduler.c)
 target_link_libraries(clusterd-bench-scheduler PRIVATE clusterd_coordinator clusterd_base)

@@ -15,6 +15,8 @@ if [ -z "$old" ]; then
 	quietly build/released.log cmake -S "$tree" -B "$old" -G Ninja -DCLUSTERD_TESTS=OFF
 	quietly build/released.log cmake --build "$old" -j "$jobs" --target clusterd clusterctl
 fi
-build dev clusterd clusterctl compat_refusals
+build dev clusterd clusterctl compat_refusals extension_probe
 bash tests/compat/upgrade.sh "$PWD/build/dev" "$old"
 bash tests/compat/snapshots.sh "$PWD/build/dev" "$old"
+bash tests/extension/older_node.sh build/dev/src/daemon/clusterd build/dev/tools/clusterctl/clusterctl \
+	"$PWD/build/dev/tests/extension" "$old/src/daemon/clusterd"
