@@ -48,3 +48,8 @@ for path in instances "instances?after=$middle" "instances?limit=1000" instances
 		api "/v1/$path" --output /dev/null --write-out '%{time_total}\n'
 	done | sort -n | awk -v path="$path" '{ ms[NR] = $1 * 1000 } END { printf "%7.1f %9.1f  /v1/%s\n", ms[3], ms[5], path }'
 done
+
+seq=$(api "/v1/instances/$middle/history" | first_number seq)
+started=$(date +%s%3N)
+api "/v1/events?after=$seq" --no-buffer | grep -q -m 1 '^id:' || true
+echo "event stream of all instances, resumed in the middle: $(($(date +%s%3N) - started)) ms"
