@@ -25,6 +25,7 @@
 #define WRITE_MS 10000            /* without the client reading any of the response */
 #define BUFFERED_MAX (64u << 20)  /* of all requests together; the same for all responses */
 #define SMALL_REQUEST (32u << 10) /* accepted even beyond BUFFERED_MAX */
+#define HEADER_COST 128           /* bytes of memory */
 #define LINGER_MS 2000
 #define SWEEP_MS 500
 
@@ -47,6 +48,7 @@ struct http_connection {
 	msec since;
 	msec last_write;
 	size_t received; /* of the current request */
+	size_t overhead; /* an estimate of what evhttp has allocated for its headers */
 	size_t unsent;
 	bool watches_close;
 	TAILQ_ENTRY(http_connection) link;
@@ -74,10 +76,27 @@ static void set_state(struct http_connection *connection, enum connection_state 
 	connection->since = loop_now(connection->listener->http->loop);
 }
 
-static void set_received(struct http_connection *connection, size_t size)
+static size_t memory_of(const struct http_connection *connection)
 {
-	connection->listener->received += size - connection->received;
+	return connection->received + connection->overhead;
+}
+
+static void set_received(struct http_connection *connection, size_t size, size_t overhead)
+{
+	connection->listener->received += size + overhead - memory_of(connection);
 	connection->received = size;
+	connection->overhead = overhead;
+}
+
+/* libevent would run the callbacks of all ready connections before the node gets to send anything. When it is told to
+ * break off, it keeps the remaining ones for the next iteration. Returns true in that case. */
+static bool share_the_loop(struct http_listener *listener)
+{
+	bool is_over = http_slice_is_over(listener->http);
+	http_wake(listener->http);
+	if (is_over)
+		event_base_loopbreak(loop_base(listener->http->loop));
+	return is_over;
 }
 
 /* --- closing ------------------------------------------------------------------------------------------------------ */
@@ -96,7 +115,7 @@ static void drop_buffers(struct http_connection *connection)
 	evbuffer_remove_cb(bufferevent_get_output(connection->bufferevent), on_output, connection);
 	bufferevent_decref(connection->bufferevent);
 	connection->bufferevent = NULL;
-	set_received(connection, 0);
+	set_received(connection, 0, 0);
 	connection->listener->unsent -= connection->unsent;
 	connection->unsent = 0;
 }
@@ -117,6 +136,7 @@ static void on_close(struct evhttp_connection *evhttp, void *context)
 {
 	(void)evhttp;
 	struct http_connection *connection = context;
+	share_the_loop(connection->listener);
 	if (connection->exchange != NULL)
 		exchange_abandon(connection->exchange);
 	connection_free(connection);
@@ -142,6 +162,7 @@ static void discard(evutil_socket_t descriptor, short what, void *context)
 static void linger(struct bufferevent *bufferevent, void *context)
 {
 	struct http_connection *connection = context;
+	share_the_loop(connection->listener);
 	int descriptor = fcntl(bufferevent_getfd(bufferevent), F_DUPFD_CLOEXEC, 0);
 	if (descriptor < 0) {
 		connection_abort(connection);
@@ -212,7 +233,7 @@ static int take_error_page(struct http_connection *connection)
 static bool has_too_much(const struct http_connection *connection)
 {
 	return connection->received > HTTP_BODY_MAX + (1u << 20) ||
-	       (connection->received > SMALL_REQUEST && connection->listener->received > BUFFERED_MAX);
+	       (memory_of(connection) > SMALL_REQUEST && connection->listener->received > BUFFERED_MAX);
 }
 
 static bool is_busy(const struct http_connection *connection)
@@ -280,11 +301,15 @@ static void on_input(struct evbuffer *buffer, const struct evbuffer_cb_info *cha
 {
 	(void)buffer;
 	struct http_connection *connection = context;
-	if (change->n_added == 0)
-		return;
-	if (connection->state == STATE_IDLE)
+	/* A header costs far more than its bytes. evhttp takes each line from the buffer in two steps. */
+	size_t overhead = change->n_deleted != 0 && connection->overhead < HEADER_COST * HTTP_HEADERS_MAX / 2
+	                          ? HEADER_COST / 2
+	                          : 0;
+	if (change->n_added != 0)
+		share_the_loop(connection->listener);
+	if (change->n_added != 0 && connection->state == STATE_IDLE)
 		set_state(connection, STATE_READING);
-	set_received(connection, connection->received + change->n_added);
+	set_received(connection, connection->received + change->n_added, connection->overhead + overhead);
 	if (has_too_much(connection))
 		event_active(connection->event, 0, 0);
 }
@@ -350,7 +375,7 @@ static void on_response_sent(struct evhttp_request *request, void *context)
 {
 	(void)request;
 	struct http_connection *connection = context;
-	set_received(connection, evbuffer_get_length(bufferevent_get_input(connection->bufferevent)));
+	set_received(connection, evbuffer_get_length(bufferevent_get_input(connection->bufferevent)), 0);
 	set_state(connection, connection->received != 0 ? STATE_READING : STATE_IDLE);
 	TAILQ_REMOVE(&connection->listener->connections, connection, link);
 	TAILQ_INSERT_TAIL(&connection->listener->connections, connection, link);
@@ -391,8 +416,8 @@ static struct bufferevent *on_accept(struct event_base *base, void *context)
 	TAILQ_INSERT_TAIL(&listener->connections, connection, link);
 	if (listener->count++ == 0)
 		loop_timer_set(listener->sweep, connection->since + SWEEP_MS);
-	/* Accept one connection per loop iteration while there are too many. */
-	if (listener->count > listener->count_max)
+	/* libevent would accept the whole backlog. `adopt` resumes accepting. */
+	if (share_the_loop(listener) || listener->count > listener->count_max)
 		evconnlistener_disable(listener->socket);
 	event_active(connection->event, 0, 0);
 	return connection->bufferevent;

@@ -41,6 +41,10 @@ void exchanges_run(struct http *http)
 {
 	struct exchange *exchange;
 	while ((exchange = TAILQ_FIRST(&http->queue)) != NULL) {
+		if (http_slice_is_over(http)) {
+			http_wake(http);
+			return;
+		}
 		TAILQ_REMOVE(&http->queue, exchange, link);
 		exchange->queued = false;
 		if (exchange->request != NULL)

@@ -92,6 +92,7 @@ struct http {
 	struct http_options options;
 	char *url;
 	struct loop_task task;
+	long long slice_started_us; /* 0: no HTTP work has been done since the task last ran */
 	TAILQ_HEAD(, exchange) queue;
 	struct http_listener *listener;
 	struct http_auth *auth;
@@ -103,6 +104,8 @@ struct http {
 
 /* server.c */
 void http_wake(struct http *http); /* runs queued work soon */
+/* Call it before each piece of work. Returns true if HTTP has had its share of this loop iteration. */
+bool http_slice_is_over(struct http *http);
 
 /* connection.c */
 int listener_open(struct http *http, struct error *error);

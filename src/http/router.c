@@ -12,6 +12,8 @@
 
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX 1000
+#define VALUE_MAX (8u << 20) /* the largest value_max */
+#define PUBLIC_BODY_MAX 1024
 #define ELEMENTS_MAX 10000 /* of an array */
 
 /* clang-format off */
@@ -269,8 +271,12 @@ static bool read_body(struct exchange *exchange)
 	struct error error = {0};
 	size_t size = evbuffer_get_length(input);
 	exchange->body = size != 0 ? (struct slice){(const char *)evbuffer_pullup(input, -1), size} : SLICE("");
-	if (route->body != NULL && strchr(route->body, '/') != NULL) /* a media type */
-		return true;
+	if (route->body != NULL && (strchr(route->body, '/') != NULL || size > VALUE_MAX))
+		return true; /* It is not JSON, or the node will refuse it for its size. */
+	if (route->is_public && size > PUBLIC_BODY_MAX) {
+		reply_error(exchange, ERR_LIMIT, "a request without a token can have a body of at most 1 KiB");
+		return false;
+	}
 	if (size != 0 && json_check(exchange->body, &error) != 0) {
 		reply_invalid(exchange, "the request body is not valid JSON: %s", error.text);
 		return false;

@@ -2,18 +2,33 @@
 #include "http/internal.h"
 
 #include <string.h>
+#include <time.h>
+
+#define SLICE_US 5000 /* Raft's heartbeats are sent between slices. */
 
 static void run(void *context)
 {
 	struct http *http = context;
+	http->slice_started_us = 0;
 	client_run(http);
 	exchanges_run(http);
 	workers_run(http);
+	http->slice_started_us = 0;
 }
 
 void http_wake(struct http *http)
 {
 	loop_task_queue(http->loop, LOOP_READY, &http->task);
+}
+
+bool http_slice_is_over(struct http *http)
+{
+	struct timespec time;
+	clock_gettime(CLOCK_MONOTONIC, &time); /* loop_now stands still during an iteration. */
+	long long now_us = (long long)time.tv_sec * 1000000 + time.tv_nsec / 1000;
+	if (http->slice_started_us == 0)
+		http->slice_started_us = now_us;
+	return now_us - http->slice_started_us > SLICE_US;
 }
 
 static char *base_url(const struct http *http)
@@ -51,7 +66,10 @@ void http_destroy(struct http *http)
 	if (http == NULL)
 		return;
 	listener_close(http);
-	exchanges_run(http); /* All of them are abandoned now, so this only frees them. */
+	while (!TAILQ_EMPTY(&http->queue)) { /* All of them are abandoned now, so this only frees them. */
+		http->slice_started_us = 0;
+		exchanges_run(http);
+	}
 	workers_close(http);
 	client_close(http);
 	auth_close(http);

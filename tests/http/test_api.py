@@ -430,6 +430,9 @@ class Api(NodeTest):
         self.refused(400, "invalid", "POST", "/v1/transactions", {"then": [{"key": "a", "base64": "!"}]})
         self.refused(413, "too_large", "PUT", "/v1/kv/large", b"x" * (2 << 20))
         self.refused(404, "not_found", "GET", "/v2/anything")
+        signal = f"/v1/instances/{self.begin('Approve')}/signals/answer"
+        for path in (signal, "/v1/workflows/Same/start"):
+            self.refused(400, "invalid", "POST", path, b"\xff{")
 
     def test_zz_every_operation_was_used(self) -> None:
         paths = self.node.get("/openapi.json")["paths"]

@@ -7,6 +7,7 @@ import http.client
 import json
 import re
 import resource
+import select
 import socket
 import time
 import unittest
@@ -87,9 +88,10 @@ class Limits(NodeTest):
 
     def test_malformed_and_deep_json(self) -> None:
         deep = b'{"value":' + b"[" * 200 + b"]" * 200 + b"}"
-        for body in (b'{"value":', b"\xff", b'{"value":"a","value":"b"}', b"[" * MIB, deep):
-            for path in ("/v1/workflows/Same/start", "/v1/sql", "/v1/workers/poll", "/v1/login", "/v1/definitions"):
+        for body in (b'{"value":', b"\xff", b'{"value":"a","value":"b"}', b"[" * 500_000, deep):
+            for path in ("/v1/workflows/Same/start", "/v1/sql", "/v1/workers/poll", "/v1/definitions"):
                 self.assertEqual(self.node.request("POST", path, body).problem, (400, "invalid"), (path, body[:20]))
+        self.assertEqual(self.node.request("POST", "/v1/login", b" " * 1025).problem, (413, "too_large"))
 
     def test_pipelined_requests(self) -> None:
         connection = self.connect(self.head("GET /v1/health") * 3 + self.head("HEAD /v1/health", "Connection: close"))
@@ -117,6 +119,13 @@ class Limits(NodeTest):
         self.assertEqual(problem(uploads[-1]), (429, "busy"))
         self.assert_memory_grew_less(before, 160 * MIB)
         self.node.ok("PUT", "/v1/kv/small", b"requests still work")
+
+    def test_tiny_headers_count_towards_the_memory_limit(self) -> None:
+        before = self.metric("process_resident_memory_bytes")
+        senders = [self.connect(b"GET /v1/health HTTP/1.1\r\n" + b"a:\n" * 7000) for _ in range(300)]
+        refused = until(lambda: select.select(senders[::-1], [], [], 0)[0])
+        self.assertEqual(problem(refused[0]), (429, "busy"))
+        self.assert_memory_grew_less(before, 120 * MIB)
 
     def test_clients_that_stall(self) -> None:
         silent = {"worker": "silent", "processes": ["Remote"], "concurrency": 1, "wait": "30s"}
