@@ -6,7 +6,7 @@
 set -eu
 
 cd "$1"
-find src tools tests proto cmake packaging .ci CMakeLists.txt CMakePresets.json -type f \
+find src extensions tools tests proto cmake packaging .ci CMakeLists.txt CMakePresets.json -type f \
 	! -path '*/corpus/*' ! -name '*.trace' ! -name '*.o' ! -name '*.xz' | LC_ALL=C sort | LC_ALL=C awk '
 function wrong(text) {
 	print file ":" number ": " text

@@ -6,7 +6,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 failures=0
-mkdir -p "$tree/src/base" "$tree/tools" "$tree/tests" "$tree/proto" "$tree/cmake" "$tree/packaging" "$tree/.ci"
+mkdir -p "$tree/src/base" "$tree/extensions" "$tree/tools" "$tree/tests" "$tree/proto" "$tree/cmake" "$tree/packaging" "$tree/.ci"
 touch "$tree/CMakeLists.txt" "$tree/CMakePresets.json"
 
 repeated() { # TEXT COUNT

@@ -1,4 +1,4 @@
-#include "daemon/guests.h"
+#include "daemon/services/guests.h"
 
 #include "process/child.h"
 #include "process/supervisor.h"

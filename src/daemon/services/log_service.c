@@ -1,11 +1,11 @@
 /* Serves ReadLogs: collects pages from all nodes, and reads this node's pages on a thread. The cursor of a collection
  * joins the nodes' own cursors (log_page.h): "NODE.CURSOR-NODE.CURSOR". */
-#include "daemon/log_service.h"
+#include "daemon/services/log_service.h"
 
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "daemon/log_page.h"
+#include "daemon/services/log_page.h"
 #include "net/jobs.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Periodically searches the catalog for the files that it refers to, and passes them to the store. */
-#include "daemon/file_keeper.h"
+#include "daemon/services/file_keeper.h"
 
 #include "base/log.h"
 #include "base/memory.h"

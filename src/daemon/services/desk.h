@@ -1,6 +1,6 @@
 /* Requests about this machine, answered by its host: what its tasks have written. Files are read on a thread of its own. */
-#ifndef CLUSTERD_DAEMON_DESK_H
-#define CLUSTERD_DAEMON_DESK_H
+#ifndef CLUSTERD_DAEMON_SERVICES_DESK_H
+#define CLUSTERD_DAEMON_SERVICES_DESK_H
 
 #include "base/error.h"
 #include "executor/tasks/allocations.h"

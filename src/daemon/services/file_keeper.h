@@ -1,7 +1,7 @@
 /* Tells a server's store which files its catalog refers to. The store keeps these, fetches those that it lacks, and
  * deletes the others after a grace period. The catalog is searched periodically on a thread. */
-#ifndef CLUSTERD_DAEMON_FILE_KEEPER_H
-#define CLUSTERD_DAEMON_FILE_KEEPER_H
+#ifndef CLUSTERD_DAEMON_SERVICES_FILE_KEEPER_H
+#define CLUSTERD_DAEMON_SERVICES_FILE_KEEPER_H
 
 #include "executor/programs/programs.h"
 #include "node/node.h"

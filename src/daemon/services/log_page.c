@@ -1,5 +1,5 @@
 /* Reads one page of a workflow's step logs on this node. */
-#include "daemon/log_page.h"
+#include "daemon/services/log_page.h"
 
 #include "base/arena.h"
 #include "base/json_writer.h"

@@ -1,8 +1,8 @@
 /* Commands that clients run beside a task (`allocation exec`): in its working directory and environment, and in its control group where
  * that is allowed. A client asks again and again, each time with what it has for stdin and from where on it wants stdout and stderr: who
  * asks slowly slows the command down, and costs no more than two pieces. Who does not ask any more has gone, and its command is killed. */
-#ifndef CLUSTERD_DAEMON_GUESTS_H
-#define CLUSTERD_DAEMON_GUESTS_H
+#ifndef CLUSTERD_DAEMON_SERVICES_GUESTS_H
+#define CLUSTERD_DAEMON_SERVICES_GUESTS_H
 
 #include "base/error.h"
 #include "executor/tasks/allocations.h"

@@ -2,8 +2,8 @@
  *
  * A page continues from a cursor "LAST.LOG.OFFSET.LOG.OFFSET...": the client has read all logs with ids up to LAST,
  * except for those listed, which it has read up to the given offsets. */
-#ifndef CLUSTERD_DAEMON_LOG_PAGE_H
-#define CLUSTERD_DAEMON_LOG_PAGE_H
+#ifndef CLUSTERD_DAEMON_SERVICES_LOG_PAGE_H
+#define CLUSTERD_DAEMON_SERVICES_LOG_PAGE_H
 
 #include "base/buffer.h"
 #include "executor/calls/step_logs.h"

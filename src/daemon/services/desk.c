@@ -1,4 +1,4 @@
-#include "daemon/desk.h"
+#include "daemon/services/desk.h"
 
 #include "base/memory.h"
 #include "net/jobs.h"

@@ -1,4 +1,4 @@
-#include "daemon/guests.h"
+#include "daemon/services/guests.h"
 
 #include "base/arena.h"
 #include "base/memory.h"

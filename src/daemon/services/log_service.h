@@ -1,9 +1,9 @@
 /* Serves ReadLogs. The node that a client asks collects a page from every live node, itself included, and merges them.
  * The catalog does not record where earlier attempts ran, so all nodes are asked. */
-#ifndef CLUSTERD_DAEMON_LOG_SERVICE_H
-#define CLUSTERD_DAEMON_LOG_SERVICE_H
+#ifndef CLUSTERD_DAEMON_SERVICES_LOG_SERVICE_H
+#define CLUSTERD_DAEMON_SERVICES_LOG_SERVICE_H
 
-#include "daemon/desk.h"
+#include "daemon/services/desk.h"
 #include "executor/calls/step_logs.h"
 #include "node/node.h"
 
