@@ -26,6 +26,9 @@ const RANGES = new Map([
 
 const RECENT = `SELECT id, process, state, finished_ms FROM pi_instance WHERE finished_ms >= CAST(?1 AS INTEGER)
   ORDER BY finished_ms DESC LIMIT ${SAMPLE}`;
+/** The redundant conditions select the index of unsuccessful instances. @param {string} state */
+const newestIn = (state) => `SELECT * FROM (SELECT id, process, state, finished_ms FROM pi_instance
+  WHERE state = '${state}' AND state <> 'running' AND state <> 'completed' ORDER BY id DESC LIMIT ${SAMPLE})`;
 const OPEN_CALLS = `FROM pi_instance AS i CROSS JOIN pi_call AS c ON c.instance = i.id
   WHERE i.finished_ms IS NULL AND c.kind = 'process' AND c.state IN ('ready', 'running', 'backoff')`;
 
@@ -102,7 +105,7 @@ const membersTable = (members) =>
         "fill optional",
       ],
       ["Cores", ({ cpu }) => (cpu ? count(cpu / 1000) : "–"), "number"],
-      ["Memory", ({ memory }) => (memory ? bytes(memory) : "–"), "number"],
+      ["Memory", ({ memory }) => (memory ? bytes(memory) : "–"), "number optional"],
       ["Steps", ({ steps }) => count(steps), "number"],
       ["Tasks", ({ tasks }) => count(tasks ?? 0), "number"],
     ],
@@ -188,8 +191,9 @@ async function jobProblems() {
 async function workflowProblems() {
   const [failed, delayed] = await Promise.all([
     sql(
-      `SELECT f.*, substr(error, 1, 300) AS error FROM (SELECT process, state, count(*) AS total, max(id) AS id FROM (${RECENT})
-        WHERE state IN ('failed', 'stuck') GROUP BY 1, 2 ORDER BY 3 DESC LIMIT 10) AS f JOIN pi_instance USING (id)`,
+      `SELECT f.*, substr(error, 1, 300) AS error FROM (SELECT process, state, count(*) AS total, max(id) AS id
+        FROM (${newestIn("failed")} UNION ALL ${newestIn("stuck")})
+        WHERE finished_ms >= CAST(?1 AS INTEGER) GROUP BY 1, 2 ORDER BY 3 DESC LIMIT 10) AS f JOIN pi_instance USING (id)`,
       Math.round(now() - HOUR),
     ),
     sql(
