@@ -12,7 +12,8 @@ few=${3:-10000} many=${4:-100000} runs=${5:-5}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../../tests/cluster/node.sh"
 now_ms() { echo $(($(date +%s%N) / 1000000)); }
-waits() { [ "$(sql "SELECT count(*) FROM pi_call WHERE instance = $id AND ref > $1 AND state = 'ready'")" = 1 ]; }
+waits() { [ "$(sql "SELECT count(*) FROM pi_call WHERE instance = $id AND ref > $1 AND kind = 'signal'")" = 1 ]; }
+waits_after_a_pause() { sleep 1 && waits "$1"; }
 
 cat >"$work/loop.flow" <<'END'
 workflow Loop(n: Number, rounds: Number) -> () {
@@ -27,7 +28,7 @@ measure() {
 	start_node
 	ctl process register "$work/loop.flow" >/dev/null || fail "the workflow is refused"
 	id=$(ctl workflow start Loop 0 "$rounds")
-	until waits "$rounds"; do sleep 1; done
+	patience=$((60 + rounds / 50)) until_true "the loop makes its rounds" waits_after_a_pause "$rounds" >/dev/null
 	for run in $(seq "$runs"); do
 		stop_node
 		began=$(now_ms)
