@@ -20,7 +20,7 @@ workflow Loop(kept: File, n: Number) -> [Text] {
   if n < 3 { round = each _ in range(1000) { sleep(1ms) }  Loop(kept, n + 1) after round }
   else { Show({f: kept}) after (signal("go") as ()) }
 }
-workflow Main() -> [Text] { dropped = Make("dropped")  Loop(Make("kept") after dropped, 0) }
+workflow Main() -> [Text] { dropped = Make("dropped")  kept = Make("kept") after dropped  Loop(kept, 0) after kept }
 END
 start_node
 ctl process register loop.flow >/dev/null || fail "the definitions are refused"
