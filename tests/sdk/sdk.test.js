@@ -165,11 +165,12 @@ for (const mode of ["worker", "pool"]) {
     });
 
     test("files", async () => {
-      writeFileSync("in.txt", "abc".repeat(500_000));
+      writeFileSync("in.txt", "abc".repeat(6_000_000));
       const result = await client.run("RunUpper", { file: await client.upload("in.txt") });
+      assert.equal((await client.upload("/dev/null")).size, 0);
       assert.equal(result.name, "upper.txt");
       await client.download(result, "out.txt");
-      assert.equal(readFileSync("out.txt", "utf8"), "ABC".repeat(500_000));
+      assert.equal(readFileSync("out.txt", "utf8"), "ABC".repeat(6_000_000));
     });
   });
 }

@@ -165,7 +165,8 @@ def test_a_bad_result_fails_only_its_own_call(client, mode):
 
 
 def test_files(client, mode, tmp_path):
-    (tmp_path / "in.txt").write_text("abc" * 500_000)
+    (tmp_path / "in.txt").write_text("abc" * 6_000_000)
     result = client.run("RunUpper", {"file": client.upload(tmp_path / "in.txt")})
+    assert client.upload("/dev/null")["size"] == 0
     assert result["name"] == "upper.txt"
-    assert client.download(result, tmp_path / "out.txt").read_text() == "ABC" * 500_000
+    assert client.download(result, tmp_path / "out.txt").read_text() == "ABC" * 6_000_000

@@ -23,6 +23,7 @@ POLL_SECONDS = 20.0
 EVENT_SILENCE_SECONDS = 40.0  # A node sends a comment every 15 s.
 FILE_SECONDS = 120.0
 CHUNK_BYTES = 1 << 20
+PART_BYTES = 8 << 20
 
 
 class File(TypedDict):
@@ -220,15 +221,23 @@ class Client:
 
     def upload(self, path: StrPath, name: str | None = None) -> File:
         """Stores a local file in the cluster. Use the returned value in a workflow within ten minutes."""
-        target = with_query("/v1/files", name=name or Path(path).name)
         with open(path, "rb") as source:
-            headers = {"Content-Length": str(os.fstat(source.fileno()).st_size)}
+            digest = hashlib.sha256()
+            while chunk := source.read(CHUNK_BYTES):
+                digest.update(chunk)
+            whole = {"name": name or Path(path).name, "size": source.tell(), "sha256": digest.hexdigest()}
 
             def attempt(node: Node) -> File:
-                source.seek(0)
-                with self.transport.open(node, "POST", target, source, headers, FILE_SECONDS) as response:
-                    file: File = json.loads(response.read())
-                    return file
+                progress: Any = {}  # All parts must go to one node, so a retry starts again.
+                while "sha256" not in progress:
+                    source.seek(progress.get("offset", 0))
+                    target = with_query("/v1/files", **whole, **progress)
+                    part = source.read(PART_BYTES)
+                    if not part and whole["size"]:
+                        raise Error(f"{path} was truncated during its upload")
+                    with self.transport.open(node, "POST", target, part, timeout=FILE_SECONDS) as response:
+                        progress = json.loads(response.read())
+                return File(name=progress["name"], size=progress["size"], sha256=progress["sha256"])
 
             return self.transport.retry(attempt)
 

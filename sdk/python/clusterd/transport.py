@@ -12,7 +12,7 @@ import threading
 import time
 import urllib.parse
 import uuid
-from typing import Any, BinaryIO, Callable, Iterator, Mapping, Sequence, TypeVar
+from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
 
 from .errors import APIError, UnavailableError
 
@@ -133,7 +133,7 @@ class Transport:
         node: Node,
         method: str,
         path: str,
-        body: bytes | BinaryIO | None = None,
+        body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
         timeout: float = RESPONSE_SECONDS,
     ) -> Iterator[http.client.HTTPResponse]:

@@ -1,12 +1,14 @@
 // Streams the content of File values to and from a cluster.
 import { createHash, randomUUID } from "node:crypto";
-import { createReadStream, createWriteStream } from "node:fs";
-import { rename, rm, stat } from "node:fs/promises";
+import { createWriteStream } from "node:fs";
+import { open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { chunks, NetworkError, readJson, route, withQuery, type Transport } from "./transport.js";
+import { ClusterdError } from "./errors.js";
+import { chunks, NetworkError, readJson, route, withQuery, type Request, type Transport } from "./transport.js";
 
 const UPLOAD_SILENCE_MS = 120000;
+const PART_BYTES = 8 << 20;
 
 /** A value of the type File. */
 export interface FileValue {
@@ -16,11 +18,32 @@ export interface FileValue {
 }
 
 export async function upload(transport: Transport, path: string, name: string): Promise<FileValue> {
-  const headers = { "content-length": String((await stat(path)).size) };
-  const request = { method: "POST", path: withQuery("/v1/files", { name }), headers, timeoutMs: UPLOAD_SILENCE_MS };
-  return transport.retry(async (node) =>
-    readJson<FileValue>(await transport.open(node, { ...request, body: createReadStream(path) })),
-  );
+  const source = await open(path);
+  try {
+    const digest = createHash("sha256");
+    let size = 0;
+    for await (const chunk of source.createReadStream({ autoClose: false }) as AsyncIterable<Buffer>) {
+      digest.update(chunk);
+      size += chunk.length;
+    }
+    const whole = { name, size, sha256: digest.digest("hex") };
+    // All parts must go to one node, so a retry starts again.
+    return await transport.retry(async (node) => {
+      let progress: FileValue | { upload?: string; offset?: number } = {};
+      while (!("sha256" in progress)) {
+        const offset: number = progress.offset ?? 0;
+        const part = Buffer.allocUnsafe(Math.min(PART_BYTES, size - offset));
+        const { bytesRead } = await source.read(part, 0, part.length, offset);
+        if (bytesRead < part.length) throw new ClusterdError(`${path} was truncated during its upload`);
+        const target: string = withQuery("/v1/files", { ...whole, ...progress });
+        const request: Request = { method: "POST", path: target, body: part, timeoutMs: UPLOAD_SILENCE_MS };
+        progress = await readJson(await transport.open(node, request));
+      }
+      return progress;
+    });
+  } finally {
+    await source.close();
+  }
 }
 
 export async function download(transport: Transport, file: FileValue, path: string): Promise<void> {

@@ -2,7 +2,6 @@
 import { randomUUID } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
-import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
 
@@ -16,7 +15,7 @@ export class NetworkError extends ClusterdError {}
 export interface Request {
   method: string;
   path: string;
-  body?: string | Uint8Array | Readable;
+  body?: string | Uint8Array;
   headers?: Record<string, string>;
   /** How long the request asks the node to block. */
   waitMs?: number;
@@ -129,7 +128,6 @@ export class Transport {
   }
 
   #send(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
-    const { body } = request;
     const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
     return new Promise((resolve, reject) => {
       const outgoing = (node.url.protocol === "https:" ? https : http).request(node.url, {
@@ -146,13 +144,7 @@ export class Transport {
       outgoing.on("error", (error: NodeJS.ErrnoException) => {
         reject(CERTIFICATE_PROBLEM.test(error.code ?? "") ? error : new NetworkError(error.message, { cause: error }));
       });
-      if (body instanceof Readable) {
-        body.on("error", (error) => (reject(error), outgoing.destroy()));
-        outgoing.on("close", () => body.destroy());
-        body.pipe(outgoing);
-      } else {
-        outgoing.end(body);
-      }
+      outgoing.end(request.body);
     });
   }
 
