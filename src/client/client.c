@@ -17,7 +17,7 @@
 #endif
 
 static_assert((int)CLUSTERD_ERR_IO == (int)ERR_IO && (int)CLUSTERD_ERR_EXPIRED == (int)ERR_EXPIRED &&
-                      (int)CLUSTERD_ERR_COMPACTED == (int)ERR_COMPACTED,
+                      (int)CLUSTERD_ERR_COMPACTED == (int)ERR_COMPACTED && (int)CLUSTERD_ERR_REUSED == (int)ERR_REUSED,
               "the codes are those of base/error.h");
 static_assert(CLUSTERD_ERROR_TEXT >= ERROR_TEXT_SIZE, "a text fits");
 

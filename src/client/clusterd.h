@@ -73,7 +73,8 @@ enum clusterd_code {
 	CLUSTERD_ERR_CLOSED = -15,     /* no node can be reached */
 	CLUSTERD_ERR_DENIED = -16,     /* the token is missing or wrong */
 	CLUSTERD_ERR_UNSUPPORTED = -17,
-	CLUSTERD_ERR_COMPACTED = -18   /* a watch from a version that is not kept any more: read the state again */
+	CLUSTERD_ERR_COMPACTED = -18,  /* a watch from a version that is not kept any more: read the state again */
+	CLUSTERD_ERR_REUSED = -19      /* the idempotency key belongs to a different request */
 };
 
 #define CLUSTERD_ERROR_TEXT 480
