@@ -38,6 +38,7 @@ enum place_kind {
 struct place_site {
 	const struct slice *tags; /* `on` of a process names some of them: "gpu", "zone=b", or "!old" */
 	size_t tag_count;
+	uint32_t machine_version; /* it runs no process whose `since` is higher */
 	uint32_t running;         /* calls that its places run; kept by dispatch */
 	uint32_t failures;        /* calls that have failed there since one has not; kept by dispatch */
 	bool last;                /* among equals, others are taken before it */

@@ -13,9 +13,11 @@ static bool site_has(const struct place_site *site, struct slice tag)
 	return false;
 }
 
-/* Whether the node has every tag that the process requires, and none that it excludes ("!old"). */
+/* Whether the node can compile the process, and has every tag that it requires and none that it excludes ("!old"). */
 static bool site_suits(const struct place_site *site, const struct definition *process)
 {
+	if (site != NULL && site->machine_version < process->since)
+		return false;
 	for (uint32_t i = 0; i < process->settings.on_count; i++) {
 		struct slice tag = process->settings.on[i];
 		bool without = tag.size != 0 && tag.data[0] == '!';

@@ -13,6 +13,8 @@ bool check_may_suggest(struct checker *checker)
 
 void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what)
 {
+	if (checker->unit->since < version)
+		checker->unit->since = (uint32_t)version;
 	if (checker->version >= version)
 		return;
 	struct diagnostic *diagnostic = diagnostics_error(

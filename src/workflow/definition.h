@@ -90,6 +90,9 @@ struct definition {
 	enum definition_kind kind;
 	struct slice name;
 	uint32_t version;           /* 1, 2, …; given by the registry */
+	/* The state machine version that a node needs to know this definition; 0: any. A node compiles all units in order, so
+	 * new syntax in an earlier unit counts too. */
+	uint32_t since;
 	struct param *params;
 	uint32_t param_count;
 	const struct type *result;  /* NULL: jobs */

@@ -21,6 +21,7 @@ struct named {
 	size_t count;
 	size_t capacity;
 	struct known_overrides *overrides; /* by key, in the order of their numbers */
+	uint32_t overrides_since;          /* `since` of the last unit that added one */
 	struct derived *derived;
 };
 
@@ -102,6 +103,7 @@ static const struct definition *find_derived(struct named *named, uint32_t versi
 	derived = mem_zero(sizeof *derived);
 	derived->definition = *named->versions[base - 1];
 	derived->definition.version = version;
+	derived->definition.since = named->overrides_since;
 	overrides_apply(known->overrides, &derived->definition.settings);
 	HASH_ADD(hh, named->derived, definition.version, sizeof version, derived);
 	return &derived->definition;
@@ -199,6 +201,7 @@ static void add_overrides(struct registry *registry, struct overrides *overrides
 	overrides->number = known != NULL ? known->overrides->number : HASH_COUNT(named->overrides) + 1;
 	if (known != NULL)
 		return;
+	named->overrides_since = registry->units->since;
 	known = mem_zero(sizeof *known);
 	known->overrides = overrides;
 	HASH_ADD_KEYPTR(hh, named->overrides, overrides->key.data, overrides->key.size, known);
@@ -271,6 +274,7 @@ static void compile_all(struct checker *checker)
 {
 	for (uint32_t i = 0; i < checker->declared_count; i++) {
 		struct declared *declared = &checker->declared[i];
+		declared->definition->since = checker->unit->since;
 		if (declared->definition->kind == DEFINITION_WORKFLOW && is_new(declared))
 			declared->definition->program = compile_workflow(checker, declared);
 	}
@@ -356,6 +360,7 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 		return result;
 	}
 	checker_init(&checker, unit, registry, &found);
+	unit->since = registry->units != NULL ? registry->units->since : 0;
 	checker.version = version;
 	checker.attachments = attachments;
 	checker.attachment_count = attachment_count;

@@ -16,6 +16,7 @@ struct unit {
 	struct slice source_text; /* all their texts, one after the other */
 	struct unit_text *texts;
 	struct overrides *overrides; /* of the calls that were compiled */
+	uint32_t since;              /* the state machine version that it and the units before it need */
 	struct unit *next; /* of the registry's list */
 };
 

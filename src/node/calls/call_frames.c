@@ -150,6 +150,7 @@ void frames_send_report(struct node *node, uint64_t member, const struct node_re
 	message.node = arena_string(&arena, report->name);
 	message.tags = arena_string(&arena, report->tags);
 	message.exec_slots = report->exec_slots;
+	message.machine_version = report->machine_version;
 	message.pool_calls = report->pool_calls;
 	pack_places(&arena, report, &message);
 	message.n_runs = report->run_count;
@@ -189,6 +190,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		.name = slice_of(message->node),
 		.tags = slice_of(message->tags),
 		.exec_slots = message->exec_slots,
+		.machine_version = message->machine_version,
 		.pool_calls = message->pool_calls,
 		.places = places,
 		.place_count = message->n_places,

@@ -54,6 +54,7 @@ struct node_report {
 	bool lost;               /* what was told before may be lost: ask again */
 	struct slice name;
 	struct slice tags;       /* a JSON object */
+	uint32_t machine_version; /* the newest that the node supports; 0: it does not report one */
 	uint32_t exec_slots;
 	uint32_t pool_calls;
 	const struct place_report *places;

@@ -145,6 +145,7 @@ static void tell_report(struct node *node, struct node_report *report)
 	report->survey = runner->survey;
 	report->name = slice_of(node->name);
 	report->tags = slice_of(node->tags);
+	report->machine_version = MACHINE_VERSION;
 	report->exec_slots = begins ? runner->exec_slots : 0;
 	report->pool_calls = begins ? runner->pool_calls : 0;
 	if (runner->leader == node->id)

@@ -213,6 +213,7 @@ static void answer_begin(struct node *node, struct site *site, const struct node
 	site->dead = false;
 	site_take_name(node, site, report->name);
 	site_take_tags(site, report->tags);
+	site->on.machine_version = report->machine_version;
 	site->exec = dispatch_place_add(node->calls->dispatch, PLACE_EXEC, 0, &site->spot, NULL, &site->on);
 	for (pool = node->calls->sites.pools; pool != NULL; pool = pool->hh.next)
 		site_add_pool(node, site, pool->process);

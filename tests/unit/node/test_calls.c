@@ -139,6 +139,7 @@ static void hear_answer(struct world *world, uint64_t member, uint64_t survey, b
 	places.node = (char *)(uintptr_t)told.name;
 	places.tags = (char *)(uintptr_t)(told.tags != NULL ? told.tags : "{}");
 	places.exec_slots = places.pool_calls = told.slots;
+	places.machine_version = MACHINE_VERSION;
 	places.places = place_list;
 	places.offers = offer_list;
 	places.runs = run_list;

@@ -1,0 +1,37 @@
+#!/bin/bash
+# An agent of the first release gets the steps that it can compile, and no others. tools/checks/upgrade.sh runs this.
+#   older_agent.sh BUILD RELEASED_BUILD
+# shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
+CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl
+released=$2/src/daemon/clusterd
+for library in node nodes; do
+	# shellcheck source=/dev/null
+	. "$(dirname "$0")/../cluster/$library.sh"
+done
+
+start new
+of new status --wait >/dev/null
+CLUSTERD=$released start old --role agent --join "$(address_of new)"
+# shellcheck disable=SC2016 # the step's shell expands it
+where='exec = ["sh", "-c", "echo $CLUSTERD_NODE"]  stdout = text'
+run() { # SOURCE
+	echo "$1" >"$work/test.flow"
+	of new run "$work/test.flow" 2>&1
+}
+uses_agent() { [[ $(run "$1") == *'"old"'* ]]; }
+early="process Early(n: Number) -> Text { $where }
+workflow A() -> [Text] { each n in [1, 2, 3, 4] { Early(n) } }"
+later="process Later(n: Number) -> Text { $where }
+workflow C() -> [Text] { each n in [1, 2, 3, 4] { Later(n) } }"
+only_new='["new","new","new","new"]'
+
+until_true "the old agent runs steps" uses_agent "$early"
+same "but none with overridden settings" \
+	"$(run 'workflow B() -> [Text] { each n in range(4) { Early(n) with {timeout = 1m} } }')" "$only_new"
+same "and none that was registered after new syntax" "$(run "$later")" "$only_new"
+until_true "it still runs the earlier ones" uses_agent "$early"
+
+stop_member old
+restart old --role agent --join "$(address_of new)"
+until_true "after its upgrade it runs all of them" uses_agent "$later"
+finish
