@@ -96,7 +96,8 @@ source_file "nesting 100,000 deep" "256"
 
 # Arguments and signals.
 message=$(ctl workflow start Countdown '{"a":1,"a":2}' 2>&1)
-has "an argument that is not of its type" "$message" "Number"
+has "an argument that is malformed" "$message" "byte 7: duplicate key"
+has "an argument that is not of its type" "$(ctl workflow start Countdown '{"a":1}' 2>&1)" "Number"
 message=$(ctl sql "DELETE FROM pi_instance" 2>&1)
 has "SQL that writes" "$message" "clusterctl: "
 well "SQL that writes"
