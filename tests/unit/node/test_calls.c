@@ -663,6 +663,7 @@ static void hear_runs(struct world *world, uint64_t member, const struct call_id
 	places.node = (char *)(uintptr_t) "left";
 	places.tags = (char *)(uintptr_t)GPU_TAGS;
 	places.exec_slots = (uint32_t)count;
+	places.machine_version = MACHINE_VERSION;
 	places.n_runs = count;
 	places.runs = mem_array(count, sizeof *places.runs);
 	for (size_t i = 0; i < count; i++) {
