@@ -2,7 +2,7 @@
 # Compares clusterd with Restate: three-step workflows, started over HTTP by wrk and served by each one's TypeScript SDK.
 #   tools/bench/restate.sh BUILD MODULES [ROUNDS [SECONDS]]      default: 3 rounds of 10 s
 # MODULES is the node_modules directory of `npm install @restatedev/restate-server @restatedev/restate-sdk`. Also needs
-# tools/bootstrap --bench --node. Everything runs in a network namespace that has only loopback.
+# tools/bootstrap --bench --node, and Node.js 22 for Restate's SDK. Everything runs in a network namespace that has only loopback.
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 set -u
 build=$(realpath "${1:?usage: restate.sh BUILD MODULES [ROUNDS [SECONDS]]}") modules=$(realpath "${2:?MODULES is missing}")
@@ -21,7 +21,7 @@ ln -s "$modules/@restatedev" node_modules/
 cp "$root/sdk/typescript/package.json" node_modules/clusterd/
 "$root/node_modules/.bin/tsc" --project "$root/sdk/typescript" --outDir node_modules/clusterd/dist || fail "cannot build the SDK"
 
-post() { curl -sSf -H "Authorization: Bearer $TOKEN" -H 'Content-Type: application/json' -d "$2" "$1" 2>&1; }
+post() { curl -sSf -m 5 -H "Authorization: Bearer $TOKEN" -H 'Content-Type: application/json' -d "$2" "$1" 2>&1; }
 gives_result() { [[ $(post "$1" '{"n":1}') == *'{"n":4}'* ]]; }
 
 load() { # NAME URL
