@@ -193,6 +193,7 @@ struct sim {
 	uint64_t ticks;
 	bool calm;             /* nothing fails any more */
 	bool expired;          /* history may be gone */
+	bool has_scoped_flows; /* their registration was acknowledged */
 	bool restless;         /* most jobs are services that change again and again */
 	bool remote;           /* who comes later is in another data centre */
 	bool closing;          /* services and system jobs are to end */

@@ -137,6 +137,7 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 	case REQUEST_REGISTER:
 		if (code != 0)
 			sim_fail(sim, "the workflows are refused: %s", response->error->text);
+		sim->has_scoped_flows |= request->number == FLOWS_SCOPED_SOURCE;
 		client->prepared = client->prepared < 2 && request->number == client->prepared ? client->prepared + 1
 		                                                                               : client->prepared;
 		break;

@@ -300,24 +300,18 @@ static void send_watch(struct sim *sim, struct sim_client *client, struct flow_r
 
 /* --- what a client wants next -------------------------------------------------------------------------------------- */
 
-static bool has_scoped_flows(const struct sim *sim)
-{
-	struct machine *machine = (struct machine *)(uintptr_t)newest_machine(sim);
-	return machine != NULL && registry_find(machine_registry(machine), SLICE("Saga"), 0) != NULL;
-}
-
 static bool wants_scoped_flows(const struct sim *sim, const struct sim_client *client)
 {
 	const struct machine *machine = newest_machine(sim);
 	return client->runs_wanted > 0 && !client->may_desert && open_requests(client) == 0 && machine != NULL &&
-	       machine_version(machine) >= 3 && !has_scoped_flows(sim);
+	       machine_version(machine) >= 3 && !sim->has_scoped_flows;
 }
 
 static void want_start(struct sim *sim, struct sim_client *client)
 {
 	struct flow_run *run = mem_zero(sizeof *run);
 	do {
-		run->flow = (enum flow)sim_below(sim, has_scoped_flows(sim) ? FLOW_COUNT : FLOW_SAGA);
+		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_COUNT : FLOW_SAGA);
 	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
 	run->x = 1000 + sim->next_x++;
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
