@@ -84,8 +84,8 @@ struct allocation_report {
 	int exit_code; /* ENDED; −1: by a signal, or not started */
 	int exit_signal;
 	bool told; /* ENDED: it was told to before it did */
-	struct slice
-		text; /* ENDED: why, for a person ("there is no file ./run", "out of memory", "unwell: …"); may be empty */
+	/* ENDED: the reason, for people, such as "out of memory". It may be empty. */
+	struct slice text;
 	msec started_ms; /* since 1970; 0: it has not */
 	msec ended_ms;
 	enum task_outcome outcome; /* ENDED with exit code 0, when the order asked for its output */

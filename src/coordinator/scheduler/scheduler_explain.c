@@ -192,7 +192,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		break;
 	case REASON_ROOM:
 	case REASON_COUNT:
-		buffer_append_string(out, "has room");
+		buffer_append_string(out, "has capacity");
 		break;
 	}
 	buffer_append_char(out, '\n');
@@ -236,7 +236,7 @@ static bool write_whole(struct buffer *out, const struct job *job, uint32_t room
 		buffer_format(out, "%u %s need a different node each; %u nodes have capacity.\n", job->ready,
 		              tasks(job->ready), room);
 	else if (settings->group && room > 0)
-		buffer_format(out, "All %u tasks of the group have to fit at once; only some of them do.\n",
+		buffer_format(out, "All %u tasks of the group must be placed together, but only some of them fit.\n",
 		              job->ready);
 	return true;
 }
