@@ -46,7 +46,8 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--with-files", NULL, NULL, "also save the files that workflows refer to, in the directory FILE.files"},
+				{"--with-files", NULL, NULL,
+                                 "also save the files that workflows refer to, in the directory FILE.files"},
 			},
 		.run = run_snapshot_save,
 	},
