@@ -230,10 +230,20 @@ static int error_code_of(sqlite3 *database, int code)
 	}
 }
 
+/* SQLite does not record errno for a write that fails during COMMIT, but the WAL's file handle does. */
+static int system_errno(sqlite3 *database, int code)
+{
+	int cause = sqlite3_system_errno(database);
+	sqlite3_file *wal = cause == 0 && code == SQLITE_IOERR_WRITE ? sqlite_wal_file(database) : NULL;
+	if (wal != NULL)
+		wal->pMethods->xFileControl(wal, SQLITE_FCNTL_LAST_ERRNO, &cause);
+	return cause;
+}
+
 int sqlite_failure(sqlite3 *database, int code, struct error *error, const char *action, const char *path)
 {
 	int error_code = error_code_of(database, code);
-	int cause = database != NULL ? sqlite3_system_errno(database) : 0;
+	int cause = database != NULL ? system_errno(database, code) : 0;
 	bool system = cause != 0 && ((code & 0xFF) == SQLITE_IOERR || (code & 0xFF) == SQLITE_CANTOPEN);
 	bool known = database != NULL && sqlite3_errcode(database) != SQLITE_OK; /* not of a call to one of its files */
 	const char *message = known ? sqlite3_errmsg(database) : sqlite3_errstr(code);
