@@ -10,7 +10,7 @@ smaller_than() { [ "$(stat -c %s "$1")" -lt $(($2 << 20)) ]; }
 
 start_node
 for key in small small0 large/keep; do ctl kv put $key 1 >/dev/null; done
-seq 130 | xargs -P 4 -I N "$CLUSTERCTL" --data-dir "$data" kv put small/N x >/dev/null || fail "cannot store keys"
+seq 130 | xargs -P 4 -I{} "$CLUSTERCTL" --data-dir "$data" kv put small/{} x >/dev/null || fail "cannot store keys"
 from=$(ctl kv put marker 1)
 same "the keys with the prefix are deleted" "$(ctl kv delete --prefix small/)" 130
 same "the others stay" "$(ctl sql "SELECT count(*) AS n FROM kv" -o jsonl)" '{"n":4}'
