@@ -1,6 +1,6 @@
-clusterd_library(net EXCEPT dns_server.c https.c USES clusterd_base PkgConfig::LIBEVENT pthread)
+clusterd_library(net EXCEPT dns_server.c https.c USES clusterd_base PkgConfig::LIBEVENT PkgConfig::SSL pthread)
 
-# Apart, since only who asks Kubernetes needs TLS.
+# Separate, because the client library does not need an HTTP client.
 clusterd_library(https
   SOURCES https.c
   USES clusterd_base clusterd_net PkgConfig::LIBEVENT_HTTPS)

@@ -77,7 +77,7 @@ void outbox_append(struct outbox *outbox, const void *data, size_t size)
 	}
 }
 
-static void consume(struct outbox *outbox, size_t size)
+void outbox_consume(struct outbox *outbox, size_t size)
 {
 	assert(size <= outbox->size);
 	outbox->size -= size;
@@ -91,6 +91,23 @@ static void consume(struct outbox *outbox, size_t size)
 		size -= there;
 		drop_first(outbox);
 	}
+}
+
+struct slice outbox_front(const struct outbox *outbox, char *spare, size_t size)
+{
+	const struct outbox_chunk *chunk = TAILQ_FIRST(&outbox->chunks);
+	assert(chunk != NULL);
+	if (size > outbox->size)
+		size = outbox->size;
+	if (chunk->end - chunk->begin >= size)
+		return (struct slice){chunk->data + chunk->begin, size};
+	for (size_t at = 0; at < size; chunk = TAILQ_NEXT(chunk, link)) {
+		size_t there = chunk->end - chunk->begin;
+		size_t part = there < size - at ? there : size - at;
+		memcpy(spare + at, chunk->data + chunk->begin, part);
+		at += part;
+	}
+	return (struct slice){spare, size};
 }
 
 ssize_t outbox_write(struct outbox *outbox, int descriptor, bool socket)
@@ -107,6 +124,6 @@ ssize_t outbox_write(struct outbox *outbox, int descriptor, bool socket)
 	ssize_t written = socket ? sendmsg(descriptor, &message, MSG_NOSIGNAL)
 	                         : writev(descriptor, parts, (int)count);
 	if (written > 0)
-		consume(outbox, (size_t)written);
+		outbox_consume(outbox, (size_t)written);
 	return written;
 }
