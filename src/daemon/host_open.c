@@ -192,6 +192,7 @@ int host_open(struct host *host, struct error *error)
 	node.address = network_address(host->network);
 	node.datacenter = config->datacenter;
 	node.tags = config->tags;
+	node.secret = network_secret(host->network);
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;
 	node.expect = (uint32_t)config->expect;

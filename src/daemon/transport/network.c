@@ -352,6 +352,11 @@ void network_close(struct network *network)
 	mem_free(network);
 }
 
+const struct secret *network_secret(const struct network *network)
+{
+	return network->secret;
+}
+
 const char *network_token(const struct network *network)
 {
 	return network->token;

@@ -33,6 +33,7 @@ void network_close(struct network *network); /* NULL is fine */
 struct service *network_service(const struct network *network);
 struct peers *network_peers(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
+const struct secret *network_secret(const struct network *network);
 const char *network_token(const struct network *network);   /* what clients authenticate with */
 const char *network_other_token(const struct network *network);
 /* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */

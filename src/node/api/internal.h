@@ -23,6 +23,7 @@ struct session_seen {
 struct api {
 	struct forwarding *forwarding;
 	struct consistency *consistency;
+	struct credentials *credentials;
 	struct session_seen *sessions;
 	msec next_presence;
 	struct lease_clock *leases;

@@ -1,3 +1,4 @@
+#include "node/api/credentials.h"
 #include "node/api/forward.h"
 
 #include "base/memory.h"
@@ -227,6 +228,7 @@ void presence_heard(struct node *node, const Clusterd__Wire__Presence *presence)
 
 void node_connection_closed(struct node *node, uint64_t connection)
 {
+	credentials_connection_closed(node, connection);
 	requests_dropped(node, connection);
 	if (node->host->clients.closed != NULL)
 		node->host->clients.closed(node->context, connection);

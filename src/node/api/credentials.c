@@ -1,0 +1,247 @@
+/* The table of the credentials that this node accepts, and the credential of each open connection. It holds the tokens
+ * of the cluster secret, the named tokens and those of local tasks. When a credential is removed or expires, its
+ * connections are closed. */
+#include "node/api/credentials.h"
+
+#include "base/memory.h"
+#include "wire/secret.h"
+
+#include <stdio.h>
+
+#define CLOCK_CHECK_MS 1000 /* the wall clock can jump, so a timer alone could miss an expiry */
+
+struct entry {
+	struct credential credential;
+	bool stale; /* during a replacement: not seen in the new list yet */
+	UT_hash_handle hh;
+};
+
+/* It outlives its credential, so that a connection that is being closed has no rights. */
+struct binding {
+	uint64_t connection;
+	struct entry *entry; /* NULL: the credential has ended */
+	UT_hash_handle hh;
+};
+
+struct credentials {
+	struct entry *entries;
+	struct binding *bindings;
+	bool has_cluster_tokens;
+	uint64_t secret_revision;
+	msec next_expiry; /* since 1970; MSEC_NEVER: none */
+};
+
+struct credentials *credentials_create(void)
+{
+	struct credentials *table = mem_zero(sizeof *table);
+	table->next_expiry = MSEC_NEVER;
+	return table;
+}
+
+static void entry_free(struct credentials *table, struct entry *entry)
+{
+	HASH_DELETE(hh, table->entries, entry);
+	explicit_bzero(entry, sizeof *entry);
+	mem_free(entry);
+}
+
+void credentials_destroy(struct credentials *table)
+{
+	struct entry *entry;
+	struct entry *next_entry;
+	struct binding *binding;
+	struct binding *next_binding;
+	HASH_ITER (hh, table->entries, entry, next_entry)
+		entry_free(table, entry);
+	HASH_ITER (hh, table->bindings, binding, next_binding) {
+		HASH_DELETE(hh, table->bindings, binding);
+		mem_free(binding);
+	}
+	mem_free(table);
+}
+
+static struct entry *entry_find(const struct credentials *table, const unsigned char *identity)
+{
+	struct entry *entry;
+	HASH_FIND(hh, table->entries, identity, TOKEN_IDENTITY_SIZE, entry);
+	return entry;
+}
+
+static void entry_end(struct node *node, struct entry *entry, const char *reason)
+{
+	struct credentials *table = node->api->credentials;
+	struct error error = {0};
+	error_set(&error, ERR_DENIED, "token \"%s\" %s", entry->credential.name, reason);
+	for (struct binding *binding = table->bindings; binding != NULL; binding = binding->hh.next) {
+		if (binding->entry != entry)
+			continue;
+		binding->entry = NULL;
+		if (node->host->clients.close != NULL)
+			node->host->clients.close(node->context, binding->connection, &error);
+	}
+	entry_free(table, entry);
+	if (node->host->clients.credential_ended != NULL)
+		node->host->clients.credential_ended(node->context);
+}
+
+static bool has_expired(const struct node *node, const struct credential *credential)
+{
+	return credential->expires != 0 && credential->expires <= node->host->clock.wall(node->context);
+}
+
+static void put(struct node *node, const struct credential *credential)
+{
+	struct credentials *table = node->api->credentials;
+	struct entry *entry = entry_find(table, credential->key.identity);
+	if (entry == NULL) {
+		entry = mem_zero(sizeof *entry);
+		entry->credential = *credential;
+		HASH_ADD(hh, table->entries, credential.key.identity, TOKEN_IDENTITY_SIZE, entry);
+	} else if (entry->credential.kind == credential->kind) {
+		entry->credential = *credential;
+		entry->stale = false;
+	}
+	if (credential->expires != 0)
+		table->next_expiry = msec_earlier(table->next_expiry, credential->expires);
+}
+
+void credentials_replace(struct node *node, enum credential_kind kind, const struct credential *list, size_t count)
+{
+	struct credentials *table = node->api->credentials;
+	struct entry *entry;
+	struct entry *next;
+	for (entry = table->entries; entry != NULL; entry = entry->hh.next)
+		entry->stale = entry->credential.kind == kind;
+	for (size_t i = 0; i < count; i++) {
+		if (!has_expired(node, &list[i]))
+			put(node, &list[i]);
+	}
+	HASH_ITER (hh, table->entries, entry, next) {
+		if (entry->stale)
+			entry_end(node, entry,
+			          kind == CREDENTIAL_CLUSTER ? "is no longer valid: the cluster secret has changed"
+			                                     : "has been revoked");
+	}
+}
+
+static void follow_secret(struct node *node)
+{
+	struct credentials *table = node->api->credentials;
+	char tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE];
+	struct credential list[2 * SECRET_KEYS_MAX];
+	if (node->secret == NULL ||
+	    (table->has_cluster_tokens && table->secret_revision == secret_revision(node->secret)))
+		return;
+	table->has_cluster_tokens = true;
+	table->secret_revision = secret_revision(node->secret);
+	size_t count = secret_tokens(node->secret, tokens);
+	for (size_t i = 0; i < count; i++) {
+		list[i] = (struct credential){.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = "cluster"};
+		token_derive(slice_of(tokens[i]), &list[i].key);
+	}
+	credentials_replace(node, CREDENTIAL_CLUSTER, list, count);
+	explicit_bzero(tokens, sizeof tokens);
+	explicit_bzero(list, sizeof list);
+}
+
+void credentials_turn(struct node *node)
+{
+	struct credentials *table = node->api->credentials;
+	struct entry *entry;
+	struct entry *next;
+	follow_secret(node);
+	if (table->next_expiry == MSEC_NEVER || table->next_expiry > node->host->clock.wall(node->context))
+		return;
+	table->next_expiry = MSEC_NEVER;
+	HASH_ITER (hh, table->entries, entry, next) {
+		if (has_expired(node, &entry->credential))
+			entry_end(node, entry, "has expired");
+		else if (entry->credential.expires != 0)
+			table->next_expiry = msec_earlier(table->next_expiry, entry->credential.expires);
+	}
+}
+
+msec credentials_deadline(const struct node *node)
+{
+	msec expiry = node->api->credentials->next_expiry;
+	if (expiry == MSEC_NEVER)
+		return MSEC_NEVER;
+	msec left = expiry - node->host->clock.wall(node->context);
+	return node->host->clock.now(node->context) + msec_earlier(left > 0 ? left : 0, CLOCK_CHECK_MS);
+}
+
+const struct credential *node_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE])
+{
+	follow_secret(node);
+	struct entry *entry = entry_find(node->api->credentials, identity);
+	return entry != NULL && !has_expired(node, &entry->credential) ? &entry->credential : NULL;
+}
+
+const struct credential *node_credential_of_token(struct node *node, struct slice token)
+{
+	struct token_key shown;
+	if (token.size == 0)
+		return NULL;
+	token_derive(token, &shown);
+	const struct credential *credential = node_credential(node, shown.identity);
+	bool matches = credential != NULL && secret_equal(shown.key, credential->key.key, TOKEN_KEY_SIZE);
+	explicit_bzero(&shown, sizeof shown);
+	return matches ? credential : NULL;
+}
+
+static struct binding *binding_find(const struct credentials *table, uint64_t connection)
+{
+	struct binding *binding;
+	HASH_FIND(hh, table->bindings, &connection, sizeof connection, binding);
+	return binding;
+}
+
+bool node_connection_authenticated(struct node *node, uint64_t connection,
+                                   const unsigned char identity[TOKEN_IDENTITY_SIZE])
+{
+	struct credentials *table = node->api->credentials;
+	bool valid = node_credential(node, identity) != NULL;
+	struct binding *binding = binding_find(table, connection);
+	if (binding == NULL) {
+		binding = mem_zero(sizeof *binding);
+		binding->connection = connection;
+		HASH_ADD(hh, table->bindings, connection, sizeof connection, binding);
+	}
+	binding->entry = valid ? entry_find(table, identity) : NULL;
+	return valid;
+}
+
+bool credentials_of_connection(const struct node *node, uint64_t connection, const struct credential **ret_credential)
+{
+	const struct binding *binding = binding_find(node->api->credentials, connection);
+	if (binding != NULL)
+		*ret_credential = binding->entry != NULL ? &binding->entry->credential : NULL;
+	return binding != NULL;
+}
+
+void credentials_connection_closed(struct node *node, uint64_t connection)
+{
+	struct credentials *table = node->api->credentials;
+	struct binding *binding = binding_find(table, connection);
+	if (binding == NULL)
+		return;
+	HASH_DELETE(hh, table->bindings, binding);
+	mem_free(binding);
+}
+
+void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation)
+{
+	struct credential credential = {
+		.key = *key, .kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_TASK, .allocation = allocation, .name = "step"};
+	if (allocation != 0)
+		snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
+	put(node, &credential);
+	explicit_bzero(&credential, sizeof credential);
+}
+
+void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE])
+{
+	struct entry *entry = entry_find(node->api->credentials, identity);
+	if (entry != NULL && entry->credential.kind == CREDENTIAL_TASK)
+		entry_end(node, entry, "has ended with its task");
+}
