@@ -37,6 +37,7 @@ int node_create(const struct node_config *config, struct catalog *catalog, const
 	node->context = context;
 	node->catalog = catalog;
 	node->machine = machine;
+	node->secret = config->secret;
 	node->id = config->id;
 	node->agent = config->agent;
 	node->identity = config->identity;

@@ -14,6 +14,7 @@
 #include "election/raft.h"
 #include "proto/wire.pb-c.h"
 #include "store/wal.h"
+#include "wire/credential.h"
 
 struct node;
 struct timetable_zone;
@@ -21,6 +22,7 @@ struct allocation_order;
 struct allocation_report;
 struct job_program;
 struct file_ids;
+struct secret;
 
 /* One SQL query, for a thread of its own. Strings are borrowed for the call. */
 struct node_query {
@@ -129,6 +131,10 @@ struct node_host {
 		void (*closed)(void *context, uint64_t connection);
 		/* Nor that to this request. NULL: it is answered nevertheless. */
 		void (*cancelled)(void *context, uint64_t connection, uint32_t stream);
+		/* The connection's credential has ended: tell the client why and close it; node_connection_closed follows later. May be NULL. */
+		void (*close)(void *context, uint64_t connection, const struct error *reason);
+		/* Some credential has ended, for hosts that serve several on one connection. May be NULL. */
+		void (*credential_ended)(void *context);
 	} clients;
 
 	/* Calls on this machine. */
@@ -186,6 +192,7 @@ struct node_config {
 	const char *address;      /* HOST:PORT, as others reach it */
 	const char *datacenter;
 	const char *tags;         /* JSON object */
+	const struct secret *secret; /* the cluster secret, which outlives the node; NULL: the node accepts no tokens */
 	uint64_t id;
 	uint64_t term;            /* the last one voted in */
 	uint64_t voted_for;
@@ -255,6 +262,16 @@ void node_exchange(struct node *node, const char *from, struct slice bytes, stru
 void node_exchange_failed(struct node *node, const char *address);
 /* From discovery: addresses that may be joined by. Nobody is removed by their absence. */
 void node_seeds(struct node *node, const char *const *seeds, size_t count);
+
+/* Credentials. A result is valid until the next call into the node; NULL: the token is unknown, revoked or expired. */
+const struct credential *node_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
+const struct credential *node_credential_of_token(struct node *node, struct slice token);
+/* The client has proved that it has the key of this identity. Call it before the connection's first frame: a connection without it
+ * is trusted like the Unix socket. False: the credential has ended meanwhile; the connection has no rights and should be closed. */
+bool node_connection_authenticated(struct node *node, uint64_t connection, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
+/* A credential that only this node accepts, limited to one allocation, or to a step if that is 0. Removal closes its connections. */
+void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation);
+void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 
 /* From connections. Messages and payloads are borrowed. */
 void node_request(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,

@@ -38,6 +38,7 @@ struct node {
 	struct machine *machine;
 	struct raft *raft;
 	struct gossip *gossip;
+	const struct secret *secret; /* may be NULL */
 
 	/* The state of each part, private to it. */
 	struct apply *apply;
