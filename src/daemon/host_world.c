@@ -121,6 +121,12 @@ static struct call_id call_of(struct executor_key key)
 static void call_finished(void *context, const struct executor_result *result)
 {
 	struct node *node = ((struct host *)context)->node;
+	if (result->requeue) {
+		node_call_requeue(node, call_of(result->key), result->pool_calls);
+		return;
+	}
+	if (result->pool_calls != 0)
+		node_call_pool_credit(node, call_of(result->key), result->pool_calls);
 	if (result->timed_out)
 		node_call_timed_out(node, call_of(result->key), result->value);
 	else

@@ -445,7 +445,9 @@ int apply_assigned(struct machine *machine, const struct command *command, struc
 		/* One that ran when its node was lost is handed out again without using up a retry. */
 		bool again = call != NULL && call->state == CALL_RUNNING && assignment->attempt > call->attempt;
 		if (call != NULL && call->state == CALL_RUNNING && assignment->attempt == call->attempt) {
-			/* It came with its worker to another node. */
+			/* It came with its worker to another node, or had only waited in a pool's queue and starts now. */
+			if (assignment->after_refusal && machine->version >= 3)
+				call->started_ms = machine->now;
 			text_release(call->node);
 			call->node = text_hold(node);
 			call_dirty(machine, call);

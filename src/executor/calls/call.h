@@ -33,6 +33,7 @@ struct call {
 	struct transfer *transfer; /* not NULL: in the executor's `moving` */
 	struct pool_child *lender; /* the child from whose directory files are being collected */
 	struct text *metadata;    /* of the result, meanwhile */
+	uint32_t pool_calls;      /* for its result */
 	struct step_log *log;     /* NULL: it has logged nothing */
 	struct piped *running_in; /* NULL: no child has the call, so its timeouts do not run */
 	struct {
@@ -95,7 +96,8 @@ void call_forget(struct call *call);
 /* Tell of the end, unless abandoned, after call_forget. */
 void call_succeed(struct call *call, struct slice value, struct slice metadata);
 void call_fail(struct call *call, bool final, struct slice message);
-/* The same, from the loop: for what fails inside executor_start. The call is freed afterwards. */
+void call_requeue(struct call *call);
+/* Like call_fail, from the loop: for what fails inside executor_start. The call is freed afterwards. */
 void call_fail_soon(struct call *call, const char *message);
 /* Nothing of it was executed, for a reason of the machine that may pass (launch_error). When to try it again; MSEC_NEVER: it has failed. */
 msec call_again(struct call *call);

@@ -67,10 +67,11 @@ void call_log(struct call *call, struct slice process, struct slice bytes)
 	step_log_write(call->log, bytes);
 }
 
-static void tell(struct call *call, const struct executor_result *result)
+static void tell(struct call *call, struct executor_result *result)
 {
 	struct executor *executor = call->executor;
 	bool abandoned = call->abandoned;
+	result->pool_calls = call->pool_calls;
 	call_forget(call);
 	if (!abandoned)
 		executor->handler.finished(executor->context, result);
@@ -84,6 +85,11 @@ void call_succeed(struct call *call, struct slice value, struct slice metadata)
 void call_fail(struct call *call, bool final, struct slice message)
 {
 	tell(call, &(struct executor_result){.key = call->key, .failed = true, .final = final, .value = message});
+}
+
+void call_requeue(struct call *call)
+{
+	tell(call, &(struct executor_result){.key = call->key, .requeue = true});
 }
 
 void call_fail_soon(struct call *call, const char *message)

@@ -25,6 +25,8 @@ struct executor_result {
 	bool failed;
 	bool final;            /* failed: another attempt is of no use ("retry": false) */
 	bool timed_out;        /* failed: because of a limit given to executor_limit */
+	bool requeue;          /* `pool_queues`: no child received the call, which is to be dispatched again; there is no value */
+	uint32_t pool_calls;   /* `pool_queues`: the number of calls that the call's pool now accepts; 0: unchanged */
 	struct slice value;    /* the raw output, not yet checked against the type (stdout as stdout_form says, already turned
 	                          into JSON); failed: the message, plain UTF-8 */
 	struct slice metadata; /* JSON object, or empty */
@@ -50,6 +52,7 @@ struct executor_options {
 	uint32_t exec_slots;       /* exec children at once */
 	uint32_t pool_children;    /* children of one pool at most */
 	uint32_t pool_depth;       /* calls that one pool child has at once at most; default POOL_DEPTH_DEFAULT */
+	bool pool_queues;          /* a pool with short calls asks for more than its children take (pool_queue.c) */
 	uint32_t output_max;       /* bytes of a child's output; default 8 MiB, at most 16 MiB. More: the attempt
 	                              fails, the child is killed */
 	uint32_t stderr_max;       /* bytes of the end of stderr kept for the message; default 4 KiB */

@@ -73,7 +73,7 @@ static struct pool *find_or_make_pool(struct executor *executor, const struct de
 	copy_settings(pool, &process->settings);
 	pool->result_files = process->result_files.size != 0 ? copy_slice(&pool->arena, process->result_files) : SLICE("");
 	TAILQ_INIT(&pool->children);
-	TAILQ_INIT(&pool->waiting);
+	pool_queue_init(pool, process);
 	HASH_ADD_KEYPTR(hh, executor->pools, pool->key.data, pool->key.size, pool);
 	return pool;
 }
@@ -113,7 +113,8 @@ static struct pool_call *take_waiting(struct pool *pool)
 static void fail_waiting(struct pool *pool, bool refused, const char *why)
 {
 	struct call *next;
-	for (struct call *call = TAILQ_FIRST(&pool->waiting); call != NULL && TAILQ_EMPTY(&pool->children); call = next) {
+	uint32_t left = pool->depth != 0 ? pool->executor->options.pool_children : UINT32_MAX; /* the rest go back to the leader */
+	for (struct call *call = TAILQ_FIRST(&pool->waiting); call != NULL && TAILQ_EMPTY(&pool->children) && left-- > 0; call = next) {
 		next = TAILQ_NEXT(call, waiting);
 		if (refused && call_again(call) != MSEC_NEVER)
 			continue;
@@ -312,6 +313,7 @@ msec pool_tick(struct executor *executor, msec now)
 		struct pool_child *child;
 		TAILQ_FOREACH(child, &pool->children, link)
 			next = msec_earlier(next, tick_child(child, now));
+		next = msec_earlier(next, pool_queue_tick(pool, now));
 		if (now < pool->next_start)
 			next = msec_earlier(next, pool->next_start);
 		else if (!TAILQ_EMPTY(&pool->waiting))
@@ -337,8 +339,7 @@ void pool_placed(struct call *call)
 		mem_free(prefix);
 	}
 	pool_call_of(call)->pool = pool;
-	TAILQ_INSERT_TAIL(&pool->waiting, call, waiting);
-	pool->waiting_count++;
+	pool_queue_add(pool, pool_call_of(call));
 	pool_pump(pool);
 }
 

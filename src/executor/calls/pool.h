@@ -11,6 +11,7 @@ struct pool_call {
 	uint64_t id;               /* what the child knows it by */
 	struct pool *pool;
 	struct pool_child *child;  /* NULL: waits */
+	msec queued_at;
 	bool overdue;              /* abandoned, and the grace is over */
 	bool suspect;              /* a child exited while it had this call and others: it now gets a child to itself */
 	UT_hash_handle by_id;
@@ -52,6 +53,8 @@ struct pool {
 	uint32_t child_count;     /* the ending ones too */
 	struct call_queue waiting;
 	uint32_t waiting_count;
+	uint32_t depth;           /* calls that it accepts for each child, the queued ones included; 0: it does not adapt */
+	uint32_t call_us;         /* moving average of the duration of its calls */
 	msec backoff;             /* 0: no child has failed since the last good answer */
 	msec next_start;
 	UT_hash_handle hh;
@@ -70,6 +73,15 @@ void pool_child_overdue(struct pool_child *child, struct pool_call *call);
 /* Closes its stdin and asks it to end; what has not ended within the grace is killed. */
 void pool_child_dismiss(struct pool_child *child);
 void pool_child_kill(struct pool_child *child);
+
+/* ---- pool_queue.c ---- */
+
+void pool_queue_init(struct pool *pool, const struct definition *process);
+void pool_queue_add(struct pool *pool, struct pool_call *call);
+/* A child has answered the call. Adapts the depth, and notes the new credit for the call's result. */
+void pool_queue_observe(struct pool *pool, struct pool_call *call);
+/* Returns queued calls to the leader if the queue has stalled. Returns the time of the next check. */
+msec pool_queue_tick(struct pool *pool, msec now);
 
 /* ---- pool.c, for pool_child.c ---- */
 

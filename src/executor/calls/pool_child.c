@@ -260,6 +260,7 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 		return;
 	}
 	child->pool->backoff = 0;
+	pool_queue_observe(child->pool, call);
 	take_call_out(child, call);
 	if (call->call.abandoned)
 		call_forget(&call->call);

@@ -70,6 +70,7 @@ void frames_send_result(struct node *node, uint64_t member, const struct call_re
 	message.final = result->final;
 	message.timed_out = result->timed_out;
 	message.refused = result->refused;
+	message.pool_calls = result->pool_calls;
 	if (result->metadata != NULL) {
 		message.metadata.data = (uint8_t *)result->metadata->data;
 		message.metadata.len = result->metadata->size;
@@ -211,6 +212,7 @@ static void take_result(struct node *node, uint64_t member, const Clusterd__Wire
 		.final = message->final != 0,
 		.timed_out = message->timed_out != 0,
 		.refused = message->refused != 0,
+		.pool_calls = message->pool_calls,
 		.value = value,
 		.metadata = metadata,
 	});

@@ -146,11 +146,8 @@ void node_calls_count_start(struct node *node, const struct definition *process)
 	dispatch_note_start(node->calls->dispatch, process, node->host->clock.now(node->context));
 }
 
-void node_calls_offer(struct node *node, const struct call *call, bool refused)
+static void offer_attempt(struct node *node, const struct call *call, struct call_id id, bool refused)
 {
-	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
-	uint64_t last = latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
-	struct call_id id = {call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))};
 	if (call_is_unwanted(call)) {
 		give_up(node, id);
 		return;
@@ -160,6 +157,13 @@ void node_calls_offer(struct node *node, const struct call *call, bool refused)
 	load_rate_window(node, call->process);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, call->owner->paused, refused};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
+}
+
+void node_calls_offer(struct node *node, const struct call *call, bool refused)
+{
+	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
+	uint64_t last = latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
+	offer_attempt(node, call, (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, refused);
 }
 
 void node_calls_pause_changed(struct node *node, uint64_t instance)
@@ -449,6 +453,24 @@ static bool comes_from_elsewhere(const struct node *node, uint64_t member, struc
 	return place != NULL && ((const struct spot *)dispatch_place_context(place))->site->member != member;
 }
 
+/* A pool with an adaptive queue reports its credit with each result. It returns the calls that it could not start soon. */
+static void take_pool_credit(struct node *node, uint64_t member, const struct call_result *result)
+{
+	struct dispatch *dispatch = node->calls->dispatch;
+	struct place *place = dispatch_where(dispatch, result->call);
+	const struct spot *spot = place != NULL ? dispatch_place_context(place) : NULL;
+	if (spot == NULL || spot->site->member != member || spot->place != 0 || place == spot->site->exec)
+		return;
+	if (spot->site->reported && spot->site->pool_calls != 0)
+		dispatch_place_credit(dispatch, place, result->pool_calls);
+	if (!result->refused)
+		return;
+	dispatch_close(dispatch, result->call);
+	const struct call *call = node_calls_open(node, result->call.instance, result->call.ref);
+	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
+		offer_attempt(node, call, result->call, true);
+}
+
 void node_calls_result(struct node *node, uint64_t member, const struct call_result *result)
 {
 	struct calls *calls = node->calls;
@@ -456,8 +478,11 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 	if (!calls->sites.leading)
 		return; /* it is told again to who leads */
 	sites_take_run(node, member, id);
+	if (result->pool_calls != 0)
+		take_pool_credit(node, member, result);
 	if (result->refused) {
-		sites_refused(node, id);
+		if (result->pool_calls == 0)
+			sites_refused(node, id);
 		return;
 	}
 	const struct call *call = node_calls_open(node, id.instance, id.ref);

@@ -99,6 +99,7 @@ static void tell_run(struct node *node, struct run *run)
 		.failed = run->failed,
 		.final = run->final,
 		.timed_out = run->timed_out,
+		.pool_calls = run->pool_calls,
 		.value = run->value,
 		.metadata = run->metadata,
 	});
@@ -386,6 +387,22 @@ void node_call_finished(struct node *node, struct call_id call, bool failed, boo
 	struct run *run = run_find(&node->calls->runner, call);
 	if (run != NULL && run->worker == NULL && run->state == RUN_RUNS)
 		run_done(node, run, failed, final, value, metadata);
+}
+
+void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool_calls)
+{
+	struct run *run = run_find(&node->calls->runner, call);
+	if (run != NULL)
+		run->pool_calls = pool_calls;
+}
+
+void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_calls)
+{
+	struct run *run = run_find(&node->calls->runner, call);
+	if (run == NULL || run->worker != NULL || run->state != RUN_RUNS)
+		return;
+	run_forget(&node->calls->runner, run);
+	tell_result(node, &(struct call_result){.call = call, .failed = true, .refused = true, .pool_calls = pool_calls});
 }
 
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message)

@@ -39,6 +39,7 @@ struct run {
 	bool told;             /* DONE: to the leader of now */
 	bool news;             /* it came with a worker, and the leader does not know */
 	bool held;             /* while an offer is looked through: the worker has it */
+	uint32_t pool_calls;   /* DONE: see call_result */
 	struct text *value;
 	struct text *metadata;
 	struct worker *worker; /* NULL: the executor, or a worker that is gone */

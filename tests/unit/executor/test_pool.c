@@ -416,6 +416,77 @@ static void node_js_child_serves_thousands(void **state)
 	}
 }
 
+/* ---- The adaptive queue ---- */
+
+/* The program is slow for the input "slow", and exits for "die". */
+static void open_queued_pool(struct process *pool)
+{
+	fixture.options.pool_depth = 0;
+	fixture.options.pool_queues = true;
+	open_executor();
+	init_shell_pool(pool, "case $line in *slow*) sleep 0.4;; *die*) exit 9;; esac; "
+	                      "echo \"{\\\"call\\\":$id,\\\"output\\\":1}\"");
+}
+
+/* Runs short calls one after another until the pool asks for more. Returns their number. */
+static uint32_t deepen_queue(const struct process *pool)
+{
+	uint32_t count = 0;
+	do {
+		assert_true(count < CALLS_MAX - 10);
+		start(count, pool);
+		wait_for(++count);
+	} while (fixture.outcomes[count - 1].pool_calls < 4);
+	return count;
+}
+
+static void stalled_queue_returns_its_calls_before_they_time_out(void **state)
+{
+	struct process pool;
+	(void)state;
+	open_queued_pool(&pool);
+	uint32_t slow = deepen_queue(&pool);
+	start_with(slow, &pool, "{\"text\":\"slow\"}");
+	for (uint32_t i = 1; i <= 3; i++) {
+		start(slow + i, &pool);
+		executor_limit(fixture.executor, key_of(slow + i), 50, 0);
+	}
+	wait_for(slow + 4);
+	for (uint32_t i = 1; i <= 3; i++) {
+		assert_true(fixture.outcomes[slow + i].requeue);
+		assert_false(fixture.outcomes[slow + i].failed);
+		assert_int_equal(fixture.outcomes[slow + i].pool_calls, 1);
+	}
+	assert_value(slow, "1");
+	assert_int_equal(fixture.outcomes[slow].pool_calls, 1);
+}
+
+static void crash_fails_no_queued_call(void **state)
+{
+	struct process pool;
+	(void)state;
+	open_queued_pool(&pool);
+	uint32_t fatal = deepen_queue(&pool);
+	start_with(fatal, &pool, "{\"text\":\"die\"}");
+	for (uint32_t i = 1; i <= 3; i++)
+		start(fatal + i, &pool);
+	wait_for(fatal + 4);
+	assert_failure_with(fatal, "exit code 9");
+	for (uint32_t i = 1; i <= 3; i++)
+		assert_false(fixture.outcomes[fatal + i].failed);
+}
+
+static void pool_with_a_rate_limit_asks_for_no_more_calls(void **state)
+{
+	struct process pool;
+	(void)state;
+	open_queued_pool(&pool);
+	pool.definition.settings.rate_count = 1000;
+	start(0, &pool);
+	wait_for(1);
+	assert_int_equal(fixture.outcomes[0].pool_calls, 0);
+}
+
 int main(int argc, char **argv)
 {
 	child_shim_main(argc, argv);
@@ -444,6 +515,9 @@ int main(int argc, char **argv)
 		FACT(idle_children_are_ended_the_last_one_later),
 		FACT(files_and_environment_reach_pool_children),
 		FACT(node_js_child_serves_thousands),
+		FACT(stalled_queue_returns_its_calls_before_they_time_out),
+		FACT(crash_fails_no_queued_call),
+		FACT(pool_with_a_rate_limit_asks_for_no_more_calls),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

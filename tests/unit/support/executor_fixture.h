@@ -39,6 +39,8 @@ struct outcome {
 	bool failed;
 	bool final;
 	bool timed_out;
+	bool requeue;
+	uint32_t pool_calls;
 	uint32_t order; /* 1: the first to be told */
 	char *value;
 	char *metadata;
@@ -84,6 +86,8 @@ static inline void note_finished(void *context, const struct executor_result *re
 	outcome->failed = result->failed;
 	outcome->final = result->final;
 	outcome->timed_out = result->timed_out;
+	outcome->requeue = result->requeue;
+	outcome->pool_calls = result->pool_calls;
 	outcome->value = copy_of(result->value);
 	outcome->metadata = copy_of(result->metadata);
 	outcome->order = ++fixture.told_count;
