@@ -55,6 +55,7 @@ static int open_executor(struct host *host, struct error *error)
 		.exec_slots = (uint32_t)host->config->exec_slots,
 		.pool_children = (uint32_t)host->config->pool_children,
 		.pool_depth = (uint32_t)host->config->pool_depth,
+		.pool_queues = host->config->pool_depth == 0,
 		.kill_grace = host->config->kill_grace,
 	};
 	int code = executor_create(host->loop, &options, &host_executor_handler, host, &host->executor, error);
@@ -196,7 +197,7 @@ int host_open(struct host *host, struct error *error)
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;
 	node.expect = (uint32_t)config->expect;
-	node.pool_calls = (uint32_t)(config->pool_children * config->pool_depth);
+	node.pool_calls = (uint32_t)(config->pool_children * (config->pool_depth != 0 ? config->pool_depth : POOL_DEPTH_DEFAULT));
 	host->zones = zones_create(NULL);
 	code = node_create(&node, host->catalog, &host_wishes, host, &host->node, error);
 	if (code == 0)

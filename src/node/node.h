@@ -292,6 +292,10 @@ bool node_workers_wait(const struct node *node);
 /* From this machine's executor. */
 void node_call_finished(struct node *node, struct call_id call, bool failed, bool final, struct slice value,
                         struct slice metadata);
+/* Before node_call_finished: the call's pool now accepts this number of calls. */
+void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool_calls);
+/* The call never left its pool's queue. The leader dispatches the same attempt again. */
+void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_calls);
 void node_call_heartbeat(struct node *node, struct call_id call);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
 void node_call_renew(struct node *node, struct call_id call);
