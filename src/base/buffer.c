@@ -47,7 +47,8 @@ void buffer_append_string(struct buffer *buffer, const char *string)
 
 void buffer_append_char(struct buffer *buffer, char character)
 {
-	buffer_append(buffer, &character, 1);
+	*buffer_reserve(buffer, 1) = character;
+	buffer->size++;
 }
 
 void buffer_append_decimal(struct buffer *buffer, int64_t value)

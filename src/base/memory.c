@@ -1,6 +1,8 @@
 #include "base/memory.h"
 
+#include <malloc.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,8 +17,54 @@ static void *checked(void *memory, size_t size)
 	return memory;
 }
 
+/* Lists of freed blocks. A block in list n has at least CLASS_SIZE(n) bytes; these are the sizes that glibc rounds to.
+ * Every block comes from malloc, so any thread may free or resize it. */
+#define CLASS_COUNT 48
+#define CLASS_SIZE(n) (16 * (size_t)(n) + 24)
+#define CLASS_BLOCKS 256 /* kept in each list, which is 4.7 MiB if all are full */
+
+struct free_block {
+	struct free_block *next;
+	size_t count; /* of this block and those behind it */
+};
+
+static _Thread_local bool caching;
+static _Thread_local struct free_block *free_blocks[CLASS_COUNT];
+
+void mem_cache_start(void)
+{
+#if defined(__has_feature)
+#if __has_feature(address_sanitizer)
+	return;
+#endif
+#endif
+#ifndef __SANITIZE_ADDRESS__ /* the sanitizer must see every free */
+	caching = true;
+#endif
+}
+
+void mem_cache_stop(void)
+{
+	caching = false;
+	for (size_t i = 0; i < CLASS_COUNT; i++) {
+		while (free_blocks[i] != NULL) {
+			struct free_block *block = free_blocks[i];
+			free_blocks[i] = block->next;
+			free(block);
+		}
+	}
+}
+
 void *mem_alloc(size_t size)
 {
+	if (size <= CLASS_SIZE(CLASS_COUNT - 1)) {
+		size_t class = size > CLASS_SIZE(0) ? (size - CLASS_SIZE(0) + 15) / 16 : 0;
+		struct free_block *block = free_blocks[class];
+		if (block != NULL) {
+			free_blocks[class] = block->next;
+			return block;
+		}
+	}
 	return checked(malloc(size), size);
 }
 
@@ -38,7 +86,7 @@ void *mem_array(size_t count, size_t size)
 
 void *mem_resize(void *memory, size_t size)
 {
-	return checked(realloc(memory, size), size);
+	return memory == NULL ? mem_alloc(size) : checked(realloc(memory, size), size);
 }
 
 void *mem_copy(const void *from, size_t size)
@@ -70,6 +118,19 @@ char *mem_format(const char *format, ...)
 
 void mem_free(void *memory)
 {
+	if (memory == NULL)
+		return;
+	/* A block that is smaller than the first class wraps around. */
+	size_t class = caching ? (malloc_usable_size(memory) - CLASS_SIZE(0)) / 16 : CLASS_COUNT;
+	if (class < CLASS_COUNT) {
+		struct free_block *first = free_blocks[class];
+		size_t count = first != NULL ? first->count : 0;
+		if (count < CLASS_BLOCKS) {
+			free_blocks[class] = memory;
+			*free_blocks[class] = (struct free_block){first, count + 1};
+			return;
+		}
+	}
 	free(memory);
 }
 

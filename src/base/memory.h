@@ -15,6 +15,11 @@ char *mem_string(const char *string);          /* a copy; NULL gives NULL */
 char *mem_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void mem_free(void *memory);                   /* NULL is fine */
 
+/* From start to stop, the calling thread keeps small freed blocks for its next allocations. The event loop allocates and
+ * frees in batches, which overflow glibc's own cache of seven blocks for each size. Does nothing under AddressSanitizer. */
+void mem_cache_start(void);
+void mem_cache_stop(void);
+
 /* Makes room for `needed` elements in a growing array; doubles. */
 #define mem_grow(array, capacity, needed)                                                           \
 	do {                                                                                        \

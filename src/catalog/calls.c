@@ -1,32 +1,11 @@
 /* pi_call and pi_history: what an instance called, and what happened to it. Clustered by instance. */
 #include "catalog/catalog.h"
+#include "catalog/pending.h"
 #include "catalog/statement.h"
 
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CALL_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, call->instance);
-	bind_number(statement, 2, call->ref);
-	bind_name(statement, 3, call->process);
-	bind_name(statement, 4, call->state);
-	bind_text(statement, 5, call->args);
-	bind_text(statement, 6, call->result);
-	bind_text(statement, 7, call->error);
-	bind_number(statement, 8, call->attempts);
-	bind_text(statement, 9, call->node);
-	bind_number(statement, 10, (uint64_t)call->called_ms);
-	bind_time(statement, 11, call->returned_ms);
-	bind_name(statement, 12, call->kind);
-	bind_number(statement, 13, call->version);
-	bind_number(statement, 14, call->attempt);
-	bind_number(statement, 15, call->step);
-	bind_time(statement, 16, call->started_ms);
-	bind_time(statement, 17, call->due_ms);
-	bind_number(statement, 18, call->lost);
-	return statement_run(catalog, statement);
+	return pending_add(catalog, PENDING_CALL, call->instance, call);
 }
 
 int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt)
@@ -87,18 +66,8 @@ int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_
 int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t instance, msec time, struct slice kind,
                            uint32_t ref, struct slice detail)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_HISTORY_APPEND, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, seq);
-	bind_number(statement, 2, instance);
-	bind_number(statement, 3, (uint64_t)time);
-	bind_name(statement, 4, kind);
-	if (ref != 0)
-		bind_number(statement, 5, ref);
-	bind_text(statement, 6, detail);
-	return statement_run(catalog, statement);
+	struct pending_event event = {seq, instance, time, kind, ref, detail};
+	return pending_add(catalog, PENDING_HISTORY, instance, &event);
 }
 
 int catalog_ended_by_limits(struct catalog *catalog, uint64_t instance)

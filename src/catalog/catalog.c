@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "catalog/guard.h"
+#include "catalog/pending.h"
 #include "catalog/schema.h"
 #include "catalog/statement.h"
 #include "catalog/wal_again.h"
@@ -213,6 +214,7 @@ int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog
 	struct catalog *catalog = mem_zero(sizeof *catalog);
 	catalog->database = database;
 	catalog->writes = writes;
+	catalog->pending = pending_create(database);
 	sqlite3_busy_timeout(database, BUSY_TIMEOUT_MS);
 	result = set_up(catalog);
 	if (result != 0) {
@@ -237,6 +239,7 @@ void catalog_close(struct catalog *catalog)
 	int code = sqlite3_close(catalog->database);
 	assert(code == SQLITE_OK);
 	wal_writes_destroy(catalog->writes);
+	pending_destroy(catalog->pending);
 	buffer_finish(&catalog->row);
 	mem_free(catalog->recent.ring);
 	mem_free(catalog);
@@ -299,6 +302,7 @@ int catalog_commit(struct catalog *catalog)
 	}
 	sqlite3_reset(statement);
 	catalog->in_transaction = false;
+	pending_trim(catalog->pending);
 	catalog_note_version(catalog);
 	return result;
 }

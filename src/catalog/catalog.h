@@ -161,6 +161,9 @@ int catalog_finished_count(struct catalog *catalog, uint64_t *ret_count);
  * those of pi_call and pi_instance beside their events. */
 int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t instance, msec time, struct slice kind,
                            uint32_t ref, struct slice detail);
+/* Within a transaction, new instances, calls and events wait in memory (pending.h), so a duplicate is reported by a later
+ * call and ends the handle. This writes those of finished instances, if there are enough. Call it between commands. */
+int catalog_write_finished(struct catalog *catalog);
 /* 1: the instance has ended because it went beyond its limits, as its history says; 0: not so; or an ERR_. */
 int catalog_ended_by_limits(struct catalog *catalog, uint64_t instance);
 

@@ -1,6 +1,7 @@
 /* pi_instance: one row for each PiInstance, and what becomes of it. */
 #include "base/memory.h"
 #include "catalog/catalog.h"
+#include "catalog/pending.h"
 #include "catalog/statement.h"
 
 #include <assert.h>
@@ -16,25 +17,9 @@
 
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INSTANCE_INSERT, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance->id);
-	bind_text(statement, 2, instance->key);
-	bind_name(statement, 3, instance->process);
-	bind_number(statement, 4, instance->version);
-	bind_name(statement, 5, instance->state);
-	bind_text(statement, 6, instance->args);
-	bind_text(statement, 7, instance->result);
-	bind_text(statement, 8, instance->error);
-	bind_number(statement, 9, (uint64_t)instance->started_ms);
-	bind_time(statement, 10, instance->finished_ms);
-	bind_number(statement, 11, instance->step);
-	bind_number(statement, 12, instance->failing);
-	bind_text(statement, 13, instance->limits);
-	sqlite3_bind_int(statement, 14, instance->priority);
-	return statement_run(catalog, statement);
+	int result = pending_add(catalog, PENDING_INSTANCE, instance->id, instance);
+	/* The next start must find the key in the index. */
+	return result == 0 && instance->key.data != NULL ? pending_write_instance(catalog, instance->id) : result;
 }
 
 /* Returns how many rows it changed, or an ERR_. */
@@ -61,6 +46,8 @@ static int update(struct catalog *catalog, enum statement_id id, const struct ca
 int catalog_instance_update(struct catalog *catalog, const struct catalog_instance *instance)
 {
 	int changed = 0;
+	if (pending_update_instance(catalog->pending, instance))
+		return catalog->failed;
 	if (instance->finished_ms == 0)
 		changed = update(catalog, STATEMENT_INSTANCE_SAVE, instance);
 	if (changed == 0) /* it finishes, or it had finished and goes on */
@@ -70,23 +57,42 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 	return changed < 0 ? changed : 0;
 }
 
-/* Copies a column to the end of the row buffer; the slice gets its place later, when the buffer no longer moves. */
-static struct slice keep(struct catalog *catalog, sqlite3_stmt *statement, int index)
+/* Copies the texts to the row buffer, each with a NUL, so that no statement, and no read transaction, has to stay open. */
+static struct catalog_instance keep(struct catalog *catalog, struct catalog_instance row)
 {
-	struct slice text = column_text(statement, index);
-	if (text.data != NULL) {
-		buffer_append_slice(&catalog->row, text);
-		buffer_append_char(&catalog->row, '\0');
+	struct slice *texts[] = {&row.key, &row.process, &row.state, &row.args, &row.result, &row.error, &row.limits};
+	size_t size = 0;
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+		size += texts[i]->size + 1;
+	char *at = buffer_reserve(&catalog->row, size);
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+		if (texts[i]->data == NULL)
+			continue;
+		texts[i]->data = memcpy(at, texts[i]->data, texts[i]->size);
+		at += texts[i]->size;
+		*at++ = '\0';
 	}
-	return text;
+	return row;
 }
 
-static const char *place(struct slice *slice, const char *at)
+static struct catalog_instance instance_of(sqlite3_stmt *statement)
 {
-	if (slice->data == NULL)
-		return at;
-	slice->data = at;
-	return at + slice->size + 1;
+	return (struct catalog_instance){
+		.id = column_number(statement, 0),
+		.key = column_text(statement, 1),
+		.process = column_text(statement, 2),
+		.version = (uint32_t)column_number(statement, 3),
+		.state = column_text(statement, 4),
+		.args = column_text(statement, 5),
+		.result = column_text(statement, 6),
+		.error = column_text(statement, 7),
+		.started_ms = (msec)column_number(statement, 8),
+		.finished_ms = (msec)column_number(statement, 9),
+		.step = (uint32_t)column_number(statement, 10),
+		.failing = (uint32_t)column_number(statement, 11),
+		.limits = column_text(statement, 12),
+		.priority = sqlite3_column_int(statement, 13),
+	};
 }
 
 int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_instance *ret_instance)
@@ -95,36 +101,15 @@ int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_i
 	int result = statement_get(catalog, STATEMENT_INSTANCE_READ, &statement);
 	if (result != 0)
 		return result;
+	const struct catalog_instance *pending = pending_instance(catalog->pending, id);
+	if (pending != NULL) {
+		*ret_instance = keep(catalog, *pending);
+		return 0;
+	}
 	bind_number(statement, 1, id);
 	result = statement_row(catalog, statement);
-	if (result == 1) {
-		/* Copied, so that the statement, and with it a read transaction, does not stay open. */
-		buffer_clear(&catalog->row);
-		struct catalog_instance row = {
-			.id = column_number(statement, 0),
-			.key = keep(catalog, statement, 1),
-			.version = (uint32_t)column_number(statement, 3),
-			.started_ms = (msec)column_number(statement, 8),
-			.finished_ms = (msec)column_number(statement, 9),
-			.step = (uint32_t)column_number(statement, 10),
-			.failing = (uint32_t)column_number(statement, 11),
-			.priority = sqlite3_column_int(statement, 13),
-		};
-		row.process = keep(catalog, statement, 2);
-		row.state = keep(catalog, statement, 4);
-		row.args = keep(catalog, statement, 5);
-		row.result = keep(catalog, statement, 6);
-		row.error = keep(catalog, statement, 7);
-		row.limits = keep(catalog, statement, 12);
-		const char *at = place(&row.key, catalog->row.data);
-		at = place(&row.process, at);
-		at = place(&row.state, at);
-		at = place(&row.args, at);
-		at = place(&row.result, at);
-		at = place(&row.error, at);
-		place(&row.limits, at);
-		*ret_instance = row;
-	}
+	if (result == 1)
+		*ret_instance = keep(catalog, instance_of(statement));
 	statement_end(statement);
 	if (result == 0)
 		return error_set(&catalog->error, ERR_NOT_FOUND, "no instance %llu", (unsigned long long)id);

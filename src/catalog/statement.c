@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "catalog/guard.h"
+#include "catalog/pending.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -45,8 +46,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_FILE_READ] = "SELECT executable, content FROM file WHERE hash = ?1",
 	[STATEMENT_PROCESS_INSERT] = "INSERT INTO process (name, version, kind, signature, source, registered_ms, unit)"
 				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
-	[STATEMENT_INSTANCE_INSERT] = "INSERT INTO pi_instance (" INSTANCE_COLUMNS ")"
-				      " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)",
+	/* OR FAIL spares SQLite the journal with which it could undo a part of the statement. */
+	[STATEMENT_INSTANCES_INSERT] = "INSERT OR FAIL INTO pi_instance (" INSTANCE_COLUMNS ")"
+				       " SELECT c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12, c13, c14 FROM " PENDING_ROWS,
 	/* The usual case, which leaves the index on finished_ms alone. */
 	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = iif(state = 'paused', state, ?2), result = ?3, error = ?4,"
 				    " step = ?5, failing = ?6 WHERE id = ?1 AND finished_ms IS NULL",
@@ -64,8 +66,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCE_DELETE] = "DELETE FROM pi_instance WHERE id = ?1",
 	[STATEMENT_INSTANCE_PARTIAL] = "UPDATE pi_instance SET state = 'expired' WHERE id = ?1",
 	/* Without a second index, REPLACE overwrites in place: one search, no delete. */
-	[STATEMENT_CALL_PUT] = "INSERT OR REPLACE INTO pi_call (" CALL_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8,"
-			       " ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)",
+	[STATEMENT_CALLS_PUT] = "INSERT OR REPLACE INTO pi_call (" CALL_COLUMNS ") SELECT * FROM " PENDING_ROWS,
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
 	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
@@ -73,8 +74,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
 	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
 				   " (SELECT ref FROM pi_call WHERE instance = ?1 ORDER BY ref LIMIT ?2))",
-	[STATEMENT_HISTORY_APPEND] = "INSERT INTO pi_history (seq, instance, time_ms, kind, ref, detail)"
-				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_HISTORY_APPEND] = "INSERT OR FAIL INTO pi_history (seq, instance, time_ms, kind, ref, detail)"
+				     " SELECT c1, c2, c3, c4, c5, c6 FROM " PENDING_ROWS,
 	[STATEMENT_ENDED_BY_LIMITS] = "SELECT kind IN ('runaway', 'overflow') FROM pi_history WHERE instance = ?1"
 				      " ORDER BY seq DESC LIMIT 1",
 	[STATEMENT_HISTORY_DELETE] = "DELETE FROM pi_history WHERE instance = ?1 AND seq <= (SELECT max(seq) FROM"
@@ -308,6 +309,19 @@ void catalog_note_version(struct catalog *catalog)
 
 /* --- statements --------------------------------------------------------------------------------------------------- */
 
+static bool needs_pending_rows(enum statement_id id)
+{
+	switch (id) {
+	case STATEMENT_INSTANCE_READ: /* the callers of these three look for a pending row first */
+	case STATEMENT_INSTANCE_SAVE:
+	case STATEMENT_INSTANCE_UPDATE:
+	case STATEMENT_INSTANCE_BY_KEY: /* a row with a key is never pending */
+		return false;
+	default:
+		return id == STATEMENT_COMMIT || (strstr(texts[id], " pi_") != NULL && strstr(texts[id], PENDING_ROWS) == NULL);
+	}
+}
+
 int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement)
 {
 	if (catalog->failed != 0)
@@ -319,7 +333,10 @@ int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **
 		if (code != SQLITE_OK)
 			return catalog_failure(catalog, code, "prepare a statement for");
 		catalog->statements[id] = statement;
+		catalog->needs_rows[id] = needs_pending_rows(id);
 	}
+	if (catalog->needs_rows[id] && pending_write_all(catalog) != 0)
+		return catalog->failed;
 	assert(!sqlite3_stmt_busy(statement)); /* called again from within its own callback */
 	*ret_statement = statement;
 	return 0;

@@ -24,7 +24,7 @@ enum statement_id {
 	STATEMENT_FILE_INSERT,
 	STATEMENT_FILE_READ,
 	STATEMENT_PROCESS_INSERT,
-	STATEMENT_INSTANCE_INSERT,
+	STATEMENT_INSTANCES_INSERT,
 	STATEMENT_INSTANCE_SAVE,
 	STATEMENT_INSTANCE_UPDATE,
 	STATEMENT_INSTANCE_PAUSE,
@@ -35,7 +35,7 @@ enum statement_id {
 	STATEMENT_INSTANCES_FINISHED,
 	STATEMENT_INSTANCE_DELETE,
 	STATEMENT_INSTANCE_PARTIAL,
-	STATEMENT_CALL_PUT,
+	STATEMENT_CALLS_PUT,
 	STATEMENT_CALL_USED,
 	STATEMENT_CALLS_BY_REF,
 	STATEMENT_CALLS_BY_STEP,
@@ -146,6 +146,8 @@ struct catalog {
 	sqlite3 *database;
 	struct wal_writes *writes;
 	sqlite3_stmt *statements[STATEMENT_COUNT]; /* prepared at their first use */
+	bool needs_rows[STATEMENT_COUNT];          /* pending rows must be written before it runs */
+	struct pending *pending;
 	int failed;                                /* the I/O error that ended this handle; 0: none */
 	bool in_transaction;
 	bool foreign_write;        /* another program has changed the tables */

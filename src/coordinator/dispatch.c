@@ -1,6 +1,7 @@
 #include "coordinator/dispatch_internal.h"
 
 #include "base/memory.h"
+#include "base/word_hash.h"
 
 #include <assert.h>
 
@@ -313,7 +314,7 @@ static struct work *work_find(const struct dispatch *dispatch, uint64_t instance
 		uint64_t ref;
 	} key = {instance, ref};
 	struct work *work;
-	HASH_FIND(hh, dispatch->works, &key, sizeof key, work);
+	WORD_HASH_FIND(dispatch->works, &key, work);
 	return work;
 }
 
@@ -326,7 +327,7 @@ static struct work *work_create(struct dispatch *dispatch, struct call_id call, 
 	work->queue = queue_of(dispatch, process);
 	work->heap_index = HEAP_OUT;
 	work->deadline = MSEC_NEVER;
-	HASH_ADD(hh, dispatch->works, key, sizeof work->key, work);
+	WORD_HASH_ADD(dispatch->works, key, work);
 	return work;
 }
 

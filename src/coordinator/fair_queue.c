@@ -3,8 +3,8 @@
 #include "coordinator/fair_queue.h"
 
 #include "base/memory.h"
+#include "base/word_hash.h"
 
-#include <uthash.h>
 
 struct fair_level {
 	int32_t priority;
@@ -46,14 +46,14 @@ static struct fair_level *need_level(struct fair_queue *queue, int32_t priority)
 void fair_queue_add(struct fair_queue *queue, struct fair_entry *entry, uint64_t owner_id, int32_t priority)
 {
 	struct fair_owner *owner;
-	HASH_FIND(hh, queue->owners, &owner_id, sizeof owner_id, owner);
+	WORD_HASH_FIND(queue->owners, &owner_id, owner);
 	if (owner == NULL) {
 		owner = mem_zero(sizeof *owner);
 		owner->id = owner_id;
 		owner->level = need_level(queue, priority);
 		TAILQ_INIT(&owner->entries);
 		TAILQ_INSERT_TAIL(&owner->level->owners, owner, link);
-		HASH_ADD(hh, queue->owners, id, sizeof owner->id, owner);
+		WORD_HASH_ADD(queue->owners, id, owner);
 	}
 	entry->owner = owner;
 	TAILQ_INSERT_TAIL(&owner->entries, entry, link);

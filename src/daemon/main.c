@@ -79,7 +79,9 @@ int main(int argc, char **argv)
 	} else {
 		log_set_level(config.log_level);
 		log_set_json(config.log_json);
+		mem_cache_start();
 		status = config.salvage != NULL ? write_salvage(&config) : run(&config);
+		mem_cache_stop();
 	}
 	config_finish(&config);
 	return status;

@@ -8,7 +8,7 @@
 
 #define uthash_malloc(size) mem_alloc(size)
 #define uthash_free(memory, size) mem_free(memory)
-#include <uthash.h>
+#include "base/word_hash.h"
 
 /* What a result is the same by. Compared as bytes: without padding. */
 struct result_key {
@@ -69,7 +69,7 @@ static void take_back(struct sequencer *sequencer)
 static struct sequence *find(const struct sequencer *sequencer, uint64_t instance)
 {
 	struct sequence *sequence;
-	HASH_FIND(hh, sequencer->sequences, &instance, sizeof instance, sequence);
+	WORD_HASH_FIND(sequencer->sequences, &instance, sequence);
 	return sequence;
 }
 
@@ -81,7 +81,7 @@ static struct sequence *find_or_create(struct sequencer *sequencer, uint64_t ins
 	sequence = mem_zero(sizeof *sequence);
 	sequence->instance = instance;
 	STAILQ_INIT(&sequence->results);
-	HASH_ADD(hh, sequencer->sequences, instance, sizeof sequence->instance, sequence);
+	WORD_HASH_ADD(sequencer->sequences, instance, sequence);
 	return sequence;
 }
 
@@ -127,7 +127,7 @@ void sequencer_add(struct sequencer *sequencer, uint64_t instance, const struct 
 	struct returned returned = *take_returned;
 	struct result *result;
 	take_back(sequencer);
-	HASH_FIND(hh, sequencer->results, &key, sizeof key, result);
+	WORD_HASH_FIND(sequencer->results, &key, result);
 	if (result != NULL) {
 		returned_finish(&returned);
 		return;
@@ -136,7 +136,7 @@ void sequencer_add(struct sequencer *sequencer, uint64_t instance, const struct 
 	result = mem_zero(sizeof *result);
 	result->key = key;
 	result->returned = returned;
-	HASH_ADD(hh, sequencer->results, key, sizeof result->key, result);
+	WORD_HASH_ADD(sequencer->results, key, result);
 	STAILQ_INSERT_TAIL(&sequence->results, result, link);
 	sequence->count++;
 	sequencer->waiting++;

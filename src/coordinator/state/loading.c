@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/word_hash.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -34,7 +35,12 @@ struct instance_limits machine_limits(const struct machine *machine)
 
 void limits_print(const struct instance_limits *limits, bool renewed, struct buffer *out)
 {
-	buffer_format(out, "[%u,%u,%u%s]", limits->reductions, limits->each_window, limits->value_size, renewed ? ",1" : "");
+	uint32_t numbers[] = {limits->reductions, limits->each_window, limits->value_size, 1};
+	for (size_t i = 0; i < (renewed ? 4 : 3); i++) {
+		buffer_append_char(out, i == 0 ? '[' : ',');
+		buffer_append_decimal(out, numbers[i]);
+	}
+	buffer_append_char(out, ']');
 }
 
 bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *ret_renewed)
@@ -67,7 +73,7 @@ struct running *running_create(struct machine *machine, uint64_t id, const struc
 	running->workflow = workflow;
 	running->args = text_hold(args);
 	running->started_ms = machine->now;
-	HASH_ADD(hh, machine->instances, id, sizeof running->id, running);
+	WORD_HASH_ADD(machine->instances, id, running);
 	return running;
 }
 
@@ -109,7 +115,7 @@ struct call *call_create(struct machine *machine, struct running *running, uint3
 	call->ref = ref;
 	call->kind = kind;
 	call->key = (struct call_key){running->id, ref};
-	HASH_ADD(hh, machine->calls, key, sizeof call->key, call);
+	WORD_HASH_ADD(machine->calls, key, call);
 	call->prev = running->last_call;
 	if (running->last_call != NULL)
 		running->last_call->next = call;
@@ -123,7 +129,7 @@ struct call *machine_call(const struct machine *machine, uint64_t instance, uint
 {
 	struct call_key key = {instance, ref};
 	struct call *call;
-	HASH_FIND(hh, machine->calls, &key, sizeof key, call);
+	WORD_HASH_FIND(machine->calls, &key, call);
 	return call;
 }
 
@@ -269,7 +275,7 @@ int machine_flush_closed(struct machine *machine)
 		machine->finished = running->idle_next;
 		running_destroy(machine, running);
 	}
-	return code;
+	return code != 0 ? code : catalog_write_finished(machine->catalog);
 }
 
 int machine_flush(struct machine *machine)
@@ -395,7 +401,7 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 struct running *machine_find(const struct machine *machine, uint64_t id)
 {
 	struct running *running;
-	HASH_FIND(hh, machine->instances, &id, sizeof id, running);
+	WORD_HASH_FIND(machine->instances, &id, running);
 	return running;
 }
 

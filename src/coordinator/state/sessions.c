@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/word_hash.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -15,7 +16,7 @@
 struct session *session_find(const struct machine *machine, uint64_t id)
 {
 	struct session *session;
-	HASH_FIND(hh, machine->sessions, &id, sizeof id, session);
+	WORD_HASH_FIND(machine->sessions, &id, session);
 	return session;
 }
 
@@ -33,7 +34,7 @@ static void answer_keep(struct session *session, struct answer take_answer)
 {
 	struct kept_answer *kept = mem_zero(sizeof *kept);
 	kept->answer = take_answer;
-	HASH_ADD(hh, session->answers, answer.sequence, sizeof kept->answer.sequence, kept);
+	WORD_HASH_ADD(session->answers, answer.sequence, kept);
 	heap_insert(&session->lowest_answers, kept);
 }
 
@@ -60,7 +61,7 @@ static struct session *session_create(struct machine *machine, uint64_t id, msec
 	session->opened_ms = opened;
 	session->answered_below = 1;
 	session->lowest_answers = (struct heap){.before = answer_before, .moved = answer_moved};
-	HASH_ADD(hh, machine->sessions, id, sizeof session->id, session);
+	WORD_HASH_ADD(machine->sessions, id, session);
 	return session;
 }
 
@@ -76,7 +77,7 @@ static void session_dirty(struct machine *machine, struct session *session)
 static const struct answer *session_known(const struct session *session, uint64_t sequence)
 {
 	const struct kept_answer *kept;
-	HASH_FIND(hh, session->answers, &sequence, sizeof sequence, kept);
+	WORD_HASH_FIND(session->answers, &sequence, kept);
 	return kept != NULL ? &kept->answer : NULL;
 }
 

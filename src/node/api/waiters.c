@@ -1,12 +1,12 @@
 #include "node/api/waiters.h"
 
 #include "base/memory.h"
+#include "base/word_hash.h"
 #include "base/heap.h"
 
 #include <assert.h>
 #include <string.h>
 #include <sys/queue.h>
-#include <uthash.h>
 
 struct waiting_for {
 	uint64_t kind, first, second;
@@ -129,7 +129,7 @@ static struct awaited *awaited_find(const struct waiters *waiters, enum wait_kin
 {
 	struct waiting_for key = {(uint64_t)kind, first, second};
 	struct awaited *awaited;
-	HASH_FIND(hh, waiters->awaited, &key, sizeof key, awaited);
+	WORD_HASH_FIND(waiters->awaited, &key, awaited);
 	return awaited;
 }
 
@@ -139,19 +139,19 @@ void waiters_add(struct waiters *waiters, const struct waiter *take_waiter)
 	struct awaited *awaited = awaited_find(waiters, waiter->kind, waiter->first, waiter->second);
 	struct connected *connected;
 	assert(waiter->kind != WAIT_PREFIX || waiter->second <= WAITERS_PREFIX_MAX);
-	HASH_FIND(hh, waiters->connected, &waiter->connection, sizeof waiter->connection, connected);
+	WORD_HASH_FIND(waiters->connected, &waiter->connection, connected);
 	if (awaited == NULL) {
 		awaited = mem_zero(sizeof *awaited);
 		awaited->key = (struct waiting_for){(uint64_t)waiter->kind, waiter->first, waiter->second};
 		TAILQ_INIT(&awaited->items);
 		TAILQ_INSERT_TAIL(&waiters->kinds[waiter->kind], awaited, of_kind);
-		HASH_ADD(hh, waiters->awaited, key, sizeof awaited->key, awaited);
+		WORD_HASH_ADD(waiters->awaited, key, awaited);
 	}
 	if (connected == NULL) {
 		connected = mem_zero(sizeof *connected);
 		connected->connection = waiter->connection;
 		TAILQ_INIT(&connected->items);
-		HASH_ADD(hh, waiters->connected, connection, sizeof connected->connection, connected);
+		WORD_HASH_ADD(waiters->connected, connection, connected);
 	}
 	struct item *item = mem_zero(sizeof *item);
 	item->waiter = *waiter;
@@ -204,7 +204,7 @@ bool waiters_take_stream(struct waiters *waiters, uint64_t connection, uint32_t 
 {
 	struct connected *connected;
 	struct item *item;
-	HASH_FIND(hh, waiters->connected, &connection, sizeof connection, connected);
+	WORD_HASH_FIND(waiters->connected, &connection, connected);
 	if (connected == NULL)
 		return false;
 	TAILQ_FOREACH(item, &connected->items, by_connection) {
@@ -221,7 +221,7 @@ bool waiters_take_connection(struct waiters *waiters, uint64_t connection, struc
 {
 	struct connected *connected;
 	struct item *item;
-	HASH_FIND(hh, waiters->connected, &connection, sizeof connection, connected);
+	WORD_HASH_FIND(waiters->connected, &connection, connected);
 	if (connected == NULL)
 		return false;
 	item = TAILQ_FIRST(&connected->items);
@@ -238,7 +238,7 @@ uint32_t waiters_count(const struct waiters *waiters)
 uint32_t waiters_count_connection(const struct waiters *waiters, uint64_t connection)
 {
 	const struct connected *connected;
-	HASH_FIND(hh, waiters->connected, &connection, sizeof connection, connected);
+	WORD_HASH_FIND(waiters->connected, &connection, connected);
 	return connected != NULL ? connected->count : 0;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 
+#include <malloc.h>
 #include <string.h>
 
 static void zeroed_memory_is_zero(void **state)
@@ -77,11 +78,34 @@ static void growth_doubles_and_never_overflows(void **state)
 	assert_true(mem_grown_(SIZE_MAX / 2 + 1, SIZE_MAX) == SIZE_MAX);
 }
 
+static void cached_blocks_are_large_enough_and_never_shared(void **state)
+{
+	(void)state;
+	enum { COUNT = 3000 };
+	static unsigned char *blocks[COUNT];
+	mem_cache_start();
+	for (size_t round = 1; round <= 5; round++) {
+		for (size_t i = 0; i < COUNT; i++) {
+			size_t size = 1 + i * round % (round == 3 ? 40 : 900); /* the third round overfills some lists */
+			blocks[i] = mem_zero(size);
+			assert_true(malloc_usable_size(blocks[i]) >= size);
+			assert_int_equal(blocks[i][0] | blocks[i][size - 1], 0);
+			memset(blocks[i], (int)(i % 255 + 1), size);
+		}
+		for (size_t i = 0; i < COUNT; i++) {
+			assert_int_equal(blocks[i][0], i % 255 + 1);
+			mem_free(i % 7 == 0 ? mem_resize(blocks[i], 100) : blocks[i]);
+		}
+	}
+	mem_cache_stop();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(zeroed_memory_is_zero),
 		cmocka_unit_test(nothing_may_be_allocated_and_freed),
+		cmocka_unit_test(cached_blocks_are_large_enough_and_never_shared),
 		cmocka_unit_test(copies_are_independent),
 		cmocka_unit_test(format_makes_room_for_any_length),
 		cmocka_unit_test(grow_keeps_the_elements),

@@ -6,6 +6,7 @@ target_link_libraries(catalog_fixture PUBLIC clusterd_flags clusterd_catalog fau
 
 clusterd_unit_test(catalog catalog_fixture)
 clusterd_unit_test(instances catalog_fixture)
+clusterd_unit_test(pending catalog_fixture)
 clusterd_unit_test(instance_query catalog_fixture clusterd_wire)
 clusterd_unit_test(catalog_definitions catalog_fixture)
 clusterd_unit_test(catalog_recent catalog_fixture)

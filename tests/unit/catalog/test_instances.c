@@ -246,8 +246,8 @@ static void events_show_values_beside_the_history(void **state)
 	for (uint64_t i = 0; i < 4; i++)
 		must(fixture, catalog_history_append(fixture->catalog, i + 1, 1, 1000, slice_of(kinds[i]),
 		                                     i == 1 || i == 2 ? 1 : 0, SLICE("{}")));
-	assert_int_equal(catalog_history_append(fixture->catalog, 4, 1, 1000, SLICE("result"), 0, SLICE("{}")), ERR_EXISTS);
 	commit(fixture);
+	assert_int_equal(catalog_history_append(fixture->catalog, 4, 1, 1000, SLICE("result"), 0, SLICE("{}")), ERR_EXISTS);
 	char *seen = outside_text(fixture, "SELECT group_concat(kind || ' ' || coalesce(process, '-') || ' ' ||"
 	                                   " coalesce(args, '-') || ' ' || coalesce(result, '-'), '; ')"
 	                                   " FROM (SELECT * FROM pi_event WHERE instance = 1 ORDER BY seq)");

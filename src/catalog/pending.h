@@ -1,0 +1,48 @@
+/* Private to src/catalog. Rows of pi_instance, pi_call and pi_history that wait in memory to be inserted in batches.
+ *
+ * Starting and ending a statement costs SQLite more than inserting a row, and so does inserting into the middle of a
+ * table. Rows are therefore collected by instance, and written with one statement for each table when enough instances
+ * have finished. The row of a short workflow is then inserted once, in its final state, and never updated.
+ *
+ * The delay cannot be observed: statement_get writes all pending rows before COMMIT and before any statement that
+ * names one of the three tables. */
+#ifndef CLUSTERD_CATALOG_PENDING_H
+#define CLUSTERD_CATALOG_PENDING_H
+
+#include "catalog/catalog.h"
+
+#include <sqlite3.h>
+
+/* The virtual table from which the INSERT statements select. Its columns are c1 to c18. */
+#define PENDING_ROWS "clusterd_pending_rows"
+
+enum pending_table { PENDING_INSTANCE, PENDING_CALL, PENDING_HISTORY, PENDING_TABLE_COUNT };
+
+struct pending_event {
+	uint64_t seq;
+	uint64_t instance;
+	msec time;
+	struct slice kind;
+	uint32_t ref;
+	struct slice detail;
+};
+
+/* Registers the virtual table with the connection, which must be closed before pending_destroy. */
+struct pending *pending_create(sqlite3 *database);
+void pending_destroy(struct pending *pending);
+/* Frees the memory that was kept for further rows. */
+void pending_trim(struct pending *pending);
+
+/* Copies `row`, which is a struct catalog_instance, catalog_call or pending_event. Outside of a transaction it is
+ * written immediately. */
+int pending_add(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row);
+/* Returns NULL unless the instance's row is pending. The row is valid until the next write. */
+const struct catalog_instance *pending_instance(struct pending *pending, uint64_t id);
+/* Does what catalog_instance_update does. Returns false unless the instance's row is pending. */
+bool pending_update_instance(struct pending *pending, const struct catalog_instance *change);
+/* Writes the rows of one instance. A constraint violation is returned and not remembered. */
+int pending_write_instance(struct catalog *catalog, uint64_t id);
+/* Any failure is remembered in the handle, because the callers that added the rows were told that they are written. */
+int pending_write_all(struct catalog *catalog);
+
+#endif
