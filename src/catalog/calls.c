@@ -5,7 +5,7 @@
 
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call)
 {
-	return pending_add(catalog, PENDING_CALL, call->instance, call);
+	return pending_add_row(catalog, PENDING_CALL, call->instance, call);
 }
 
 int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt)
@@ -67,7 +67,7 @@ int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t insta
                            uint32_t ref, struct slice detail)
 {
 	struct pending_event event = {seq, instance, time, kind, ref, detail};
-	return pending_add(catalog, PENDING_HISTORY, instance, &event);
+	return pending_add_row(catalog, PENDING_HISTORY, instance, &event);
 }
 
 int catalog_ended_by_limits(struct catalog *catalog, uint64_t instance)

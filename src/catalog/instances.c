@@ -17,7 +17,7 @@
 
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance)
 {
-	int result = pending_add(catalog, PENDING_INSTANCE, instance->id, instance);
+	int result = pending_add_row(catalog, PENDING_INSTANCE, instance->id, instance);
 	/* The next start must find the key in the index. */
 	return result == 0 && instance->key.data != NULL ? pending_write_instance(catalog, instance->id) : result;
 }

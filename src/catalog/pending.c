@@ -252,7 +252,7 @@ int catalog_write_finished(struct catalog *catalog)
 
 /* --- adding and changing ------------------------------------------------------------------------------------------ */
 
-int pending_add(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row)
+int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row)
 {
 	struct pending *pending = catalog->pending;
 	if (catalog->failed != 0)

@@ -35,7 +35,7 @@ void pending_trim(struct pending *pending);
 
 /* Copies `row`, which is a struct catalog_instance, catalog_call or pending_event. Outside of a transaction it is
  * written immediately. */
-int pending_add(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row);
+int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row);
 /* Returns NULL unless the instance's row is pending. The row is valid until the next write. */
 const struct catalog_instance *pending_instance(struct pending *pending, uint64_t id);
 /* Does what catalog_instance_update does. Returns false unless the instance's row is pending. */
