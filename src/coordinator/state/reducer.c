@@ -114,6 +114,19 @@ int signals_return_early(struct machine *machine, struct running *running, uint3
 	return code;
 }
 
+/* The detail of a `start` or `call` event. It is built without printf, which would cost as much as storing the row. */
+static struct slice process_detail(struct machine *machine, struct slice name, uint32_t version)
+{
+	struct buffer *detail = &machine->detail;
+	buffer_clear(detail);
+	buffer_append_slice(detail, SLICE("{\"process\":\""));
+	buffer_append_slice(detail, name);
+	buffer_append_slice(detail, SLICE("\",\"version\":"));
+	buffer_append_decimal(detail, version);
+	buffer_append_char(detail, '}');
+	return buffer_slice(detail);
+}
+
 static int open_call(struct machine *machine, struct running *running, const struct instance_call *opened, bool *early)
 {
 	struct call *call = call_create(machine, running, opened->ref, opened->kind);
@@ -127,8 +140,7 @@ static int open_call(struct machine *machine, struct running *running, const str
 	call->called_ms = machine->now;
 	call_dirty(machine, call);
 	int code = opened->kind == INSTANCE_CALL_PROCESS
-	                   ? history_format(machine, running->id, "call", call->ref, "{\"process\":\"%.*s\",\"version\":%u}",
-	                                    SLICE_ARGS(name), definition_version(process))
+	                   ? history(machine, running->id, "call", call->ref, process_detail(machine, name, definition_version(process)))
 	                   : history_format(machine, running->id, "call", call->ref, "{\"process\":\"%s\"}",
 	                                    opened->kind == INSTANCE_CALL_SLEEP ? "sleep" : "signal");
 	if (code != 0)
@@ -275,8 +287,7 @@ static int start_instance(struct machine *machine, const struct definition *work
 	text_release(args);
 	int code = catalog_instance_insert(machine->catalog, &row);
 	if (code == 0)
-		code = history_format(machine, id, "start", 0, "{\"process\":\"%.*s\",\"version\":%u}", SLICE_ARGS(workflow->name),
-		                      workflow->version);
+		code = history(machine, id, "start", 0, process_detail(machine, workflow->name, workflow->version));
 	if (code != 0)
 		return code;
 	struct instance_limits limits = running->limits;
@@ -341,7 +352,8 @@ int call_return(struct machine *machine, struct call *call, struct text *take_re
 		assert(posted == 0);
 	}
 	buffer_clear(detail);
-	buffer_format(detail, "{\"step\":%u", call->step);
+	buffer_append_slice(detail, SLICE("{\"step\":"));
+	buffer_append_decimal(detail, call->step);
 	if (metadata.size != 0) {
 		buffer_append_string(detail, ",\"metadata\":");
 		buffer_append_slice(detail, metadata);

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/word_hash.h"
 #include "catalog/control.h"
 #include "coordinator/state/jobs.h"
 
@@ -28,7 +29,7 @@ static struct unrecorded *unrecorded_find(const struct node *node, uint64_t inst
 {
 	struct unrecorded *unrecorded;
 	uint64_t key[2] = {instance, ref};
-	HASH_FIND(hh, node->calls->unrecorded, key, sizeof key, unrecorded);
+	WORD_HASH_FIND(node->calls->unrecorded, &key, unrecorded);
 	return unrecorded;
 }
 
@@ -39,7 +40,7 @@ static void unrecorded_add(struct node *node, struct call_id call)
 		unrecorded = mem_zero(sizeof *unrecorded);
 		unrecorded->key[0] = call.instance;
 		unrecorded->key[1] = call.ref;
-		HASH_ADD(hh, node->calls->unrecorded, key, sizeof unrecorded->key, unrecorded);
+		WORD_HASH_ADD(node->calls->unrecorded, key, unrecorded);
 	}
 	if (call.attempt > unrecorded->attempt)
 		unrecorded->attempt = call.attempt;

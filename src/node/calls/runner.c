@@ -1,6 +1,7 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
+#include "base/word_hash.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -11,7 +12,7 @@ struct run *run_find(const struct runner *runner, struct call_id call)
 {
 	struct run *run;
 	struct call_id key = call_key(call);
-	HASH_FIND(hh, runner->runs, &key, sizeof key, run);
+	WORD_HASH_FIND(runner->runs, &key, run);
 	return run;
 }
 
@@ -21,7 +22,7 @@ struct run *run_create(struct runner *runner, struct call_id call, struct worker
 	run->call = call_key(call);
 	run->state = RUN_RUNS;
 	run->worker = worker;
-	HASH_ADD(hh, runner->runs, call, sizeof run->call, run);
+	WORD_HASH_ADD(runner->runs, call, run);
 	if (worker != NULL) {
 		TAILQ_INSERT_TAIL(&worker->runs, run, link);
 		worker->running++;
