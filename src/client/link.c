@@ -2,11 +2,10 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "client/login.h"
 #include "net/address.h"
 #include "net/outbox.h"
-#include "net/secret_file.h"
 #include "wire/message.h"
-#include "wire/secret.h"
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
@@ -62,6 +61,8 @@ struct link {
 	bool mute; /* nothing was heard since an answer was awaited */
 	struct connection_config config;
 	bool shows_own; /* the token of the user's own secret, since none was named */
+	bool has_token;
+	struct tls *tls; /* NULL: not encrypted */
 	struct connection *connection;
 	struct buffer input;
 	struct outbox outbox;
@@ -88,6 +89,7 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
 	TAILQ_INIT(&base->graves);
 	base->name = mem_string(name);
 	base->token = mem_string(token);
+	base->plaintext = login_wants_plaintext();
 	if (strlen(name) > CONNECTION_NAME_MAX)
 		return error_set(error, ERR_LIMIT, "the program name is longer than %d bytes",
 		                 CONNECTION_NAME_MAX);
@@ -134,6 +136,7 @@ void link_base_finish(struct link_base *base)
 		mem_free(base->addresses[i]);
 	mem_free(base->name);
 	mem_free(base->token);
+	buffer_finish(&base->encrypted);
 	if (base->epoll >= 0)
 		close(base->epoll);
 }
@@ -167,6 +170,8 @@ static void disconnect(struct link *link)
 	link->directory = -1;
 	connection_destroy(link->connection);
 	link->connection = NULL;
+	tls_destroy(link->tls);
+	link->tls = NULL;
 	buffer_finish(&link->input);
 	outbox_finish(&link->outbox);
 	link->choice_count = link->choice = 0;
@@ -193,14 +198,6 @@ static bool next_address(struct link *link)
 	return all;
 }
 
-static void refused(struct link *link, const char *text)
-{
-	char *own = link->shows_own ? secret_file_own() : NULL;
-	error_set(&link->failure, ERR_DENIED, "the node at %s refused the connection: %s%s%s", link_address(link), text,
-	          own != NULL ? "; the default token is derived from " : "", own != NULL ? own : "");
-	mem_free(own);
-}
-
 static void failed(struct link *link, int code, const char *text)
 {
 	bool was_open = link->state == LINK_OPEN;
@@ -208,7 +205,7 @@ static void failed(struct link *link, int code, const char *text)
 	if (was_open)
 		error_set(&link->failure, code, "the connection to %s was lost: %s", address, text);
 	else if (code == ERR_DENIED)
-		refused(link, text);
+		login_refused(address, text, link->shows_own, &link->failure);
 	else if (code == ERR_TIMEOUT)
 		error_set(&link->failure, ERR_CLOSED, "timed out waiting for %s", address);
 	else if (code == ERR_CONFLICT)
@@ -249,33 +246,25 @@ static void meet_cluster(struct link_base *base, const char *cluster)
 
 static void try_choices(struct link *link, int last_errno);
 
-/* That of the user's own secret (net/secret_file.h); "" while there is none to read: the first node makes it. */
-static void own_token(char ret_token[SECRET_TOKEN_SIZE])
-{
-	struct buffer text = BUFFER_EMPTY;
-	struct secret *secret = NULL;
-	char *file = secret_file_own();
-	ret_token[0] = '\0';
-	if (file != NULL && secret_file_read(file, &text, NULL) == 0 && secret_create(buffer_slice(&text), &secret, NULL) == 0)
-		secret_token(secret, ret_token);
-	secret_destroy(secret);
-	secret_file_forget(&text);
-	mem_free(file);
-}
-
-/* What is shown can be heard on the way: to other machines, which do not have the user's own secret, only what was named. */
+/* Other machines do not have the user's own secret, so its token is used only on loopback. */
 static void greet(struct link *link, struct buffer *out)
 {
 	char own[SECRET_TOKEN_SIZE];
 	link->shows_own = link->base->token[0] == '\0' && !address_is_file(link_address(link)) &&
 	                  address_is_loopback(&link->choices[link->choice - 1]);
 	if (link->shows_own) {
-		own_token(own);
+		login_own_token(own);
 		link->config.token = own;
 	}
+	link->has_token = link->config.token[0] != '\0';
 	link->config.cluster_id = keeps_to_cluster(link->base) ? link->base->cluster : "";
 	link->connection = connection_create(&link->config);
+	if (!address_is_file(link_address(link)) && !link->base->plaintext) {
+		link->tls = login_start_tls(link->config.token);
+		connection_set_encrypted(link->connection);
+	}
 	connection_begin(link->connection, out);
+	explicit_bzero(own, sizeof own);
 	link->config.token = link->base->token;
 }
 
@@ -494,10 +483,26 @@ static void take_input(struct link *link)
 		buffer_consume(&link->input, taken);
 }
 
+/* Frames that were decrypted before an error are still taken: the last one may say why the node closes. */
+static void take_encrypted(struct link *link, struct slice received)
+{
+	struct error error = {0};
+	int code = tls_receive(link->tls, received, &link->input, &error);
+	take_input(link);
+	if (code == 0 || link->connection == NULL)
+		return;
+	login_explain(link->tls, link->has_token, &error);
+	link_flush(link); /* the alert */
+	failed(link, error.code, error.text);
+}
+
 static void readable(struct link *link)
 {
 	for (size_t turn = 0; turn < TURN_SIZE;) {
-		ssize_t got = recv(link->descriptor, buffer_reserve(&link->input, READ_SIZE), READ_SIZE, 0);
+		char *place = buffer_reserve(&link->input, READ_SIZE);
+		if (link->tls != NULL)
+			place = buffer_reserve(&link->base->encrypted, READ_SIZE);
+		ssize_t got = recv(link->descriptor, place, READ_SIZE, 0);
 		if (got < 0 && errno == EINTR)
 			continue;
 		if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
@@ -506,11 +511,15 @@ static void readable(struct link *link)
 			failed(link, ERR_CLOSED, got == 0 ? "closed by the remote side" : strerror(errno));
 			return;
 		}
-		link->input.size += (size_t)got;
 		link->heard = link->base->now;
 		link->probed = link->mute = false;
 		turn += (size_t)got;
-		take_input(link);
+		if (link->tls != NULL) {
+			take_encrypted(link, (struct slice){place, (size_t)got});
+		} else {
+			link->input.size += (size_t)got;
+			take_input(link);
+		}
 		if (link->connection == NULL || (size_t)got < READ_SIZE)
 			return;
 	}
@@ -518,8 +527,8 @@ static void readable(struct link *link)
 
 static void flush(struct link *link)
 {
-	while (link->outbox.size != 0) {
-		ssize_t written = outbox_write(&link->outbox, link->descriptor, true);
+	while (tls_has_output(link->tls, &link->outbox)) {
+		ssize_t written = outbox_write(tls_output(link->tls, &link->outbox), link->descriptor, true);
 		if (written < 0 && errno == EINTR)
 			continue;
 		if (written < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
@@ -549,7 +558,7 @@ static void is_ready(struct pollee *pollee, uint32_t events)
 
 static bool can_flush(const struct link *link)
 {
-	return link->outbox.size != 0 && (link->events & EPOLLOUT) == 0 &&
+	return tls_has_output(link->tls, &link->outbox) && (link->events & EPOLLOUT) == 0 &&
 	       (link->state == LINK_GREETS || link->state == LINK_OPEN);
 }
 
@@ -655,6 +664,11 @@ void link_move(struct link *link, const struct error *reason)
 bool link_is_open(const struct link *link)
 {
 	return link->state == LINK_OPEN;
+}
+
+bool link_is_plaintext(const struct link *link)
+{
+	return link->base->plaintext && !address_is_file(link_address(link));
 }
 
 const char *link_address(const struct link *link)

@@ -33,12 +33,14 @@ struct link_base {
 	size_t address_count;
 	char *name;
 	char *token; /* "": none was named */
+	bool plaintext; /* the user has asked for TCP without TLS */
 	msec silence; /* of a node that is to answer */
 	/* The cluster that a node was of: others are refused until none of it has been there for a while. Who was emptied, and is a
 	 * cluster by itself now, does not answer in its place. */
 	char cluster[CONNECTION_NAME_MAX + 1]; /* "": none was met */
 	msec met;                              /* when a node of it was there last */
 	unsigned int clusters_left;            /* changes when another one is taken: versions and sessions are its own */
+	struct buffer encrypted;               /* to read into, for links with TLS */
 	TAILQ_HEAD(link_list, link) links;
 	TAILQ_HEAD(pollee_graves, pollee) graves; /* destroyed in this turn */
 };
@@ -70,6 +72,7 @@ void link_want(struct link *link);
 /* Answers are awaited: silence is looked into. */
 void link_expect(struct link *link, bool expects);
 bool link_is_open(const struct link *link);
+bool link_is_plaintext(const struct link *link); /* its current address is reached by TCP without TLS */
 const char *link_address(const struct link *link);
 msec link_since(const struct link *link); /* when it turned to this address; 0: it has had no other */
 /* The last reason why there is no connection; code 0: there is none. */

@@ -16,6 +16,7 @@
 #include "daemon/services/log_service.h"
 #include "daemon/host.h"
 #include "daemon/transport/network.h"
+#include "daemon/transport/policy_files.h"
 #include "executor/programs/programs.h"
 #include "daemon/storage/reader.h"
 #include "daemon/storage/snapshots.h"

@@ -60,7 +60,7 @@ struct http_listener {
 	struct evhttp *evhttp;
 	struct evconnlistener *socket;
 	struct address address;
-	struct tls *tls;
+	struct http_tls *tls;
 	struct loop_timer *sweep;
 	TAILQ_HEAD(, http_connection) connections; /* the least recently used first */
 	struct http_connection *by_evhttp;
@@ -404,7 +404,7 @@ static struct bufferevent *on_accept(struct event_base *base, void *context)
 	struct http_listener *listener = context;
 	struct http_connection *connection = mem_zero(sizeof *connection);
 	connection->listener = listener;
-	connection->bufferevent = listener->tls != NULL ? tls_accept(listener->tls, base)
+	connection->bufferevent = listener->tls != NULL ? http_tls_accept(listener->tls, base)
 	                                                : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
 	connection->event = event_new(base, -1, 0, inspect, connection);
 	if (connection->bufferevent == NULL || connection->event == NULL)
@@ -493,7 +493,7 @@ int listener_open(struct http *http, struct error *error)
 	evhttp_set_gencb(listener->evhttp, on_request, listener);
 	int code = 0;
 	if (http->options.tls_cert != NULL)
-		code = tls_create(http->options.tls_cert, http->options.tls_key, &listener->tls, error);
+		code = http_tls_create(http->options.tls_cert, http->options.tls_key, &listener->tls, error);
 	return code != 0 ? code : bind_socket(listener, http->options.listen, error);
 }
 
@@ -510,7 +510,7 @@ void listener_close(struct http *http)
 		connection_free(connection);
 	}
 	loop_timer_destroy(listener->sweep);
-	tls_destroy(listener->tls);
+	http_tls_destroy(listener->tls);
 	mem_free(listener);
 	http->listener = NULL;
 }
@@ -542,5 +542,5 @@ bool listener_output_is_full(const struct http *http)
 
 bool listener_certifies(const struct http *http, struct slice host)
 {
-	return http->listener->tls != NULL && tls_certifies(http->listener->tls, host);
+	return http->listener->tls != NULL && http_tls_certifies(http->listener->tls, host);
 }

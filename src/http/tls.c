@@ -10,7 +10,7 @@
 #include <openssl/x509v3.h>
 #include <unistd.h>
 
-struct tls {
+struct http_tls {
 	SSL_CTX *context;
 };
 
@@ -30,7 +30,7 @@ static int load(SSL_CTX *context, const char *cert_path, const char *key_path, s
 	return 0;
 }
 
-int tls_create(const char *cert_path, const char *key_path, struct tls **ret_tls, struct error *error)
+int http_tls_create(const char *cert_path, const char *key_path, struct http_tls **ret_tls, struct error *error)
 {
 	static char no_password[] = ""; /* Without one, OpenSSL would prompt on the terminal. */
 	SSL_CTX *context = SSL_CTX_new(TLS_server_method());
@@ -47,18 +47,18 @@ int tls_create(const char *cert_path, const char *key_path, struct tls **ret_tls
 		SSL_CTX_free(context);
 		return code;
 	}
-	*ret_tls = mem_copy(&(struct tls){context}, sizeof(struct tls));
+	*ret_tls = mem_copy(&(struct http_tls){context}, sizeof(struct http_tls));
 	return 0;
 }
 
-void tls_destroy(struct tls *tls)
+void http_tls_destroy(struct http_tls *tls)
 {
 	if (tls != NULL)
 		SSL_CTX_free(tls->context);
 	mem_free(tls);
 }
 
-struct bufferevent *tls_accept(struct tls *tls, struct event_base *base)
+struct bufferevent *http_tls_accept(struct http_tls *tls, struct event_base *base)
 {
 	SSL *session = SSL_new(tls->context);
 	if (session == NULL)
@@ -66,7 +66,7 @@ struct bufferevent *tls_accept(struct tls *tls, struct event_base *base)
 	return bufferevent_openssl_socket_new(base, -1, session, BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
 }
 
-bool tls_certifies(const struct tls *tls, struct slice host)
+bool http_tls_certifies(const struct http_tls *tls, struct slice host)
 {
 	return host.size != 0 &&
 	       X509_check_host(SSL_CTX_get0_certificate(tls->context), host.data, host.size, 0, NULL) == 1;

@@ -7,13 +7,13 @@
 
 struct bufferevent;
 struct event_base;
-struct tls;
+struct http_tls;
 
 /* Reads a certificate chain and its private key from PEM files. */
-int tls_create(const char *cert_path, const char *key_path, struct tls **ret_tls, struct error *error);
-void tls_destroy(struct tls *tls); /* accepts NULL */
+int http_tls_create(const char *cert_path, const char *key_path, struct http_tls **ret_tls, struct error *error);
+void http_tls_destroy(struct http_tls *tls); /* accepts NULL */
 /* A bufferevent for a new connection, still without its socket. NULL: out of memory. */
-struct bufferevent *tls_accept(struct tls *tls, struct event_base *base);
-bool tls_certifies(const struct tls *tls, struct slice host);
+struct bufferevent *http_tls_accept(struct http_tls *tls, struct event_base *base);
+bool http_tls_certifies(const struct http_tls *tls, struct slice host);
 
 #endif

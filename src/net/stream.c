@@ -4,6 +4,7 @@
 #include "net/address.h"
 #include "net/outbox.h"
 #include "net/stream_internal.h"
+#include "net/tls.h"
 #include "net/turn.h"
 
 #include <netinet/in.h>
@@ -32,6 +33,8 @@ struct stream {
 	int peer_uid;
 	struct buffer input; /* come and not consumed; no memory while it is empty */
 	struct outbox outbox;
+	struct tls *tls; /* NULL: not encrypted */
+	int tls_failure;
 	struct loop_task flush;
 	struct loop_task notify; /* whatever the handler is to hear but not from inside a stream_ call */
 	char *peer;
@@ -118,8 +121,8 @@ static void drain(struct stream *stream)
 {
 	size_t written = 0;
 	bool blocked = false;
-	while (stream->outbox.size != 0 && !blocked) {
-		ssize_t taken = outbox_write(&stream->outbox, stream->descriptor, stream->is_socket);
+	while (tls_has_output(stream->tls, &stream->outbox) && !blocked) {
+		ssize_t taken = outbox_write(tls_output(stream->tls, &stream->outbox), stream->descriptor, stream->is_socket);
 		if (taken < 0 && errno == EINTR)
 			continue;
 		if (taken < 0 && errno != EAGAIN) {
@@ -129,14 +132,14 @@ static void drain(struct stream *stream)
 		written += taken > 0 ? (size_t)taken : 0;
 		blocked = taken < 0 || written >= WRITE_TURN_MAX;
 	}
-	stream->write_blocked = stream->outbox.size != 0;
+	stream->write_blocked = tls_has_output(stream->tls, &stream->outbox);
 	watch_update(stream);
-	if (stream->above_mark && stream->outbox.size < STREAM_LOW_MARK) {
+	if (stream->above_mark && stream_queued(stream) < STREAM_LOW_MARK) {
 		stream->above_mark = false;
 		stream->tell_drained = true;
 		loop_task_queue(stream->loop, LOOP_READY, &stream->notify);
 	}
-	if (stream->finishing && stream->outbox.size == 0)
+	if (stream->finishing && stream_queued(stream) == 0)
 		finish_now(stream);
 }
 
@@ -160,7 +163,7 @@ void stream_write_slices(struct stream *stream, const struct slice *slices, size
 		}
 		outbox_append(&stream->outbox, slices[i].data, slices[i].size);
 	}
-	if (stream->outbox.size > STREAM_HIGH_MARK)
+	if (stream_queued(stream) > STREAM_HIGH_MARK)
 		stream->above_mark = true;
 	if (stream->outbox.size >= WRITE_EARLY)
 		flush(stream);
@@ -183,7 +186,7 @@ void stream_finish(struct stream *stream)
 
 size_t stream_queued(const struct stream *stream)
 {
-	return stream->outbox.size;
+	return stream->outbox.size + (stream->write_ended ? 0 : tls_queued(stream->tls));
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
@@ -214,19 +217,37 @@ static void show_input(struct stream *stream, struct buffer *input)
 		                          STREAM_INPUT_MAX));
 }
 
-/* Reads to the end of `input`. false: nothing came. */
+static void decrypt(struct stream *stream, struct slice received, struct buffer *input)
+{
+	struct error error;
+	stream->tls_failure = tls_receive(stream->tls, received, input, &error);
+	if (stream->tls_failure != 0) {
+		stream->read_ended = true;
+		watch_update(stream);
+		ended(stream, mem_string(error.text));
+	} else if (tls_has_output(stream->tls, &stream->outbox)) {
+		loop_task_queue(stream->loop, LOOP_FLUSH, &stream->flush);
+	}
+}
+
+/* Reads to the end of `input`. false: nothing came. With TLS, `input` grows only when a record is complete. */
 static bool read_into(struct stream *stream, struct buffer *input)
 {
+	char encrypted[STREAM_BULK_READ_SIZE];
 	size_t size = stream->bulk ? STREAM_BULK_READ_SIZE : STREAM_READ_SIZE;
 	char *place = buffer_reserve(input, size);
+	if (stream->tls != NULL)
+		place = encrypted;
 	ssize_t count;
 	do
 		count = read(stream->descriptor, place, size);
 	while (count < 0 && errno == EINTR);
-	if (count > 0) {
+	if (count > 0 && stream->tls != NULL)
+		decrypt(stream, (struct slice){encrypted, (size_t)count}, input);
+	else if (count > 0)
 		input->size += (size_t)count;
+	if (count > 0)
 		return true;
-	}
 	if (count < 0 && errno == EAGAIN)
 		return false;
 	stream->read_ended = true;
@@ -258,6 +279,27 @@ static bool read_some(struct stream *stream)
 	buffer_finish(&stream->input);
 	show_input(stream, scratch);
 	return true;
+}
+
+void stream_start_tls(struct stream *stream, struct tls *take_tls)
+{
+	assert(stream->tls == NULL && stream->is_socket && stream->outbox.size == 0);
+	assert(stream->callbacks == 0 || stream->input.size == 0);
+	struct buffer received = stream->input;
+	stream->input = BUFFER_EMPTY;
+	stream->tls = take_tls;
+	decrypt(stream, buffer_slice(&received), &stream->input);
+	buffer_finish(&received);
+}
+
+const struct tls *stream_tls(const struct stream *stream)
+{
+	return stream->tls;
+}
+
+int stream_tls_failure(const struct stream *stream)
+{
+	return stream->tls_failure;
 }
 
 void stream_set_bulk(struct stream *stream, bool bulk)
@@ -321,6 +363,8 @@ static void tell_closed(struct stream *stream)
 	}
 	if (stream->destroyed)
 		return;
+	if (stream->tls_failure != 0)
+		flush(stream); /* the alert */
 	stream->told_closed = true;
 	stream->read_ended = true;
 	watch_update(stream);
@@ -465,6 +509,8 @@ void stream_destroy(struct stream *stream)
 	loop_task_cancel(stream->loop, LOOP_READY, &stream->notify);
 	loop_task_cancel(stream->loop, LOOP_FLUSH, &stream->flush);
 	outbox_finish(&stream->outbox);
+	tls_destroy(stream->tls);
+	stream->tls = NULL;
 	mem_free(stream->peer);
 	mem_free(stream->reason);
 	stream->peer = stream->reason = NULL;

@@ -51,6 +51,13 @@ void stream_set_bulk(struct stream *stream, bool bulk);
 void stream_set_handler(struct stream *stream, const struct stream_handler *handler, void *context);
 /* TCP: it fails when the other host has not acknowledged what was sent for so long (its network or power is gone). */
 void stream_set_patience(struct stream *stream, msec patience);
+/* From now on the stream is encrypted, and the handler sees only plain text. Input that the handler has not consumed
+ * starts the handshake, so a server must not call this from its handler. Nothing may have been written yet. */
+struct tls;
+void stream_start_tls(struct stream *stream, struct tls *take_tls);
+const struct tls *stream_tls(const struct stream *stream); /* NULL: not encrypted */
+/* The error code of tls_receive if TLS has failed, else 0. The reason that `closed` gets is its text. */
+int stream_tls_failure(const struct stream *stream);
 void *stream_context(const struct stream *stream);
 /* "127.0.0.1:4711", "unix", "pipe"; the address given to stream_connect; for messages. */
 const char *stream_peer(const struct stream *stream);

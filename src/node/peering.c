@@ -12,6 +12,7 @@ void node_peer_up(struct node *node, uint64_t member)
 {
 	if (node->failed)
 		return;
+	tls_policy_send(node, member);
 	forward_peer_up(node, member);
 	runner_peer_up(node, member);
 	sites_peer_up(node, member);
@@ -73,6 +74,9 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 		break;
 	case FRAME_SET_BACK:
 		standing_told(node, member);
+		break;
+	case FRAME_TLS_POLICY:
+		tls_policy_take(node, (const Clusterd__Wire__TlsPolicy *)message);
 		break;
 	case FRAME_FORM:
 		forming_message(node, member, (const Clusterd__Wire__Form *)message);

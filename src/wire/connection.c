@@ -31,6 +31,9 @@ struct connection {
 	char *peer;
 	char *cluster;
 	enum connection_refusal refusal;
+	bool encrypted;
+	connection_guard *guard;
+	void *guard_context;
 	/* Peers. */
 	uint64_t aimed_at;
 	bool exchanges;
@@ -69,6 +72,22 @@ void connection_destroy(struct connection *connection)
 	mem_free(connection);
 }
 
+void connection_set_encrypted(struct connection *connection)
+{
+	connection->encrypted = true;
+}
+
+void connection_set_guard(struct connection *connection, connection_guard *guard, void *context)
+{
+	connection->guard = guard;
+	connection->guard_context = context;
+}
+
+bool connection_is_plain_reply(struct slice first)
+{
+	return first.size >= 6 && first.data[4] == FRAME_WELCOME && first.data[5] == 0;
+}
+
 /* --- what is sent ------------------------------------------------------------------------------------------------- */
 
 /* None of the messages of this file comes near the limits of a frame. */
@@ -98,7 +117,7 @@ static void introduce(struct connection *connection, Clusterd__Wire__Introductio
 	const struct connection_node *node = connection->config->node;
 	clusterd__wire__introduction__init(introduction);
 	node->nonce(node->context, ret_nonce);
-	connection->secret = node->secret;
+	connection->secret = connection->encrypted ? NULL : node->secret;
 	introduction->node = node->id;
 	introduction->generation = node->generation;
 	introduction->address = borrowed(node->address);
@@ -122,7 +141,7 @@ void connection_begin(struct connection *connection, struct buffer *out)
 	hello.name = borrowed(config->name);
 	hello.role = config->role;
 	hello.features = config->features;
-	hello.token = borrowed(config->token);
+	hello.token = borrowed(connection->encrypted ? "" : config->token);
 	if (config->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		introduce(connection, &introduction, nonce);
 		hello.peer = &introduction;
@@ -192,18 +211,6 @@ static int check_name(const char *name, const char *what, struct error *error)
 	return 0;
 }
 
-/* In a time that does not depend on how much of it is right. */
-static bool is_token(const char *given, const char *demanded)
-{
-	size_t given_size = strlen(given);
-	size_t size = strlen(demanded);
-	unsigned difference = given_size != size;
-	for (size_t i = 0; i < size; i++)
-		difference |=
-			(unsigned)((unsigned char)given[i < given_size ? i : given_size] ^ (unsigned char)demanded[i]);
-	return difference == 0;
-}
-
 /* Notes why, and gives the code back. */
 static int refused(struct connection *connection, enum connection_refusal refusal, int code)
 {
@@ -225,7 +232,7 @@ static int check_cluster(struct connection *connection, const char *theirs, cons
 
 /* What the other node says of itself, before any proof of it. */
 static int accept_introduction(struct connection *connection, const Clusterd__Wire__Introduction *introduction,
-                               struct error *error)
+                               uint64_t features, struct error *error)
 {
 	const struct connection_node *node = connection->config->node;
 	int code = introduction_check(introduction, error);
@@ -233,6 +240,12 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 		code = check_name(introduction->address, "an address", error);
 	if (code != 0)
 		return code;
+	if (!connection->encrypted && (features & connection->config->features & CONNECTION_FEATURE_TLS) != 0)
+		return refused(connection, REFUSAL_PLAINTEXT,
+		               error_set(error, ERR_DENIED,
+		                         "the nodes at %s and %s both support TLS and do not talk in plain text; if this "
+		                         "persists, something between them is interfering with TLS",
+		                         introduction->address, node->address));
 	bool same = introduction->node == node->id;
 	if (same && introduction->generation == node->generation && strcmp(introduction->address, node->address) == 0)
 		return refused(connection, REFUSAL_ITSELF,
@@ -258,8 +271,7 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 
 static int wrong_proof(struct connection *connection, struct error *error)
 {
-	return refused(connection, REFUSAL_PROOF,
-	               error_set(error, ERR_DENIED, "authentication failed: the peer has a different cluster secret (--secret-file)"));
+	return refused(connection, REFUSAL_PROOF, error_set(error, ERR_DENIED, CONNECTION_WRONG_SECRET));
 }
 
 static int accept_hello(struct connection *connection, const Clusterd__Wire__Hello *hello, struct error *error)
@@ -287,16 +299,15 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 	    hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER)
 		return error_set(error, ERR_INVALID, "unknown role %d in the handshake", (int)hello->role);
 	bool is_peer = hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;
-	if (!is_peer && config->token[0] != '\0' && !is_token(hello->token, config->token) &&
-	    (config->other_token == NULL || !is_token(hello->token, config->other_token)))
-		return refused(connection, REFUSAL_TOKEN,
-		               error_set(error, ERR_DENIED, hello->token[0] != '\0' ? "authentication failed: wrong token"
-		                                                                     : "authentication failed: a token is required"));
+	if (connection->guard != NULL)
+		connection->refusal = connection->guard(connection->guard_context, hello, error);
+	if (connection->refusal != REFUSAL_NONE)
+		return error->code;
 	if (is_peer && config->node == NULL)
 		return refused(
 			connection, REFUSAL_ROLE,
 			error_set(error, ERR_DENIED, "this address does not accept connections from other nodes"));
-	code = is_peer ? accept_introduction(connection, hello->peer, error) : 0;
+	code = is_peer ? accept_introduction(connection, hello->peer, hello->features, error) : 0;
 	if (code != 0)
 		return code;
 	connection->exchanges = is_peer && hello->peer->exchanges;
@@ -326,7 +337,7 @@ static int accept_peer(struct connection *connection, const Clusterd__Wire__Welc
 {
 	Clusterd__Wire__Proof proof = CLUSTERD__WIRE__PROOF__INIT;
 	unsigned char bytes[SECRET_PROOF_SIZE];
-	int code = accept_introduction(connection, welcome->peer, error);
+	int code = accept_introduction(connection, welcome->peer, welcome->features, error);
 	if (code != 0)
 		return code;
 	introduction_add_welcome(&connection->transcript, welcome);
@@ -379,8 +390,8 @@ static int accept_welcome(struct connection *connection, const Clusterd__Wire__W
 
 /* --- which frames may come ---------------------------------------------------------------------------------------- */
 
-#define MAY(type) (1u << (type))
-_Static_assert(FRAME_TYPE_END < 32, "a bit for each type");
+#define MAY(type) (UINT64_C(1) << (type))
+_Static_assert(FRAME_TYPE_END < 64, "a bit for each type");
 
 /* Between nodes, on a member's connection: all that begins with FRAME_RAFT but exchanges, which have connections of their own, and what
  * concerns calls. It goes one way only: answers come over the other member's connection. */
@@ -389,13 +400,13 @@ _Static_assert(FRAME_TYPE_END < 32, "a bit for each type");
 	 MAY(FRAME_RESULT) | MAY(FRAME_RESULT_TAKEN) | MAY(FRAME_HEARTBEAT))
 
 /* From whom the connection is with: what a server takes by role, and what those get. Goodbye always. */
-static const unsigned server_takes[] = {
+static const uint64_t server_takes[] = {
 	[CLUSTERD__WIRE__ROLE__ROLE_CLIENT] = MAY(FRAME_REQUEST) | MAY(FRAME_CANCEL),
 	[CLUSTERD__WIRE__ROLE__ROLE_WORKER] = MAY(FRAME_REQUEST) | MAY(FRAME_CANCEL) | MAY(FRAME_OFFER) |
 	                                      MAY(FRAME_RESULT) | MAY(FRAME_HEARTBEAT),
 	[CLUSTERD__WIRE__ROLE__ROLE_PEER] = PEER_FRAMES,
 };
-static const unsigned client_takes[] = {
+static const uint64_t client_takes[] = {
 	[CLUSTERD__WIRE__ROLE__ROLE_CLIENT] = MAY(FRAME_RESPONSE),
 	[CLUSTERD__WIRE__ROLE__ROLE_WORKER] = MAY(FRAME_RESPONSE) | MAY(FRAME_ASSIGNMENT) | MAY(FRAME_ABANDON) |
 	                                      MAY(FRAME_RESULT_TAKEN),
@@ -426,7 +437,7 @@ static int check_header(const struct connection *connection, const struct frame_
 			return error_set(error, ERR_LIMIT, "a %s of %llu bytes (limit %d)", name,
 			                 (unsigned long long)size, HELLO_SIZE_MAX);
 	} else if (header->type != FRAME_GOODBYE) {
-		unsigned takes = connection->exchanges ? MAY(FRAME_EXCHANGE)
+		uint64_t takes = connection->exchanges ? MAY(FRAME_EXCHANGE)
 		                                       : (is_server ? server_takes : client_takes)[connection->role];
 		if ((takes & MAY(header->type)) == 0)
 			return error_set(error, ERR_INVALID,
@@ -615,8 +626,8 @@ enum connection_refusal connection_refusal(const struct connection *connection)
 
 const char *connection_refusal_name(enum connection_refusal refusal)
 {
-	static const char *const names[] = {"none",    "malformed", "version",    "cluster", "token",      "role",  "no_secret", "proof",
-	                                    "itself",  "same_id",   "other_node", "by_peer", "generation", "late",  "limit"};
+	static const char *const names[] = {"none",   "malformed", "version",    "cluster", "token",     "role",       "no_secret", "proof",
+	                                    "itself", "same_id",   "other_node", "by_peer", "plaintext", "generation", "late",      "limit"};
 	_Static_assert(sizeof names / sizeof names[0] == REFUSAL_COUNT, "each has a name");
 	return names[refusal];
 }

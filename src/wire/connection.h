@@ -1,6 +1,6 @@
 /* The protocol of one connection, for both sides: hello and welcome, which frames may come, and how it ends. Between nodes
- * (role peer) each side also proves that it has the cluster secret; nothing else is taken before. Pure: bytes go in,
- * frames and bytes to send come out.
+ * (role peer) each side also proves that it has the cluster secret, unless TLS has done so; nothing else is taken before.
+ * Pure: bytes go in, frames and bytes to send come out.
  *
  *   do {
  *           event = connection_next(connection, rest of the input, out, &size, &frame, &error);
@@ -26,6 +26,13 @@
 #define HELLO_SIZE_MAX 4096
 #define CONNECTION_NAME_MAX 255 /* bytes of a name, a cluster id, an address */
 #define CONNECTION_NONCE_SIZE 32
+/* A feature of nodes. Two nodes that have it refuse to talk in plain text. The proofs cover the features, so a relay
+ * cannot hide it. */
+#define CONNECTION_FEATURE_TLS (UINT64_C(1) << 32)
+
+#define CONNECTION_NO_TOKEN "authentication failed: a token is required"
+#define CONNECTION_WRONG_TOKEN "authentication failed: wrong token"
+#define CONNECTION_WRONG_SECRET "authentication failed: the peer has a different cluster secret (--secret-file)"
 
 enum connection_side { CONNECTION_SERVER, CONNECTION_CLIENT };
 
@@ -47,8 +54,7 @@ struct connection_config {
 	uint32_t version_high;
 	const char *cluster_id; /* client: "" any; server: "" none yet, accepts any */
 	const char *name;       /* of the node; client: for people */
-	const char *token;      /* client: presented; server: demanded, "" none is */
-	const char *other_token; /* server: accepted as well; may be NULL */
+	const char *token;      /* client: sent in the hello, unless the connection is encrypted */
 	uint64_t features;      /* what this side can do; each side learns the other's */
 	Clusterd__Wire__Role role; /* client: as what it connects */
 	const struct connection_node *node; /* role peer: who connects; server: NULL, peers are not taken here */
@@ -68,6 +74,7 @@ enum connection_refusal {
 	REFUSAL_SAME_ID,    /* another node that says to be this one: a copy of its data directory */
 	REFUSAL_OTHER_NODE, /* at this address is another node than the one that was meant */
 	REFUSAL_BY_PEER,    /* the other side refuses, for reasons that it counts */
+	REFUSAL_PLAINTEXT,  /* TLS is required */
 	/* Of whoever has the connections. */
 	REFUSAL_GENERATION, /* a former life of a node that is known in a later one */
 	REFUSAL_LATE,       /* hello or proof did not come in time */
@@ -91,6 +98,13 @@ struct connection *connection_create(const struct connection_config *config);
 void connection_destroy(struct connection *connection); /* NULL is fine */
 /* Client, role peer, before connection_begin: which node is meant (0: whoever is there), and whether it is for exchanges only. */
 void connection_aim(struct connection *connection, uint64_t node, bool exchanges);
+/* Before the hello: the connection runs inside TLS, which authenticates both sides. No token or proof is sent. */
+void connection_set_encrypted(struct connection *connection);
+/* Server: decides on a well-formed hello, and sets `error` if it refuses. Without a guard, every client is accepted. */
+typedef enum connection_refusal connection_guard(void *context, const Clusterd__Wire__Hello *hello, struct error *error);
+void connection_set_guard(struct connection *connection, connection_guard *guard, void *context);
+/* Whether the first six bytes of a server's reply to a TLS handshake are from a node that does not support TLS. */
+bool connection_is_plain_reply(struct slice first);
 /* What is sent first: the client's hello; nothing for a server. */
 void connection_begin(struct connection *connection, struct buffer *out);
 /* Takes at most one frame off the front of `input`, `ret_size` bytes (set with every event). What is to be sent

@@ -53,6 +53,7 @@ enum frame_type {
 	FRAME_TASKS,         /* Tasks: what the leader wants a node to run of jobs */
 	FRAME_TASK_REPORTS,  /* TaskReports: what became of it */
 	FRAME_RPC,           /* no message; payload: see extension/channel.h. Only for members that know it */
+	FRAME_TLS_POLICY,    /* TlsPolicy. Only for members that know it */
 	FRAME_TYPE_END,
 };
 

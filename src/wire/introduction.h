@@ -1,7 +1,7 @@
 /* How two nodes show one another who they are, shared by the files of this directory. Each side sends a nonce and all that
  * it says of itself; then each proves, with the cluster secret, over everything that both have said. A proof of one side is none of
- * the other (the labels differ), nor of another connection (the nonces differ). What follows the handshake is not protected: who can
- * change bytes on the way can still do harm, which takes TLS to prevent. */
+ * the other (the labels differ), nor of another connection (the nonces differ). Proofs are needed only with nodes that
+ * do not support TLS, and what follows such a handshake is not protected. Inside TLS they are empty. */
 #ifndef CLUSTERD_WIRE_INTRODUCTION_H
 #define CLUSTERD_WIRE_INTRODUCTION_H
 

@@ -1,9 +1,12 @@
 #include "mischief_peer.h"
 
 #include "base/memory.h"
+#include "net/tls.h"
 #include "wire/connection.h"
 #include "wire/message.h"
+#include "wire/peer_key.h"
 #include "wire/seal.h"
+#include "wire/token.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -42,6 +45,8 @@ static void draw_nonce(void *context, unsigned char ret_nonce[CONNECTION_NONCE_S
 struct conversation {
 	int descriptor;
 	struct connection *connection;
+	struct tls *tls; /* NULL: plain text */
+	struct outbox outbox;
 	struct buffer input;
 	bool open;
 	bool over;
@@ -49,8 +54,13 @@ struct conversation {
 
 static void say(struct conversation *with, const void *data, size_t size)
 {
-	if (size != 0 && send(with->descriptor, data, size, MSG_NOSIGNAL) < 0)
-		with->over = true;
+	outbox_append(&with->outbox, data, size);
+	while (tls_has_output(with->tls, &with->outbox)) {
+		if (outbox_write(tls_output(with->tls, &with->outbox), with->descriptor, true) < 0) {
+			with->over = true;
+			return;
+		}
+	}
 }
 
 static void take_all(struct conversation *with)
@@ -79,10 +89,18 @@ static void converse(struct conversation *with)
 	struct pollfd poll_descriptor = {.fd = with->descriptor, .events = POLLIN};
 	bool was_open = with->open;
 	while (!with->over && with->open == was_open && poll(&poll_descriptor, 1, PATIENCE_MS) == 1) {
-		ssize_t size = read(with->descriptor, buffer_reserve(&with->input, 65536), 65536);
+		static char bytes[65536];
+		struct error error;
+		ssize_t size = read(with->descriptor, bytes, sizeof bytes);
 		if (size <= 0)
 			break;
-		with->input.size += (size_t)size;
+		buffer_reserve(&with->input, sizeof bytes);
+		if (with->tls == NULL) {
+			buffer_append(&with->input, bytes, (size_t)size);
+		} else if (tls_receive(with->tls, (struct slice){bytes, (size_t)size}, &with->input, &error) != 0) {
+			printf("refused: %s\n", error.text);
+			with->over = true;
+		}
 		take_all(with);
 	}
 }
@@ -125,6 +143,23 @@ static void misbehave(struct conversation *with, const char *what)
 	converse(with);
 }
 
+/* "plain" connects like the first release, and "token" with a client's key. Without a secret there is no key. */
+static struct tls *start_tls(const char *what, const struct secret *secret)
+{
+	char token[SECRET_TOKEN_SIZE];
+	struct token_key client;
+	struct peer_key peer;
+	if (secret == NULL || strcmp(what, "plain") == 0)
+		return NULL;
+	if (strcmp(what, "token") == 0) {
+		secret_token(secret, token);
+		token_derive(slice_of(token), &client);
+		return tls_client_create((struct slice){(const char *)client.identity, sizeof client.identity}, client.key);
+	}
+	peer_key_derive(secret, 0, &peer);
+	return tls_client_create((struct slice){peer.identity, sizeof peer.identity}, peer.key);
+}
+
 static int greet(const char *address, const char *what, const struct secret *secret, uint64_t id, const char *cluster)
 {
 	struct connection_node node = {
@@ -141,12 +176,18 @@ static int greet(const char *address, const char *what, const struct secret *sec
 	};
 	struct buffer out = BUFFER_EMPTY;
 	struct conversation with = {.descriptor = open_socket(address, SOCK_STREAM), .connection = connection_create(&config)};
+	outbox_init(&with.outbox);
+	with.tls = start_tls(what, secret);
+	if (with.tls != NULL)
+		connection_set_encrypted(with.connection);
 	connection_begin(with.connection, &out);
 	say(&with, out.data, out.size);
 	converse(&with);
 	if (with.open && !with.over)
 		misbehave(&with, what);
 	connection_destroy(with.connection);
+	tls_destroy(with.tls);
+	outbox_finish(&with.outbox);
 	buffer_finish(&out);
 	buffer_finish(&with.input);
 	close(with.descriptor);

@@ -12,6 +12,8 @@ done
 start new
 of new status --wait >/dev/null
 CLUSTERD=$released start old --role agent --join "$(address_of new)"
+until_true "a new cluster refuses the old agent" grep -q "accepts only nodes that use TLS" "$work/old.log"
+of new setting set allow_plaintext_peers true
 # shellcheck disable=SC2016 # the step's shell expands it
 where='exec = ["sh", "-c", "echo $CLUSTERD_NODE"]  stdout = text'
 run() { # SOURCE
@@ -31,7 +33,13 @@ same "but none with overridden settings" \
 same "and none that was registered after new syntax" "$(run "$later")" "$only_new"
 until_true "it still runs the earlier ones" uses_agent "$early"
 
+of new setting set allow_plaintext_peers false
+same "plain text stays allowed while the old agent is a member" "$(status_field new plaintext_peers_allowed)" true
+until_true "and the agent keeps working" uses_agent "$early"
+
 stop_member old
 restart old --role agent --join "$(address_of new)"
 until_true "after its upgrade it runs all of them" uses_agent "$later"
+refuses_plain() { [ "$(status_field new plaintext_peers_allowed) $(status_field old plaintext_peers_allowed)" = "false false" ]; }
+until_true "and both nodes refuse plain text" refuses_plain
 finish

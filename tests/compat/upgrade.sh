@@ -123,7 +123,13 @@ for name in a b; do
 	stop_load
 	compare_servers 2
 	version_is 2 || fail "the state machine version rose while an old server was left"
+	same "$name still accepts nodes without TLS" "$(status_field $name plaintext_peers_allowed)" true
 done
+over_tcp() { # BUILD NAME COMMAND...
+	"$1/tools/clusterctl/clusterctl" --address "$(address_of "$2")" --token-file "$work/a/token" "${@:3}" 2>&1
+}
+has "a new client does not fall back to plain text" "$(over_tcp "$new" c status)" "older version without TLS; upgrade it, or use --plaintext"
+same "unless it is told to" "$(over_tcp "$new" c --plaintext kv get old-client/a/1)" 1
 
 echo "# upgrading c"
 start_load c
@@ -132,6 +138,19 @@ upgrade c
 until_true "the cluster moves to state machine version $newest" version_is "$newest"
 lead_under_load c
 stop_load
+
+tls_only() { [ "$(status_field "$1" plaintext_peers_allowed) $(status_field "$1" plaintext_peers)" = "false 0" ]; }
+for name in a b c; do
+	until_true "$name talks to other nodes only with TLS" tls_only $name
+done
+CLUSTERD=$old/src/daemon/clusterd start late --role agent --join "$(address_of a)"
+until_true "an old node is refused" grep -q "accepts only nodes that use TLS" "$work/late.log"
+kill_member late
+same "an old client still works" "$(over_tcp "$old" a kv get old-client/a/1)" 1
+has "and is pointed out" "$(of a status)" "clusterctl at 127.0.0.1:"
+of a setting set require_tls true >/dev/null
+shut_out() { [[ $(over_tcp "$old" a status) == *"requires TLS"* ]]; }
+until_true "require_tls shuts it out" shut_out
 
 of a workflow signal "$signalled" second '"after"' >/dev/null
 echo "$signalled|completed|[\"before\",\"after\"]" >>"$work/workflows"

@@ -15,7 +15,8 @@ refused "a command sent to it" 1 "clusterctl: " of old extension list
 same "the newer node serves calls" "$(probe new echo hello)" hello
 probe new put colour blue
 same "and its extension reaches the cluster" "$(of old kv get colour)" blue
-if logged old "unknown type" || logged new "lost connection"; then fail_with old "a connection was closed"; fi
+# The older node takes the first attempt of each connection, with TLS, for a first frame of unknown type.
+if grep "unknown type" "$work/old.log" | grep -qv "frame 1 at byte 0" || logged new "lost connection"; then fail_with old "a connection was closed"; fi
 
 stop_member old
 restart old --extension probe

@@ -1,6 +1,8 @@
 #include "line.h"
 
 #include "base/memory.h"
+#include "client/login.h"
+#include "net/address.h"
 #include "net/stream.h"
 #include "wire/connection.h"
 #include "wire/message.h"
@@ -28,8 +30,11 @@ static void end(struct line *line, const struct error *reason)
 static void stream_is_closed(void *context, struct stream *stream, const char *reason)
 {
 	struct error error;
-	(void)stream;
 	error_set(&error, ERR_CLOSED, "the connection was lost: %s", reason);
+	if (stream_tls_failure(stream) != 0) {
+		error.code = stream_tls_failure(stream);
+		login_explain(stream_tls(stream), ((struct line *)context)->config.token[0] != '\0', &error);
+	}
 	end(context, &error);
 }
 
@@ -84,6 +89,10 @@ int line_create(struct loop *loop, const char *address, Clusterd__Wire__Role rol
 		return code;
 	}
 	line->connection = connection_create(&line->config);
+	if (!address_is_file(address) && !login_wants_plaintext()) {
+		stream_start_tls(line->stream, login_start_tls(line->config.token));
+		connection_set_encrypted(line->connection);
+	}
 	connection_begin(line->connection, &line->out);
 	stream_write(line->stream, line->out.data, line->out.size);
 	*ret_line = line;

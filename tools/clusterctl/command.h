@@ -45,6 +45,7 @@ struct context {
 	bool address_is_default;      /* no option or environment variable chose it */
 	const char *data_dir;         /* as given; NULL: not */
 	const char *token;            /* NULL: none was named */
+	bool plaintext;
 	enum output_form form;
 	bool form_given;
 	msec timeout;

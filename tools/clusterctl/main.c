@@ -66,6 +66,7 @@ struct client_options client_options_of(const struct context *context)
 		.name = "clusterctl",
 		.timeout = context->timeout,
 		.token = context->token,
+		.plaintext = context->plaintext,
 		.consistency = context->consistency,
 	};
 }
@@ -101,6 +102,8 @@ int need_client(struct context *context)
 		                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;
 	}
+	if (context->error.code == ERR_VERSION)
+		return EXIT_UNREACHABLE;
 	if (address_is_file(context->address))
 		tell_of_full_disk(context->address);
 	fprintf(stderr, "Is clusterd running? Specify the node with --data-dir DIR, --address HOST:PORT or CLUSTERD_ADDRESS.\n");
@@ -583,6 +586,7 @@ static int run(int argc, char **argv)
 	context.address_is_default = address == NULL;
 	context.address = address != NULL ? address : default_address();
 	context.token = token;
+	context.plaintext = global_value(&typed, "--plaintext") != NULL;
 	if (code == 0)
 		code = run_command(command, &typed, taken, &context);
 	client_close(context.client);

@@ -31,7 +31,7 @@ static int await_node(struct context *context)
 	msec deadline = now() + context->timeout;
 	while (client_open(&options, &context->client, &context->error) != 0) {
 		options.timeout = deadline - now();
-		if (options.timeout <= 0 || context->error.code == ERR_DENIED)
+		if (options.timeout <= 0 || context->error.code == ERR_DENIED || context->error.code == ERR_VERSION)
 			return report(context);
 		usleep(20000);
 		if (context->address_is_default) /* the node may have created its socket by now */
@@ -106,7 +106,8 @@ static int follow_members(struct context *context)
 static void print_status_summary(struct slice status)
 {
 	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
-	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved"};
+	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
+	                                    "last_plaintext_client"};
 	struct buffer summary = BUFFER_EMPTY;
 	buffer_append_char(&summary, '{');
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -311,6 +312,12 @@ static char *setting_value(const char *name, const char *text)
 	if (strcmp(name, "value_max") == 0 || strcmp(name, "change_bytes_kept") == 0) {
 		if (quantity_bytes(slice_of(text), INT64_MAX, &bytes))
 			return mem_format("%" PRIu64, bytes);
+	} else if (strcmp(name, "require_tls") == 0 || strcmp(name, "allow_plaintext_peers") == 0) {
+		static const char *const words[] = {"false", "true", "0", "1", "no", "yes", "off", "on"};
+		for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+			if (strcasecmp(text, words[i]) == 0)
+				return mem_string(words[i % 2]);
+		}
 	} else if (duration_parse(slice_of(text), &ms) == 0 && !duration_is_simple(slice_of(text))) {
 		return mem_format("%" PRId64 "ms", ms);
 	}

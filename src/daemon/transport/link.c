@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "net/tls.h"
 #include "wire/message.h"
 
 #include <assert.h>
@@ -15,7 +16,7 @@
 
 static const unsigned allowed_moves[LINK_PHASES] = {
 	[LINK_WAITING] = IN(LINK_GREETING) | IN(LINK_ENDING),
-	[LINK_GREETING] = IN(LINK_OPEN) | IN(LINK_ENDING),
+	[LINK_GREETING] = IN(LINK_WAITING) | IN(LINK_OPEN) | IN(LINK_ENDING),
 	[LINK_OPEN] = IN(LINK_ENDING),
 	[LINK_ENDING] = 0,
 };
@@ -89,6 +90,17 @@ void link_end(struct link *link, const struct error *cause)
 
 /* --- coming in ----------------------------------------------------------------------------------------------------- */
 
+static void count_failure(struct link *link, const char *reason)
+{
+	struct peers *peers = link->peers;
+	peers->counts.failed++;
+	if (loop_now(peers->loop) < peers->failed_quiet_until)
+		return;
+	peers->failed_quiet_until = loop_now(peers->loop) + FAILED_QUIET_MS;
+	log_write(LOG_WARNING, "peers", "connection with %s (%s) closed: %s", connection_peer(link->connection),
+	          stream_peer(link->stream), reason);
+}
+
 /* The connection is over because of what the other side has done or said; the goodbye is in `out`. */
 static void ended_by_peer(struct link *link, enum connection_event event, const struct error *error, struct buffer *out)
 {
@@ -97,16 +109,10 @@ static void ended_by_peer(struct link *link, enum connection_event event, const 
 	const char *who = stream_peer(link->stream);
 	if (out->size != 0)
 		stream_write(link->stream, out->data, out->size);
-	if (refusal != REFUSAL_NONE) {
+	if (refusal != REFUSAL_NONE)
 		peers_refused(peers, refusal, who, error->text);
-	} else if (event == CONNECTION_FAILED) {
-		peers->counts.failed++;
-		if (loop_now(peers->loop) >= peers->failed_quiet_until) {
-			peers->failed_quiet_until = loop_now(peers->loop) + FAILED_QUIET_MS;
-			log_write(LOG_WARNING, "peers", "connection with %s (%s) closed: %s", connection_peer(link->connection),
-			          who, error->text);
-		}
-	}
+	else if (event == CONNECTION_FAILED)
+		count_failure(link, error->text);
 	finish(link, error->text);
 }
 
@@ -122,6 +128,7 @@ static void opened(struct link *link)
 	}
 	buffer_finish(&link->pending);
 	link->pending_count = 0;
+	peers_tls_link_open(link);
 	peers_link_open(link);
 }
 
@@ -195,10 +202,47 @@ static void link_readable(void *context, struct stream *stream, struct buffer *i
 		link_free(link);
 }
 
+/* The reply that led here is not authenticated. If the node does support TLS, the plain handshake fails. */
+static void redial_plain(struct link *link)
+{
+	stream_destroy(link->stream);
+	connection_destroy(link->connection);
+	link->stream = NULL;
+	link->connection = NULL;
+	link->plain = true;
+	move(link, LINK_WAITING);
+	link_wake(link);
+}
+
+static void handshake_failed(struct link *link, int code, const char *reason)
+{
+	enum connection_refusal refusal = REFUSAL_MALFORMED;
+	if (code == ERR_DENIED) {
+		refusal = REFUSAL_PROOF;
+		reason = CONNECTION_WRONG_SECRET;
+	} else if (code == ERR_VERSION && connection_is_plain_reply(tls_first_bytes(stream_tls(link->stream)))) {
+		if (link->peers->plain_allowed) {
+			redial_plain(link);
+			return;
+		}
+		refusal = REFUSAL_PLAINTEXT;
+		reason = PEERS_TLS_REQUIRED;
+	}
+	peers_refused(link->peers, refusal, link->address, reason);
+	link_fail(link, reason);
+}
+
 static void link_closed(void *context, struct stream *stream, const char *reason)
 {
-	(void)stream;
-	link_fail(context, reason);
+	struct link *link = context;
+	int code = stream_tls_failure(stream);
+	if (code != 0 && link->phase == LINK_GREETING) {
+		handshake_failed(link, code, reason);
+		return;
+	}
+	if (code == ERR_CORRUPT)
+		count_failure(link, reason);
+	link_fail(link, reason);
 }
 
 static void link_drained(void *context, struct stream *stream)
@@ -230,6 +274,12 @@ static void greet(struct link *link, const struct address *addresses, size_t cou
 	link->stream = stream_connect_to(peers->loop, addresses, count, link->address, &stream_handler, link);
 	stream_set_patience(link->stream, peers->stall_ms * PATIENCE);
 	link->connection = connection_create(&peers->config);
+	link->revision = secret_revision(peers->self.secret);
+	link->plain = link->plain && peers->plain_allowed;
+	if (!link->plain) {
+		stream_start_tls(link->stream, peers_tls_client(peers));
+		connection_set_encrypted(link->connection);
+	}
 	connection_aim(link->connection, link->peer != NULL ? link->peer->id : 0, link->exchanges);
 	connection_begin(link->connection, &peers->out);
 	stream_write(link->stream, peers->out.data, peers->out.size);
@@ -345,6 +395,9 @@ struct link *link_take(struct peers *peers, struct stream *take_stream, struct c
 	TAILQ_INSERT_TAIL(&peers->links, link, entry);
 	stream_set_patience(take_stream, peers->stall_ms * PATIENCE);
 	stream_set_handler(take_stream, &stream_handler, link);
+	link->plain = stream_tls(take_stream) == NULL;
+	link->revision = secret_revision(peers->self.secret);
+	peers_tls_link_open(link);
 	return link;
 }
 

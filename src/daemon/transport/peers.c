@@ -178,7 +178,8 @@ void peers_link_open(struct link *link)
 	}
 	link->peer->is_up = true;
 	peers->counts.connected++;
-	log_write(LOG_INFO, "peers", "connected to %s at %s", connection_peer(link->connection), link->address);
+	log_write(LOG_INFO, "peers", "connected to %s at %s%s", connection_peer(link->connection), link->address,
+	          link->plain ? " without encryption, because that node has not been upgraded" : "");
 	peers->handler->up(peers->context, link->peer->id);
 }
 
@@ -411,10 +412,12 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 		.cluster_id = peers->cluster_id,
 		.name = peers->name,
 		.token = "",
+		.features = CONNECTION_FEATURE_TLS,
 		.role = CLUSTERD__WIRE__ROLE__ROLE_PEER,
 		.node = &peers->self,
 	};
 	TAILQ_INIT(&peers->links);
+	peers_tls_init(peers);
 	resolver_watch(resolver, names_changed, peers);
 	return peers;
 }
@@ -431,6 +434,7 @@ void peers_destroy(struct peers *peers)
 		peer_connection_destroy(link);
 	HASH_ITER(hh, peers->members, peer, next)
 		peer_destroy(peers, peer);
+	peers_tls_finish(peers);
 	buffer_finish(&peers->out);
 	arena_finish(&peers->arena);
 	mem_free(peers->cluster_id);

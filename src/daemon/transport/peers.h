@@ -37,7 +37,7 @@ struct peers_options {
 	const char *cluster_id;      /* "": none yet */
 	const char *name;
 	const char *address;         /* HOST:PORT, as others reach this node */
-	const struct secret *secret; /* NULL: none. Must outlive it */
+	const struct secret *secret; /* must outlive it */
 	const char *secret_file;     /* for people, whose secret is not the right one; NULL: there is nothing to say */
 	bool local;                  /* no peers but on loopback: nobody else has the secret */
 	uint64_t seed;               /* of the waits between attempts to connect */
@@ -61,12 +61,22 @@ struct peers_options {
 #define PEERS_PENDING_MAX (1u << 20) /* bytes kept for a connection that is being made; more are dropped */
 #define PEERS_QUEUE_MAX (32u << 20)  /* bytes queued to a member: beyond, Raft's frames, which may be lost, are dropped */
 
+#define PEERS_TLS_REQUIRED                                                                                        \
+	"this cluster accepts only nodes that use TLS; upgrade the old node, or run `clusterctl setting set " \
+	"allow_plaintext_peers true`"
+
 /* `resolver` must outlive it. */
 struct peers *peers_create(struct loop *loop, const struct peers_options *options, struct resolver *resolver,
                            const struct peers_handler *handler, void *context);
 void peers_destroy(struct peers *peers); /* NULL is fine */
 /* This node belongs to a cluster now; connections that are open stay. */
 void peers_set_cluster(struct peers *peers, const char *cluster_id);
+/* Whether nodes that do not support TLS are accepted and dialed. They are until this is called with false, which also
+ * closes their connections. */
+void peers_allow_plain(struct peers *peers, bool allowed);
+bool peers_plain_allowed(const struct peers *peers);
+/* The keys of the secret have changed. Closes the connections that may have been made with a removed key. */
+void peers_keys_changed(struct peers *peers);
 /* As this node introduces itself; for whoever greets peers that connect. */
 const struct connection_node *peers_self(const struct peers *peers);
 /* A peer that has connected, been greeted and proved itself: takes both. What it has sent already and nobody consumed comes again. */
@@ -104,5 +114,6 @@ struct peers_counts {
 	uint64_t refused[REFUSAL_COUNT];
 };
 const struct peers_counts *peers_counts(const struct peers *peers);
+uint32_t peers_plain_count(const struct peers *peers); /* open connections without TLS */
 
 #endif

@@ -37,6 +37,8 @@ struct link {
 	bool hopeless;       /* it has failed already, which is told by the timer */
 	bool tell_down;      /* the connection before it was up, and nobody has been told that it is gone */
 	bool stall_watched;
+	bool plain;          /* the other side does not support TLS */
+	uint64_t revision;   /* of the secret, when the link was dialed or taken */
 	msec deadline;       /* WAITING, GREETING: until it must be open; MSEC_NEVER: not dialled yet */
 	msec opened_at;
 	msec progress_at;    /* when the other side was last seen to take something */
@@ -86,6 +88,8 @@ struct peers {
 	uint32_t exchanges_in;
 	uint32_t exchanges_out;
 	bool reading;
+	bool plain_allowed;
+	struct loop_timer *review; /* closes the links that are no longer acceptable */
 	struct buffer out;
 	struct arena arena;
 	struct peers_counts counts;
@@ -98,6 +102,12 @@ struct peers {
 };
 
 void peers_note_apart(struct peers *peers, const char *who, const char *reason);
+
+/* peers_tls.c */
+void peers_tls_init(struct peers *peers);
+void peers_tls_finish(struct peers *peers);
+struct tls *peers_tls_client(const struct peers *peers);
+void peers_tls_link_open(const struct link *link); /* incoming or outgoing */
 
 /* link.c */
 struct link *peer_connection_create(struct peers *peers, const char *address, struct peer *peer, msec dial_at);

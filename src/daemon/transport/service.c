@@ -1,7 +1,9 @@
 #include "daemon/transport/service.h"
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/transport/admission.h"
 #include "net/stream.h"
 #include "wire/connection.h"
 #include "wire/message.h"
@@ -17,6 +19,7 @@
 
 #define FILE_CHUNK (1u << 20)
 #define DESCRIPTORS_ELSEWHERE 384 /* files, children, other nodes */
+#define PLAIN_QUIET_MS 60000      /* between two warnings about clients without TLS */
 
 /* A file on its way to a client. */
 struct transfer {
@@ -43,6 +46,10 @@ struct client {
 	struct stream *stream;
 	struct connection *connection;
 	msec since;
+	struct admission admission;
+	TAILQ_ENTRY(client) handshake_link;
+	bool undecided; /* over TCP, and not yet known to use TLS or not */
+	bool queued;    /* for its TLS handshake */
 	bool open;
 	bool worker;
 	bool ended;
@@ -58,7 +65,15 @@ struct service {
 	struct door local;
 	char *cluster_id;
 	char *node_name;
-	char *token;
+	struct admission_rules rules;
+	TAILQ_HEAD(, client) handshakes; /* clients whose ClientHello has arrived, the oldest first */
+	struct loop_timer *handshake_timer;
+	struct loop_timer *hello_timer;
+	bool hello_timer_set;
+	msec hello_ms;
+	uint64_t plain_total; /* clients that were admitted without TLS */
+	char *plain_last;     /* the last of them; NULL: none */
+	msec plain_quiet_until;
 	uint32_t connections_max;
 	uint32_t pending_max;
 	struct client *clients;
@@ -174,16 +189,30 @@ static void client_destroy(struct client *client)
 		client->door->pending--;
 		TAILQ_REMOVE(&client->door->waiting, client, link);
 	}
+	if (client->queued)
+		TAILQ_REMOVE(&service->handshakes, client, handshake_link);
 	connection_destroy(client->connection);
 	stream_destroy(client->stream);
 	mem_free(client);
 }
 
+static void count_failure(struct client *client, enum connection_refusal refusal, const char *text)
+{
+	client->service->counts.failed++;
+	if (refusal != REFUSAL_NONE && client->service->peers != NULL)
+		peers_refused(client->service->peers, refusal, stream_peer(client->stream), text);
+	else
+		log_write(LOG_INFO, "service", "connection from %s closed: %s", stream_peer(client->stream), text);
+}
+
 static void client_closed(void *context, struct stream *stream, const char *reason)
 {
 	struct client *client = context;
-	(void)stream;
-	(void)reason;
+	struct error error = {0};
+	if (stream_tls_failure(stream) != 0 && !client->ended) {
+		error_set(&error, stream_tls_failure(stream), "%s", reason);
+		count_failure(client, client->open ? REFUSAL_NONE : admission_explain(&client->admission, &error), error.text);
+	}
 	client_destroy(client);
 }
 
@@ -197,15 +226,41 @@ static void client_drained(void *context, struct stream *stream)
 /* The connection cannot go on: the peer is told why, and sees the end. */
 static void client_end(struct client *client, const struct error *error)
 {
-	enum connection_refusal refusal = connection_refusal(client->connection);
 	client->ended = true;
 	transfers_end(client); /* nothing can be written behind the end */
-	client->service->counts.failed++;
-	if (refusal != REFUSAL_NONE && client->service->peers != NULL) {
-		peers_refused(client->service->peers, refusal, stream_peer(client->stream), error->text);
+	count_failure(client, connection_refusal(client->connection), error->text);
+}
+
+static void client_close(struct client *client, const struct error *reason)
+{
+	struct buffer out = BUFFER_EMPTY;
+	connection_end(client->connection, reason, 0, &out);
+	stream_write(client->stream, out.data, out.size);
+	buffer_finish(&out);
+	client_end(client, reason);
+	client->since = loop_now(client->service->loop); /* it has time to read the reason */
+	stream_set_reading(client->stream, true);
+	stream_finish(client->stream);
+}
+
+static bool is_plain_client(const struct client *client)
+{
+	return client->open && !client->ended && client->door == &client->service->tcp && client->admission.tls == NULL;
+}
+
+static void note_plain_client(struct client *client)
+{
+	struct service *service = client->service;
+	service->plain_total++;
+	mem_free(service->plain_last);
+	service->plain_last = mem_format("%s at %s", connection_peer(client->connection), stream_peer(client->stream));
+	if (loop_now(service->loop) < service->plain_quiet_until)
 		return;
-	}
-	log_write(LOG_INFO, "service", "connection from %s closed: %s", stream_peer(client->stream), error->text);
+	service->plain_quiet_until = loop_now(service->loop) + PLAIN_QUIET_MS;
+	log_write(LOG_WARNING, "service",
+	          "client %s connected without TLS and sent its token in clear text (%" PRIu64 " such connections so far); "
+	          "upgrade it, then run `clusterctl setting set require_tls true`",
+	          service->plain_last, service->plain_total);
 }
 
 static int take_worker_frame(struct client *client, const struct frame *frame, const ProtobufCMessage *message,
@@ -277,9 +332,86 @@ static bool client_opened(struct client *client, struct buffer *out)
 		error_set(&error, ERR_BUSY, "too many client connections (this node's limit is %u)", service->connections_max);
 		connection_end(client->connection, &error, 1000, out);
 		client_end(client, &error);
+	} else if (door == &service->tcp &&
+	           !node_connection_authenticated(service->node, client->id, client->admission.identity)) {
+		error_set(&error, ERR_DENIED, CONNECTION_WRONG_TOKEN); /* it has ended since the TLS handshake */
+		connection_end(client->connection, &error, 0, out);
+		client_end(client, &error);
 	}
+	if (is_plain_client(client))
+		note_plain_client(client);
 	return true;
 }
+
+/* --- TLS handshakes ------------------------------------------------------------------------------------------------ */
+
+/* Returns whether the connection is plain text. A TLS connection costs nothing until its first record is complete, and
+ * then waits for its turn. */
+static bool decide_protocol(struct client *client, struct slice first)
+{
+	struct service *service = client->service;
+	if (first.size < TLS_DETECT_SIZE || (tls_detect(first) && !tls_has_record(first)))
+		return false;
+	client->undecided = false;
+	if (!tls_detect(first))
+		return true;
+	client->queued = true;
+	TAILQ_INSERT_TAIL(&service->handshakes, client, handshake_link);
+	stream_set_reading(client->stream, false);
+	loop_timer_set(service->handshake_timer, loop_now(service->loop));
+	return false;
+}
+
+static void start_handshake(struct client *client)
+{
+	struct tls *tls = tls_server_create(admission_find_key, &client->admission);
+	client->admission.tls = tls;
+	connection_set_encrypted(client->connection);
+	stream_start_tls(client->stream, tls);
+	stream_set_reading(client->stream, true);
+	/* The rest of a split ClientHello would cause a key exchange outside the limit per turn. */
+	if (stream_tls_failure(client->stream) == 0 && stream_queued(client->stream) == 0) {
+		count_failure(client, REFUSAL_MALFORMED, "the first TLS record does not contain a whole ClientHello");
+		client_destroy(client);
+	}
+}
+
+static void handshakes_due(void *context)
+{
+	struct service *service = context;
+	struct client *client;
+	for (int i = 0; i < SERVICE_HANDSHAKES_PER_TURN && (client = TAILQ_FIRST(&service->handshakes)) != NULL; i++) {
+		TAILQ_REMOVE(&service->handshakes, client, handshake_link);
+		client->queued = false;
+		start_handshake(client);
+	}
+	if (!TAILQ_EMPTY(&service->handshakes))
+		loop_timer_set(service->handshake_timer, loop_now(service->loop) + 1);
+}
+
+/* Closes the connections that have not said hello in time, and returns the next deadline. */
+static msec close_late(struct door *door)
+{
+	struct service *service = door->service;
+	struct client *client;
+	while ((client = TAILQ_FIRST(&door->waiting)) != NULL && client->since + service->hello_ms <= loop_now(service->loop)) {
+		if (!client->ended && service->peers != NULL)
+			peers_refused(service->peers, REFUSAL_LATE, stream_peer(client->stream), "handshake timed out");
+		client_destroy(client);
+	}
+	return client != NULL ? client->since + service->hello_ms : MSEC_NEVER;
+}
+
+static void hellos_due(void *context)
+{
+	struct service *service = context;
+	msec deadline = close_late(&service->tcp);
+	deadline = msec_earlier(deadline, close_late(&service->local));
+	service->hello_timer_set = deadline != MSEC_NEVER;
+	loop_timer_set(service->hello_timer, deadline);
+}
+
+/* --- input --------------------------------------------------------------------------------------------------------- */
 
 static void client_readable(void *context, struct stream *stream, struct buffer *input)
 {
@@ -287,6 +419,8 @@ static void client_readable(void *context, struct stream *stream, struct buffer 
 	struct service *service = client->service;
 	struct buffer out = BUFFER_EMPTY;
 	size_t taken = 0;
+	if (client->undecided && !decide_protocol(client, buffer_slice(input)))
+		return;
 	while (!client->ended) {
 		struct slice rest = {input->data + taken, input->size - taken};
 		struct frame frame;
@@ -334,6 +468,13 @@ static void client_create(struct door *door, int descriptor)
 	client->door = door;
 	client->since = loop_now(service->loop);
 	client->connection = connection_create(&door->config);
+	client->admission.rules = &service->rules;
+	client->undecided = door == &service->tcp;
+	if (door == &service->tcp)
+		connection_set_guard(client->connection, admission_check_hello, &client->admission);
+	if (!service->hello_timer_set)
+		loop_timer_set(service->hello_timer, client->since + service->hello_ms);
+	service->hello_timer_set = true;
 	STAILQ_INIT(&client->transfers);
 	HASH_ADD(hh, service->clients, id, sizeof client->id, client);
 	TAILQ_INSERT_TAIL(&door->waiting, client, link);
@@ -371,11 +512,7 @@ void service_sweep(struct service *service)
 	struct client *next;
 	msec now = loop_now(service->loop);
 	HASH_ITER(hh, service->clients, client, next) {
-		bool late = !client->open && !client->ended && client->since + SERVICE_HELLO_MS < now;
-		bool lingering = client->ended && client->since + SERVICE_HELLO_MS < now;
-		if (late && service->peers != NULL)
-			peers_refused(service->peers, REFUSAL_LATE, stream_peer(client->stream), "handshake timed out");
-		if (late || lingering)
+		if (client->ended && client->since + service->hello_ms < now)
 			client_destroy(client);
 	}
 }
@@ -401,6 +538,40 @@ void service_send(struct service *service, uint64_t connection, int frame_type, 
 		stream_write(client->stream, service->out.data, service->out.size);
 }
 
+void service_close(struct service *service, uint64_t connection, const struct error *reason)
+{
+	struct client *client = client_find(service, connection);
+	if (client != NULL && client->open && !client->ended)
+		client_close(client, reason);
+}
+
+void service_set_policy(struct service *service, struct tls_policy policy)
+{
+	struct error reason = {0};
+	service->rules.require_tls = policy.clients;
+	peers_allow_plain(service->peers, !policy.peers);
+	admission_tls_required(&reason);
+	for (struct client *client = service->clients; client != NULL && policy.clients; client = client->hh.next) {
+		if (is_plain_client(client))
+			client_close(client, &reason);
+	}
+}
+
+void service_tls_status(const struct service *service, struct buffer *out)
+{
+	uint32_t open = 0;
+	for (const struct client *client = service->clients; client != NULL; client = client->hh.next)
+		open += is_plain_client(client);
+	buffer_format(out, ",\"require_tls\":%s,\"plaintext_clients\":%u,\"plaintext_clients_total\":%" PRIu64,
+	              service->rules.require_tls ? "true" : "false", open, service->plain_total);
+	buffer_format(out, ",\"plaintext_peers_allowed\":%s,\"plaintext_peers\":%u,\"last_plaintext_client\":",
+	              peers_plain_allowed(service->peers) ? "true" : "false", peers_plain_count(service->peers));
+	if (service->plain_last != NULL)
+		json_quote(out, slice_of(service->plain_last));
+	else
+		buffer_append_string(out, "null");
+}
+
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 /* Each connection takes a descriptor, and what else the node does needs some. */
@@ -419,7 +590,7 @@ static void set_limits(struct service *service, uint32_t connections_max)
 	}
 }
 
-static int door_open(struct service *service, struct door *door, const char *address, const char *token, struct error *error)
+static int door_open(struct service *service, struct door *door, const char *address, struct error *error)
 {
 	door->service = service;
 	TAILQ_INIT(&door->waiting);
@@ -429,7 +600,7 @@ static int door_open(struct service *service, struct door *door, const char *add
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = service->cluster_id,
 		.name = service->node_name,
-		.token = token,
+		.token = "",
 	};
 	/* One more of each, which is told that there is no room. */
 	return listener_create(service->loop, address, service->connections_max + service->pending_max + 2, accepted, door,
@@ -444,12 +615,15 @@ int service_create(struct loop *loop, const struct service_options *options, str
 	service->next_id = 1;
 	service->cluster_id = mem_string(options->cluster_id);
 	service->node_name = mem_string(options->node_name);
-	service->token = mem_string(options->token);
+	service->hello_ms = options->hello_ms != 0 ? options->hello_ms : SERVICE_HELLO_MS;
+	service->hello_timer = loop_timer_create(loop, hellos_due, service);
+	service->handshake_timer = loop_timer_create(loop, handshakes_due, service);
+	TAILQ_INIT(&service->handshakes);
 	set_limits(service, options->connections_max);
-	int code = door_open(service, &service->tcp, options->listen, service->token, error);
-	service->tcp.config.other_token = options->other_token;
+	int code = door_open(service, &service->tcp, options->listen, error);
+	service->tcp.config.features = CONNECTION_FEATURE_TLS;
 	if (code == 0)
-		code = door_open(service, &service->local, options->socket_path, "", error);
+		code = door_open(service, &service->local, options->socket_path, error);
 	if (code != 0) {
 		service_destroy(service);
 		return code;
@@ -460,7 +634,7 @@ int service_create(struct loop *loop, const struct service_options *options, str
 
 void service_set_peers(struct service *service, struct peers *peers)
 {
-	service->peers = peers;
+	service->peers = service->rules.peers = peers;
 	service->tcp.config.node = peers_self(peers);
 }
 
@@ -473,7 +647,7 @@ void service_set_cluster(struct service *service, const char *cluster_id)
 
 void service_set_node(struct service *service, struct node *node)
 {
-	service->node = node;
+	service->node = service->rules.node = node;
 }
 
 void service_destroy(struct service *service)
@@ -490,7 +664,9 @@ void service_destroy(struct service *service)
 	arena_finish(&service->arena);
 	mem_free(service->cluster_id);
 	mem_free(service->node_name);
-	mem_free(service->token);
+	mem_free(service->plain_last);
+	loop_timer_destroy(service->hello_timer);
+	loop_timer_destroy(service->handshake_timer);
 	mem_free(service);
 }
 

@@ -68,7 +68,7 @@ static uint16_t port_of(const struct instance *instance)
 	return (uint16_t)atoi(strrchr(instance->address, ':') + 1);
 }
 
-/* The other end of a connection, spoken by the test. */
+/* The other end of a connection, spoken by the test. Like the first release, it does not support TLS. */
 struct rogue {
 	struct connection_node node;
 	struct connection_config config;
@@ -77,6 +77,7 @@ struct rogue {
 	struct stream *stream;
 	bool open;
 	bool closed;
+	int accepted;
 	char last_words[300];
 };
 
@@ -123,6 +124,7 @@ static void rogue_init(enum connection_side side, uint64_t id)
 {
 	memset(&rogue, 0, sizeof rogue);
 	rogue.node = (struct connection_node){.id = id, .generation = 1, .address = "127.0.0.1:1", .nonce = rogue_nonce};
+	rogue.node.secret = fixture_secret;
 	rogue.config = (struct connection_config){.side = side,
 	                                          .version_low = PROTOCOL_VERSION,
 	                                          .version_high = PROTOCOL_VERSION,
@@ -163,7 +165,9 @@ static void rogue_accepted(void *context, int take_descriptor, const char *peer)
 {
 	(void)context;
 	(void)peer;
-	assert_null(rogue.stream);
+	rogue.accepted++;
+	stream_destroy(rogue.stream); /* the attempt with TLS */
+	connection_destroy(rogue.connection);
 	rogue.connection = connection_create(&rogue.config);
 	rogue.stream = stream_create(fixture_loop, take_descriptor, &rogue_handler, NULL);
 }
@@ -172,7 +176,7 @@ static void rogue_listen(uint64_t id, char ret_address[64])
 {
 	struct error error;
 	rogue_init(CONNECTION_SERVER, id);
-	assert_int_equal(listener_create(fixture_loop, "127.0.0.1:0", 1, rogue_accepted, NULL, &rogue.listener, &error), 0);
+	assert_int_equal(listener_create(fixture_loop, "127.0.0.1:0", 2, rogue_accepted, NULL, &rogue.listener, &error), 0);
 	snprintf(ret_address, 64, "127.0.0.1:%u", listener_port(rogue.listener));
 }
 
@@ -465,7 +469,7 @@ static void other_secret_is_refused(void **state)
 	instance_start(&a, 0);
 	instance_start(&b, 0);
 	peers_address(a.peers, 2, b.address);
-	assert_refused(REFUSAL_PROOF, REFUSAL_BY_PEER);
+	assert_refused(REFUSAL_PROOF, REFUSAL_PROOF);
 	stop_two();
 	secret_destroy(one);
 	secret_destroy(other);
@@ -474,16 +478,16 @@ static void other_secret_is_refused(void **state)
 static void secret_on_one_side_only_is_refused(void **state)
 {
 	(void)state;
-	struct secret *secret = secret_of("sixteen bytes or more");
+	char address[64];
 	instance_init(&a, 1);
-	instance_init(&b, 2);
-	a.options.secret = secret;
 	instance_start(&a, 0);
-	instance_start(&b, 0);
-	peers_address(a.peers, 2, b.address);
-	assert_refused(REFUSAL_BY_PEER, REFUSAL_NO_SECRET);
-	stop_two();
-	secret_destroy(secret);
+	rogue_listen(7, address);
+	rogue.node.secret = NULL;
+	peers_exchange(a.peers, address, SLICE("ping"));
+	await_refusal(&a, REFUSAL_BY_PEER);
+	assert_int_equal(connection_refusal(rogue.connection), REFUSAL_NO_SECRET);
+	rogue_finish();
+	instance_stop(&a);
 }
 
 static void other_cluster_is_refused(void **state)
@@ -902,6 +906,102 @@ static void exchange_that_is_not_answered_fails(void **state)
 	instance_stop(&a);
 }
 
+/* --- TLS */
+
+static void released_node_is_dialed_in_plain_text_until_that_is_forbidden(void **state)
+{
+	(void)state;
+	char address[64];
+	instance_init(&a, 1);
+	instance_start(&a, 0);
+	rogue_listen(7, address);
+	peers_address(a.peers, 7, address);
+	peers_connect(a.peers, 7);
+	run_until(is_up, &a);
+	assert_int_equal(rogue.accepted, 2);
+	assert_int_equal(a.downs, 0);
+	assert_int_equal(peers_plain_count(a.peers), 1);
+	peers_allow_plain(a.peers, false);
+	run_until(is_down, &a);
+	listener_release(rogue.listener);
+	listener_release(rogue.listener);
+	await_refusal(&a, REFUSAL_PLAINTEXT);
+	assert_int_equal(rogue.accepted, 3);
+	assert_int_equal(a.ups, 1);
+	rogue_finish();
+	instance_stop(&a);
+}
+
+static void plain_connection_is_closed_when_tls_becomes_required(void **state)
+{
+	(void)state;
+	start_two();
+	instance_send(&a, &b, FRAME_PLACES, 1, "x");
+	rogue_connect(&b, 7);
+	run_until(b_has_two, NULL);
+	assert_int_equal(peers_plain_count(b.peers), 1);
+	peers_allow_plain(b.peers, false);
+	run_until(rogue_is_closed, NULL);
+	assert_int_equal(peers_counts(b.peers)->incoming, 1);
+	rogue_finish();
+	stop_two();
+}
+
+static void set_keys(struct instance *instance, struct secret *secret, const char *first, const char *second)
+{
+	struct secret *keys = secret_of(first);
+	if (second != NULL)
+		assert_int_equal(secret_add_key(keys, slice_of(second), NULL), 0);
+	secret_replace(secret, keys);
+	peers_keys_changed(instance->peers);
+}
+
+static void connection_lasts_until_its_key_is_removed(void **state)
+{
+	(void)state;
+	const char *old = "the key before the rotation";
+	const char *new = "the key after the rotation";
+	struct secret *of_a = secret_of(old);
+	struct secret *of_b = secret_of(old);
+	instance_init(&a, 1);
+	instance_init(&b, 2);
+	a.options.secret = of_a;
+	b.options.secret = of_b;
+	instance_start(&a, 0);
+	instance_start(&b, 0);
+	peers_address(a.peers, 2, b.address);
+	instance_send(&a, &b, FRAME_PLACES, 1, "x");
+	await_b(1);
+	set_keys(&b, of_b, old, new);
+	set_keys(&a, of_a, new, old);
+	peers_exchange(a.peers, b.address, SLICE("")); /* dials with a key that b only accepts */
+	run_until(b_has_two, NULL);
+	assert_int_equal(a.downs, 0);
+	set_keys(&b, of_b, new, NULL);
+	run_until(is_up_again, &a);
+	assert_int_equal(a.downs, 1);
+	assert_int_equal(peers_counts(b.peers)->refused[REFUSAL_PROOF], 0);
+	stop_two();
+	secret_destroy(of_a);
+	secret_destroy(of_b);
+}
+
+static void stalled_handshake_is_closed_at_the_deadline(void **state)
+{
+	(void)state;
+	struct error error;
+	instance_init(&b, 2);
+	b.hello_ms = 50;
+	instance_start(&b, 0);
+	rogue_init(CONNECTION_CLIENT, 7);
+	assert_int_equal(stream_connect(fixture_loop, b.address, &rogue_handler, NULL, &rogue.stream, &error), 0);
+	stream_write(rogue.stream, "\x16\x03\x01\x01\x00\x01\x00", 7); /* the start of a ClientHello */
+	run_until(rogue_is_closed, NULL);
+	assert_int_equal(peers_counts(b.peers)->refused[REFUSAL_LATE], 1);
+	rogue_finish();
+	instance_stop(&b);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -943,6 +1043,10 @@ int main(void)
 		TEST(node_that_does_not_answer_is_given_up),
 		TEST(peer_that_takes_nothing_is_closed_and_memory_stays_bounded),
 		TEST(exchange_that_is_not_answered_fails),
+		TEST(released_node_is_dialed_in_plain_text_until_that_is_forbidden),
+		TEST(plain_connection_is_closed_when_tls_becomes_required),
+		TEST(connection_lasts_until_its_key_is_removed),
+		TEST(stalled_handshake_is_closed_at_the_deadline),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

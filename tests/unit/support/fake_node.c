@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@ void fake_start(struct fake *fake, enum manner manner)
 {
 	struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t size = sizeof address;
+	setenv("CLUSTERD_PLAINTEXT", "1", 1); /* it does not speak TLS */
 	*fake = (struct fake){.manner = manner, .descriptor = -1};
 	fake->config = (struct connection_config){.side = CONNECTION_SERVER,
 	                                          .version_low = PROTOCOL_VERSION,
@@ -126,6 +128,15 @@ static void fake_take(struct fake *fake, const struct frame *frame)
 	buffer_finish(&out);
 }
 
+static enum connection_refusal check_token(void *context, const Clusterd__Wire__Hello *hello, struct error *error)
+{
+	const char *demanded = ((const struct fake *)context)->config.token;
+	if (demanded[0] == '\0' || strcmp(hello->token, demanded) == 0)
+		return REFUSAL_NONE;
+	error_set(error, ERR_DENIED, hello->token[0] != '\0' ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN);
+	return REFUSAL_TOKEN;
+}
+
 static void fake_accept(struct fake *fake)
 {
 	int descriptor = accept4(fake->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -134,6 +145,7 @@ static void fake_accept(struct fake *fake)
 	fake_hang_up(fake);
 	fake->descriptor = descriptor;
 	fake->connection = connection_create(&fake->config);
+	connection_set_guard(fake->connection, check_token, fake);
 	if (fake->manner == SAYS_GARBAGE)
 		fake_send(fake, "SSH-2.0-OpenSSH_9.2p1 Debian-2+deb12u3\r\n", 41);
 	if (fake->manner == CLOSES)

@@ -17,6 +17,7 @@
 
 struct loop *fixture_loop;
 char fixture_directory[128];
+struct secret *fixture_secret;
 static struct loop_timer *deadline;
 static struct loop_timer *pause_timer;
 static condition *awaited;
@@ -48,6 +49,8 @@ int fixture_setup(void **state)
 	snprintf(fixture_directory, sizeof fixture_directory, "/tmp/clusterd-peers.XXXXXX");
 	if (mkdtemp(fixture_directory) == NULL || loop_create(&fixture_loop) != 0)
 		return -1;
+	if (secret_create(SLICE("the secret of the fixture"), &fixture_secret, NULL) != 0)
+		return -1;
 	deadline = loop_timer_create(fixture_loop, too_late, NULL);
 	pause_timer = loop_timer_create(fixture_loop, stop, NULL);
 	loop_at_turn_end(fixture_loop, turn_end, NULL);
@@ -57,6 +60,7 @@ int fixture_setup(void **state)
 int fixture_teardown(void **state)
 {
 	(void)state;
+	secret_destroy(fixture_secret);
 	loop_timer_destroy(deadline);
 	loop_timer_destroy(pause_timer);
 	loop_destroy(fixture_loop); /* asserts that nothing is left: after a failed test, that is its message */
@@ -130,7 +134,7 @@ void instance_init(struct instance *instance, uint64_t id)
 {
 	memset(instance, 0, sizeof *instance);
 	instance->options = (struct peers_options){
-		.id = id, .generation = 1, .cluster_id = "c1", .name = "node", .address = "", .seed = id};
+		.id = id, .generation = 1, .cluster_id = "c1", .name = "node", .address = "", .secret = fixture_secret, .seed = id};
 }
 
 void instance_start(struct instance *instance, uint16_t port)
@@ -144,7 +148,7 @@ void instance_start(struct instance *instance, uint16_t port)
 	                                  .socket_path = instance->socket,
 	                                  .cluster_id = instance->options.cluster_id,
 	                                  .node_name = instance->options.name,
-	                                  .token = "",
+	                                  .hello_ms = instance->hello_ms,
 	                                  .connections_max = 100};
 	if (service_create(fixture_loop, &options, &instance->service, &error) != 0)
 		fail_msg("%s", error.text);

@@ -16,6 +16,7 @@ struct heard {
 
 struct instance {
 	struct peers_options options;
+	msec hello_ms;
 	struct service *service;
 	struct resolver *resolver;
 	struct peers *peers;
@@ -33,6 +34,7 @@ struct instance {
 
 extern struct loop *fixture_loop;
 extern char fixture_directory[128];
+extern struct secret *fixture_secret; /* of every instance, unless the test gives it another */
 
 int fixture_setup(void **state);
 int fixture_teardown(void **state);

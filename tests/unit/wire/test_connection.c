@@ -171,22 +171,35 @@ static void node_without_a_cluster_takes_any(void **state)
 	open_both();
 }
 
-static void token_is_demanded_where_one_is_set(void **state)
+static enum connection_refusal check_token(void *context, const Clusterd__Wire__Hello *hello, struct error *failure)
+{
+	(void)context;
+	if (strcmp(hello->token, "secret") == 0)
+		return REFUSAL_NONE;
+	error_set(failure, ERR_DENIED, "got \"%s\"", hello->token);
+	return REFUSAL_TOKEN;
+}
+
+static void guard_decides_on_the_hello(void **state)
 {
 	(void)state;
-	server_config.token = "secret";
 	client_config.token = "secrets";
 	create();
-	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: authentication failed: wrong token");
-	connection_destroy(server);
-	connection_destroy(client);
-	client_config.token = "";
-	create();
-	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: authentication failed: a token is required");
-	connection_destroy(server);
-	connection_destroy(client);
+	connection_set_guard(server, check_token, NULL);
+	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: got \"secrets\"");
+	assert_int_equal(connection_refusal(server), REFUSAL_TOKEN);
+}
+
+static void encrypted_hello_has_no_token(void **state)
+{
+	(void)state;
 	client_config.token = "secret";
-	open_both();
+	create();
+	buffer_clear(&to_server);
+	connection_set_encrypted(client);
+	connection_begin(client, &to_server);
+	connection_set_guard(server, check_token, NULL);
+	assert_server_refuses(ERR_DENIED, "frame 1 at byte 0: got \"\"");
 }
 
 static void wrong_magic_is_refused(void **state)
@@ -349,21 +362,21 @@ static void role_decides_which_frames_may_come(void **state)
 	/* hello, welcome, request, response, cancel, goodbye, offer, assignment, abandon, result, taken, heartbeat, proof; from raft on:
 	 * exchange is the second of them */
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, true, letters);
-	assert_string_equal(letters, "nnynygnnnnnnn" "nnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnynygnnnnnnn" "nnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, true, letters);
-	assert_string_equal(letters, "nnynygynnynyn" "nnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnynygynnynyn" "nnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, true, letters);
-	assert_string_equal(letters, "nnnnngnyyyyyn" "ynyyyyyyyyyyyyy");
+	assert_string_equal(letters, "nnnnngnyyyyyn" "ynyyyyyyyyyyyyyy");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, true, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, false, letters);
-	assert_string_equal(letters, "nnnyngnnnnnnn" "nnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnyngnnnnnnn" "nnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, false, letters);
-	assert_string_equal(letters, "nnnyngnyynynn" "nnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnyngnyynynn" "nnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, false, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn" "nnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, false, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnn");
 }
 
 static void frame_that_the_role_forbids_is_named(void **state)
@@ -588,7 +601,8 @@ int main(void)
 		TEST(versions_without_overlap_are_refused),
 		TEST(another_cluster_is_refused),
 		TEST(node_without_a_cluster_takes_any),
-		TEST(token_is_demanded_where_one_is_set),
+		TEST(guard_decides_on_the_hello),
+		TEST(encrypted_hello_has_no_token),
 		TEST(wrong_magic_is_refused),
 		TEST(role_that_is_not_known_is_refused),
 		TEST(versions_in_the_wrong_order_are_refused),

@@ -54,7 +54,6 @@ static int setup(void **state)
 	server_config = client_config;
 	server_config.side = CONNECTION_SERVER;
 	server_config.name = "two";
-	server_config.token = "a client's, which peers do not need";
 	server_config.node = &nodes[1];
 	return 0;
 }
@@ -238,16 +237,27 @@ static void door_without_peers_refuses_them(void **state)
 	assert_server_refuses(REFUSAL_ROLE, ERR_DENIED, "this address does not accept connections from other nodes");
 }
 
-static void client_shows_its_token_as_before(void **state)
+static void nodes_with_tls_refuse_plain_text(void **state)
 {
 	(void)state;
-	client_config.role = CLUSTERD__WIRE__ROLE__ROLE_CLIENT;
-	finish();
-	client = connection_create(&client_config);
-	server = connection_create(&server_config);
-	connection_begin(client, &to_server);
-	assert_int_equal(server_next(), CONNECTION_FAILED);
-	assert_int_equal(connection_refusal(server), REFUSAL_TOKEN);
+	client_config.features = CONNECTION_FEATURE_TLS;
+	open_both();
+	server_config.features = CONNECTION_FEATURE_TLS;
+	assert_server_refuses(REFUSAL_PLAINTEXT, ERR_DENIED, "both support TLS");
+	client_config.features = 0;
+	open_both();
+}
+
+/* A relay that hides the feature in the hello is found out by the welcome, or by its proof if it changes that too. */
+static void hiding_the_tls_feature_does_not_help(void **state)
+{
+	(void)state;
+	server_config.features = CONNECTION_FEATURE_TLS;
+	begin(); /* the hello has no feature */
+	client_config.features = CONNECTION_FEATURE_TLS;
+	assert_int_equal(server_next(), CONNECTION_GREETED);
+	assert_int_equal(client_next(), CONNECTION_FAILED);
+	assert_int_equal(connection_refusal(client), REFUSAL_PLAINTEXT);
 }
 
 /* --- somebody in between */
@@ -559,7 +569,8 @@ int main(void)
 		TEST(node_that_reaches_itself_is_told_apart_from_a_copy),
 		TEST(other_node_at_the_address_is_refused),
 		TEST(door_without_peers_refuses_them),
-		TEST(client_shows_its_token_as_before),
+		TEST(nodes_with_tls_refuse_plain_text),
+		TEST(hiding_the_tls_feature_does_not_help),
 		TEST(changed_hello_is_noticed_by_who_sent_it),
 		TEST(changed_welcome_is_noticed),
 		TEST(secret_cannot_be_talked_away),

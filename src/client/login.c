@@ -1,0 +1,74 @@
+/* The token never leaves the process: its derived key is the pre-shared key of the TLS handshake. */
+#include "client/login.h"
+
+#include "base/memory.h"
+#include "net/secret_file.h"
+#include "wire/connection.h"
+#include "wire/keyring.h"
+#include "wire/token.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+bool login_wants_plaintext(void)
+{
+	static const char *const words[] = {"1", "true", "yes", "on"};
+	const char *value = secure_getenv("CLUSTERD_PLAINTEXT");
+	for (size_t i = 0; value != NULL && i < sizeof words / sizeof words[0]; i++) {
+		if (strcasecmp(value, words[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+void login_own_token(char ret_token[SECRET_TOKEN_SIZE])
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct secret *secret = NULL;
+	char *file = secret_file_own();
+	ret_token[0] = '\0';
+	if (file != NULL && secret_file_read(file, &text, NULL) == 0 &&
+	    keyring_secret(buffer_slice(&text), &secret, NULL) == 0)
+		secret_token(secret, ret_token);
+	secret_destroy(secret);
+	secret_file_forget(&text);
+	mem_free(file);
+}
+
+struct tls *login_start_tls(const char *token)
+{
+	struct token_key key;
+	struct slice identity = {(const char *)key.identity, sizeof key.identity};
+	if (token[0] != '\0') {
+		token_derive(slice_of(token), &key);
+	} else {
+		identity = SLICE("none");
+		arc4random_buf(key.key, sizeof key.key); /* with a known key, anyone could pose as a node */
+	}
+	struct tls *tls = tls_client_create(identity, key.key);
+	explicit_bzero(&key, sizeof key);
+	return tls;
+}
+
+void login_explain(const struct tls *tls, bool has_token, struct error *error)
+{
+	if (error->code == ERR_DENIED)
+		error_set(error, ERR_DENIED, has_token ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN);
+	else if (error->code == ERR_VERSION && connection_is_plain_reply(tls_first_bytes(tls)))
+		error_set(
+			error, ERR_VERSION,
+			"it runs an older version without TLS; upgrade it, or use --plaintext (CLUSTERD_PLAINTEXT=1), "
+			"which sends the token in clear text");
+	else if (error->code == ERR_VERSION)
+		error_set(error, ERR_CLOSED, "the reply is not from a clusterd node; check the address and the port");
+	else
+		error->code = ERR_CLOSED;
+}
+
+void login_refused(const char *address, const char *reason, bool own, struct error *ret_error)
+{
+	char *file = own ? secret_file_own() : NULL;
+	error_set(ret_error, ERR_DENIED, "the node at %s refused the connection: %s%s%s", address, reason,
+	          file != NULL ? "; the default token is derived from " : "", file != NULL ? file : "");
+	mem_free(file);
+}

@@ -1,0 +1,92 @@
+/* TLS between nodes: the key to dial with, and closing connections that a new policy or a key rotation has made
+ * unacceptable. */
+#include "daemon/transport/peers_internal.h"
+
+#include "net/tls.h"
+#include "wire/peer_key.h"
+
+struct tls *peers_tls_client(const struct peers *peers)
+{
+	struct peer_key key;
+	peer_key_derive(peers->self.secret, 0, &key);
+	struct tls *tls = tls_client_create((struct slice){key.identity, sizeof key.identity}, key.key);
+	explicit_bzero(&key, sizeof key);
+	return tls;
+}
+
+uint32_t peers_plain_count(const struct peers *peers)
+{
+	const struct link *link;
+	uint32_t count = 0;
+	TAILQ_FOREACH (link, &peers->links, entry)
+		count += link->plain && link->phase == LINK_OPEN;
+	return count;
+}
+
+/* --- connections that are no longer acceptable -------------------------------------------------------------------- */
+
+/* NULL if the link may stay. The key of a plain connection is not known, so any change of the keys ends it. */
+static const char *objection(const struct link *link)
+{
+	const struct secret *secret = link->peers->self.secret;
+	size_t index = 0;
+	if (link->phase != LINK_GREETING && link->phase != LINK_OPEN)
+		return NULL;
+	if (link->plain && !link->peers->plain_allowed)
+		return PEERS_TLS_REQUIRED;
+	if (link->plain ? link->revision != secret_revision(secret)
+	                : !secret_find_key(secret, peer_key_id(tls_identity(stream_tls(link->stream))), &index))
+		return "the cluster secret has changed";
+	return NULL;
+}
+
+/* Ending a link calls the handler, which may destroy other links, so the scan starts over each time. */
+static void review(void *context)
+{
+	struct peers *peers = context;
+	struct link *link = TAILQ_FIRST(&peers->links);
+	while (link != NULL) {
+		const char *reason = objection(link);
+		if (reason != NULL)
+			link_fail(link, reason);
+		link = reason != NULL ? TAILQ_FIRST(&peers->links) : TAILQ_NEXT(link, entry);
+	}
+}
+
+static void review_soon(struct peers *peers)
+{
+	loop_timer_set(peers->review, loop_now(peers->loop));
+}
+
+void peers_tls_link_open(const struct link *link)
+{
+	if (objection(link) != NULL) /* something changed during the handshake */
+		review_soon(link->peers);
+}
+
+void peers_keys_changed(struct peers *peers)
+{
+	review_soon(peers);
+}
+
+void peers_allow_plain(struct peers *peers, bool allowed)
+{
+	peers->plain_allowed = allowed;
+	review_soon(peers);
+}
+
+bool peers_plain_allowed(const struct peers *peers)
+{
+	return peers->plain_allowed;
+}
+
+void peers_tls_init(struct peers *peers)
+{
+	peers->plain_allowed = true;
+	peers->review = loop_timer_create(peers->loop, review, peers);
+}
+
+void peers_tls_finish(struct peers *peers)
+{
+	loop_timer_destroy(peers->review);
+}
