@@ -627,7 +627,7 @@ enum connection_refusal connection_refusal(const struct connection *connection)
 const char *connection_refusal_name(enum connection_refusal refusal)
 {
 	static const char *const names[] = {"none",   "malformed", "version",    "cluster", "token",     "role",       "no_secret", "proof",
-	                                    "itself", "same_id",   "other_node", "by_peer", "plaintext", "generation", "late",      "limit"};
+	                                    "itself", "same_id",   "other_node", "by_peer", "plaintext", "generation", "late", "limit"};
 	_Static_assert(sizeof names / sizeof names[0] == REFUSAL_COUNT, "each has a name");
 	return names[refusal];
 }
