@@ -55,6 +55,20 @@ static void host_save_identity(void *context, const struct node_identity *identi
 	disk_save_identity(host->disk, &state);
 }
 
+static void host_tls_policy(void *context, struct tls_policy policy)
+{
+	struct host *host = context;
+	log_write(LOG_INFO, "network", "connections without TLS are now %s from nodes and %s from clients",
+	          policy.peers ? "refused" : "accepted", policy.clients ? "refused" : "accepted");
+	policy_files_save(host->config->data_dir, policy);
+	service_set_policy(network_service(host->network), policy);
+}
+
+static void host_close_client(void *context, uint64_t connection, const struct error *reason)
+{
+	service_close(network_service(((struct host *)context)->network), connection, reason);
+}
+
 void host_answer(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
                  struct slice payload)
 {
@@ -373,6 +387,7 @@ const struct node_host host_wishes = {
 	.clients.query = host_query,
 	.clients.save_snapshot = host_save_snapshot,
 	.clients.local = host_local,
+	.clients.close = host_close_client,
 	.clients.closed = host_closed,
 	.clients.cancelled = host_cancelled,
 	.calls.start = host_call_start,
@@ -386,6 +401,7 @@ const struct node_host host_wishes = {
 	.tasks.keep_only = host_tasks_keep_only,
 	.tasks.report_all = host_tasks_report_all,
 	.process.save_identity = host_save_identity,
+	.process.tls_policy = host_tls_policy,
 	.process.status = host_status,
 	.process.left = host_left,
 	.process.fail = host_fail,

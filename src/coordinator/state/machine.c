@@ -56,7 +56,10 @@ static const struct setting_rule setting_rules[] = {
 	{"drift", 10, 24 * 3600 * 1000, true},
 	{"retention_count", 1, 1000000000, false},
 	{"lost_after", 0, 24 * 3600 * 1000, true},
+	{"require_tls", 0, 1, false}, /* a range up to 1 is true or false */
+	{"allow_plaintext_peers", 0, 1, false},
 };
+#define SETTINGS_BEFORE_VERSION_3 14
 
 static void setting_put(struct machine_settings *settings, size_t which, long long value)
 {
@@ -103,8 +106,14 @@ static void setting_put(struct machine_settings *settings, size_t which, long lo
 	case 13:
 		settings->retention_count = (uint64_t)value;
 		break;
-	default:
+	case 14:
 		settings->lost_after = value;
+		break;
+	case 15:
+		settings->require_tls = value;
+		break;
+	default:
+		settings->allow_plaintext_peers = value;
 		break;
 	}
 }
@@ -141,9 +150,14 @@ static int setting_apply(struct machine *machine, struct slice name, struct slic
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
 		const struct setting_rule *rule = &setting_rules[i];
 		long long number = 0;
-		if (!slice_is(name, rule->name) || (machine->version < 3 && slice_is(name, "lost_after")))
+		if (!slice_is(name, rule->name) || (machine->version < 3 && i >= SETTINGS_BEFORE_VERSION_3))
 			continue;
-		if (setting_number(value, &number) != 0 || number < rule->low || number > rule->high)
+		if (rule->high == 1 && !slice_is(value, "true") && !slice_is(value, "false"))
+			return error_set(error, ERR_INVALID, "setting %s must be true or false, not \"%.*s\"", rule->name,
+			                 SLICE_ARGS(value));
+		if (rule->high == 1)
+			number = slice_is(value, "true");
+		else if (setting_number(value, &number) != 0 || number < rule->low || number > rule->high)
 			return error_set(error, ERR_INVALID, "setting %s must be between %lld and %lld%s, not \"%.*s\"", rule->name,
 			                 rule->low, rule->high, rule->is_duration ? " milliseconds, or a duration such as 30d" : "",
 			                 SLICE_ARGS(value));

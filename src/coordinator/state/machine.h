@@ -37,6 +37,8 @@ struct machine_settings {
 	msec drift;              /* drift: a server's clock may be so far ahead of most others'; default 500 ms */
 	uint64_t retention_count; /* retention_count: finished instances that are kept; default 1,000,000 */
 	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
+	bool require_tls;        /* require_tls: of clients; since version 3 */
+	bool allow_plaintext_peers; /* allow_plaintext_peers: also once all members support TLS; since version 3 */
 };
 
 enum call_state { CALL_READY, CALL_RUNNING, CALL_BACKOFF, CALL_DONE, CALL_FAILED, CALL_CANCELLED };

@@ -313,8 +313,6 @@ int network_open(struct loop *loop, const struct network_options *options, const
 		.socket_path = options->socket_path,
 		.cluster_id = options->cluster_id,
 		.node_name = options->config->name,
-		.token = network->token,
-		.other_token = network->other_token,
 		.connections_max = (uint32_t)options->config->connections,
 	};
 	int code = read_secret(network, error);
@@ -406,6 +404,7 @@ void network_status(const struct network *network, struct buffer *out)
 	              peers->frames_sent, peers->frames_received, peers->frames_dropped);
 	buffer_format(out, ",\"peers_failed\":%" PRIu64 ",\"peers_stalled\":%" PRIu64 ",\"peers_replaced\":%" PRIu64, peers->failed,
 	              peers->stalled, peers->replaced);
+	service_tls_status(network->service, out);
 	buffer_append_string(out, ",\"handshakes_refused\":{");
 	for (int refusal = REFUSAL_NONE + 1; refusal < REFUSAL_COUNT; refusal++)
 		add_count(out, &first, connection_refusal_name((enum connection_refusal)refusal), peers->refused[refusal]);

@@ -90,6 +90,7 @@ static void take_change(struct node *node, const struct gossip_change *change)
 	case GOSSIP_JOINED:
 	case GOSSIP_UPDATED:
 		node->host->peers.address(node->context, member->id, member->address);
+		tls_policy_send(node, member->id);
 		node_on_member_alive(node, member->id, member->name);
 		if (node->agent && cluster_is_server(member))
 			note_server(node, member);
@@ -368,6 +369,8 @@ void cluster_turn(struct node *node, msec now)
 		leaving_turn(node, now);
 	if (node->leader && !node->failed)
 		roster_turn(node, now);
+	if (node->leader && node->ready && !node->failed)
+		tls_policy_lead(node, now);
 }
 
 msec cluster_deadline(const struct node *node)
@@ -536,6 +539,7 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		                 "address, and at most %zu tags of %d bytes in total; got name %s, address %s, tags %s",
 		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address,
 		                 config->tags);
+	node->cluster->tls.policy = config->tls_policy;
 	node->cluster->bootstrap.expect = config->expect;
 	node->cluster->entered = config->identity.cluster_id[0] != '\0';
 	node->cluster->bootstrap.forming_seed = config->seed ^ config->id;

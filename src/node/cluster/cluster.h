@@ -83,6 +83,10 @@ void roster_displace(struct node *node, uint64_t voter);
 /* "gpu" and "gpu=a100" for each member of the object, and how many they are; both are to be freed. */
 size_t tags_of(struct slice object, char **ret_words, struct slice **ret_tags);
 
+/* tls_policy.c */
+void tls_policy_send(struct node *node, uint64_t id); /* if this node leads */
+void tls_policy_take(struct node *node, const Clusterd__Wire__TlsPolicy *message);
+
 /* versions.c */
 /* The highest state machine version that a member supports. Agents report it since version 3; 0: not reported. */
 uint32_t versions_of_member(const struct gossip_member *member);

@@ -38,6 +38,14 @@ struct leave {
 	msec leave_at;
 };
 
+/* tls_policy.c */
+struct tls_state {
+	struct tls_policy policy;
+	uint64_t term;                  /* of the leader that it was last heard from */
+	Clusterd__Wire__TlsPolicy sent; /* what this node last announced as the leader */
+	msec check_at;
+};
+
 struct cluster {
 	struct clock
 		gossip_clock; /* of what is said and heard: nobody has borne it out, so the log's does not follow it */
@@ -62,6 +70,7 @@ struct cluster {
 	struct bootstrap bootstrap;
 	struct autopilot autopilot;
 	struct leave leave;
+	struct tls_state tls;
 };
 
 /* cluster.c */
@@ -107,6 +116,9 @@ void roster_destroy(struct node *node);
 /* tags.c */
 /* Of a JSON object, up to `room`, as gossip has them; in the arena. */
 size_t tags_as_pairs(struct slice tags, struct gossip_pair *pairs, size_t room, struct arena *arena);
+
+/* tls_policy.c */
+void tls_policy_lead(struct node *node, msec now); /* each turn of a leader that is ready */
 
 /* versions.c */
 /* The leader's: from now on the highest one that all servers of the group know. */
