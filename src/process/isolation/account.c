@@ -1,0 +1,186 @@
+/* The user that an isolated command runs as: looking it up, handing over the working directory, and switching. */
+#include "process/isolation/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <grp.h>
+#include <pwd.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ADDED_VARIABLES 2
+
+static void find_groups(struct isolated *isolated)
+{
+	struct account *account = &isolated->account;
+	int count = 32;
+	do
+		account->groups = arena_alloc(&isolated->arena, (size_t)count * sizeof *account->groups);
+	while (getgrouplist(account->name, account->gid, account->groups, &count) < 0);
+	account->group_count = (size_t)count;
+}
+
+static void add_variable(struct isolated *isolated, char **env, const char *prefix, const char *value)
+{
+	for (; *env != NULL; env++) {
+		if (strncmp(*env, prefix, strlen(prefix)) == 0)
+			return;
+	}
+	size_t size = strlen(prefix) + strlen(value) + 1;
+	*env = arena_alloc(&isolated->arena, size);
+	snprintf(*env, size, "%s%s", prefix, value);
+}
+
+static void name_in_environment(struct isolated *isolated)
+{
+	size_t count = 0;
+	while (isolated->env[count] != NULL)
+		count++;
+	char **env = arena_alloc(&isolated->arena, (count + ADDED_VARIABLES + 1) * sizeof *env);
+	memcpy(env, isolated->env, count * sizeof *env);
+	add_variable(isolated, env, "USER=", isolated->account.name);
+	add_variable(isolated, env, "LOGNAME=", isolated->account.name);
+	isolated->env = env;
+}
+
+void account_find(struct isolated *isolated)
+{
+	struct account *account = &isolated->account;
+	*account = (struct account){.uid = geteuid(), .gid = getegid()};
+	if (isolated->request.user.size != 0) {
+		const char *name = isolated->request.user.data;
+		const struct passwd *entry = getpwnam(name);
+		if (entry == NULL)
+			isolated_fail(isolated, 0, "there is no user \"%s\" on this node", name);
+		*account = (struct account){name, entry->pw_uid != geteuid(), entry->pw_uid, entry->pw_gid, NULL, 0};
+		name_in_environment(isolated);
+	}
+	if (account->switches && geteuid() != 0)
+		isolated_fail(isolated, 0, "cannot switch to user \"%s\", because the daemon does not run as root",
+		              account->name);
+	if (isolated->request.sandbox && account->uid == 0)
+		isolated_fail(isolated, 0, "a sandbox cannot run as root; set `user` to another user");
+	if (account->switches)
+		find_groups(isolated);
+}
+
+void account_give_directory(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	char here[] = ".";
+	char *const paths[] = {here, NULL};
+	FTSENT *entry;
+	if (!account->switches)
+		return;
+	FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+	if (walk == NULL)
+		isolated_fail(isolated, errno, "cannot read the working directory");
+	while ((entry = fts_read(walk)) != NULL) {
+		bool shared = entry->fts_level == 1 && slice_is(isolated->request.program, entry->fts_name);
+		/* A directory changes hands after its content. */
+		if (entry->fts_info != FTS_D && !shared && lchown(entry->fts_accpath, account->uid, account->gid) != 0)
+			isolated_fail(isolated, errno, "cannot change the owner of %s", entry->fts_path);
+	}
+	fts_close(walk);
+}
+
+void account_give_pipes(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	struct stat status;
+	for (int i = 0; account->switches && i <= STDERR_FILENO; i++) {
+		if (fstat(i, &status) == 0 && S_ISFIFO(status.st_mode) && fchown(i, account->uid, account->gid) != 0)
+			isolated_fail(isolated, errno, "cannot switch to user \"%s\"", account->name);
+	}
+}
+
+void account_borrow(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	if (account->switches && (setgroups(account->group_count, account->groups) != 0 || setegid(account->gid) != 0 ||
+	                          seteuid(account->uid) != 0))
+		isolated_fail(isolated, errno, "cannot switch to user \"%s\"", account->name);
+}
+
+void account_return(const struct isolated *isolated)
+{
+	if (isolated->account.switches && (seteuid(0) != 0 || setegid(getgid()) != 0))
+		isolated_fail(isolated, errno, "cannot switch back to root");
+}
+
+int account_become(const struct account *account)
+{
+	if (!account->switches)
+		return 0;
+	if (setgroups(account->group_count, account->groups) != 0 ||
+	    setresgid(account->gid, account->gid, account->gid) != 0)
+		return -1;
+	return setresuid(account->uid, account->uid, account->uid);
+}
+
+/* Cuts `path` after the first directory that the account may not enter. Returns false if there is none. */
+static bool find_barrier(const struct isolated *isolated, char *path)
+{
+	char *slash = strchr(path + 1, '/');
+	account_borrow(isolated);
+	for (; slash != NULL; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		if (faccessat(AT_FDCWD, path, X_OK, AT_EACCESS) != 0)
+			break;
+		*slash = '/';
+	}
+	account_return(isolated);
+	return slash != NULL;
+}
+
+/* Creates `path` and the missing directories above it. */
+static int make_directories(char *path)
+{
+	for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		if (access(path, F_OK) != 0 && mkdir(path, 0755) != 0)
+			return -1;
+		*slash = '/';
+	}
+	return mkdir(path, 0755);
+}
+
+/* The account cannot enter the data directory, but programs use the absolute path of their working directory. In a
+ * private mount namespace, the closed directory is therefore replaced by one that leads only there. */
+static void open_way_to_directory(struct isolated *isolated)
+{
+	char *barrier = arena_string(&isolated->arena, slice_of(isolated->directory));
+	char *path = arena_string(&isolated->arena, slice_of(isolated->directory));
+	if (!find_barrier(isolated, barrier))
+		return;
+	mode_t mask = umask(0);
+	if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0 ||
+	    mount("tmpfs", barrier, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=64k") != 0 ||
+	    make_directories(path) != 0 || mount(".", path, NULL, MS_BIND, NULL) != 0 || chdir(path) != 0)
+		isolated_fail(isolated, errno,
+		              "cannot mount the working directory for user \"%s\" (the daemon needs CAP_SYS_ADMIN)",
+		              isolated->account.name);
+	umask(mask);
+}
+
+void account_execute(struct isolated *isolated)
+{
+	struct start_report report = {0};
+	if (isolated->account.switches)
+		open_way_to_directory(isolated);
+	if (account_become(&isolated->account) != 0)
+		isolated_fail(isolated, errno, "cannot switch to user \"%s\"", isolated->account.name);
+	prctl(PR_SET_PDEATHSIG, SIGKILL); /* the switch has cleared it */
+	if (getppid() != isolated->parent)
+		_exit(1);
+	report.failure = launch_execute(isolated->argv, isolated->env);
+	launch_describe(report.text, sizeof report.text, isolated->argv[0], NULL, report.failure);
+	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+}

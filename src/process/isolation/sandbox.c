@@ -1,0 +1,255 @@
+/* The monitor: the process that stands for a sandboxed command outside the sandbox.
+ *
+ * It starts an init process (init.c) in a new sandbox by running bwrap, or in an existing one by joining its
+ * namespaces. bwrap does not pass signals on, and reports death by a signal as an exit code. The monitor and init
+ * therefore exchange both over a socket, and the monitor ends exactly as the command did.
+ *
+ * The command's environment is only applied by init. Variables such as LD_PRELOAD must not affect bwrap. */
+#include "process/isolation/internal.h"
+
+#include "base/buffer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define INIT_DEPTH 2 /* generations below the monitor */
+#define STRAY_MARK "CLUSTERD_DIRECTORY="
+
+struct monitor {
+	struct isolated *isolated;
+	struct words words;
+	int theirs[INIT_DESCRIPTORS];
+	int channel;
+	int errors[2]; /* a pipe for the messages of bwrap */
+	int signals;
+	pid_t child;
+};
+
+/* Follows the oldest children. Returns 0 if there are none. */
+static pid_t find_descendant(pid_t pid, int depth)
+{
+	for (; pid > 0 && depth > 0; depth--) {
+		char path[64];
+		char text[16] = "";
+		snprintf(path, sizeof path, "/proc/%d/task/%d/children", (int)pid, (int)pid);
+		int file = open(path, O_RDONLY | O_CLOEXEC);
+		pid = file >= 0 && read(file, text, sizeof text - 1) > 0 ? (pid_t)strtol(text, NULL, 10) : 0;
+		if (file >= 0)
+			close(file);
+	}
+	return pid;
+}
+
+pid_t isolation_sandbox_command(pid_t started)
+{
+	return find_descendant(started, INIT_DEPTH + 1);
+}
+
+/* ---- Starting ---- */
+
+static uint32_t append_strings(struct buffer *buffer, char *const *strings)
+{
+	uint32_t count = 0;
+	for (; strings[count] != NULL; count++)
+		buffer_append(buffer, strings[count], strlen(strings[count]) + 1);
+	return count;
+}
+
+static int write_order(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	struct buffer text = BUFFER_EMPTY;
+	struct init_order order = {.uid = account->uid, .gid = account->gid};
+	order.switches = account->switches && isolated->request.beside == 0;
+	order.group_count = (uint32_t)account->group_count;
+	buffer_append(&text, &order, sizeof order);
+	for (size_t i = 0; i < account->group_count; i++)
+		buffer_append(&text, &account->groups[i], sizeof account->groups[i]);
+	buffer_append(&text, isolated->directory, strlen(isolated->directory) + 1);
+	order.argc = append_strings(&text, isolated->argv);
+	order.envc = append_strings(&text, isolated->env);
+	memcpy(text.data, &order, sizeof order);
+	int file = memfd_create("order", 0);
+	if (file < 0 || write(file, text.data, text.size) != (ssize_t)text.size)
+		isolated_fail(isolated, errno, "cannot pass the command to the sandbox");
+	buffer_finish(&text);
+	return file;
+}
+
+static void open_descriptors(struct monitor *monitor)
+{
+	int channel[2];
+	sigset_t signals;
+	sigfillset(&signals);
+	sigdelset(&signals, SIGCHLD);
+	sigprocmask(SIG_SETMASK, &signals, NULL);
+	monitor->signals = signalfd(-1, &signals, SFD_CLOEXEC);
+	if (monitor->signals < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) != 0 ||
+	    pipe2(monitor->errors, O_CLOEXEC | O_NONBLOCK) != 0 || fcntl(channel[1], F_SETFD, 0) != 0)
+		isolated_fail(monitor->isolated, errno, "cannot create a descriptor");
+	monitor->channel = channel[0];
+	monitor->theirs[INIT_CHANNEL] = channel[1];
+	monitor->theirs[INIT_ORDER] = write_order(monitor->isolated);
+	for (int i = INIT_STDIN; i <= INIT_STDERR; i++) {
+		monitor->theirs[i] = dup(i);
+		if (monitor->theirs[i] < 0)
+			isolated_fail(monitor->isolated, errno, "cannot create a descriptor");
+	}
+}
+
+/* Under root, bwrap needs no user namespace. Init keeps just the capabilities that it needs to switch users. */
+static void describe_sandbox(struct isolated *isolated, struct words *words)
+{
+	const char *bwrap = mounts_find_program(isolated, "bwrap");
+	if (bwrap == NULL)
+		isolated_fail(isolated, 0, "bwrap is not on the daemon's PATH; install the package bubblewrap");
+	words_add(words, bwrap, "--unshare-pid", "--unshare-ipc", "--as-pid-1", "--die-with-parent", "--new-session", NULL);
+	words_add(words, "--chdir", "/", "--cap-drop", "ALL", NULL);
+	if (isolated->account.switches)
+		words_add(words, "--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP", NULL);
+	else
+		words_add(words, "--unshare-user", NULL);
+	mounts_describe(isolated, words);
+	words_add(words, "--", NULL);
+}
+
+static void join_sandbox(const struct isolated *isolated)
+{
+	struct stat outside;
+	struct stat inside;
+	int namespaces = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC | (isolated->account.switches ? 0 : CLONE_NEWUSER);
+	pid_t init = find_descendant(isolated->request.beside, INIT_DEPTH);
+	int handle = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
+	if (handle < 0 || stat(".", &outside) != 0)
+		isolated_fail(isolated, 0, "the task has just exited");
+	if (setns(handle, namespaces) != 0)
+		isolated_fail(isolated, errno, "cannot enter the task's sandbox");
+	close(handle);
+	/* The process id may have been reused by a process outside this sandbox. */
+	if (access(INIT_PATH, F_OK) != 0 || stat(isolated->directory, &inside) != 0 || inside.st_dev != outside.st_dev ||
+	    inside.st_ino != outside.st_ino)
+		isolated_fail(isolated, 0, "the task has just exited");
+	/* The child of this process is visible to the task before it has executed init. */
+	if (init_drop_privileges(&isolated->account) != 0)
+		isolated_fail(isolated, errno, "cannot drop privileges");
+}
+
+/* The mark by which process/strays.c finds a task's processes is the only variable that bwrap gets. */
+static _Noreturn void execute(const struct monitor *monitor)
+{
+	char *first = monitor->isolated->env[0];
+	char *env[] = {first != NULL && strncmp(first, STRAY_MARK, strlen(STRAY_MARK)) == 0 ? first : NULL, NULL};
+	sigset_t none;
+	sigemptyset(&none);
+	setsid();
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	for (int i = 0; i <= STDERR_FILENO; i++)
+		dup2(monitor->errors[i != STDIN_FILENO], i);
+	execve(monitor->words.all[0], monitor->words.all, env);
+	dprintf(STDERR_FILENO, "cannot execute %s: %s", monitor->words.all[0], strerror(errno));
+	_exit(127);
+}
+
+static void start(struct monitor *monitor)
+{
+	struct isolated *isolated = monitor->isolated;
+	char number[16];
+	if (isolated->request.beside != 0)
+		join_sandbox(isolated);
+	else
+		describe_sandbox(isolated, &monitor->words);
+	prctl(PR_SET_PDEATHSIG, SIGKILL); /* switching users has cleared it */
+	if (getppid() != isolated->parent)
+		_exit(1);
+	open_descriptors(monitor);
+	words_add(&monitor->words, INIT_PATH, INIT_MARK, NULL);
+	for (int i = 0; i < INIT_DESCRIPTORS; i++) {
+		snprintf(number, sizeof number, "%d", monitor->theirs[i]);
+		words_add(&monitor->words, number, NULL);
+	}
+	monitor->child = fork();
+	if (monitor->child < 0)
+		isolated_fail(isolated, errno, "cannot create a process");
+	if (monitor->child == 0)
+		execute(monitor);
+	/* The command's pipes must end when the command closes them. */
+	close_range(0, STDERR_FILENO, 0);
+	for (int i = 0; i < INIT_DESCRIPTORS; i++)
+		close(monitor->theirs[i]);
+}
+
+/* ---- Running ---- */
+
+static _Noreturn void report_setup_failure(const struct monitor *monitor)
+{
+	char text[200] = "";
+	waitpid(monitor->child, NULL, 0);
+	if (read(monitor->errors[0], text, sizeof text - 1) <= 0)
+		isolated_fail(monitor->isolated, 0, "the sandbox was killed during its setup");
+	text[strcspn(text, "\n")] = '\0';
+	isolated_fail(monitor->isolated, 0, "%s", text);
+}
+
+static void await_start(const struct monitor *monitor)
+{
+	struct start_report report;
+	if (recv(monitor->channel, &report, sizeof report, 0) != (ssize_t)sizeof report)
+		report_setup_failure(monitor);
+	if (report.failure != 0) {
+		waitpid(monitor->child, NULL, 0);
+		_exit(write(monitor->isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+	}
+	close(monitor->isolated->report);
+}
+
+/* Returns the command's wait status. If init was killed, so was the command. */
+static int await_end(const struct monitor *monitor)
+{
+	struct pollfd ready[] = {{.fd = monitor->channel, .events = POLLIN}, {.fd = monitor->signals, .events = POLLIN}};
+	struct signalfd_siginfo info;
+	int status;
+	while (ready[0].revents == 0) {
+		if (poll(ready, 2, -1) > 0 && ready[1].revents != 0 && read(monitor->signals, &info, sizeof info) > 0)
+			send(monitor->channel, &(int){(int)info.ssi_signo}, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
+	}
+	/* If init exits with a signal unread, the first call fails with ECONNRESET although the status is there. */
+	ssize_t size = recv(monitor->channel, &status, sizeof status, 0);
+	if (size < 0)
+		size = recv(monitor->channel, &status, sizeof status, 0);
+	return size == (ssize_t)sizeof status ? status : W_EXITCODE(0, SIGKILL);
+}
+
+void sandbox_run(struct isolated *isolated)
+{
+	struct monitor monitor = {.isolated = isolated};
+	sigset_t fatal;
+	prctl(PR_SET_NAME, "clusterd-mon");
+	start(&monitor);
+	await_start(&monitor);
+	int status = await_end(&monitor);
+	waitpid(monitor.child, NULL, 0);
+	if (WIFSIGNALED(status)) {
+		prctl(PR_SET_DUMPABLE, 0); /* a core dump of the monitor would be misleading */
+		sigemptyset(&fatal);
+		sigaddset(&fatal, WTERMSIG(status));
+		launch_reset_signals();
+		kill(getpid(), WTERMSIG(status));
+		sigprocmask(SIG_UNBLOCK, &fatal, NULL);
+	}
+	_exit(WIFEXITED(status) ? WEXITSTATUS(status) : 127);
+}
