@@ -52,6 +52,7 @@ struct allocation_order {
 	uint64_t memory;
 	uint64_t processes; /* with their threads; 0: as the node says */
 	uint64_t disk;      /* bytes in work/; 0: as the node says */
+	struct isolation_settings isolation;
 	int stop_signal;
 	msec stop_grace;
 	msec timeout;  /* 0: none */

@@ -1,5 +1,6 @@
 /* Checks that the options of a node are valid together, and safe. config.c has checked each of them alone. */
 #include "daemon/config.h"
+#include "daemon/services/node_isolation.h"
 #include "discovery/discovery.h"
 #include "net/address.h"
 
@@ -60,6 +61,8 @@ int config_check(const struct config *config, struct error *error)
 	int code = address_check(config->listen, error);
 	if (code == 0)
 		code = check_http(config, error);
+	if (code == 0)
+		code = node_isolation_check(config, error);
 	if (code == 0 && config->advertise != NULL)
 		code = address_check(config->advertise, error);
 	if (code == 0 && config->dns != NULL)

@@ -1,5 +1,7 @@
 #include "process/launch.h"
 
+#include "process/isolation/isolation.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -62,7 +64,7 @@ static int execute_file(const char *file, char *const *argv, char *const *env)
 
 /* Returns only when it failed, with errno's value. Looks names up as execvp does it, but a file that is neither a program nor has a
  * "#!" line is not given to a shell. */
-static int execute(char *const *argv, char *const *env)
+int launch_execute(char *const *argv, char *const *env)
 {
 	char candidate[PATH_MAX];
 	int failure = ENOENT;
@@ -138,7 +140,7 @@ void launch_limit_files(pid_t pid, uint64_t files)
 }
 
 /* In the new process, which shares the caller's memory until it executes: system calls only. */
-static int become_command(const struct launch *launch, pid_t parent)
+int launch_prepare(const struct launch *launch, pid_t parent)
 {
 	sigset_t none;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -159,13 +161,21 @@ static int become_command(const struct launch *launch, pid_t parent)
 	set_limit(RLIMIT_NPROC, launch->processes);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
-	return execute(launch->argv, launch->env);
+	return 0;
+}
+
+static int become_command(const struct launch *launch, pid_t parent)
+{
+	int failure = launch_prepare(launch, parent);
+	return failure != 0 ? failure : launch_execute(launch->argv, launch->env);
 }
 
 /* vfork: `failure` is written in shared memory. */
 __attribute__((noinline)) pid_t launch_start(const struct launch *launch, int *ret_failure)
 {
 	volatile int failure = 0;
+	if (isolation_is_requested(launch->argv[0]))
+		return isolation_start(launch, ret_failure);
 	pid_t parent = getpid();
 	pid_t pid = vfork();
 	if (pid == 0) {
@@ -200,7 +210,9 @@ void launch_describe(char *ret_text, size_t size, const char *program, const cha
 	const char *fault;
 	int place = directory != NULL ? open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC) : AT_FDCWD;
 	bool is_there = strchr(program, '/') != NULL && faccessat(place, program, F_OK, 0) == 0;
-	if (failure == ENOEXEC) {
+	if (isolation_is_requested(program)) {
+		snprintf(ret_text, size, "%s", isolation_failure());
+	} else if (failure == ENOEXEC) {
 		snprintf(ret_text, size,
 		         "could not be executed: exec format error: %.150s is not a binary and has no #! line",
 		         program);

@@ -37,6 +37,9 @@ int launch_open_signals(void);
 /* Starts the command in a session of its own; it dies with the caller. The caller stands still until it executes. The pid, or −1;
  * `ret_failure` is errno's value when there is no process, or the one that there is (to be collected) could not execute; else 0. */
 pid_t launch_start(const struct launch *launch, int *ret_failure);
+/* The two halves of what the new process does. They return errno's value; launch_execute returns only on failure. */
+int launch_prepare(const struct launch *launch, pid_t parent);
+int launch_execute(char *const *argv, char *const *env);
 /* "could not be executed: …", for people. `directory`: where the command would have been; NULL: here. */
 void launch_describe(char *ret_text, size_t size, const char *program, const char *directory, int failure);
 /* What errno's value says of something that was to be started, or looked at. ERR_BUSY: the machine has no process, descriptor or memory to

@@ -163,6 +163,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "memory", .apply = job_memory},
 	{.name = "processes", .apply = job_processes},
 	{.name = "disk", .apply = job_disk},
+	ISOLATION_RULES,
 	{.name = "ports", .apply = job_ports},
 	{.name = "retries", .apply = job_retries},
 	{"retries_within", job_retries_within, false, SERVICE, "all attempts of a task count"},

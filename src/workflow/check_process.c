@@ -336,6 +336,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "pool", .apply = apply_command},
 	{.name = "job", .apply = apply_job},
 	{.name = "files", .apply = apply_files},
+	ISOLATION_RULES,
 	{.name = "timeout", .apply = apply_timeout},
 	{.name = "start_timeout", .apply = apply_start_timeout},
 	{.name = "heartbeat", .apply = apply_heartbeat},
@@ -371,5 +372,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 			settings_apply(&context, i);
 	settings_order_backoff(&context, settings_of(&context)->backoff, &settings_of(&context)->backoff_max);
 	settings_check_pool_env(&context);
+	process_check_isolation(&context);
 	give_warnings(&context);
 }

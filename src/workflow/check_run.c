@@ -95,8 +95,10 @@ void job_on_lost(struct setting_context *context, const struct syntax_setting *s
 		context->definition->job->fail_lost = index == 1;
 }
 
-static void avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
+void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
 {
+	if (job->on_count > 0 && slice_is(job->on[job->on_count - 1].text, JOB_TAG_NO_FENCING))
+		return;
 	struct job_tag *on = arena_alloc(&context->checker->unit->arena, (job->on_count + 1) * sizeof *on);
 	for (uint32_t i = 0; i < job->on_count; i++)
 		on[i] = job->on[i];
@@ -112,7 +114,7 @@ void job_fence(struct setting_context *context, const struct syntax_setting *set
 	if (!job->fence && setting->value->kind != SYNTAX_VALUE_FALSE)
 		setting_refuse(context, &setting->key, setting->value, "true or false");
 	if (job->fence)
-		avoid_old_nodes(context, job);
+		job_avoid_old_nodes(context, job);
 	if (job->fence && job->lost_after == JOB_LOST_AFTER_UNSET)
 		job->lost_after = JOB_FENCE_DEFAULT_MS;
 	if (job->fence && job->lost_after < JOB_FENCE_MIN_MS)

@@ -87,6 +87,13 @@ void setting_env(const struct setting_context *context, const struct syntax_sett
 /* A pool outlives its calls, so its environment cannot depend on their arguments. */
 void settings_check_pool_env(const struct setting_context *context);
 
+/* check_isolation.c */
+/* Rows of both tables. `sandbox` comes before the paths, and in a job all of them come after `on`. */
+#define ISOLATION_RULE(key) {.name = (key), .apply = setting_isolation, .since = 3}
+#define ISOLATION_RULES ISOLATION_RULE("user"), ISOLATION_RULE("sandbox"), ISOLATION_RULE("read_only"), ISOLATION_RULE("writable")
+void setting_isolation(struct setting_context *context, const struct syntax_setting *setting);
+void process_check_isolation(const struct setting_context *context); /* after all settings */
+
 /* check_word.c */
 /* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */
 bool setting_expression(const struct setting_context *context, const struct syntax_value *value,
@@ -130,6 +137,8 @@ void job_overlap(struct setting_context *context, const struct syntax_setting *s
 void job_lost_after(struct setting_context *context, const struct syntax_setting *setting);
 void job_on_lost(struct setting_context *context, const struct syntax_setting *setting);
 void job_fence(struct setting_context *context, const struct syntax_setting *setting);
+/* Keeps the job off nodes that would ignore a setting of version 3. After job_on. */
+void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job);
 
 /* job_update.c */
 void job_update_policy(struct setting_context *context, const struct syntax_setting *setting);

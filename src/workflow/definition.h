@@ -3,6 +3,7 @@
 #define CLUSTERD_WORKFLOW_DEFINITION_H
 
 #include "base/time.h"
+#include "workflow/isolation.h"
 #include "workflow/program.h"
 #include "workflow/type.h"
 
@@ -52,6 +53,7 @@ struct process_settings {
 	uint32_t env_count;
 	struct slice *on; /* tags */
 	uint32_t on_count;
+	struct isolation_settings isolation;
 	enum stdout_form stdout_form;
 	msec timeout;       /* of an attempt, from its start; default 1 h */
 	msec start_timeout; /* from ready to started; 0: none */

@@ -123,6 +123,7 @@ struct job_settings {
 	uint64_t memory;         /* bytes, set aside and not to be exceeded; `memory = "256MiB"`; default 0: no limit */
 	uint32_t processes;      /* with their threads, at most; `processes = 100`; default 0: as the node says */
 	uint64_t disk;           /* bytes in its working directory, at most; `disk = "1GiB"`; default 0: as the node says */
+	struct isolation_settings isolation;
 	struct job_port *ports;
 	uint32_t port_count;
 

@@ -49,6 +49,8 @@ run reserves 'memory = "64MiB"' 'perl -e "syscall(9, 0, 1 << 30, 3, 0x4022, -1, 
 check "memory that is only reserved does not count" "completed" outcome reserves
 run together 'memory = "128MiB"' "$(hogs 4); wait"
 check "the kernel kills processes that exceed the limit together" "failed out of memory" outcome together
+run boxed 'sandbox = true' 'test ! -e /var/lib/clusterd/token'
+check "the unit's hardening allows a sandbox" "completed" outcome boxed
 
 settings='memory = "128MiB" processes = 50 cpu = 0.2'
 run grows "$settings" "$(on_signal "$(hogs 4)")"

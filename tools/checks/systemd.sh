@@ -17,7 +17,7 @@ prepare_root() {
 	# shellcheck source=/dev/null
 	[ -d "$root" ] || debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" || return
 	in_root apt-get update || return
-	in_root apt-get install -y --no-install-recommends systemd procps libevent-2.1-7 libevent-core-2.1-7 libevent-extra-2.1-7 \
+	in_root apt-get install -y --no-install-recommends systemd procps bubblewrap libevent-2.1-7 libevent-core-2.1-7 libevent-extra-2.1-7 \
 		libevent-openssl-2.1-7 libssl3 libprotobuf-c1 libsqlite3-0 libxxhash0 || return
 	kernel=$(in_root apt-cache depends linux-image-cloud-amd64 | sed -n 's/^ *Depends: //p')
 	in_root sh -c "cd /tmp && apt-get download $kernel && apt-get clean" || return

@@ -233,19 +233,25 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, str
 	char group[PATH_MAX];
 	const char *const *env = NULL;
 	int descriptors[3];
+	struct isolation_request isolation;
 	int pid;
 	int code = allocations_find_process(guests->allocations, body->allocation, directory, sizeof directory, &pid, error);
 	if (code == 0)
-		code = read_environment(pid, &arena, &env, error);
+		code = allocations_find_isolation(guests->allocations, body->allocation, &isolation, error);
+	if (code == 0)
+		code = read_environment(isolation.sandbox ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
 	if (code == 0) {
 		snprintf(work, sizeof work, "%s/work", directory);
 		bool grouped = find_group(pid, group, sizeof group);
 		struct child_options options = {
-			.argv = words_of(body, grouped ? group : NULL, &arena),
+			.argv = words_of(body, grouped && isolation.beside == 0 ? group : NULL, &arena),
 			.env = env,
 			.directory = work,
 			.without_group = true,
 		};
+		isolation.cgroup = slice_of(grouped ? group : "");
+		if (isolation.beside != 0)
+			options.argv = isolation_wrap(&isolation, options.argv, &arena);
 		code = child_start(guests->children, &options, child_has_exited, guest, descriptors, &guest->child, error);
 	}
 	if (code == 0) {

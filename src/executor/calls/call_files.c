@@ -40,6 +40,7 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	struct transfer *transfer = transfer_create(call->directory, on_placed, call);
 	const struct process_file *inputs = file_values_as_attachments(call->process->argument_files,
 	                                                               text_slice(call->args), &arena, &input_count);
+	transfer->isolated = call->isolated;
 	transfer_add_attachments(transfer, attachments, count);
 	transfer_add_attachments(transfer, inputs, input_count);
 	arena_finish(&arena);
@@ -70,7 +71,8 @@ bool call_collect_files(struct call *call, struct slice shape, struct slice valu
 		return false;
 	bool pooled = child_directory != NULL;
 	struct transfer *transfer = transfer_create(pooled ? child_directory : call->directory, on_collected, call);
-	transfer_add_results(transfer, shape, value, pooled ? call->directory : NULL, !pooled);
+	transfer->isolated = call->isolated;
+	transfer_add_results(transfer, shape, value, pooled && !call->isolated ? call->directory : NULL, !pooled);
 	transfer = transfer_start(transfer, &call->executor->options.store);
 	if (transfer == NULL)
 		return false;

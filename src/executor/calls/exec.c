@@ -170,6 +170,8 @@ static int execute(struct exec_call *call, struct error *error)
 	                               error);
 	if (result == 0)
 		result = command_words(call->call.process, settings->exec, settings->exec_count, args, &arena, &options.argv, error);
+	if (result == 0)
+		result = isolation_wrap_step(&executor->options.isolation, &settings->isolation, &options.argv, &arena, error);
 	const struct process_variable *env = NULL;
 	if (result == 0)
 		result = command_variables(call->call.process, settings->env, settings->env_count, args, &arena, &env, error);

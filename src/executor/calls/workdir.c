@@ -299,7 +299,7 @@ void workdirs_remove(struct workdirs *workdirs, char *take_path)
 {
 	if (take_path == NULL)
 		return;
-	if (discard(workdirs, AT_FDCWD, take_path) != 0 &&
+	if (discard(workdirs, AT_FDCWD, take_path) != 0 && errno != ENOENT &&
 	    (errno != EACCES || discard_closed(workdirs, AT_FDCWD, take_path) != 0))
 		log_write(LOG_WARNING, "executor", "cannot remove %s: %s", take_path, strerror(errno));
 	mem_free(take_path);

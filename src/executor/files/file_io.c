@@ -20,30 +20,50 @@ static bool is_inside(const char *directory, const char *resolved)
 	return strncmp(resolved, root, length) == 0 && (resolved[length] == '/' || resolved[length] == '\0');
 }
 
+/* A step that runs as another user could make a hard link to a file that only the daemon may read. */
+static bool is_steps_own(const char *directory, const struct stat *file)
+{
+	struct stat status;
+	return stat(directory, &status) == 0 &&
+	       (status.st_uid == geteuid() || status.st_uid == file->st_uid || (file->st_mode & S_IROTH) != 0);
+}
+
+/* `found` is an O_PATH descriptor. All checks use it, because a step that still runs can change what `path` leads to. */
+static int open_found(const char *directory, const char *other, const char *path, int found, struct opened_file *ret_file,
+                      struct error *error)
+{
+	char name[32];
+	char resolved[PATH_MAX] = "";
+	struct stat status;
+	snprintf(name, sizeof name, "/proc/self/fd/%d", found);
+	if (readlink(name, resolved, sizeof resolved - 1) < 0 || (!is_inside(directory, resolved) && !is_inside(other, resolved)))
+		return error_set(error, ERR_DENIED, "%.200s leads outside the working directory", path);
+	if (fstat(found, &status) != 0 || !S_ISREG(status.st_mode))
+		return error_set(error, ERR_INVALID, "%.200s is not a regular file", path);
+	if (!is_steps_own(directory, &status))
+		return error_set(error, ERR_DENIED, "%.200s belongs to another user", path);
+	int descriptor = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (descriptor < 0)
+		return error_set(error, ERR_NOT_FOUND, "cannot open %.200s: %s", path, strerror(errno));
+	*ret_file = (struct opened_file){descriptor, (uint64_t)status.st_size, status.st_nlink > 1};
+	return 0;
+}
+
 int file_open_inside(const char *directory, const char *other, const char *path, struct opened_file *ret_file,
                      struct error *error)
 {
 	char joined[PATH_MAX];
-	char resolved[PATH_MAX];
-	struct stat status;
 	if (path[0] == '\0')
 		return error_set(error, ERR_INVALID, "the path is empty");
 	if (snprintf(joined, sizeof joined, "%s/%s", path[0] == '/' ? "" : directory, path) >= (int)sizeof joined)
 		return error_set(error, ERR_INVALID, "the path %.100s... is too long", path);
-	if (realpath(joined, resolved) == NULL)
+	char resolved[PATH_MAX];
+	int found = realpath(joined, resolved) != NULL ? open(resolved, O_PATH | O_CLOEXEC) : -1;
+	if (found < 0)
 		return error_set(error, ERR_NOT_FOUND, "cannot find %.200s: %s", path, strerror(errno));
-	if (!is_inside(directory, resolved) && !is_inside(other, resolved))
-		return error_set(error, ERR_DENIED, "%.200s leads outside the working directory", path);
-	/* Opening a FIFO must not block. */
-	int descriptor = open(resolved, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	if (descriptor < 0)
-		return error_set(error, ERR_NOT_FOUND, "cannot open %.200s: %s", path, strerror(errno));
-	if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) {
-		close(descriptor);
-		return error_set(error, ERR_INVALID, "%.200s is not a regular file", path);
-	}
-	*ret_file = (struct opened_file){descriptor, (uint64_t)status.st_size, status.st_nlink > 1};
-	return 0;
+	int code = open_found(directory, other, path, found, ret_file, error);
+	close(found);
+	return code;
 }
 
 ssize_t file_read_all(int descriptor, char *ret_bytes, size_t size)

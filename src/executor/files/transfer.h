@@ -25,6 +25,7 @@ struct transfer {
 	const char *directory; /* that the paths are relative to */
 	const char *other;     /* collected paths may also lead into this directory; may be NULL */
 	bool disposable;       /* nothing uses the directories any more, so their files need not be copied */
+	bool isolated;         /* the step must not share a file with the store, so files are always copied */
 	const char *failure;   /* known from the start; the store only reports it */
 	struct slice shape;
 	struct slice value;

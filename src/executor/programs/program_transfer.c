@@ -122,7 +122,7 @@ static int start_collecting(struct move *move, struct transfer_item *item)
 	if (program_check_file_size(move->programs, file.size, &move->error) != 0)
 		return error_prefix(&move->error, "%.200s", item->path);
 	snprintf(name, sizeof name, "/proc/self/fd/%d", move->from);
-	if (transfer->disposable && !file.shared &&
+	if (transfer->disposable && !transfer->isolated && !file.shared &&
 	    linkat(AT_FDCWD, name, AT_FDCWD, move->part, AT_SYMLINK_FOLLOW) == 0)
 		return 0;
 	move->to = open(move->part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -197,7 +197,8 @@ static void finish(struct move *move)
  * fetched recently is linked: the node from which the file originates still has an intact one. */
 static bool may_link(const struct move *move, const struct file_id *file)
 {
-	return file->size >= LINK_SIZE && !move->only_copy && program_was_fetched(move->programs, file->hash);
+	return file->size >= LINK_SIZE && !move->only_copy && !move->transfer->isolated &&
+	       program_was_fetched(move->programs, file->hash);
 }
 
 /* Finds the next files that can be placed, and fetches those that are missing. */

@@ -280,7 +280,7 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	task_starts_done(allocations->starts, &task->start);
 	task_hold_destroy(task->hold);
 	task->hold = NULL;
-	task->pid = pid;
+	task->pid = task->facts.isolation.pid = pid;
 	task->started_ms = started_ms;
 	task_enforce_limits(task);
 	if (!task->stopping) {
@@ -321,6 +321,7 @@ static void on_ended(void *context, const struct supervised_exit *how)
 	struct task *task = context;
 	supervised_release(task->supervised);
 	task->supervised = NULL;
+	task_token_announce(task, false);
 	if (how->refused && wait_for_machine(task))
 		return;
 	take_exit(task, how);
@@ -342,6 +343,8 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 	char *work = mem_format("%s/work", task->directory);
 	int code = order->argv_count > 0 ? 0 : error_set(error, ERR_INVALID, "no command to execute");
 	if (code == 0)
+		code = task_isolation_plan(task, order, error);
+	if (code == 0)
 		code = task_make_directories(task->directory, work, error);
 	if (code == 0)
 		code = task_facts_write(task->directory, order, &task->facts, error);
@@ -350,7 +353,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 	if (code == 0)
 		code = task_place_program(&order->program, program, work, error);
 	if (code == 0) {
-		const struct supervised_options how = {
+		struct supervised_options how = {
 			.directory = task->directory,
 			.argv = task_words(order->argv, order->argv_count, &arena),
 			.env = task_environment(options, order, work, &arena),
@@ -361,9 +364,12 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 			.log_size = options->log_size,
 			.log_files = options->log_files,
 		};
+		task_isolate(task, order, &how, &arena);
 		code = supervised_start(allocations->supervisors, &how, &supervised_handler, task, &task->supervised,
 		                        error);
 	}
+	if (code == 0)
+		task_token_announce(task, true);
 	arena_finish(&arena);
 	mem_free(work);
 	return code;

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "coordinator/assignment.h"
+#include "executor/calls/isolation_policy.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "workflow/job.h"
@@ -34,6 +35,7 @@ struct allocations_options {
 	const char *address;       /* CLUSTERD_ADDRESS: where the local node listens */
 	const char *socket;        /* CLUSTERD_SOCKET: its Unix socket */
 	struct file_store store;   /* for File values and large attachments */
+	struct isolation_policy isolation;
 	uint64_t log_size;         /* of one file; default 10 MiB */
 	uint32_t log_files;        /* default 3 */
 	msec kept;                 /* the directory of one that ended is kept so long for its logs; default 24 h */
@@ -45,6 +47,10 @@ struct allocations_options {
 
 int allocations_create(struct loop *loop, const struct allocations_options *options, const struct allocations_handler *handler,
                        void *context, struct allocations **ret_allocations, struct error *error);
+/* The token of an isolated task becomes valid or invalid. Called from the loop, with the handler's context. */
+typedef void allocations_token_changed(void *context, uint64_t id, struct slice token, bool valid);
+/* Call it once, before the loop runs. It reports the tokens of adopted tasks immediately. */
+void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed);
 /* Everything goes on running. */
 void allocations_destroy(struct allocations *allocations);
 
@@ -74,6 +80,10 @@ int allocations_read_output(struct allocations *allocations, uint64_t id, bool s
 /* The directory of one whose command runs, and that command's process. ERR_NOT_FOUND, ERR_CONFLICT (it does not run). */
 int allocations_find_process(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size, int *ret_pid,
                              struct error *error);
+/* How to isolate a command beside a task that allocations_find_process has found; `beside` is 0 if it needs no isolation.
+ * ERR_DENIED, ERR_CONFLICT: no command may run there. */
+int allocations_find_isolation(const struct allocations *allocations, uint64_t id, struct isolation_request *ret_request,
+                               struct error *error);
 /* The directory with the output of one, living or kept, for task_output_read on any thread; `ret_ended`: it writes no more.
  * ERR_NOT_FOUND. */
 int allocations_find_output(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size, bool *ret_ended,

@@ -8,20 +8,31 @@
 #include "process/cgroup.h"
 #include "executor/tasks/retention.h"
 #include "process/child.h"
+#include "process/supervisor.h"
 
 #include <sys/queue.h>
 #include <sys/types.h>
 #include <uthash.h>
 
 #define ALLOCATION_TEXT_SIZE 400
+#define TASK_TOKEN_BYTES 32
 
 /* ---- task_file.c: what is kept of an order, and what its command is executed with ---- */
+
+/* How a task was isolated when it started. The node's options may have changed since. */
+struct task_isolation {
+	struct slice user; /* empty: the daemon's */
+	bool sandbox;
+	const char *token; /* not stored; NULL: it has none */
+	pid_t pid;         /* not stored; as in struct task */
+};
 
 /* What must be known of a task after a restart of the daemon. Strings are in an arena. */
 struct task_facts {
 	uint64_t job;
 	uint32_t task;
 	msec timeout;
+	struct task_isolation isolation;
 	struct job_check check;
 	uint16_t check_port;    /* its number */
 	const char **check_env; /* of a check that is a command: the same as the task's; NULL at the end */
@@ -90,6 +101,7 @@ struct task_limit {
 	pid_t pid;          /* of its command */
 	char *directory;    /* where it works */
 	uint64_t processes; /* with their threads, of all that is below its supervisor; 0: no limit */
+	uint64_t uncounted; /* processes that belong to its sandbox */
 	uint64_t disk;      /* bytes; 0: no limit */
 	uint64_t memory;    /* resident bytes of all its processes; 0: no limit */
 };
@@ -111,6 +123,16 @@ struct cgroup_limits task_cgroup_limits(const struct task_facts *facts);
 void task_enforce_limits(const struct task *task);
 /* A port that the scheduler chose for the task but another program holds; 0: there is none. */
 uint16_t task_port_in_use(const struct allocation_order *order);
+
+/* ---- task_isolation.c: they do nothing for a task that is not isolated ---- */
+
+/* Fills in `facts.isolation`. ERR_DENIED: the node's policy forbids the task. Other errors as task_make_directories. */
+int task_isolation_plan(struct task *task, const struct allocation_order *order, struct error *error);
+/* Replace the arguments and the environment of the task's command, and of its health check. */
+void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
+                  struct arena *arena);
+void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena);
+void task_token_announce(const struct task *task, bool valid);
 
 /* ---- health.c ---- */
 
@@ -208,6 +230,9 @@ struct allocations {
 	struct task_starts *starts;
 	struct task_limits *limits;
 	struct health_hosts hosts;
+	allocations_token_changed *token_changed;
+	char token_key[TASK_TOKEN_BYTES];
+	bool has_token_key;
 	struct task *tasks;
 	uint32_t port_conflicts; /* consecutive starts that found a port in use */
 	uint32_t leaving; /* forgotten ones that have not ended: what is new waits for them */

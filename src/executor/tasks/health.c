@@ -161,7 +161,8 @@ static void look_by_command(struct health *health)
 	const char **words = arena_alloc(&arena, ((size_t)check->exec_count + 1) * sizeof *words);
 	for (uint32_t i = 0; i < check->exec_count; i++)
 		words[i] = arena_string(&arena, check->exec[i].literal);
-	const struct child_options options = {.argv = words, .env = health->facts->check_env, .directory = work};
+	struct child_options options = {.argv = words, .env = health->facts->check_env, .directory = work};
+	task_isolate_check(&health->facts->isolation, &options, &arena);
 	health->late = false;
 	int code = piped_start(health->loop, health->children, &options, COMPLAINTS_MAX, &handler, health,
 	                       &health->command, &error);

@@ -107,6 +107,12 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	buffer_format(&text, ",\"processes\":%llu,\"disk\":%llu", (unsigned long long)facts->processes,
 	              (unsigned long long)facts->disk);
 	buffer_format(&text, ",\"cpu\":%u,\"memory\":%llu", facts->cpu, (unsigned long long)facts->memory);
+	if (facts->isolation.sandbox)
+		buffer_append_string(&text, ",\"sandbox\":1");
+	if (facts->isolation.user.size != 0) {
+		buffer_append_string(&text, ",\"user\":");
+		json_quote(&text, facts->isolation.user);
+	}
 	if (facts->result_path.size != 0) {
 		buffer_append_string(&text, ",\"result_path\":");
 		json_quote(&text, facts->result_path);
@@ -207,6 +213,9 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		};
 		if (json_member(object, SLICE("check"), &check) && json_kind(check) == JSON_OBJECT)
 			parse_check(check, arena, &facts);
+		facts.isolation.sandbox = number(object, "sandbox") != 0;
+		if (json_member(object, SLICE("user"), &check) && json_kind(check) == JSON_STRING)
+			facts.isolation.user = string(check, arena);
 		if (json_member(object, SLICE("result_path"), &check) && json_kind(check) == JSON_STRING)
 			facts.result_path = string(check, arena);
 		if (json_member(object, SLICE("result_files"), &check))

@@ -41,6 +41,7 @@ int task_files_stage(struct task *task, const struct allocation_order *order, st
 	if (code != 0)
 		return code;
 	struct transfer *transfer = transfer_create(files->staging, on_placed, task);
+	transfer->isolated = isolation_applies(&task->allocations->options.isolation, &order->isolation);
 	transfer_add_attachments(transfer, order->files, order->file_count);
 	files->transfer = transfer_start(transfer, &task->allocations->options.store);
 	return 0;
@@ -94,6 +95,7 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	enum task_outcome outcome = read_result(task, work, ret_value);
 	if (outcome == TASK_OUTCOME_VALUE && json_check(task->facts.result_files, NULL) == 0) {
 		struct transfer *transfer = transfer_create(work, on_collected, task);
+		transfer->isolated = task->facts.isolation.sandbox || task->facts.isolation.user.size != 0;
 		transfer_add_results(transfer, task->facts.result_files, buffer_slice(ret_value), NULL, true);
 		files_of(task)->transfer = transfer_start(transfer, &task->allocations->options.store);
 	}

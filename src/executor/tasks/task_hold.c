@@ -57,6 +57,7 @@ struct task_hold *task_hold_create(const struct allocation_order *order)
 	kept->hosts = keep_all(arena, order->hosts, order->host_count);
 	keep_lists(arena, order, kept);
 	keep_check(arena, &order->check, &kept->check);
+	kept->isolation = isolation_settings_copy(&order->isolation, arena);
 	kept->program.path = keep(arena, order->program.path);
 	kept->program.hash = keep(arena, order->program.hash);
 	kept->program.at = keep_all(arena, order->program.at, order->program.at_count);

@@ -165,9 +165,9 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 	HASH_FIND(hh, limits->subjects, &seen->limit.id, sizeof seen->limit.id, subject);
 	if (subject == NULL)
 		return; /* it has ended meanwhile */
-	if (seen->limit.processes > 0 && seen->count > seen->limit.processes) {
-		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64, seen->count,
-		         seen->limit.processes);
+	if (seen->limit.processes > 0 && seen->count > seen->limit.processes + seen->limit.uncounted) {
+		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64,
+		         seen->count - seen->limit.uncounted, seen->limit.processes);
 		limits->exceeded(limits->context, seen->limit.id, "too many processes", text);
 	} else if (seen->resident > seen->limit.memory) {
 		snprintf(text, sizeof text, "it used %" PRIu64 " bytes; the limit is %" PRIu64, seen->resident, seen->limit.memory);
@@ -225,11 +225,13 @@ static bool has_room(const char *directory, bool *ret_lacks_files)
 	return !*ret_lacks_files && room_bytes(&status) >= START_ROOM;
 }
 
+/* The task may still run and replace a directory with a link. fts notices that only if it may change the current directory, which is
+ * safe here, because the node has not started its threads yet. */
 static void remove_tree(char *path)
 {
 	char *const paths[] = {path, NULL};
 	FTSENT *entry;
-	FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+	FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_XDEV, NULL);
 	while (walk != NULL && (entry = fts_read(walk)) != NULL) {
 		if (entry->fts_info != FTS_D)
 			remove(entry->fts_accpath);

@@ -7,10 +7,16 @@
 
 #include <errno.h>
 
+static uint64_t uncounted_processes(const struct task_facts *facts)
+{
+	return facts->isolation.sandbox && facts->processes != 0 ? ISOLATION_SANDBOX_PROCESSES : 0;
+}
+
 struct cgroup_limits task_cgroup_limits(const struct task_facts *facts)
 {
 	/* pids.max only makes fork fail. It is set higher, so that the task exceeds its own limit and is killed with a clear message. */
-	return (struct cgroup_limits){.cpu = facts->cpu, .memory = facts->memory, .processes = 2 * facts->processes};
+	uint64_t processes = 2 * facts->processes + uncounted_processes(facts);
+	return (struct cgroup_limits){.cpu = facts->cpu, .memory = facts->memory, .processes = processes};
 }
 
 /* A restart of the service resets the cgroups of running tasks. Their limits can be restored, but the kernel then counts only memory
@@ -24,6 +30,7 @@ void task_enforce_limits(const struct task *task)
 		.pid = task->pid,
 		.directory = mem_format("%s/work", task->directory),
 		.processes = task->facts.processes,
+		.uncounted = uncounted_processes(&task->facts),
 		.disk = task->facts.disk,
 		.memory = by_kernel && !task->adopted ? 0 : limits.memory,
 	};

@@ -108,6 +108,34 @@ static void pack_check(const struct job_check *check, Clusterd__Wire__TaskOrder 
 	packed->grace_ms = (uint64_t)check->grace;
 }
 
+static ProtobufCBinaryData *pack_slices(const struct slice *slices, uint32_t count, struct arena *arena)
+{
+	ProtobufCBinaryData *packed = arena_alloc(arena, count * sizeof *packed);
+	for (uint32_t i = 0; i < count; i++)
+		packed[i] = to_bytes(slices[i]);
+	return packed;
+}
+
+static uint32_t isolation_elements(const struct isolation_settings *isolation)
+{
+	uint32_t paths = isolation->read_only_count + isolation->writable_count;
+	return paths != 0 || isolation->user.size != 0 || isolation->sandbox != SANDBOX_UNSET ? paths + 1 : 0;
+}
+
+static void pack_isolation(const struct isolation_settings *isolation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+{
+	if (isolation_elements(isolation) == 0)
+		return;
+	Clusterd__Wire__TaskIsolation *packed = order->isolation = arena_alloc(arena, sizeof *packed);
+	clusterd__wire__task_isolation__init(packed);
+	packed->user = to_bytes(isolation->user);
+	packed->sandbox = isolation->sandbox;
+	packed->n_read_only = isolation->read_only_count;
+	packed->read_only = pack_slices(isolation->read_only, isolation->read_only_count, arena);
+	packed->n_writable = isolation->writable_count;
+	packed->writable = pack_slices(isolation->writable, isolation->writable_count, arena);
+}
+
 /* HOST:PORT of each task of a group: the host of its node, and the first port that it has. */
 static void pack_hosts(const struct allocation *allocation, const struct machine *machine,
                        Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -144,6 +172,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	pack_command(allocation, order, arena);
 	pack_lists(allocation, order, arena);
 	pack_check(&settings->check, order, arena);
+	pack_isolation(&settings->isolation, order, arena);
 	if (settings->group)
 		pack_hosts(allocation, machine, order, arena);
 	order->cpu = settings->cpu;
@@ -165,13 +194,14 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 {
 	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts + order->n_ports +
+	       (order->isolation != NULL ? 1 + order->isolation->n_read_only + order->isolation->n_writable : 0) +
 	       (order->check != NULL ? order->check->n_exec : 0) + (order->program != NULL ? order->program->n_at : 0);
 }
 
 int task_order_check(const struct job_settings *settings, uint32_t tasks, struct error *error)
 {
 	uint64_t own = UINT64_C(1) + settings->exec_count + settings->env_count + settings->file_count + settings->port_count +
-	               settings->check.exec_count + settings->program.at_count;
+	               isolation_elements(&settings->isolation) + settings->check.exec_count + settings->program.at_count;
 	if (own > TASK_ORDER_ELEMENTS_MAX)
 		return error_set(error, ERR_LIMIT,
 		                 "a task has %" PRIu64
@@ -240,6 +270,34 @@ static int unpack_program(const Clusterd__Wire__TaskProgram *packed, struct aren
 	               : ERR_INVALID;
 }
 
+static bool paths_are_valid(const ProtobufCBinaryData *paths, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (!isolation_path_is_valid(to_slice(paths[i])))
+			return false;
+	}
+	return count <= ISOLATION_PATHS_MAX;
+}
+
+static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena, struct isolation_settings *ret_isolation)
+{
+	*ret_isolation = (struct isolation_settings){0};
+	if (packed == NULL)
+		return 0;
+	if (packed->sandbox > SANDBOX_OFF || (packed->user.len != 0 && !isolation_user_is_valid(to_slice(packed->user))) ||
+	    !paths_are_valid(packed->read_only, packed->n_read_only) || !paths_are_valid(packed->writable, packed->n_writable))
+		return ERR_INVALID;
+	*ret_isolation = (struct isolation_settings){
+		.user = to_slice(packed->user),
+		.sandbox = (enum sandbox_setting)packed->sandbox,
+		.read_only = unpack_slices(packed->read_only, packed->n_read_only, arena),
+		.writable = unpack_slices(packed->writable, packed->n_writable, arena),
+		.read_only_count = (uint32_t)packed->n_read_only,
+		.writable_count = (uint32_t)packed->n_writable,
+	};
+	return 0;
+}
+
 static bool sizes_fit(const Clusterd__Wire__TaskOrder *packed)
 {
 	return packed->n_argv > 0 && packed->n_argv <= ELEMENTS_MAX && packed->n_env <= ELEMENTS_MAX &&
@@ -252,8 +310,9 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 {
 	struct job_check check;
 	struct job_program program;
+	struct isolation_settings isolation;
 	if (!sizes_fit(packed) || unpack_check(packed->check, arena, &check) != 0 ||
-	    unpack_program(packed->program, arena, &program) != 0)
+	    unpack_program(packed->program, arena, &program) != 0 || unpack_isolation(packed->isolation, arena, &isolation) != 0)
 		return ERR_INVALID;
 	struct process_variable *env = arena_alloc(arena, packed->n_env * sizeof *env);
 	struct process_file *files = arena_alloc(arena, packed->n_files * sizeof *files);
@@ -292,6 +351,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.memory = packed->memory,
 		.processes = packed->processes,
 		.disk = packed->disk,
+		.isolation = isolation,
 		.stop_signal = (int)packed->stop_signal,
 		.stop_grace = (msec)packed->stop_grace_ms,
 		.timeout = (msec)packed->timeout_ms,

@@ -84,8 +84,12 @@ void account_give_directory(const struct isolated *isolated)
 		isolated_fail(isolated, errno, "cannot read the working directory");
 	while ((entry = fts_read(walk)) != NULL) {
 		bool shared = entry->fts_level == 1 && slice_is(isolated->request.program, entry->fts_name);
-		/* A directory changes hands after its content. */
-		if (entry->fts_info != FTS_D && !shared && lchown(entry->fts_accpath, account->uid, account->gid) != 0)
+		if (entry->fts_level == 1 &&
+		    strncmp(entry->fts_name, ISOLATION_CALL_PREFIX, strlen(ISOLATION_CALL_PREFIX)) == 0)
+			fts_set(walk, entry, FTS_SKIP);
+		/* A directory gets its new owner after its content. */
+		else if (entry->fts_info != FTS_D && !shared &&
+		         lchown(entry->fts_accpath, account->uid, account->gid) != 0)
 			isolated_fail(isolated, errno, "cannot change the owner of %s", entry->fts_path);
 	}
 	fts_close(walk);

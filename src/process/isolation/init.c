@@ -70,7 +70,8 @@ static void read_order(struct init *init, int file)
 		fail("read the command");
 	gid_t *groups = (gid_t *)(order + 1);
 	char *at = (char *)(groups + order->group_count);
-	init->account = (struct account){NULL, order->switches != 0, order->uid, order->gid, groups, order->group_count};
+	init->account = (struct account){NULL,   order->switches != 0, order->uid, order->gid,
+	                                 groups, order->group_count};
 	init->launch = (struct launch){.cgroup_entrance = -1, .standard = {-1, -1, -1}};
 	init->launch.directory = take_strings(&init->arena, &at, 1)[0];
 	init->launch.argv = take_strings(&init->arena, &at, order->argc);
@@ -130,7 +131,8 @@ void isolation_init_main(int argc, char **argv)
 	init.command = launch_start(&init.launch, &report.failure);
 	close_range(0, STDERR_FILENO, 0);
 	if (report.failure != 0)
-		launch_describe(report.text, sizeof report.text, init.launch.argv[0], init.launch.directory, report.failure);
+		launch_describe(report.text, sizeof report.text, init.launch.argv[0], init.launch.directory,
+		                report.failure);
 	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
 	if (report.failure == 0)
 		watch(&init, signals);

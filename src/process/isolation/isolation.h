@@ -10,6 +10,8 @@
 #include "process/launch.h"
 
 #define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap and init */
+/* Entries of a working directory with this prefix come and go while the command starts, and keep their owner. */
+#define ISOLATION_CALL_PREFIX ".clusterd-call-"
 
 struct isolation_paths {
 	const struct slice *all;

@@ -25,8 +25,9 @@
 #define LINKS_MAX 40 /* as in the kernel */
 
 /* resolv.conf is often a link into /run. */
-static const char *const system_paths[] = {"/usr",   "/etc",   "/opt",    "/bin", "/sbin",           "/lib",
-                                           "/lib32", "/lib64", "/libx32", "/etc/resolv.conf", "/etc/hosts"};
+static const char *const system_paths[] = {"/usr",      "/etc",   "/opt",   "/bin",    "/sbin",
+                                           "/lib",      "/lib32", "/lib64", "/libx32", "/etc/resolv.conf",
+                                           "/etc/hosts"};
 
 /* Mounts of the same path are made in this order. */
 enum mount_kind { MOUNT_READ_ONLY, MOUNT_WRITABLE, MOUNT_FILTERED, MOUNT_EMPTY };
@@ -107,7 +108,12 @@ static void hide(struct plan *plan, const char *path)
 	struct isolated *isolated = plan->isolated;
 	char directory[PATH_MAX];
 	for (int i = 0; i < LINKS_MAX && realpath(parent_of(isolated, path), directory) != NULL; i++) {
-		path = join(isolated, directory, strrchr(path, '/') + 1);
+		const char *name = strrchr(path, '/') + 1;
+		if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
+			words_add(&plan->hidden, realpath(path, directory), NULL);
+			return;
+		}
+		path = join(isolated, directory, name);
 		words_add(&plan->hidden, path, NULL);
 		const char *target = read_link(isolated, path);
 		if (target == NULL)
@@ -216,17 +222,18 @@ static void add_declared(struct plan *plan, enum mount_kind kind, const char *pa
 		isolated_fail(isolated, failure, "cannot open the %s path %s", setting, path);
 	if (request->restricted && !is_allowed(mount.path, &request->allowed_writable) &&
 	    (writable || !is_allowed(mount.path, &request->allowed_read_only)))
-		isolated_fail(isolated, 0, "this node does not allow the %s path %s; see its option sandbox-%s", setting,
-		              mount.path, writable ? "writable" : "read-only");
+		isolated_fail(isolated, 0, "this node does not allow the %s path %s; see its option sandbox-%s",
+		              setting, mount.path, writable ? "writable" : "read-only");
 	if (mount.path[0] != '/' || is_within("/dev", mount.path) || is_within(mount.path, "/proc"))
-		isolated_fail(isolated, 0, "the %s path %s cannot be used: a sandbox has its own /, /dev and /proc", setting,
-		              path);
+		isolated_fail(isolated, 0, "the %s path %s cannot be used: a sandbox has its own /, /dev and /proc",
+		              setting, path);
 	if (hidden_above(plan, mount.path) != NULL)
 		isolated_fail(isolated, 0, "the %s path %s is private to the node", setting, path);
 	/* A task could move a hidden file out of its cover by renaming a directory above it. */
 	if (writable && hidden_below(plan, mount.path) != NULL)
-		isolated_fail(isolated, 0, "the writable path %s contains files that are private to the node, such as %s",
-		              path, hidden_below(plan, mount.path));
+		isolated_fail(isolated, 0,
+		              "the writable path %s contains files that are private to the node, such as %s", path,
+		              hidden_below(plan, mount.path));
 	add(plan, mount);
 }
 
@@ -280,14 +287,24 @@ static void describe_entries(const struct plan *plan, const char *path, struct w
 	account_return(isolated);
 }
 
+/* Left to itself, bwrap creates the missing directories above a mount for their owner only. */
+static void describe_parent(struct isolated *isolated, const char *path, struct words *words)
+{
+	if (strrchr(path, '/') != path)
+		words_add(words, "--dir", parent_of(isolated, path), NULL);
+}
+
 static void describe_mount(const struct plan *plan, const struct mount *mount, struct words *words)
 {
 	char number[16];
 	snprintf(number, sizeof number, "%d", mount->descriptor);
+	if (mount->descriptor >= 0)
+		describe_parent(plan->isolated, mount->path, words);
 	if (mount->kind == MOUNT_WRITABLE && is_within(mount->path, "/dev") && !is_within(mount->path, "/dev/shm"))
 		words_add(words, "--dev-bind", mount->path, mount->path, NULL);
 	else if (mount->descriptor >= 0)
-		words_add(words, mount->kind == MOUNT_WRITABLE ? "--bind-fd" : "--ro-bind-fd", number, mount->path, NULL);
+		words_add(words, mount->kind == MOUNT_WRITABLE ? "--bind-fd" : "--ro-bind-fd", number, mount->path,
+		          NULL);
 	if (mount->kind >= MOUNT_FILTERED)
 		words_add(words, "--tmpfs", mount->path, NULL);
 	if (mount->kind == MOUNT_FILTERED)
@@ -361,6 +378,7 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 	describe_init(isolated, words);
 	for (size_t i = 0; i < plan.count; i++)
 		describe_mount(&plan, &plan.mounts[i], words);
+	describe_parent(isolated, isolated->directory, words);
 	words_add(words, "--bind", isolated->directory, isolated->directory, NULL);
 	if (isolated->request.program.size != 0) {
 		const char *program = join(isolated, isolated->directory, isolated->request.program.data);
@@ -368,8 +386,10 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 	}
 	for (size_t i = 0; i < plan.count; i++) {
 		const struct mount *mount = &plan.mounts[i];
-		if (needs_link(&plan, mount))
-			words_add(words, "--symlink", mount->path, mount->alias, NULL);
+		if (!needs_link(&plan, mount))
+			continue;
+		describe_parent(isolated, mount->alias, words);
+		words_add(words, "--symlink", mount->path, mount->alias, NULL);
 	}
 	for (size_t i = 0; i < plan.count; i++) {
 		if (plan.mounts[i].kind >= MOUNT_FILTERED)

@@ -117,10 +117,12 @@ static void describe_sandbox(struct isolated *isolated, struct words *words)
 	const char *bwrap = mounts_find_program(isolated, "bwrap");
 	if (bwrap == NULL)
 		isolated_fail(isolated, 0, "bwrap is not on the daemon's PATH; install the package bubblewrap");
-	words_add(words, bwrap, "--unshare-pid", "--unshare-ipc", "--as-pid-1", "--die-with-parent", "--new-session", NULL);
+	words_add(words, bwrap, "--unshare-pid", "--unshare-ipc", "--as-pid-1", "--die-with-parent", "--new-session",
+	          NULL);
 	words_add(words, "--chdir", "/", "--cap-drop", "ALL", NULL);
 	if (isolated->account.switches)
-		words_add(words, "--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP", NULL);
+		words_add(words, "--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP",
+		          NULL);
 	else
 		words_add(words, "--unshare-user", NULL);
 	mounts_describe(isolated, words);
@@ -140,8 +142,8 @@ static void join_sandbox(const struct isolated *isolated)
 		isolated_fail(isolated, errno, "cannot enter the task's sandbox");
 	close(handle);
 	/* The process id may have been reused by a process outside this sandbox. */
-	if (access(INIT_PATH, F_OK) != 0 || stat(isolated->directory, &inside) != 0 || inside.st_dev != outside.st_dev ||
-	    inside.st_ino != outside.st_ino)
+	if (access(INIT_PATH, F_OK) != 0 || stat(isolated->directory, &inside) != 0 ||
+	    inside.st_dev != outside.st_dev || inside.st_ino != outside.st_ino)
 		isolated_fail(isolated, 0, "the task has just exited");
 	/* The child of this process is visible to the task before it has executed init. */
 	if (init_drop_privileges(&isolated->account) != 0)
@@ -220,7 +222,8 @@ static void await_start(const struct monitor *monitor)
 /* Returns the command's wait status. If init was killed, so was the command. */
 static int await_end(const struct monitor *monitor)
 {
-	struct pollfd ready[] = {{.fd = monitor->channel, .events = POLLIN}, {.fd = monitor->signals, .events = POLLIN}};
+	struct pollfd ready[] = {{.fd = monitor->channel, .events = POLLIN},
+	                         {.fd = monitor->signals, .events = POLLIN}};
 	struct signalfd_siginfo info;
 	int status;
 	while (ready[0].revents == 0) {

@@ -84,7 +84,8 @@ static int await_report(pid_t pid, int report)
 		continue;
 	if (count <= 0) {
 		kill(pid, SIGKILL);
-		snprintf(last_report.text, sizeof last_report.text, PREFIX "the setup took more than %d s", START_SECONDS);
+		snprintf(last_report.text, sizeof last_report.text, PREFIX "the setup took more than %d s",
+		         START_SECONDS);
 		return ETIMEDOUT;
 	}
 	if (read(report, &last_report, sizeof last_report) != (ssize_t)sizeof last_report)

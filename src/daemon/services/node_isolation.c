@@ -1,0 +1,79 @@
+/* See node_isolation.h. */
+#include "daemon/services/node_isolation.h"
+
+#include "base/memory.h"
+#include "net/secret_file.h"
+
+#include <limits.h>
+#include <unistd.h>
+
+/* Each value of a repeated option is followed by a NUL. */
+static struct isolation_paths values_of(const struct buffer *option, struct arena *arena)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < option->size; i++)
+		count += option->data[i] == '\0';
+	struct slice *values = arena_alloc(arena, (count + 1) * sizeof *values);
+	for (size_t i = 0, at = 0; i < count; at += values[i++].size + 1)
+		values[i] = slice_of(option->data + at);
+	return (struct isolation_paths){values, count};
+}
+
+static int check_paths(const struct config *config, const struct buffer *option, const char *name, struct error *error)
+{
+	if (option->size != 0 && !config->sandbox_strict)
+		return error_set(error, ERR_INVALID, "%s has no effect without sandbox-strict", name);
+	for (size_t at = 0; at < option->size; at += strlen(option->data + at) + 1) {
+		if (option->data[at] != '/')
+			return error_set(error, ERR_INVALID, "%s must be an absolute path, not \"%s\"", name,
+			                 option->data + at);
+	}
+	return 0;
+}
+
+int node_isolation_check(const struct config *config, struct error *error)
+{
+	const struct buffer *users = &config->sandbox_users;
+	for (size_t at = 0; at < users->size; at += strlen(users->data + at) + 1) {
+		if (!isolation_user_is_valid(slice_of(users->data + at)) || strcmp(users->data + at, "root") == 0)
+			return error_set(error, ERR_INVALID,
+			                 "sandbox-user must name a user other than root, not \"%s\"", users->data + at);
+	}
+	int code = check_paths(config, &config->sandbox_read_only, "sandbox-read-only", error);
+	return code != 0 ? code : check_paths(config, &config->sandbox_writable, "sandbox-writable", error);
+}
+
+/* Symbolic links stay unresolved, because they may change while the node runs. */
+static struct slice absolute(const char *path, struct arena *arena)
+{
+	char directory[PATH_MAX] = "";
+	bool relative = path[0] != '/' && getcwd(directory, sizeof directory) != NULL;
+	char *joined = mem_format("%s%s%s", relative ? directory : "", path[0] != '/' ? "/" : "", path);
+	struct slice kept = slice_of(arena_string(arena, slice_of(joined)));
+	mem_free(joined);
+	return kept;
+}
+
+struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena)
+{
+	char *own_secret = config->secret_file == NULL ? secret_file_own() : NULL;
+	const char *const paths[] = {config->data_dir, config->secret_file, own_secret, config->tls_key,
+	                             config->config_file};
+	struct slice *hidden = arena_alloc(arena, sizeof paths / sizeof *paths * sizeof *hidden);
+	size_t count = 0;
+	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+		if (paths[i] != NULL)
+			hidden[count++] = absolute(paths[i], arena);
+	}
+	mem_free(own_secret);
+	struct isolation_paths users = values_of(&config->sandbox_users, arena);
+	return (struct isolation_policy){
+		.sandbox = config->sandbox,
+		.strict = config->sandbox_strict,
+		.users = users.all,
+		.user_count = users.count,
+		.read_only = values_of(&config->sandbox_read_only, arena),
+		.writable = values_of(&config->sandbox_writable, arena),
+		.hidden = {hidden, count},
+	};
+}

@@ -1,0 +1,13 @@
+/* Turns the node's options into its isolation policy. */
+#ifndef CLUSTERD_DAEMON_SERVICES_NODE_ISOLATION_H
+#define CLUSTERD_DAEMON_SERVICES_NODE_ISOLATION_H
+
+#include "daemon/config.h"
+#include "executor/calls/isolation_policy.h"
+
+/* ERR_INVALID: the sandbox options are wrong. */
+int node_isolation_check(const struct config *config, struct error *error);
+/* The policy borrows from `config` and `arena`. */
+struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena);
+
+#endif

@@ -1,0 +1,29 @@
+/* Combines the isolation settings of a step or task with the options of its node. The checks that need the file
+ * system or the user database are left to process/isolation. */
+#ifndef CLUSTERD_EXECUTOR_CALLS_ISOLATION_POLICY_H
+#define CLUSTERD_EXECUTOR_CALLS_ISOLATION_POLICY_H
+
+#include "process/isolation/isolation.h"
+#include "workflow/isolation.h"
+
+/* Zeroed, it isolates only the work that asks for it. The lists are borrowed. */
+struct isolation_policy {
+	bool sandbox;              /* the default */
+	bool strict;               /* all work is sandboxed, and may only use the users and paths below */
+	const struct slice *users; /* under a root daemon, the first one is the default in a sandbox */
+	size_t user_count;
+	struct isolation_paths read_only;
+	struct isolation_paths writable;
+	struct isolation_paths hidden;
+};
+
+/* Whether work with these settings gets a user or a sandbox, or is refused. */
+bool isolation_applies(const struct isolation_policy *policy, const struct isolation_settings *settings);
+/* For settings to which isolation applies. The request borrows from both. ERR_DENIED: the policy forbids them. */
+int isolation_plan(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                   struct isolation_request *ret_request, struct error *error);
+/* Replaces the argument list of a step if isolation applies to it. ERR_DENIED. */
+int isolation_wrap_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                        const char *const **argv, struct arena *arena, struct error *error);
+
+#endif

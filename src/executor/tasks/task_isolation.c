@@ -1,0 +1,174 @@
+/* Isolated tasks: their command lines, those of the commands that run beside them, and their tokens.
+ *
+ * An isolated task cannot use the node's socket. It gets a token that only this node accepts, and only for that
+ * allocation. The token is derived from the allocation's id and a random key in the directory of allocations, so it
+ * survives a restart of the daemon and does not depend on the cluster secret. */
+#include "base/log.h"
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+#include "executor/tasks/allocations_internal.h"
+#include "wire/cipher.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define KEY_FILE "token-key"
+#define SOCKET_VARIABLE "CLUSTERD_SOCKET="
+#define TOKEN_VARIABLE "CLUSTERD_TOKEN="
+
+static bool is_isolated(const struct task_isolation *isolation)
+{
+	return isolation->sandbox || isolation->user.size != 0;
+}
+
+/* The file is not synced. If a power failure leaves it incomplete, no task is running that needs the old key. */
+static int load_key(struct allocations *allocations, struct error *error)
+{
+	struct slice key = {allocations->token_key, sizeof allocations->token_key};
+	if (allocations->has_token_key)
+		return 0;
+	char *path = mem_format("%s/" KEY_FILE, allocations->directory);
+	int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	ssize_t size = file >= 0 ? file_read_all(file, allocations->token_key, key.size) : -1;
+	if (size >= 0 && (size_t)size < key.size && getrandom(allocations->token_key, key.size, 0) == (ssize_t)key.size)
+		size = pwrite(file, key.data, key.size, 0);
+	allocations->has_token_key = size == (ssize_t)key.size;
+	int code = allocations->has_token_key
+	                   ? 0
+	                   : error_set(error, launch_error(errno), "cannot use %s: %s", path, strerror(errno));
+	if (file >= 0)
+		close(file);
+	mem_free(path);
+	return code;
+}
+
+static int derive_token(struct task *task, struct error *error)
+{
+	struct allocations *allocations = task->allocations;
+	unsigned char bytes[TASK_TOKEN_BYTES];
+	char id[24];
+	int code = load_key(allocations, error);
+	if (code != 0)
+		return code;
+	snprintf(id, sizeof id, "%" PRIu64, task->id);
+	derive_key((struct slice){allocations->token_key, sizeof allocations->token_key}, "allocation token",
+	           slice_of(id), bytes, sizeof bytes);
+	char *token = arena_alloc(&task->arena, 2 * sizeof bytes + 1);
+	for (size_t i = 0; i < sizeof bytes; i++)
+		snprintf(token + 2 * i, 3, "%02x", bytes[i]);
+	task->facts.isolation.token = token;
+	return 0;
+}
+
+void task_token_announce(const struct task *task, bool valid)
+{
+	const struct allocations *allocations = task->allocations;
+	if (task->facts.isolation.token != NULL && allocations->token_changed != NULL)
+		allocations->token_changed(allocations->context, task->id, slice_of(task->facts.isolation.token),
+		                           valid);
+}
+
+void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed)
+{
+	struct error error;
+	allocations->token_changed = changed;
+	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		if (task->supervised == NULL || !is_isolated(&task->facts.isolation))
+			continue;
+		if (derive_token(task, &error) != 0)
+			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " has lost its token: %s", task->id,
+			          error.text);
+		task_token_announce(task, true);
+	}
+}
+
+/* Puts the token in the place of the socket. A token from the job's secrets takes precedence. */
+static const char *const *with_token(const char *const *env, const char *token, struct arena *arena)
+{
+	size_t count = 0;
+	for (; env[count] != NULL; count++) {
+		if (strncmp(env[count], TOKEN_VARIABLE, strlen(TOKEN_VARIABLE)) == 0)
+			token = NULL;
+	}
+	const char **changed = arena_alloc(arena, (count + 1) * sizeof *changed);
+	for (const char **next = changed; *env != NULL; env++) {
+		if (strncmp(*env, SOCKET_VARIABLE, strlen(SOCKET_VARIABLE)) != 0) {
+			*next++ = *env;
+		} else if (token != NULL) {
+			size_t size = sizeof TOKEN_VARIABLE + strlen(token);
+			char *variable = arena_alloc(arena, size);
+			snprintf(variable, size, TOKEN_VARIABLE "%s", token);
+			*next++ = variable;
+		}
+	}
+	return changed;
+}
+
+int task_isolation_plan(struct task *task, const struct allocation_order *order, struct error *error)
+{
+	const struct isolation_policy *policy = &task->allocations->options.isolation;
+	struct isolation_request request;
+	if (!isolation_applies(policy, &order->isolation))
+		return 0;
+	int code = isolation_plan(policy, &order->isolation, &request, error);
+	if (code != 0)
+		return code;
+	task->facts.isolation.sandbox = request.sandbox;
+	task->facts.isolation.user = slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : "");
+	return derive_token(task, error);
+}
+
+void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
+                  struct arena *arena)
+{
+	const struct task_facts *facts = &task->facts;
+	struct isolation_request request;
+	if (!is_isolated(&facts->isolation))
+		return;
+	int code = isolation_plan(&task->allocations->options.isolation, &order->isolation, &request, NULL);
+	assert(code == 0);
+	request.program = order->program.path;
+	request.tmp_size = facts->memory;
+	options->argv = isolation_wrap(&request, options->argv, arena);
+	options->env = with_token(options->env, facts->isolation.token, arena);
+}
+
+static struct isolation_request request_beside(const struct task_isolation *isolation)
+{
+	return (struct isolation_request){
+		.user = isolation->user, .sandbox = isolation->sandbox, .beside = isolation->pid};
+}
+
+void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena)
+{
+	const struct isolation_request request = request_beside(isolation);
+	if (!is_isolated(isolation))
+		return;
+	options->argv = isolation_wrap(&request, options->argv, arena);
+	options->env = with_token(options->env, isolation->token, arena);
+}
+
+int allocations_find_isolation(const struct allocations *allocations, uint64_t id,
+                               struct isolation_request *ret_request, struct error *error)
+{
+	const struct task *task;
+	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
+	assert(task != NULL);
+	if (task->adopted && task->facts.job == 0)
+		return error_set(error, ERR_CONFLICT, "the node could not read the settings of allocation %" PRIu64,
+		                 id);
+	if (allocations->options.isolation.strict && !task->facts.isolation.sandbox)
+		return error_set(error, ERR_DENIED,
+		                 "allocation %" PRIu64
+		                 " has no sandbox, but its node now has the option sandbox-strict; "
+		                 "restart the job",
+		                 id);
+	*ret_request = is_isolated(&task->facts.isolation) ? request_beside(&task->facts.isolation)
+	                                                   : (struct isolation_request){0};
+	return 0;
+}

@@ -1,0 +1,35 @@
+/* The isolation settings of a process or job: `user`, `sandbox`, `read_only` and `writable`. The node that runs the
+ * work combines them with its own options (executor/calls/isolation_policy.h). */
+#ifndef CLUSTERD_WORKFLOW_ISOLATION_H
+#define CLUSTERD_WORKFLOW_ISOLATION_H
+
+#include "base/arena.h"
+
+#include <stdint.h>
+
+#define ISOLATION_PATHS_MAX 64U /* in each list */
+
+enum sandbox_setting { SANDBOX_UNSET, SANDBOX_ON, SANDBOX_OFF }; /* sent in a TaskIsolation message */
+
+struct isolation_settings {
+	struct slice user; /* empty: not set */
+	enum sandbox_setting sandbox;
+	struct slice *read_only;
+	struct slice *writable;
+	uint32_t read_only_count;
+	uint32_t writable_count;
+};
+
+/* Declaring a path asks for a sandbox, unless a variant has turned it off. */
+static inline bool isolation_asks_for_sandbox(const struct isolation_settings *settings)
+{
+	return settings->sandbox == SANDBOX_ON ||
+	       (settings->sandbox == SANDBOX_UNSET && settings->read_only_count + settings->writable_count > 0);
+}
+
+bool isolation_user_is_valid(struct slice name);
+/* An absolute path without empty, "." or ".." parts. */
+bool isolation_path_is_valid(struct slice path);
+struct isolation_settings isolation_settings_copy(const struct isolation_settings *settings, struct arena *arena);
+
+#endif
