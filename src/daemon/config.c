@@ -91,6 +91,16 @@ static const struct option options[] = {
          "maximum size of a workflow's file (default 64GiB)"},
 	{"program-kept", OPTION_DURATION, offsetof(struct config, program_kept), 100, 31536000000, "DURATION",
          "how long to keep a program or file after its last use, once nothing refers to it (default 10m)"},
+	{"sandbox", OPTION_SWITCH, offsetof(struct config, sandbox), 0, 0, "[true|false]",
+         "run steps and tasks in a sandbox unless they set `sandbox = false`"},
+	{"sandbox-strict", OPTION_SWITCH, offsetof(struct config, sandbox_strict), 0, 0, "[true|false]",
+         "run all steps and tasks in a sandbox, and refuse users and paths that the next three options do not allow"},
+	{"sandbox-user", OPTION_WORDS, offsetof(struct config, sandbox_users), 0, 0, "NAME",
+         "user of sandboxes under a root daemon (default nobody); may be repeated to allow more users with --sandbox-strict"},
+	{"sandbox-read-only", OPTION_WORDS, offsetof(struct config, sandbox_read_only), 0, 0, "PATH",
+         "with --sandbox-strict, allow `read_only` paths within PATH; may be repeated"},
+	{"sandbox-writable", OPTION_WORDS, offsetof(struct config, sandbox_writable), 0, 0, "PATH",
+         "with --sandbox-strict, allow `read_only` and `writable` paths within PATH; may be repeated"},
 	{"task-processes", OPTION_NUMBER, offsetof(struct config, task_processes), 0, 1000000, "N",
          "default limit on a task's processes and threads; 0 means unlimited (default 4096)"},
 	{"task-disk", OPTION_SIZE, offsetof(struct config, task_disk), 0, 1LL << 50, "SIZE",
@@ -672,6 +682,9 @@ void config_finish(struct config *config)
 	mem_free(config->datacenter);
 	mem_free(config->tags);
 	mem_free(config->salvage);
+	buffer_finish(&config->sandbox_users);
+	buffer_finish(&config->sandbox_read_only);
+	buffer_finish(&config->sandbox_writable);
 	buffer_finish(&config->extensions);
 	buffer_finish(&config->extension_options);
 	mem_free(config->extension_dir);

@@ -50,6 +50,11 @@ struct config {
 	long long program_max; /* bytes */
 	msec program_kept;
 	long long file_max; /* bytes */
+	bool sandbox;
+	bool sandbox_strict;
+	struct buffer sandbox_users; /* these three are lists like `extensions` */
+	struct buffer sandbox_read_only;
+	struct buffer sandbox_writable;
 	long long task_processes;
 	long long task_disk; /* bytes */
 	long long log_tail;

@@ -1,6 +1,7 @@
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"
+#include "daemon/services/node_isolation.h"
 #include "store/lock.h"
 
 #include <errno.h>
@@ -47,7 +48,9 @@ static int open_executor(struct host *host, struct error *error)
 {
 	char *directory = mem_format("%s/work", host->config->data_dir);
 	char *logs = mem_format("%s/step-logs", host->config->data_dir);
+	host->isolation = node_isolation_policy(host->config, &host->isolation_arena);
 	struct executor_options options = {
+		.isolation = host->isolation,
 		.directory = directory,
 		.log_directory = logs,
 		.store = {host_transfer, host},
@@ -68,6 +71,7 @@ static int open_step_services(struct host *host, struct error *error)
 {
 	const struct log_service_options options = {
 		host->node, host->config->name, executor_logs(host->executor), host->allocations, host_answer, host};
+	allocations_watch_tokens(host->allocations, host_task_token_changed);
 	int code = log_service_create(host->loop, &options, &host->logs, error);
 	if (code == 0 && !host->config->agent)
 		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path, host->config->program_kept,
@@ -101,6 +105,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 		.node_name = host->config->name,
 		.address = network_address(host->network),
 		.socket = socket,
+		.isolation = host->isolation,
 		.store = {host_transfer, host},
 		.processes = (uint64_t)host->config->task_processes,
 		.disk = (uint64_t)host->config->task_disk,
@@ -239,6 +244,7 @@ void host_close(struct host *host)
 	host->guests = NULL;
 	desk_destroy(host->desk);
 	allocations_destroy(host->allocations); /* first: it cancels its transfers */
+	arena_finish(&host->isolation_arena);
 	programs_destroy(host->programs);
 	host->programs = NULL;
 	reader_destroy(host->reader);

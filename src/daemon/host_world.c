@@ -161,6 +161,17 @@ static void task_wants(void *context, const struct job_program *program)
 	programs_want(((struct host *)context)->programs, program);
 }
 
+void host_task_token_changed(void *context, uint64_t id, struct slice token, bool valid)
+{
+	struct node *node = ((struct host *)context)->node;
+	struct token_key key;
+	token_derive(token, &key);
+	if (valid)
+		node_add_task_credential(node, &key, id);
+	else
+		node_remove_task_credential(node, key.identity);
+}
+
 const struct allocations_handler host_allocations_handler = {task_report, call_fetch, task_wants};
 
 static void program_ask(void *context, uint32_t stream, const Clusterd__Wire__Request *request)

@@ -24,6 +24,7 @@ struct call {
 	enum call_kind kind;
 	struct text *args;
 	bool abandoned;          /* not in by_key any more; `finished` is not called */
+	bool isolated;           /* it has a user or a sandbox */
 	bool dying;              /* in the executor's `dying` */
 	char *failure;           /* not NULL: in the executor's `failed`, to be told of by the loop */
 	msec kill_at;            /* abandoned: the end of the grace */

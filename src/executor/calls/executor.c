@@ -20,6 +20,7 @@ void call_init(struct call *call, struct executor *executor, enum call_kind kind
 {
 	call->executor = executor;
 	call->kind = kind;
+	call->isolated = isolation_applies(&executor->options.isolation, &call->process->settings.isolation);
 	call->key.instance = key.instance;
 	call->key.ref = key.ref;
 	call->key.attempt = key.attempt;

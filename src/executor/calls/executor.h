@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/text.h"
+#include "executor/calls/isolation_policy.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "workflow/definition.h"
@@ -49,6 +50,7 @@ struct executor_options {
 	const char *log_directory; /* for step logs, on the file system of `directory`; NULL: none are kept */
 	const char *pool_directory; /* where children of pools run; NULL: each in a working directory of its own */
 	struct file_store store;   /* for File values and large attachments */
+	struct isolation_policy isolation;
 	uint32_t exec_slots;       /* exec children at once */
 	uint32_t pool_children;    /* children of one pool at most */
 	uint32_t pool_depth;       /* calls that one pool child has at once at most; default POOL_DEPTH_DEFAULT */

@@ -35,6 +35,7 @@ static void copy_settings(struct pool *pool, const struct process_settings *sett
 		env[i].name = copy_slice(arena, settings->env[i].name);
 		env[i].value = copy_slice(arena, settings->env[i].value);
 	}
+	pool->settings.isolation = isolation_settings_copy(&settings->isolation, arena);
 	pool->settings.files = files;
 	pool->settings.file_count = settings->file_count;
 	pool->settings.env = env;
@@ -71,6 +72,7 @@ static struct pool *find_or_make_pool(struct executor *executor, const struct de
 	pool->head = copy_slice(&pool->arena, buffer_slice(&head));
 	buffer_finish(&head);
 	copy_settings(pool, &process->settings);
+	pool->argument_files = process->argument_files.size != 0 ? copy_slice(&pool->arena, process->argument_files) : SLICE("");
 	pool->result_files = process->result_files.size != 0 ? copy_slice(&pool->arena, process->result_files) : SLICE("");
 	TAILQ_INIT(&pool->children);
 	pool_queue_init(pool, process);
@@ -152,6 +154,7 @@ static int stage_files(struct pool *pool, struct error *error)
 	if (code != 0)
 		return code;
 	struct transfer *transfer = transfer_create(pool->staging, on_staged, pool);
+	transfer->isolated = isolation_applies(&pool->executor->options.isolation, &settings->isolation);
 	transfer_add_attachments(transfer, settings->files, settings->file_count);
 	pool->transfer = transfer_start(transfer, &pool->executor->options.store);
 	return 0;
@@ -234,6 +237,7 @@ static void take_calls_back(struct pool_child *child, bool suspect)
 		call->child = NULL;
 		call->call.running_in = NULL;
 		call->suspect = call->suspect || suspect;
+		pool_directory_take_back(&call->call);
 		TAILQ_INSERT_TAIL(&back, &call->call, waiting);
 		pool->waiting_count++;
 	}
@@ -329,15 +333,7 @@ msec pool_tick(struct executor *executor, msec now)
 void pool_placed(struct call *call)
 {
 	struct pool *pool = find_or_make_pool(call->executor, call->process);
-	if (call->process->argument_files.size != 0) {
-		struct buffer input = BUFFER_EMPTY;
-		char *prefix = mem_format("%s/", call->directory);
-		file_values_as_paths(call->process->argument_files, text_slice(call->args), prefix, &input);
-		text_release(call->args);
-		call->args = text_create(buffer_slice(&input));
-		buffer_finish(&input);
-		mem_free(prefix);
-	}
+	pool_directory_share(call);
 	pool_call_of(call)->pool = pool;
 	pool_queue_add(pool, pool_call_of(call));
 	pool_pump(pool);
@@ -349,8 +345,8 @@ void pool_submit(struct executor *executor, struct executor_key key, const struc
 	struct error error;
 	struct pool_call *call = mem_zero(sizeof *call);
 	bool takes_files = process->argument_files.size != 0;
-	call_init(&call->call, executor, CALL_POOL, key, args);
 	call->call.process = process;
+	call_init(&call->call, executor, CALL_POOL, key, args);
 	call->id = ++executor->next_id;
 	if ((takes_files || process->result_files.size != 0) && workdirs_add(executor->workdirs, &call->call.directory, &error) != 0)
 		call_fail_soon(&call->call, error.text);

@@ -45,7 +45,8 @@ struct pool {
 	char *name;
 	struct slice head;        /* of a call, behind its id: ,"process":"Name","input": */
 	const char **words;
-	struct process_settings settings; /* files and env only */
+	struct process_settings settings; /* files, env and isolation only */
+	struct slice argument_files;
 	struct slice result_files;
 	char *staging;            /* has those of its files that come from the store; NULL: none, or not yet */
 	struct transfer *transfer; /* that places them */
@@ -73,6 +74,12 @@ void pool_child_overdue(struct pool_child *child, struct pool_call *call);
 /* Closes its stdin and asks it to end; what has not ended within the grace is killed. */
 void pool_child_dismiss(struct pool_child *child);
 void pool_child_kill(struct pool_child *child);
+
+/* ---- pool_directory.c: they do nothing unless the call is isolated ---- */
+
+void pool_directory_share(const struct call *call); /* once, when its files have been placed */
+void pool_directory_lend(struct pool_call *call, const struct pool_child *child);
+void pool_directory_take_back(struct call *call); /* its child has exited */
 
 /* ---- pool_queue.c ---- */
 

@@ -58,6 +58,14 @@ void pool_child_send(struct pool_child *child, struct pool_call *call)
 	                    (unsigned)(key->attempt & EXECUTOR_ATTEMPT_MASK));
 	struct slice parts[] = {{start, (size_t)size}, child->pool->head, text_slice(call->call.args), SLICE("}\n")};
 	struct buffer end = BUFFER_EMPTY;
+	struct buffer input = BUFFER_EMPTY;
+	pool_directory_lend(call, child);
+	if (child->pool->argument_files.size != 0) {
+		char *prefix = mem_format("%s/", call->call.directory);
+		file_values_as_paths(child->pool->argument_files, parts[2], prefix, &input);
+		parts[2] = buffer_slice(&input);
+		mem_free(prefix);
+	}
 	if (call->call.directory != NULL) {
 		buffer_append_string(&end, ",\"directory\":");
 		json_quote(&end, slice_of(call->call.directory));
@@ -69,6 +77,7 @@ void pool_child_send(struct pool_child *child, struct pool_call *call)
 	HASH_ADD(by_id, child->calls, id, sizeof call->id, call);
 	write_on_one_line(child, parts, 4, &parts[2]);
 	buffer_finish(&end);
+	buffer_finish(&input);
 }
 
 void pool_child_cancel(struct pool_child *child, struct pool_call *call)
@@ -385,12 +394,15 @@ static int execute(struct pool_child *child, struct error *error)
 		                           error);
 	if (result == 0 && pool->staging != NULL)
 		result = attachments_link(settings->files, settings->file_count, pool->staging, child->directory, error);
+	const char *const *argv = pool->words;
+	if (result == 0)
+		result = isolation_wrap_step(&executor->options.isolation, &settings->isolation, &argv, &arena, error);
 	if (result == 0) {
 		const char *directory = directory_of(child);
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
 		                                        settings->env, settings->env_count};
 		const struct child_options options = {
-			.argv = pool->words,
+			.argv = argv,
 			.env = command_line_environment(&environment, &arena),
 			.directory = directory,
 		};
