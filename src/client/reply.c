@@ -1,10 +1,55 @@
 #include "client/request.h"
 
+#include "base/memory.h"
+#include "wire/message.h"
+
 #include <assert.h>
 
 /* What a reply has. */
 
 #define BODY(reply, name) ((reply)->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_##name)
+
+bool request_may_pass(int code)
+{
+	return code == ERR_TIMEOUT || code == ERR_CLOSED || code == ERR_NOT_LEADER || code == ERR_BUSY ||
+	       code == ERR_EXPIRED;
+}
+
+int request_unexpected(struct error *error)
+{
+	return error_set(error, ERR_INVALID, "unexpected response from the node");
+}
+
+struct clusterd_reply *clusterd_reply_hold(struct clusterd_reply *reply)
+{
+	reply->holds++;
+	return reply;
+}
+
+void clusterd_reply_destroy(struct clusterd_reply *reply)
+{
+	if (reply == NULL || --reply->holds != 0)
+		return;
+	buffer_finish(&reply->payload);
+	arena_finish(&reply->arena);
+	mem_free(reply);
+}
+
+struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *error)
+{
+	struct clusterd_reply *reply = mem_zero(sizeof *reply);
+	ProtobufCMessage *message = NULL;
+	reply->holds = 1;
+	if (message_unpack(&clusterd__wire__response__descriptor, frame->message, &reply->arena, &message, error) !=
+	    0) {
+		clusterd_reply_destroy(reply);
+		return NULL;
+	}
+	reply->response = (const Clusterd__Wire__Response *)message;
+	buffer_append_slice(&reply->payload, frame->payload);
+	buffer_string(&reply->payload);
+	return reply;
+}
 
 const char *clusterd_reply_value(const struct clusterd_reply *reply, size_t *ret_size)
 {

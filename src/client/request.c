@@ -9,54 +9,32 @@
 #define RETRY_MS 100         /* when the node does not say when to come back */
 #define ANSWER_MARGIN_MS 200 /* the node gives up so much earlier, and says why */
 #define SESSION_TTL_MOST 60000 /* that is relied on: the setting may be less than when the session was opened */
+#define WRITES_BEFORE_SEARCH 16 /* a client that writes less gains nothing from a second connection */
 
 static void send_or_wait(struct clusterd_request *request);
 static request_answer session_opened;
 static void request_free(struct clusterd_request *request);
 
-int request_unexpected(struct error *error)
-{
-	return error_set(error, ERR_INVALID, "unexpected response from the node");
-}
-
-/* --- replies ------------------------------------------------------------------------------------------------------- */
-
-struct clusterd_reply *clusterd_reply_hold(struct clusterd_reply *reply)
-{
-	reply->holds++;
-	return reply;
-}
-
-void clusterd_reply_destroy(struct clusterd_reply *reply)
-{
-	if (reply == NULL || --reply->holds != 0)
-		return;
-	buffer_finish(&reply->payload);
-	arena_finish(&reply->arena);
-	mem_free(reply);
-}
-
-static struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *error)
-{
-	struct clusterd_reply *reply = mem_zero(sizeof *reply);
-	ProtobufCMessage *message = NULL;
-	reply->holds = 1;
-	if (message_unpack(&clusterd__wire__response__descriptor, frame->message, &reply->arena, &message, error) !=
-	    0) {
-		clusterd_reply_destroy(reply);
-		return NULL;
-	}
-	reply->response = (const Clusterd__Wire__Response *)message;
-	buffer_append_slice(&reply->payload, frame->payload);
-	buffer_string(&reply->payload);
-	return reply;
-}
-
 /* --- states of a request ------------------------------------------------------------------------------------------- */
 
 static void expect_answers(struct clusterd_client *client)
 {
-	link_expect(client->link, client->requests.by_stream != NULL);
+	const struct requests *requests = &client->requests;
+	link_expect(client->link, HASH_COUNT(requests->by_stream) > requests->direct_count);
+	if (leader_link(requests->leader) != NULL)
+		link_expect(leader_link(requests->leader), requests->direct_count > 0);
+}
+
+static struct link *link_of(const struct clusterd_request *request)
+{
+	return request->direct ? leader_link(request->client->requests.leader) : request->client->link;
+}
+
+/* Only writes in the client's own session go to the leader: they can be sent again on any connection. */
+static bool goes_direct(const struct clusterd_request *request)
+{
+	const struct requests *requests = &request->client->requests;
+	return request->changes && request->in == &requests->own && leader_link(requests->leader) != NULL;
 }
 
 /* It is awaited no more on its stream. */
@@ -65,6 +43,8 @@ static void leave_stream(struct clusterd_request *request)
 	if (request->stream == 0)
 		return;
 	HASH_DELETE(hh, request->client->requests.by_stream, request);
+	request->client->requests.direct_count -= request->direct;
+	request->direct = false;
 	request->stream = 0;
 }
 
@@ -154,11 +134,11 @@ static const struct error *reason_to_wait(const struct clusterd_request *request
 
 static void give_up(struct clusterd_request *request)
 {
-	const struct link *link = request->client->link;
+	const struct link *link = link_of(request);
 	const struct error *failure = link_failure(link);
 	request->why = *reason_to_wait(request);
 	if (request->stream != 0)
-		link_send(request->client->link, FRAME_CANCEL, request->stream, NULL, SLICE(""));
+		link_send(link_of(request), FRAME_CANCEL, request->stream, NULL, SLICE(""));
 	if (request->stream == 0 && !link_is_open(link) && failure->code != 0)
 		request->why = *failure;
 	else if (request->stream != 0 || request->why.code == 0)
@@ -292,7 +272,7 @@ static uint32_t next_stream(struct requests *requests)
 	do {
 		requests->next_stream++;
 		HASH_FIND(hh, requests->by_stream, &requests->next_stream, sizeof other->stream, other);
-	} while (requests->next_stream == 0 || requests->next_stream == UINT32_MAX || other != NULL);
+	} while (requests->next_stream == 0 || requests->next_stream >= LEADER_STREAM || other != NULL);
 	return requests->next_stream;
 }
 
@@ -325,6 +305,8 @@ static void send_now(struct clusterd_request *request)
 	head.answered_below = request->changes ? answered_below(request) : 0;
 	request->stream = next_stream(requests);
 	HASH_ADD(hh, requests->by_stream, stream, sizeof request->stream, request);
+	request->direct = goes_direct(request);
+	requests->direct_count += request->direct;
 	if (request->sends++ == 0)
 		request->first_sent = client->base.now;
 	/* The fields of two messages of a type, one behind the other, are those of one message. */
@@ -332,8 +314,8 @@ static void send_now(struct clusterd_request *request)
 	message_append(&out, &head.base);
 	buffer_append_slice(&out, buffer_slice(&request->body));
 	frame_seal(&out, at, FRAME_REQUEST, request->stream, buffer_slice(&request->payload));
-	link_send_frame(client->link, buffer_slice(&out));
-	link_send_frame(client->link, buffer_slice(&request->payload));
+	link_send_frame(link_of(request), buffer_slice(&out));
+	link_send_frame(link_of(request), buffer_slice(&request->payload));
 	buffer_finish(&out);
 	expect_answers(client);
 }
@@ -343,7 +325,7 @@ static void send_or_wait(struct clusterd_request *request)
 	struct clusterd_client *client = request->client;
 	if (request->stream != 0 || request->paused || request->doomed)
 		return;
-	if (!link_is_open(client->link))
+	if (!link_is_open(client->link) && !goes_direct(request))
 		link_want(client->link);
 	else if (!request->changes || join_session(request))
 		send_now(request);
@@ -351,14 +333,42 @@ static void send_or_wait(struct clusterd_request *request)
 
 /* --- what the link tells ------------------------------------------------------------------------------------------- */
 
+/* Sends what waits, and moves the writes that are on the wrong connection. They all move together, to keep their order. */
+static void send_all(void *context)
+{
+	struct clusterd_client *client = context;
+	struct clusterd_request *request;
+	TAILQ_FOREACH(request, &client->requests.open, entry) {
+		if (request->stream == 0 || request->direct == goes_direct(request))
+			continue;
+		if (!request->direct)
+			link_send(client->link, FRAME_CANCEL, request->stream, NULL, SLICE(""));
+		leave_stream(request);
+	}
+	TAILQ_FOREACH(request, &client->requests.open, entry)
+		send_or_wait(request);
+	expect_answers(client);
+}
+
+static void take_direct_frame(void *context, const struct frame *frame)
+{
+	requests_take_frame(context, frame);
+}
+
+static void count_write(struct clusterd_client *client)
+{
+	static const struct leader_handler handler = {send_all, take_direct_frame, send_all};
+	struct requests *requests = &client->requests;
+	if (requests->writes == WRITES_BEFORE_SEARCH || ++requests->writes < WRITES_BEFORE_SEARCH)
+		return;
+	requests->leader = leader_create(&client->base, CLUSTERD__WIRE__ROLE__ROLE_CLIENT, &handler, client);
+	leader_watch(requests->leader, client->link);
+}
+
 void requests_connected(struct clusterd_client *client)
 {
-	struct clusterd_request *request;
-	struct clusterd_request *next;
-	for (request = TAILQ_FIRST(&client->requests.open); request != NULL; request = next) {
-		next = TAILQ_NEXT(request, entry);
-		send_or_wait(request);
-	}
+	leader_watch(client->requests.leader, client->link);
+	send_all(client);
 }
 
 void requests_lost(struct clusterd_client *client, const struct error *error, bool all)
@@ -369,6 +379,8 @@ void requests_lost(struct clusterd_client *client, const struct error *error, bo
 	bool hopeless = all && (error->code == ERR_DENIED || error->code == ERR_VERSION);
 	for (request = TAILQ_FIRST(&requests->open); request != NULL; request = next) {
 		next = TAILQ_NEXT(request, entry);
+		if (request->direct)
+			continue;
 		bool was_sent = request->stream != 0;
 		leave_stream(request);
 		if (!hopeless && !(was_sent && (request->once || request->begun)))
@@ -377,7 +389,7 @@ void requests_lost(struct clusterd_client *client, const struct error *error, bo
 		doom(request);
 	}
 	expect_answers(client);
-	if (!TAILQ_EMPTY(&requests->open))
+	if (!TAILQ_EMPTY(&requests->open) || leader_link(requests->leader) != NULL)
 		link_want(client->link);
 }
 
@@ -397,8 +409,12 @@ void requests_move_late(struct clusterd_client *client, msec asked, const struct
 static void leave_node(struct clusterd_request *request, uint32_t retry_after_ms)
 {
 	struct error why = request->why;
+	bool direct = request->direct;
 	pause_for(request, retry_after_ms != 0 ? retry_after_ms : RETRY_MS);
-	requests_move(request->client, &why);
+	if (direct)
+		leader_drop(request->client->requests.leader);
+	else
+		requests_move(request->client, &why);
 }
 
 /* true: it is not over. */
@@ -452,15 +468,18 @@ void requests_take_frame(struct clusterd_client *client, const struct frame *fra
 {
 	struct clusterd_request *request = NULL;
 	struct error error;
-	if (frame->type != FRAME_RESPONSE)
+	if (frame->type != FRAME_RESPONSE || leader_take_frame(client->requests.leader, frame))
 		return;
 	HASH_FIND(hh, client->requests.by_stream, &frame->stream, sizeof frame->stream, request);
 	if (request == NULL)
 		return;
 	struct clusterd_reply *reply = reply_unpack(frame, &error);
 	if (reply == NULL) {
-		error_prefix(&error, "malformed response from %s", link_address(client->link));
-		requests_move(client, &error);
+		error_prefix(&error, "malformed response from %s", link_address(link_of(request)));
+		if (request->direct)
+			leader_drop(client->requests.leader);
+		else
+			requests_move(client, &error);
 		return;
 	}
 	take_reply(request, reply);
@@ -482,6 +501,8 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 	request->changes = request_type_of(message)->kind == REQUEST_WRITE;
 	request->once = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_LEAVE ||
 	                message->body_case == CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE;
+	if (request->changes)
+		count_write(client);
 	request->deadline = client_deadline(client, timeout_ms);
 	request->timer = (struct timer){.call = time_is_out, .context = request};
 	TAILQ_INSERT_TAIL(&client->requests.open, request, entry);
@@ -598,7 +619,7 @@ void clusterd_request_cancel(struct clusterd_request *request)
 	if (request == NULL)
 		return;
 	if (request->stream != 0)
-		link_send(request->client->link, FRAME_CANCEL, request->stream, NULL, SLICE(""));
+		link_send(link_of(request), FRAME_CANCEL, request->stream, NULL, SLICE(""));
 	detach(request);
 	request_free(request);
 }
@@ -622,79 +643,6 @@ void requests_finish(struct clusterd_client *client)
 			request_free(request);
 		}
 	}
-}
-
-/* --- waiting for an answer ----------------------------------------------------------------------------------------- */
-
-struct asked {
-	bool over;
-	struct clusterd_reply *reply;
-	struct error error;
-};
-
-static void take_answer(void *context, struct clusterd_reply *reply, const struct error *error)
-{
-	struct asked *asked = context;
-	asked->over = true;
-	if (reply != NULL)
-		asked->reply = clusterd_reply_hold(reply);
-	if (error != NULL)
-		asked->error = *error;
-}
-
-static int ask(struct request_session *session, Clusterd__Wire__Request *message, struct slice payload, int timeout_ms,
-               struct clusterd_reply **ret_reply, struct error *error)
-{
-	struct asked asked = {0};
-	int code = client_may_block(session->client, error);
-	if (code != 0)
-		return code;
-	begin(session, message, payload, timeout_ms, take_answer, &asked);
-	client_turn_until(session->client, &asked.over, MSEC_NEVER, error);
-	*ret_reply = asked.reply;
-	*error = asked.error;
-	return asked.error.code;
-}
-
-int request_ask(struct clusterd_client *client, Clusterd__Wire__Request *message, struct slice payload, int timeout_ms,
-                struct clusterd_reply **ret_reply, struct error *error)
-{
-	return ask(&client->requests.own, message, payload, timeout_ms, ret_reply, error);
-}
-
-int request_ask_in(struct request_session *session, Clusterd__Wire__Request *message, int timeout_ms,
-                   Clusterd__Wire__Response__BodyCase expected, struct clusterd_reply **ret_reply, struct error *error)
-{
-	struct clusterd_reply *reply = NULL;
-	int code = ask(session, message, SLICE(""), timeout_ms, &reply, error);
-	if (code == 0 && expected != CLUSTERD__WIRE__RESPONSE__BODY__NOT_SET && reply->response->body_case != expected)
-		code = request_unexpected(error);
-	if (code == 0)
-		*ret_reply = reply;
-	else
-		clusterd_reply_destroy(reply);
-	return code;
-}
-
-int request_ask_for(struct clusterd_client *client, Clusterd__Wire__Request *message, struct slice payload,
-                    int timeout_ms, Clusterd__Wire__Response__BodyCase expected, struct clusterd_reply **ret_reply,
-                    struct clusterd_error *error)
-{
-	struct clusterd_reply *reply = NULL;
-	struct error failure = {0};
-	int code = request_ask(client, message, payload, timeout_ms, &reply, &failure);
-	if (code == 0 && reply->response->body_case != expected)
-		code = request_unexpected(&failure);
-	if (code != 0) {
-		clusterd_reply_destroy(reply);
-		return client_say(error, &failure);
-	}
-	*ret_reply = reply;
-	return 0;
-}
-
-bool request_may_pass(int code)
-{
-	return code == ERR_TIMEOUT || code == ERR_CLOSED || code == ERR_NOT_LEADER || code == ERR_BUSY ||
-	       code == ERR_EXPIRED;
+	leader_destroy(client->requests.leader);
+	client->requests.leader = NULL;
 }

@@ -4,7 +4,7 @@
 #define CLUSTERD_CLIENT_REQUEST_H
 
 #include "client/clusterd.h"
-#include "client/link.h"
+#include "client/leader.h"
 
 #include "base/arena.h"
 #include "base/buffer.h"
@@ -46,6 +46,7 @@ struct clusterd_request {
 	uint32_t stream;                         /* on which an answer is awaited; 0: on none */
 	bool paused;                             /* to be sent again when its timer says so */
 	bool changes;
+	bool direct;    /* it was sent on the connection to the leader */
 	bool once;      /* not to be sent again when its connection was lost */
 	bool begun;     /* some answers have come */
 	bool doomed;    /* `why` is to be told */
@@ -71,6 +72,9 @@ struct requests {
 	struct request_list doomed;
 	struct clusterd_request *by_stream;
 	uint32_t next_stream;
+	uint32_t direct_count; /* of those in `by_stream` */
+	uint32_t writes;       /* counted until the search for the leader starts */
+	struct leader *leader; /* NULL: no search */
 	struct request_session own;
 };
 
@@ -120,6 +124,8 @@ int request_ask_in(struct request_session *session, Clusterd__Wire__Request *mes
                    Clusterd__Wire__Response__BodyCase expected, struct clusterd_reply **ret_reply, struct error *error);
 /* Whether what failed so may succeed some time later, without anything being done about it. */
 bool request_may_pass(int code);
+/* NULL: the frame is malformed. */
+struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *error);
 /* The key of a reply, whose value is at `at` of its payload, which moves behind it. false: without a value. */
 bool reply_key(const Clusterd__Wire__Key *message, const struct clusterd_reply *reply, size_t *at,
                struct clusterd_key *ret_key);

@@ -39,6 +39,8 @@ struct clusterd_worker {
 	uint32_t holds; /* its owner, and what is under way: it may be destroyed in a callback meanwhile */
 	struct clusterd_client *client;
 	struct link *link;
+	struct leader *leader; /* while it has a link, the worker is moving there */
+	uint32_t barrier;      /* the stream of the response that it waits for before it moves */
 	uint64_t id;
 	struct clusterd_offer *offers;
 	size_t offer_count;
@@ -234,6 +236,8 @@ static void release(struct clusterd_worker *worker)
 	mem_free(worker);
 }
 
+static void finish_move(struct clusterd_worker *worker);
+
 static void take_frame(void *context, const struct frame *frame)
 {
 	struct clusterd_worker *worker = context;
@@ -241,6 +245,10 @@ static void take_frame(void *context, const struct frame *frame)
 	struct arena arena = {0};
 	ProtobufCMessage *message = NULL;
 	struct error error;
+	if (leader_take_frame(worker->leader, frame))
+		return;
+	if (frame->type == FRAME_RESPONSE && frame->stream == worker->barrier && leader_link(worker->leader) != NULL)
+		finish_move(worker);
 	if (frame->type != FRAME_ASSIGNMENT && frame->type != FRAME_ABANDON && frame->type != FRAME_RESULT_TAKEN)
 		return;
 	if (message_unpack(descriptor, frame->message, &arena, &message, &error) != 0) {
@@ -273,7 +281,7 @@ static void send_offer(struct clusterd_worker *worker)
 		process->signature = (char *)(uintptr_t)worker->offers[i].signature;
 		message.processes[message.n_processes++] = process;
 	}
-	message.credit = worker->credit;
+	message.credit = leader_link(worker->leader) != NULL ? 0 : worker->credit;
 	message.worker = worker->id;
 	message.held = arena_alloc(&arena, (HASH_COUNT(worker->calls) + 1) * sizeof *message.held);
 	for (const struct clusterd_call *call = worker->calls; call != NULL && message.n_held < CREDIT_MAX;
@@ -290,14 +298,21 @@ static void send_offer(struct clusterd_worker *worker)
 	arena_finish(&arena);
 }
 
-static void connected(void *context)
+static void introduce(struct clusterd_worker *worker)
 {
-	struct clusterd_worker *worker = context;
 	send_offer(worker);
 	for (const struct clusterd_call *call = worker->calls; call != NULL; call = call->hh.next) {
 		if (call->done)
 			send_result(call);
 	}
+	leader_watch(worker->leader, worker->link);
+}
+
+static void connected(void *context)
+{
+	struct clusterd_worker *worker = context;
+	leader_drop(worker->leader); /* the request that it would wait for was lost */
+	introduce(worker);
 	if (worker->told != NULL)
 		worker->told(worker->context, NULL);
 }
@@ -314,6 +329,33 @@ static void lost(void *context, const struct error *error, bool all)
 }
 
 static const struct link_handler handler = {connected, take_frame, lost};
+
+/* --- moving to the leader ------------------------------------------------------------------------------------------ */
+
+/* A call that is on its way when the connection closes would fail. The worker therefore withdraws its credit first, and waits for the
+ * response to a request that follows the offer: after that, the node sends no more calls. */
+static void start_move(void *context)
+{
+	struct clusterd_worker *worker = context;
+	send_offer(worker);
+	leader_ask_status(worker->link, ++worker->barrier, 0);
+}
+
+static void finish_move(struct clusterd_worker *worker)
+{
+	link_destroy(worker->link);
+	worker->link = leader_release(worker->leader);
+	link_set_handler(worker->link, &handler, worker);
+	link_expect(worker->link, true);
+	introduce(worker);
+}
+
+static void cancel_move(void *context)
+{
+	send_offer(context);
+}
+
+static const struct leader_handler leader_handler = {start_move, NULL, cancel_move};
 
 /* --- for its owner ------------------------------------------------------------------------------------------------- */
 
@@ -360,6 +402,7 @@ int clusterd_worker_create(struct clusterd_client *client, const struct clusterd
 	client_look_at_clock(client);
 	client->users++;
 	worker->link = link_create(&client->base, CLUSTERD__WIRE__ROLE__ROLE_WORKER, &handler, worker);
+	worker->leader = leader_create(&client->base, CLUSTERD__WIRE__ROLE__ROLE_WORKER, &leader_handler, worker);
 	link_expect(worker->link, true);
 	link_want(worker->link);
 	*ret_worker = worker;
@@ -414,6 +457,8 @@ void clusterd_worker_destroy(struct clusterd_worker *worker)
 			clusterd_call_fail(call, "its worker was stopped", false);
 		call_forget(call);
 	}
+	leader_destroy(worker->leader);
+	worker->leader = NULL;
 	link_destroy(worker->link);
 	worker->client->users--;
 	worker->destroyed = true;

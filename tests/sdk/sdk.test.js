@@ -11,7 +11,7 @@ import { Client, TimeoutError, UnavailableError, WorkflowError } from "clusterd"
 
 const client = new Client();
 const steps = readFileSync("steps.flow", "utf8");
-const startWorker = () => spawn(process.execPath, ["steps.js"], { stdio: "ignore" });
+const startWorker = (env) => spawn(process.execPath, ["steps.js"], { stdio: "ignore", env });
 
 async function until(condition) {
   const deadline = Date.now() + 30000;
@@ -118,6 +118,35 @@ test("graceful shutdown finishes running calls", async () => {
   worker.kill("SIGTERM");
   assert.deepEqual(await once(worker, "exit"), [0, null]);
   assert.equal(await client.wait(instance, { timeoutMs: 30000 }), `${instance}/1`);
+});
+
+test("client and worker follow the leader", async (t) => {
+  const urls = process.env.CLUSTERD_URL.split(",");
+  const silent = createServer((socket) => socket.on("error", () => {}).unref());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const addresses = [urls[1], `127.0.0.1:${silent.address().port}`, urls[0], urls[2]].join();
+  const moving = new Client({ urls: addresses });
+  await client.register(steps);
+  const worker = startWorker({ ...process.env, CLUSTERD_URL: addresses });
+  t.after(() => (worker.kill("SIGKILL"), moving.close(), silent.close()));
+  const blocked = await moving.start("RunBlock", { marker: resolve("moved") });
+  await until(() => existsSync("moved"));
+  const calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'";
+  for (const url of [urls[2], urls[0]]) {
+    const { node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" });
+    const body = JSON.stringify({ member: node });
+    await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
+    await until(async () => {
+      assert.deepEqual(await moving.run("Doubles", { ns: [1, 2, 3, 4, 5] }), [2, 4, 6, 8, 10]);
+      const [call] = await moving.sql(calls, blocked);
+      assert.equal(call.attempts, 1);
+      return moving.transport.node.url.origin === url && call.node === node;
+    });
+  }
+  await moving.cancel(blocked);
+  await until(() => readFileSync("moved", "utf8") === "cancelled");
+  worker.kill("SIGTERM");
+  assert.deepEqual(await once(worker, "exit"), [0, null]);
 });
 
 for (const mode of ["worker", "pool"]) {

@@ -14,6 +14,7 @@ import pytest
 
 HERE = Path(__file__).parent
 STEPS = (HERE / "steps.flow").read_text()
+URLS = os.environ["CLUSTERD_URL"].split(",")
 
 
 def until(condition):
@@ -116,6 +117,31 @@ def test_graceful_shutdown_finishes_running_calls(client):
         worker.send_signal(signal.SIGTERM)
         assert worker.wait(30) == 0
     assert client.wait(instance, timeout=30) == f"{instance}/1"
+
+
+def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
+    urls = {clusterd.Client(url).transport.request("GET", "/v1/status")["node"]: url for url in URLS}
+    client.register(STEPS)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        monkeypatch.setenv("CLUSTERD_URL", ",".join([URLS[1], "127.0.0.1:%d" % silent.getsockname()[1], *URLS[::2]]))
+        with clusterd.Client() as moving, start_worker() as worker:
+            try:
+                blocked = moving.start("RunBlock", {"marker": str(tmp_path / "marker")})
+                until((tmp_path / "marker").exists)
+                calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'"
+
+                def is_at(name):
+                    assert moving.run("Doubles", {"ns": list(range(20))}) == list(range(0, 40, 2))
+                    rows = moving.sql(calls, blocked)
+                    return moving.transport.node.url == urls[name] and rows == [{"node": name, "attempts": 1}]
+
+                for name in reversed(list(urls)[::2]):
+                    client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
+                    until(lambda: is_at(name))
+                moving.cancel(blocked)
+                until(lambda: (tmp_path / "marker").read_text() == "cancelled")
+            finally:
+                worker.terminate()
 
 
 @pytest.fixture(scope="module", params=["worker", "pool"])

@@ -2,12 +2,13 @@
 
 One poll is always open. When there is something to report, a second poll is sent, and the node responds to the first.
 A result is kept until the node has committed it, and is sent again after a failure.
+
+To move to the leader, the worker first polls its old node with a concurrency of 0 until no call can be on its way.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import dataclasses
 import time
 import uuid
@@ -16,7 +17,7 @@ from typing import Any, Callable, Mapping
 from .calls import Runner, failure, in_thread, log
 from .client import Client
 from .errors import APIError
-from .transport import FAILURES, Node, backoff, duration, encode, is_temporary, read_json
+from .transport import CHECK_SECONDS, FAILURES, Node, backoff, duration, encode, is_temporary, read_json
 
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
@@ -37,9 +38,11 @@ class Poller:
     def __init__(self, functions: Mapping[str, Callable[..., Any]], concurrency: int, client: Client) -> None:
         self._runner = Runner(functions, concurrency, client, self._finished)
         self._transport = client.transport
+        self._node = self._transport.node
+        self._moving = False
         self._offer = {"worker": uuid.uuid4().hex, "processes": list(functions), "concurrency": concurrency}
         self._held: dict[str, _Held] = {}
-        self._polls: dict[asyncio.Future[Any], tuple[Node, list[str]]] = {}
+        self._polls: dict[asyncio.Future[Any], tuple[Node, list[str], bool]] = {}
         self._wake = asyncio.Event()
         self._offer_changed = False
         self._stops = 0
@@ -63,7 +66,7 @@ class Poller:
             while self._stops == 0 or (self._stops == 1 and self._held):
                 self._wake.clear()
                 delay = self._send_if_needed()
-                timer = asyncio.get_running_loop().call_later(min(delay, WAIT_SECONDS), self._wake.set)
+                timer = asyncio.get_running_loop().call_later(min(delay, CHECK_SECONDS), self._wake.set)
                 await self._wake.wait()
                 timer.cancel()
                 for poll in [poll for poll in self._polls if poll.done()]:
@@ -71,8 +74,12 @@ class Poller:
         finally:
             self._runner.cancel_all()
             self._forget_polls()
-            with contextlib.suppress(*FAILURES):  # Otherwise the node notices the silence.
-                await self._post(self._transport.node, encode({**self._offer, "concurrency": 0, "leave": True}), 2.0)
+            await asyncio.wait([self._leave()])
+
+    def _leave(self) -> asyncio.Future[Any]:
+        leave = self._post(self._node, encode({**self._offer, "concurrency": 0, "leave": True}), 2.0)
+        leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
+        return leave
 
     def _post(self, node: Node, body: bytes, timeout: float) -> asyncio.Future[Any]:
         def attempt() -> Any:
@@ -99,6 +106,8 @@ class Poller:
         """Returns the seconds until a heartbeat is due."""
         if len(self._polls) >= 2:
             return WAIT_SECONDS
+        if not self._moving and self._transport.leader not in (None, self._node):
+            self._moving = self._offer_changed = True
         now = time.monotonic()
         batch = self._next_batch()
         if batch or self._offer_changed or not self._polls or any(h.heartbeat_at <= now for h in self._held.values()):
@@ -111,13 +120,13 @@ class Poller:
             self._held[call_id].heartbeat_at = now + self._held[call_id].heartbeat_every
         for call_id in batch:
             self._held[call_id].sent = True
-        wait = duration(0 if self._next_batch() else WAIT_SECONDS)
-        head = encode({**self._offer, "wait": wait, "held": list(self._held), "heartbeats": heartbeats})
+        wait = duration(0 if self._moving or self._next_batch() else WAIT_SECONDS)
+        offer = dict(self._offer, concurrency=0) if self._moving else self._offer
+        head = encode({**offer, "wait": wait, "held": list(self._held), "heartbeats": heartbeats})
         results = b",".join(self._held[call_id].result or b"" for call_id in batch)
-        node = self._transport.node
-        poll = self._post(node, head[:-1] + b',"results":[' + results + b"]}", TIMEOUT_SECONDS)
+        poll = self._post(self._node, head[:-1] + b',"results":[' + results + b"]}", TIMEOUT_SECONDS)
         poll.add_done_callback(lambda _: self._wake.set())
-        self._polls[poll] = node, batch
+        self._polls[poll] = self._node, batch, self._moving and not self._polls
         self._offer_changed = False
 
     def _forget_polls(self) -> None:
@@ -133,7 +142,7 @@ class Poller:
     async def _handle(self, poll: asyncio.Future[Any]) -> None:
         if poll not in self._polls:
             return
-        node, batch = self._polls.pop(poll)
+        node, batch, may_be_last = self._polls.pop(poll)
         try:
             response = poll.result()
         except FAILURES as error:
@@ -153,6 +162,16 @@ class Poller:
                 every = assignment["heartbeat_ms"] / 3000 or float("inf")
                 self._held[assignment["call"]] = _Held(every, time.monotonic() + every)
                 self._runner.start(assignment)
+        if may_be_last and not self._polls and not response["calls"]:
+            self._finish_move()
+
+    def _finish_move(self) -> None:
+        self._moving = False
+        leader = self._transport.leader
+        if leader and leader is not self._node:
+            self._leave()
+            self._node = leader
+            self._send_results_again()
 
     async def _recover(self, node: Node, error: Exception) -> None:
         if self._failures == 0:
@@ -160,6 +179,7 @@ class Poller:
         if not (isinstance(error, APIError) and error.status == 429):
             self._transport.fail_over(node)
             self._forget_polls()
+            self._node, self._moving = self._transport.node, False
         self._send_results_again()
         await asyncio.sleep(backoff(self._failures))
         self._failures += 1

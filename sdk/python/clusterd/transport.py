@@ -1,10 +1,11 @@
-"""Sends HTTP requests to a cluster. It reuses connections, and retries on the next address when a node fails."""
+"""Sends HTTP requests to a cluster. It reuses connections, prefers the leader, and retries when a node fails."""
 
 from __future__ import annotations
 
 import contextlib
 import http.client
 import json
+import queue
 import random
 import socket
 import ssl
@@ -12,7 +13,7 @@ import threading
 import time
 import urllib.parse
 import uuid
-from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
+from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar
 
 from .errors import APIError, UnavailableError
 
@@ -22,6 +23,7 @@ CONNECT_SECONDS = 3.0
 RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it responds.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
 IDLE_CONNECTIONS = 16
+CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
 
@@ -77,6 +79,7 @@ class Node:
         self._host = parts.netloc
         self._context = (context or ssl.create_default_context()) if parts.scheme == "https" else None
         self._idle: list[tuple[http.client.HTTPConnection, float]] = []
+        self.busy: set[socket.socket] = set()
         self._lock = threading.Lock()
 
     def connect(self, timeout: float) -> http.client.HTTPConnection:
@@ -106,9 +109,15 @@ class Node:
             while self._idle:
                 self._idle.pop()[0].close()
 
+    def interrupt(self) -> None:
+        """Makes the requests in progress fail, so that they are repeated elsewhere."""
+        for busy in self.busy.copy():
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(busy, socket.SHUT_RDWR)  # Leaves the TLS state to the thread that reads.
+
 
 class Transport:
-    """Safe for use by several threads. Requests go to one node until it fails."""
+    """Safe for use by several threads. Requests go to one node until it fails or another is found to lead."""
 
     def __init__(self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None) -> None:
         if not urls:
@@ -116,18 +125,68 @@ class Transport:
         self.retry_for = retry_for
         self._nodes = [Node(url, context) for url in urls]
         self.node = self._nodes[0]
+        self.leader: Node | None = None  # The node that led at the last check, unless it has failed since.
         self._token = token
+        self._used = False
+        self._follower: threading.Thread | None = None
+        self._lock = threading.Lock()
 
     def close(self) -> None:
+        self._used = False
         for node in self._nodes:
             node.close()
 
     def fail_over(self, failed: Node) -> None:
         failed.close()
+        if self.leader is failed:
+            self.leader = None
         if self.node is failed:
             self.node = self._nodes[(self._nodes.index(failed) + 1) % len(self._nodes)]
 
-    @contextlib.contextmanager
+    def _note_use(self) -> None:
+        with self._lock:
+            self._used = True
+            if len(self._nodes) > 1 and not (self._follower and self._follower.is_alive()):
+                self._follower = threading.Thread(target=self._follow, name="clusterd-leader", daemon=True)
+                self._follower.start()
+
+    def _follow(self) -> None:
+        """Runs in a thread while the client is in use, so that no request waits for a check."""
+        while True:
+            time.sleep(CHECK_SECONDS)
+            with self._lock:
+                if not self._used and not any(node.busy for node in self._nodes):
+                    self._follower = None
+                    return
+                self._used = False
+            current = self.node
+            leads = self._leads(current)
+            leader = current if leads else self._find_leader([node for node in self._nodes if node is not current])
+            if leader:
+                self.node = self.leader = leader
+                if leads is None:
+                    current.interrupt()
+
+    def _leads(self, node: Node) -> bool | None:
+        """Returns None if the node does not respond."""
+        try:
+            with self._attempt(node, "GET", "/v1/status", None, None, CHECK_SECONDS) as response:
+                return bool(read_json(response)["state"] == "primary")
+        except (APIError, ValueError, LookupError, TypeError):
+            return False
+        except FAILURES:
+            return None
+
+    def _find_leader(self, nodes: Sequence[Node]) -> Node | None:
+        answers: queue.SimpleQueue[Node | None] = queue.SimpleQueue()
+
+        def ask(node: Node) -> None:
+            answers.put(node if self._leads(node) else None)
+
+        for node in nodes:
+            threading.Thread(target=ask, args=(node,), daemon=True).start()
+        return next(filter(None, (answers.get() for _ in nodes)), None)
+
     def open(
         self,
         node: Node,
@@ -136,9 +195,18 @@ class Transport:
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
         timeout: float = RESPONSE_SECONDS,
-    ) -> Iterator[http.client.HTTPResponse]:
+    ) -> ContextManager[http.client.HTTPResponse]:
         """Makes one attempt, and yields a successful response."""
+        self._note_use()
+        return self._attempt(node, method, path, body, headers, timeout)
+
+    @contextlib.contextmanager
+    def _attempt(
+        self, node: Node, method: str, path: str, body: bytes | None, headers: Mapping[str, str] | None, timeout: float
+    ) -> Iterator[http.client.HTTPResponse]:
         connection = node.connect(min(timeout, CONNECT_SECONDS))
+        busy = connection.sock
+        node.busy.add(busy)
         try:
             connection.sock.settimeout(timeout)
             all_headers = {"Authorization": f"Bearer {self._token}", **(headers or {})}
@@ -152,6 +220,8 @@ class Transport:
         except BaseException:
             connection.close()
             raise
+        finally:
+            node.busy.discard(busy)
         if not response.isclosed():
             connection.close()
         node.release(connection)

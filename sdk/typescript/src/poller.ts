@@ -2,6 +2,8 @@
 //
 // One poll is always open. When there is something to report, a second poll is sent, and the node responds to the
 // first. A result is kept until the node has committed it, and is sent again after a failure.
+//
+// To move to the leader, the worker first polls its old node with a concurrency of 0 until no call can be on its way.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { failure, Runner, type Assignment, type CallId, type Handler } from "./calls.js";
@@ -43,6 +45,8 @@ export class Poller {
   readonly #unsent = new Set<CallId>();
   readonly #heartbeats = new Set<CallId>();
   #polls = newController(); // Aborts the open polls.
+  #node: Node;
+  #moving = false;
   #open = 0;
   #scheduled = false;
   #backoff?: NodeJS.Timeout;
@@ -54,6 +58,7 @@ export class Poller {
   constructor(handlers: ReadonlyMap<string, Handler>, concurrency: number, client: Client) {
     this.#runner = new Runner(handlers, concurrency, client, (call, result) => this.#finished(call, result));
     this.#transport = client.transport;
+    this.#node = client.transport.node;
     this.#offer = { worker: randomUUID(), processes: [...handlers.keys()], concurrency };
   }
 
@@ -67,10 +72,14 @@ export class Poller {
       this.#finish = undefined;
       clearTimeout(this.#backoff);
       for (const call of this.#held.keys()) this.#forget(call);
-      const leave = encode({ ...this.#offer, concurrency: 0, leave: true });
-      await this.#post(this.#transport.node, leave, 2000).catch(() => {}); // Otherwise the node notices the silence.
+      await this.#leave();
       this.#polls.abort();
     }
+  }
+
+  async #leave(): Promise<void> {
+    const leave = encode({ ...this.#offer, concurrency: 0, leave: true });
+    await this.#post(this.#node, leave, 2000).catch(() => {}); // Otherwise the node notices the silence.
   }
 
   /** The first call lets running calls finish. The second abandons them. */
@@ -105,6 +114,8 @@ export class Poller {
     setImmediate(() => {
       this.#scheduled = false;
       if (this.#stops > 1 || (this.#stops === 1 && this.#held.size === 0)) return this.#finish?.();
+      const { leader } = this.#transport;
+      if (!this.#moving && leader && leader !== this.#node) this.#moving = this.#offerChanged = true;
       const needed = this.#open === 0 || this.#unsent.size > 0 || this.#heartbeats.size > 0 || this.#offerChanged;
       if (needed && this.#finish && this.#open < 2 && !this.#backoff) void this.#poll();
     });
@@ -131,11 +142,13 @@ export class Poller {
 
   async #poll(): Promise<void> {
     const { signal } = this.#polls;
-    const node = this.#transport.node;
+    const node = this.#node;
+    const mayBeLast = this.#moving && this.#open === 0;
     const batch = this.#takeBatch();
-    const wait = duration(this.#unsent.size > 0 ? 0 : WAIT_MS);
+    const wait = duration(this.#moving || this.#unsent.size > 0 ? 0 : WAIT_MS);
     const head = JSON.stringify({
       ...this.#offer,
+      concurrency: this.#moving ? 0 : this.#offer.concurrency,
       wait,
       held: [...this.#held.keys()],
       heartbeats: [...this.#heartbeats],
@@ -146,7 +159,9 @@ export class Poller {
     this.#open++;
     try {
       const response = await this.#post(node, `${head.slice(0, -1)},"results":[${results}]}`, TIMEOUT_MS);
-      if (this.#finish) this.#receive(response);
+      if (!this.#finish) return;
+      this.#receive(response);
+      if (mayBeLast && this.#open === 1 && response.calls.length === 0) this.#finishMove();
     } catch (error) {
       if (signal.aborted || !this.#finish) return;
       if (isTemporary(error)) this.#recover(node, error);
@@ -155,6 +170,15 @@ export class Poller {
       this.#open--;
       this.#schedule();
     }
+  }
+
+  #finishMove(): void {
+    const { leader } = this.#transport;
+    this.#moving = false;
+    if (!leader || leader === this.#node) return;
+    void this.#leave();
+    this.#node = leader;
+    this.#sendResultsAgain();
   }
 
   #sendResultsAgain(): void {
@@ -181,6 +205,8 @@ export class Poller {
       this.#transport.failOver(node);
       this.#polls.abort();
       this.#polls = newController();
+      this.#node = this.#transport.node;
+      this.#moving = false;
     }
     this.#sendResultsAgain();
     this.#backoff ??= setTimeout(() => ((this.#backoff = undefined), this.#schedule()), backoff(this.#failures++));

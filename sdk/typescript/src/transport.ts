@@ -1,4 +1,4 @@
-// Sends HTTP requests to a cluster. It reuses connections, and retries on the next address when a node fails.
+// Sends HTTP requests to a cluster. It reuses connections, prefers the leader, and retries when a node fails.
 import { randomUUID } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
@@ -7,6 +7,7 @@ import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
 
 const CONNECT_MS = 3000;
 const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
+const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 
 /** A connection failed, or a node was silent for too long. */
@@ -93,9 +94,13 @@ function createNode(address: string, tls: https.AgentOptions | undefined): Node 
   return { url, agent: url.protocol === "https:" ? new https.Agent({ ...options, ...tls }) : new http.Agent(options) };
 }
 
-/** Requests go to one node until it fails. */
+/** Requests go to one node until it fails or another is found to lead. */
 export class Transport {
   node: Node;
+  /** The node that led at the last check, unless it has failed since. */
+  leader?: Node;
+  #used = false;
+  #check?: NodeJS.Timeout;
   readonly #nodes: Node[];
   readonly #authorization: string;
 
@@ -112,15 +117,55 @@ export class Transport {
   }
 
   close(): void {
+    clearTimeout(this.#check);
+    this.#check = undefined;
     for (const node of this.#nodes) node.agent.destroy();
   }
 
   failOver(failed: Node): void {
+    if (this.leader === failed) this.leader = undefined;
     if (this.node === failed) this.node = this.#nodes[(this.#nodes.indexOf(failed) + 1) % this.#nodes.length]!;
+  }
+
+  /** Checks run in the background while the client is in use, so that no request waits for one. */
+  #scheduleCheck(): void {
+    const check = setTimeout(async () => {
+      const active = this.#used || this.#nodes.some((node) => Object.keys(node.agent.sockets).length > 0);
+      this.#used = false;
+      if (active) await this.#followLeader(() => this.#check === check);
+      if (this.#check !== check) return;
+      this.#check = undefined;
+      if (active) this.#scheduleCheck();
+    }, CHECK_MS);
+    this.#check = check.unref();
+  }
+
+  async #followLeader(isOpen: () => boolean): Promise<void> {
+    const current = this.node;
+    const leads = await this.#leads(current);
+    if (!isOpen()) return;
+    const ask = async (node: Node) => ((await this.#leads(node)) ? node : Promise.reject());
+    const others = this.#nodes.filter((node) => node !== current);
+    const leader = leads ? current : await Promise.any(others.map(ask)).catch(() => undefined);
+    if (!leader) return;
+    this.node = this.leader = leader;
+    if (leads === undefined) current.agent.destroy(); // Its requests fail, and are repeated on the leader.
+  }
+
+  /** Returns undefined if the node does not respond. */
+  async #leads(node: Node): Promise<boolean | undefined> {
+    try {
+      const response = await this.#send(node, { method: "GET", path: "/v1/status", timeoutMs: CHECK_MS });
+      return (await readJson<{ state?: string }>(response)).state === "primary";
+    } catch (error) {
+      return error instanceof NetworkError ? undefined : false;
+    }
   }
 
   /** Makes one attempt, and returns a successful response. */
   async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+    this.#used = true;
+    if (this.#nodes.length > 1 && !this.#check) this.#scheduleCheck();
     const response = await this.#send(node, request, signal);
     if (response.statusCode === 200) return response;
     const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);

@@ -285,8 +285,14 @@ static msec elapsed_of(const struct node *node, const struct call *call)
 	return elapsed < timeout ? elapsed : timeout;
 }
 
+static bool has_active_worker(const struct place *place, const struct site *except)
+{
+	const struct spot *spot = place != NULL ? dispatch_place_context(place) : NULL;
+	return spot != NULL && spot->place != 0 && spot->site != except && ((const struct site_worker *)spot)->credit > 0;
+}
+
 /* A call that the node has: it goes on there, or is of no use. */
-static void take_run(struct node *node, struct site *site, const struct run_report *run)
+static void take_run(struct node *node, struct site *site, const struct run_report *run, bool surveyed)
 {
 	const struct call *call = node_calls_open(node, run->call.instance, run->call.ref);
 	if (node->failed)
@@ -299,6 +305,10 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 	const struct place *before = dispatch_where(node->calls->dispatch, run->call);
 	if (before == place)
 		return;
+	if (surveyed && has_active_worker(before, site)) { /* the worker has left this node, which has not noticed yet */
+		node_calls_stop_at(node, site, run->call);
+		return;
+	}
 	if (before != NULL) { /* it came with its worker */
 		struct site *other = ((struct spot *)dispatch_place_context(before))->site;
 		if (other != site)
@@ -330,7 +340,7 @@ static void answer_end(struct node *node, struct site *site)
 	site->worker_wait_until = now + WORKER_BACK_MS;
 }
 
-static void tell_run(struct node *node, struct site *site, const struct run_report *report)
+static void tell_run(struct node *node, struct site *site, const struct run_report *report, bool surveyed)
 {
 	struct call_id key = call_key(report->call);
 	struct told_run *run;
@@ -342,13 +352,15 @@ static void tell_run(struct node *node, struct site *site, const struct run_repo
 		node->calls->sites.run_count++;
 	}
 	run->place = report->place;
+	run->surveyed = surveyed;
 }
 
 static void take_told_run(struct node *node, struct site *site, struct told_run *run)
 {
 	struct run_report report = {run->call, run->place};
+	bool surveyed = run->surveyed;
 	told_run_remove(node, site, run);
-	take_run(node, site, &report);
+	take_run(node, site, &report, surveyed);
 }
 
 void sites_take_run(struct node *node, uint64_t member, struct call_id call)
@@ -395,7 +407,7 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 	for (size_t i = 0; i < report->place_count; i++)
 		take_place(node, site, &report->places[i]);
 	for (size_t i = 0; i < report->run_count; i++)
-		tell_run(node, site, &report->runs[i]);
+		tell_run(node, site, &report->runs[i], report->answer);
 	site->answered = site->answered || (report->answer && !report->more);
 	site->exec_slots = report->exec_slots;
 	site->pool_calls = report->pool_calls;

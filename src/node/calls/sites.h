@@ -65,6 +65,7 @@ struct site_pool {
 struct told_run { /* a node has it: it is to be looked up whether it is wanted there */
 	struct call_id call;
 	uint64_t place;
+	bool surveyed; /* it was in the answer to a survey, and may be older than what other nodes have reported */
 	UT_hash_handle hh;
 };
 
