@@ -271,3 +271,75 @@ int clusterd_client_connect(struct clusterd_client *client, int timeout_ms, stru
 	}
 	return client_say(error, &failure);
 }
+
+/* --- waiting for an answer ----------------------------------------------------------------------------------------- */
+
+struct asked {
+	bool over;
+	struct clusterd_reply *reply;
+	struct error error;
+};
+
+static void take_answer(void *context, struct clusterd_reply *reply, const struct error *error)
+{
+	struct asked *asked = context;
+	asked->over = true;
+	if (reply != NULL)
+		asked->reply = clusterd_reply_hold(reply);
+	if (error != NULL)
+		asked->error = *error;
+}
+
+static int ask(struct request_session *session, Clusterd__Wire__Request *message, struct slice payload, int timeout_ms,
+               struct clusterd_reply **ret_reply, struct error *error)
+{
+	struct asked asked = {0};
+	int code = client_may_block(session->client, error);
+	if (code != 0)
+		return code;
+	if (session == &session->client->requests.own)
+		request_begin(session->client, message, payload, timeout_ms, take_answer, &asked);
+	else
+		request_begin_in(session, message, timeout_ms, take_answer, &asked);
+	client_turn_until(session->client, &asked.over, MSEC_NEVER, error);
+	*ret_reply = asked.reply;
+	*error = asked.error;
+	return asked.error.code;
+}
+
+int request_ask(struct clusterd_client *client, Clusterd__Wire__Request *message, struct slice payload, int timeout_ms,
+                struct clusterd_reply **ret_reply, struct error *error)
+{
+	return ask(&client->requests.own, message, payload, timeout_ms, ret_reply, error);
+}
+
+int request_ask_in(struct request_session *session, Clusterd__Wire__Request *message, int timeout_ms,
+                   Clusterd__Wire__Response__BodyCase expected, struct clusterd_reply **ret_reply, struct error *error)
+{
+	struct clusterd_reply *reply = NULL;
+	int code = ask(session, message, SLICE(""), timeout_ms, &reply, error);
+	if (code == 0 && expected != CLUSTERD__WIRE__RESPONSE__BODY__NOT_SET && reply->response->body_case != expected)
+		code = request_unexpected(error);
+	if (code == 0)
+		*ret_reply = reply;
+	else
+		clusterd_reply_destroy(reply);
+	return code;
+}
+
+int request_ask_for(struct clusterd_client *client, Clusterd__Wire__Request *message, struct slice payload,
+                    int timeout_ms, Clusterd__Wire__Response__BodyCase expected, struct clusterd_reply **ret_reply,
+                    struct clusterd_error *error)
+{
+	struct clusterd_reply *reply = NULL;
+	struct error failure = {0};
+	int code = request_ask(client, message, payload, timeout_ms, &reply, &failure);
+	if (code == 0 && reply->response->body_case != expected)
+		code = request_unexpected(&failure);
+	if (code != 0) {
+		clusterd_reply_destroy(reply);
+		return client_say(error, &failure);
+	}
+	*ret_reply = reply;
+	return 0;
+}

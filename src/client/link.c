@@ -629,6 +629,17 @@ struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, cons
 	return link;
 }
 
+void link_start_at(struct link *link, size_t index)
+{
+	link->at = index;
+}
+
+void link_set_handler(struct link *link, const struct link_handler *handler, void *context)
+{
+	link->handler = handler;
+	link->context = context;
+}
+
 void link_destroy(struct link *link)
 {
 	if (link == NULL)

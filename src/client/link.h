@@ -66,6 +66,8 @@ bool link_base_is_idle(const struct link_base *base); /* nothing waits to be sen
 
 struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, const struct link_handler *handler,
                          void *context);
+void link_start_at(struct link *link, size_t index); /* of the addresses; before it connects */
+void link_set_handler(struct link *link, const struct link_handler *handler, void *context);
 void link_destroy(struct link *link); /* NULL is fine */
 /* Connects if it is not; else, when the connection is lost, it stays so until this is called. */
 void link_want(struct link *link);
