@@ -6,8 +6,9 @@
  *
  * Streams outlive nodes: while none can be reached, what is connected goes on, and connects again where it was.
  *
- * Who connects and who listens show one another that they have the same token of the cluster's clients (`token` of the client), without
- * saying it; clients without one only know each other, and only on one machine. What is sent is not encrypted. */
+ * Connections use TLS 1.3. For a topic that is found through the cluster, the two sides get their keys from their nodes, and may have
+ * different tokens or none. With `unlisted` or a fixed `address` both need the same token (`token` of the client); without one they
+ * are not authenticated, and must be on one machine. */
 #ifndef CLUSTERD_STREAMS_H
 #define CLUSTERD_STREAMS_H
 
@@ -63,7 +64,7 @@ struct clusterd_publisher_options {
 struct clusterd_publisher;
 
 /* Listens, and publishes. CLUSTERD_ERR_INVALID, CLUSTERD_ERR_LIMIT; CLUSTERD_ERR_IO: it cannot listen there; CLUSTERD_ERR_DENIED: it
- * would listen to other machines, and the client has no token. */
+ * would listen to other machines, is unlisted, and the client has no token. */
 int clusterd_publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options,
                               struct clusterd_publisher **ret_publisher, struct clusterd_error *error);
 /* Who was to get something and has not got it never gets it: see clusterd_publisher_flush. Its name is given back, and nobody waits

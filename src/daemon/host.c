@@ -138,6 +138,7 @@ static void asked_to_reload(void *context)
 		          "reloaded log_level and tag from %s; other options take effect after a restart",
 		          host->config->config_file);
 	log_set_level(host->config->log_level);
+	network_check_secret(host->network);
 	notify_service_manager("READY=1");
 }
 

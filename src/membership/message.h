@@ -24,8 +24,8 @@
 #define GOSSIP_VALUE_MAX 256
 #define GOSSIP_PROFILE_SIZE_MAX 900             /* of all that a member says of itself, packed: it fits in a datagram */
 
-#define GOSSIP_SEALED_MAX 1200                  /* of a datagram on the network, with what seals it … */
-#define GOSSIP_SEAL_SIZE 32                     /* … which takes this much at most … */
+#define GOSSIP_SEALED_MAX 1220                  /* of a datagram on the network, with what seals it … */
+#define GOSSIP_SEAL_SIZE 52                     /* … which takes this much at most … */
 #define GOSSIP_DATAGRAM_MAX (GOSSIP_SEALED_MAX - GOSSIP_SEAL_SIZE) /* … so that a packed message has this much */
 #define GOSSIP_PIECE_SIZE (64u << 10)           /* of an exchange; one message may be larger by one bucket at most */
 #define GOSSIP_PIECE_MAX (4u << 20)             /* what is longer is not even looked at */

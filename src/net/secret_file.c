@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@
 #include <unistd.h>
 
 #define RANDOM_SIZE 32
-#define READ_SIZE 4200 /* more than a secret may have, with a line end: too much is noticed */
+#define READ_SIZE 36000 /* more than the longest list of secrets, so that a file that is too long is noticed */
 
 char *secret_file_own(void)
 {
@@ -43,19 +44,34 @@ static int make_directories(char *path)
 	return 0;
 }
 
-static int write_random(int descriptor)
+int secret_file_generate(struct buffer *out, struct error *error)
 {
 	unsigned char bytes[RANDOM_SIZE];
-	char text[2 * RANDOM_SIZE + 1];
 	if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
-		return errno;
+		return error_set(error, ERR_IO, "cannot get random numbers from the system: %s", strerror(errno));
+	buffer_reserve(out, 2 * sizeof bytes + 2);
 	for (size_t i = 0; i < sizeof bytes; i++)
-		snprintf(text + 2 * i, 3, "%02x", bytes[i]);
-	text[sizeof text - 1] = '\n';
-	ssize_t written = write(descriptor, text, sizeof text);
-	if (written != (ssize_t)sizeof text)
+		buffer_format(out, "%02x", bytes[i]);
+	buffer_append_char(out, '\n');
+	explicit_bzero(bytes, sizeof bytes);
+	return 0;
+}
+
+/* 0 or an errno value. */
+static int write_durably(int descriptor, struct slice contents)
+{
+	ssize_t written = write(descriptor, contents.data, contents.size);
+	if (written != (ssize_t)contents.size)
 		return written < 0 ? errno : ENOSPC;
 	return fsync(descriptor) == 0 ? 0 : errno;
+}
+
+static int write_random(int descriptor)
+{
+	struct buffer text = BUFFER_EMPTY;
+	int failure = secret_file_generate(&text, NULL) == 0 ? write_durably(descriptor, buffer_slice(&text)) : EIO;
+	secret_file_forget(&text);
+	return failure;
 }
 
 /* It has its name only once it is whole, and only where no other has it: the first one stays. */
@@ -84,6 +100,51 @@ int secret_file_make(const char *path, struct error *error)
 		return 0;
 	return error_set(error, ERR_IO, "cannot create secret file %s: %s; specify an existing file with --secret-file", path,
 	                 strerror(failure));
+}
+
+/* --- replacing it -------------------------------------------------------------------------------------------------- */
+
+static int sync_directory_of(char *path)
+{
+	int descriptor = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (descriptor < 0)
+		return 0; /* A directory may be writable without being readable. */
+	int failure = fsync(descriptor) == 0 || errno == EINVAL ? 0 : errno;
+	close(descriptor);
+	return failure;
+}
+
+static int replace(const char *path, char *temporary, struct slice contents)
+{
+	struct stat status;
+	int descriptor = stat(path, &status) == 0 ? mkostemp(temporary, O_CLOEXEC) : -1;
+	if (descriptor < 0)
+		return errno;
+	bool alike = fchown(descriptor, status.st_uid, status.st_gid) == 0 && fchmod(descriptor, status.st_mode & ACCESSPERMS) == 0;
+	int failure = alike ? write_durably(descriptor, contents) : errno;
+	close(descriptor);
+	if (failure == 0 && rename(temporary, path) != 0)
+		failure = errno;
+	if (failure == 0)
+		return sync_directory_of(temporary);
+	unlink(temporary);
+	return failure;
+}
+
+int secret_file_replace(const char *path, struct slice contents, struct error *error)
+{
+	char *target = realpath(path, NULL);
+	int failure = errno;
+	if (target != NULL) {
+		char *temporary = mem_format("%s.XXXXXX", target);
+		failure = replace(target, temporary, contents);
+		mem_free(temporary);
+		free(target);
+	}
+	if (failure == 0)
+		return 0;
+	return error_set(error, ERR_IO, "cannot replace secret file %s: %s; run as a user who may write its directory and set its owner, "
+	                                "or edit a copy", path, strerror(failure));
 }
 
 /* --- reading it ---------------------------------------------------------------------------------------------------- */

@@ -11,9 +11,13 @@ char *secret_file_own(void);
 /* Unless it is there: with random bytes, readable for its owner alone, as are the directories that it makes for it. Of several that do so
  * at once, all find the same one then. ERR_IO. */
 int secret_file_make(const char *path, struct error *error);
-/* Appends what it has, as far as a secret may be long. ERR_DENIED: others may change it, or read it outside a read-only tmpfs;
+/* Appends what it has, as far as a list of secrets may be long. ERR_DENIED: others may change it, or read it outside a read-only tmpfs;
  * ERR_IO. */
 int secret_file_read(const char *path, struct buffer *out, struct error *error);
+/* Appends a new random secret, as a line of text. ERR_IO. */
+int secret_file_generate(struct buffer *out, struct error *error);
+/* Atomically replaces the contents of an existing file, following symbolic links. It keeps its owner, group and mode. ERR_IO. */
+int secret_file_replace(const char *path, struct slice contents, struct error *error);
 /* Leaves nothing of it in memory, and the buffer empty. */
 void secret_file_forget(struct buffer *text);
 

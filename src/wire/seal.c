@@ -56,7 +56,7 @@ enum seal_refusal seal_open(const struct secret *secret, struct slice datagram, 
 
 const char *seal_refusal_name(enum seal_refusal refusal)
 {
-	static const char *const names[] = {"intact", "size", "unknown", "no_secret", "seal"};
+	static const char *const names[] = {"intact", "size", "unknown", "no_secret", "seal", "replayed", "recipient", "not_encrypted"};
 	_Static_assert(sizeof names / sizeof names[0] == SEAL_REFUSAL_COUNT, "each has a name");
 	return names[refusal];
 }

@@ -1,4 +1,5 @@
-/* Datagrams between nodes are sealed, so that only what comes from someone with the cluster secret is looked at:
+/* The datagrams of the first release, which are authenticated but not encrypted. They are used only during an upgrade; sealer.h has the
+ * current format.
  *
  *   offset  size
  *        0     4  which seal it is: "cls1", or without a secret "clp1"
@@ -22,6 +23,9 @@ enum seal_refusal {
 	SEAL_UNKNOWN,     /* not of this protocol */
 	SEAL_NO_SECRET,   /* one of the two sides has a secret, the other has none */
 	SEAL_BROKEN,      /* another secret, or changed on the way */
+	SEAL_REPLAYED,    /* seen before, or too old to tell */
+	SEAL_RECIPIENT,   /* meant for another node */
+	SEAL_NOT_ENCRYPTED, /* in this format, after the upgrade */
 	SEAL_REFUSAL_COUNT,
 };
 

@@ -88,7 +88,7 @@ same "datagrams of every bad kind" "$("$MISCHIEF" "$address" peer datagrams)" "6
 all_refused() {
 	local counts
 	counts=$(ctl status -o json | grep -o '"datagrams_refused":{[^}]*}')
-	[ "$counts" = '"datagrams_refused":{"size":3,"unknown":1,"no_secret":1,"seal":1}' ]
+	[ "$counts" = '"datagrams_refused":{"size":3,"unknown":1,"no_secret":1,"seal":1,"replayed":0,"recipient":0,"not_encrypted":0}' ]
 }
 until_true "are refused, each for its reason" all_refused
 same "none of them was taken" "$(status_of datagrams_received)" 0

@@ -119,6 +119,54 @@ static const struct command_line commands[] = {
 		.run = run_node_eligibility,
 	},
 	{
+		.words = "cluster-secret add",
+		.usage = "FILE",
+		.summary = "rotation, step 1: add a new accepted secret to a secret file, and print its id",
+		.example = "clusterctl cluster-secret add /etc/clusterd/secret",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--from", NULL, "FILE", "add the secret in this file, instead of a random one"},
+			},
+		.run = run_cluster_secret_add,
+	},
+	{
+		.words = "cluster-secret use",
+		.usage = "FILE ID",
+		.summary = "rotation, step 2: make a secret of the file the one in use",
+		.example = "clusterctl cluster-secret use /etc/clusterd/secret 5d1c0e6b7a40f3a9",
+		.values_min = 2,
+		.values_max = 2,
+		.flags =
+			{
+				{"--force", NULL, NULL,
+                                 "do not ask the cluster whether this would cut off a member or lose a stored value"},
+			},
+		.run = run_cluster_secret_use,
+	},
+	{
+		.words = "cluster-secret remove",
+		.usage = "FILE ID",
+		.summary = "rotation, step 3: remove an old secret from the file",
+		.example = "clusterctl cluster-secret remove /etc/clusterd/secret c2f4a1907be3d815",
+		.values_min = 2,
+		.values_max = 2,
+		.flags =
+			{
+				{"--force", NULL, NULL,
+                                 "do not ask the cluster whether this would cut off a member or lose a stored value"},
+			},
+		.run = run_cluster_secret_remove,
+	},
+	{
+		.words = "cluster-secret status",
+		.usage = "",
+		.summary = "show which cluster secrets the members and the stored values use",
+		.example = "clusterctl cluster-secret status",
+		.run = run_cluster_secret_status,
+	},
+	{
 		.words = "setting list",
 		.usage = "",
 		.summary = "list the cluster settings that have been changed",

@@ -17,6 +17,10 @@ int run_leader_transfer(struct context *context, const struct arguments *argumen
 int run_node_drain(struct context *context, const struct arguments *arguments);
 int run_node_status(struct context *context, const struct arguments *arguments);
 int run_node_eligibility(struct context *context, const struct arguments *arguments);
+int run_cluster_secret_add(struct context *context, const struct arguments *arguments);
+int run_cluster_secret_use(struct context *context, const struct arguments *arguments);
+int run_cluster_secret_remove(struct context *context, const struct arguments *arguments);
+int run_cluster_secret_status(struct context *context, const struct arguments *arguments);
 int run_setting_list(struct context *context, const struct arguments *arguments);
 int run_setting_set(struct context *context, const struct arguments *arguments);
 

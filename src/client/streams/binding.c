@@ -39,6 +39,7 @@ struct clusterd_binding {
 	char *address; /* NULL: not known */
 	bool fixed;    /* the cluster is not asked */
 	bool doubted;  /* the connection to it was lost since the cluster has told of it */
+	struct visitor visitor;
 	struct visit *visit;
 	struct timer timer; /* to visit again */
 	struct dialogue dialogue;
@@ -274,7 +275,6 @@ static const struct finder_handler finder_handler = {found, placed, not_found};
 
 static void visit(struct clusterd_binding *binding)
 {
-	struct link_base *base = &binding->client->base;
 	struct finder_options wanted = {
 		.topic = binding->topic,
 		.kind = CLUSTERD_TOPIC_SERVICE,
@@ -286,7 +286,7 @@ static void visit(struct clusterd_binding *binding)
 	if (binding->finder == NULL && !binding->fixed)
 		binding->finder = finder_create(binding->client, &wanted, &finder_handler, binding);
 	if (binding->address != NULL)
-		binding->visit = visit_begin(base, binding->address, &binding->config, visited, binding);
+		binding->visit = visit_begin(&binding->visitor, binding->address, &binding->config, visited, binding);
 }
 
 /* --- for its owner ------------------------------------------------------------------------------------------------- */
@@ -312,6 +312,7 @@ int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_
 	binding->schema = mem_string(known.schema);
 	binding->address = mem_string(known.address);
 	binding->fixed = known.address != NULL;
+	binding->visitor = (struct visitor){.client = client, .listed = !binding->fixed};
 	binding->wait = known.wait;
 	binding->calls_max = known.calls_max != 0 ? known.calls_max : CALLS_DEFAULT;
 	binding->secret = secret;

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #define LOOK_MS 30000
+#define TLS_READ_SIZE (64u << 10)
+#define TLS_WRITE_SIZE (64u << 10) /* bounds the copy that a slow reader costs */
 
 static void is_ready(struct pollee *pollee, uint32_t events)
 {
@@ -46,6 +48,7 @@ struct channel *channel_create(struct link_base *base, int take_descriptor, chan
 	channel->ready = ready;
 	channel->context = context;
 	channel->timer = (struct timer){.call = look_at_other, .context = channel};
+	outbox_init(&channel->plain);
 	return channel;
 }
 
@@ -56,6 +59,10 @@ void channel_destroy(struct channel *channel)
 	timers_set(&channel->base->timers, &channel->timer, MSEC_NEVER);
 	close(channel->descriptor); /* which takes it from epoll */
 	channel->ready = NULL;
+	tls_destroy(channel->tls);
+	outbox_finish(&channel->plain);
+	if (channel->is_weak)
+		LIST_REMOVE(channel, weak);
 	link_base_bury(channel->base, &channel->pollee);
 }
 
@@ -80,11 +87,17 @@ static bool is_only_for_now(void)
 	return errno == EAGAIN || errno == EWOULDBLOCK;
 }
 
-ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size, struct error *error)
+static void wrote(struct channel *channel)
+{
+	if (channel->timer.place == 0)
+		timers_set(&channel->base->timers, &channel->timer, channel->base->now + LOOK_MS);
+}
+
+static ssize_t receive(struct channel *channel, char *bytes, size_t size, struct error *error)
 {
 	ssize_t got;
 	do
-		got = recv(channel->descriptor, buffer_reserve(input, size), size, 0);
+		got = recv(channel->descriptor, bytes, size, 0);
 	while (got < 0 && errno == EINTR);
 	if (got < 0 && is_only_for_now())
 		return 0;
@@ -92,12 +105,78 @@ ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size,
 		return error_set(error, ERR_CLOSED, "connection closed by the remote side");
 	if (got < 0)
 		return error_set(error, ERR_CLOSED, "the connection was lost: %s", strerror(errno));
-	input->size += (size_t)got;
 	return got;
+}
+
+static int decrypt(struct channel *channel, struct slice received, struct buffer *input, struct error *error)
+{
+	struct error failure = {0};
+	int code = tls_receive(channel->tls, received, input, &failure);
+	if (code != 0 && tls_is_established(channel->tls))
+		return error_set(error, ERR_CLOSED, "the connection was lost: %s", failure.text);
+	return code != 0 ? error_set(error, code, "%s", failure.text) : 0;
+}
+
+int channel_encrypt(struct channel *channel, struct tls *take_tls, struct slice received, struct buffer *input, struct error *error)
+{
+	channel->tls = take_tls;
+	return received.size != 0 ? decrypt(channel, received, input, error) : 0;
+}
+
+ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size, struct error *error)
+{
+	if (channel->tls == NULL) {
+		ssize_t got = receive(channel, buffer_reserve(input, size), size, error);
+		input->size += got > 0 ? (size_t)got : 0;
+		return got;
+	}
+	char bytes[TLS_READ_SIZE];
+	size_t before = input->size;
+	ssize_t got = receive(channel, bytes, size < sizeof bytes ? size : sizeof bytes, error);
+	if (got <= 0)
+		return got;
+	int code = decrypt(channel, (struct slice){bytes, (size_t)got}, input, error);
+	return code != 0 ? code : (ssize_t)(input->size - before);
+}
+
+int channel_drain(struct channel *channel, struct outbox *out, struct error *error)
+{
+	while (tls_has_output(channel->tls, out)) {
+		ssize_t written = outbox_write(tls_output(channel->tls, out), channel->descriptor, true);
+		if (written < 0 && is_only_for_now())
+			break;
+		if (written < 0 && errno != EINTR)
+			return error_set(error, ERR_CLOSED, "the connection was lost: %s", strerror(errno));
+		wrote(channel);
+	}
+	return 0;
+}
+
+bool channel_has_output(const struct channel *channel)
+{
+	return tls_has_output(channel->tls, &channel->plain);
+}
+
+/* Takes more only when all that it took before has gone out. */
+static ssize_t write_encrypted(struct channel *channel, const struct iovec *parts, size_t count, struct error *error)
+{
+	size_t taken = 0;
+	int code = channel_drain(channel, &channel->plain, error);
+	if (code != 0 || channel_has_output(channel))
+		return code;
+	for (size_t i = 0; i < count && taken < TLS_WRITE_SIZE; i++) {
+		size_t size = parts[i].iov_len < TLS_WRITE_SIZE - taken ? parts[i].iov_len : TLS_WRITE_SIZE - taken;
+		outbox_append(&channel->plain, parts[i].iov_base, size);
+		taken += size;
+	}
+	code = channel_drain(channel, &channel->plain, error);
+	return code != 0 ? code : (ssize_t)taken;
 }
 
 ssize_t channel_write(struct channel *channel, const struct iovec *parts, size_t count, struct error *error)
 {
+	if (channel->tls != NULL)
+		return write_encrypted(channel, parts, count, error);
 	struct msghdr message = {.msg_iov = (struct iovec *)(uintptr_t)parts, .msg_iovlen = count};
 	ssize_t written;
 	do
@@ -107,7 +186,7 @@ ssize_t channel_write(struct channel *channel, const struct iovec *parts, size_t
 		return 0;
 	if (written < 0)
 		return error_set(error, ERR_CLOSED, "the connection was lost: %s", strerror(errno));
-	channel_wrote(channel);
+	wrote(channel);
 	return written;
 }
 
@@ -115,12 +194,6 @@ bool channel_has_ended(const struct channel *channel)
 {
 	struct pollfd end = {channel->descriptor, POLLRDHUP, 0};
 	return poll(&end, 1, 0) > 0;
-}
-
-void channel_wrote(struct channel *channel)
-{
-	if (channel->timer.place == 0)
-		timers_set(&channel->base->timers, &channel->timer, channel->base->now + LOOK_MS);
 }
 
 int channel_flush(struct channel *channel, struct buffer *out, struct error *error)
@@ -132,7 +205,7 @@ int channel_flush(struct channel *channel, struct buffer *out, struct error *err
 			return (int)written;
 		buffer_consume(out, (size_t)written);
 	}
-	return 0;
+	return channel_drain(channel, &channel->plain, error);
 }
 
 void channel_tune(int descriptor)

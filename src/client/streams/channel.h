@@ -6,6 +6,7 @@
 
 #include "base/buffer.h"
 #include "net/address.h"
+#include "net/tls.h"
 
 #include <sys/uio.h>
 
@@ -22,22 +23,31 @@ struct channel {
 	struct timer timer; /* to look whether the other one is still there */
 	bool waits;         /* at the last look something was not acknowledged, and `acked` bytes were */
 	uint64_t acked;
+	struct tls *tls;          /* NULL: plain text */
+	struct outbox plain;      /* with TLS: taken by channel_write, and not encrypted yet */
+	LIST_ENTRY(channel) weak; /* in a door's list of the connections that require_tls ends */
+	bool is_weak;
 };
 
 /* Takes the descriptor, which does not block. */
 struct channel *channel_create(struct link_base *base, int take_descriptor, channel_ready *ready, void *context);
 void channel_destroy(struct channel *channel); /* closes it; NULL is fine */
+/* Everything goes through TLS from now on. `received` has been read already, and is decrypted into `input`. Errors as channel_read. */
+int channel_encrypt(struct channel *channel, struct tls *take_tls, struct slice received, struct buffer *input, struct error *error);
 /* It belongs to another one from now on. */
 void channel_pass(struct channel *channel, channel_ready *ready, void *context);
 void channel_watch(struct channel *channel, uint32_t events); /* and its end (EPOLLRDHUP); 0: nothing, not even that */
-/* Bytes added to `input`, up to `size`; 0: none are there now; ERR_CLOSED. */
+/* Bytes added to `input`, up to `size`; 0: none are there now; ERR_CLOSED, or during a TLS handshake an error of tls_receive.
+ * With TLS it may be up to a record more than `size`. */
 ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size, struct error *error);
 /* Bytes written; 0: it takes none now; ERR_CLOSED. */
 ssize_t channel_write(struct channel *channel, const struct iovec *parts, size_t count, struct error *error);
+/* With TLS, bytes that count as written may still wait here. channel_write sends them first, also when it is given no parts. */
+bool channel_has_output(const struct channel *channel);
+/* Writes what the socket takes of `out`, which must be the only source of this channel's output. 0 or ERR_CLOSED. */
+int channel_drain(struct channel *channel, struct outbox *out, struct error *error);
 /* The other side has closed it, or it was lost, whatever is still to be read. */
 bool channel_has_ended(const struct channel *channel);
-/* Something was written to the descriptor by other ways: whether it arrives is looked at. */
-void channel_wrote(struct channel *channel);
 /* Writes and consumes what it takes. 0 or ERR_CLOSED. */
 int channel_flush(struct channel *channel, struct buffer *out, struct error *error);
 /* Small frames are not held back, and who only reads notices within a minute that the other's host is gone. Who writes does so, too. */

@@ -1,7 +1,5 @@
 #include "client/streams/dialogue.h"
 
-#include <errno.h>
-#include <string.h>
 #include <sys/epoll.h>
 
 #define READ_SIZE (128u << 10)
@@ -54,16 +52,11 @@ void dialogue_say(struct dialogue *dialogue, enum stream_frame_type type, uint64
 
 static int flush(struct dialogue *dialogue, struct error *error)
 {
-	while (dialogue->out.size != 0) {
-		ssize_t written = outbox_write(&dialogue->out, dialogue->channel->descriptor, true);
-		if (written < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-			break;
-		if (written < 0 && errno != EINTR)
-			return error_set(error, ERR_CLOSED, "the connection was lost: %s", strerror(errno));
-		channel_wrote(dialogue->channel);
-	}
-	channel_watch(dialogue->channel,
-	              (dialogue->deaf ? EPOLLRDHUP : EPOLLIN) | (dialogue->out.size != 0 ? (uint32_t)EPOLLOUT : 0u));
+	int code = channel_drain(dialogue->channel, &dialogue->out, error);
+	if (code != 0)
+		return code;
+	bool more = tls_has_output(dialogue->channel->tls, &dialogue->out);
+	channel_watch(dialogue->channel, (dialogue->deaf ? EPOLLRDHUP : EPOLLIN) | (more ? (uint32_t)EPOLLOUT : 0u));
 	return 0;
 }
 

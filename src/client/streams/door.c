@@ -1,6 +1,7 @@
 #include "client/streams/door.h"
 
 #include "base/memory.h"
+#include "client/streams/admission.h"
 
 #include <errno.h>
 #include <string.h>
@@ -12,6 +13,8 @@
 #define ACCEPTS_PER_TURN 32
 #define PAUSE_MS 100 /* when the system has no descriptors left */
 #define READ_SIZE 4096
+#define FRAME_TYPE_OFFSET 8
+#define DETECT_SIZE 12
 
 struct stranger {
 	struct door *door;
@@ -21,11 +24,16 @@ struct stranger {
 	struct buffer input;
 	struct buffer out;
 	struct timer timer;
+	bool detected; /* whether it uses TLS is known */
 };
 
 struct door {
 	struct link_base *base;
-	struct greeting_config config;
+	struct greeting_config config;     /* for plain connections, which prove the token in the greeting */
+	struct greeting_config tls_config;
+	struct admission *admission;
+	LIST_HEAD(, channel) weak;
+	bool loopback;
 	struct channel *channel;
 	struct secret *secret;
 	struct timer pause;
@@ -64,10 +72,28 @@ static void is_late(void *context)
 	send_off(stranger);
 }
 
+static bool is_weak(const struct stranger *stranger)
+{
+	const struct tls *tls = stranger->channel->tls;
+	return admission_is_weak(stranger->door->admission, tls != NULL ? tls_identity(tls) : SLICE(""));
+}
+
+/* Their owners read the end, and close them. */
+static void end_weak(void *context)
+{
+	const struct door *door = context;
+	const struct channel *channel;
+	LIST_FOREACH (channel, &door->weak, weak)
+		shutdown(channel->descriptor, SHUT_RDWR);
+}
+
 static void let_in(struct stranger *stranger)
 {
 	struct door *door = stranger->door;
 	struct channel *channel = stranger->channel;
+	channel->is_weak = is_weak(stranger);
+	if (channel->is_weak)
+		LIST_INSERT_HEAD(&door->weak, channel, weak);
 	struct buffer rest = stranger->input;
 	struct greeting greeting = stranger->greeting;
 	struct error error = {0};
@@ -84,28 +110,60 @@ static void let_in(struct stranger *stranger)
 	buffer_finish(&rest);
 }
 
+/* A plain frame starts with a checksum, which could look like TLS; its type cannot. */
+static bool starts_with_hello(struct slice input)
+{
+	static const char type[] = {STREAM_HELLO, 0, 0, 0};
+	return memcmp(input.data + FRAME_TYPE_OFFSET, type, sizeof type) == 0;
+}
+
+static int detect(struct stranger *stranger, struct error *error)
+{
+	struct door *door = stranger->door;
+	struct buffer received = stranger->input;
+	stranger->detected = true;
+	if (starts_with_hello(buffer_slice(&received)) || !tls_detect(buffer_slice(&received)))
+		return 0;
+	stranger->input = BUFFER_EMPTY;
+	stranger->greeting.config = &door->tls_config;
+	int code = channel_encrypt(stranger->channel, tls_server_create(admission_find_key, door->admission),
+	                           buffer_slice(&received), &stranger->input, error);
+	buffer_finish(&received);
+	return code;
+}
+
+static int take_input(struct stranger *stranger, struct error *error)
+{
+	size_t taken = 0;
+	int code = !stranger->detected && stranger->input.size >= DETECT_SIZE ? detect(stranger, error) : 0;
+	if (code != 0 || !stranger->detected || stranger->input.size == 0)
+		return code;
+	if (is_weak(stranger) && admission_check_weak(stranger->door->admission, error) != 0) {
+		refusal_append(&stranger->out, error);
+		return error->code;
+	}
+	code = greeting_take(&stranger->greeting, buffer_slice(&stranger->input), &taken, &stranger->out, error);
+	buffer_consume(&stranger->input, taken);
+	return code;
+}
+
 static void stranger_ready(void *context, uint32_t events)
 {
 	struct stranger *stranger = context;
 	struct error error;
-	size_t taken = 0;
 	ssize_t got = 0;
-	int code = 0;
 	if (events & (EPOLLIN | EPOLLHUP | EPOLLERR | EPOLLRDHUP))
 		got = channel_read(stranger->channel, &stranger->input, READ_SIZE, &error);
-	if (got > 0) {
-		code = greeting_take(&stranger->greeting, buffer_slice(&stranger->input), &taken, &stranger->out,
-		                     &error);
-		buffer_consume(&stranger->input, taken);
-	}
-	if (got >= 0 && code == 0)
+	int code = got > 0 ? take_input(stranger, &error) : (int)got;
+	if (code == 0)
 		code = channel_flush(stranger->channel, &stranger->out, &error);
-	if (got < 0 || code != 0)
+	bool writes = stranger->out.size != 0 || channel_has_output(stranger->channel);
+	if (code != 0)
 		send_off(stranger);
-	else if (stranger->greeting.open && stranger->out.size == 0)
+	else if (stranger->greeting.open && !writes)
 		let_in(stranger);
 	else
-		channel_watch(stranger->channel, stranger->out.size != 0 ? EPOLLOUT : EPOLLIN);
+		channel_watch(stranger->channel, writes ? EPOLLOUT : EPOLLIN);
 }
 
 static void receive(struct door *door, int descriptor)
@@ -155,13 +213,13 @@ static void door_ready(void *context, uint32_t events)
 	}
 }
 
-static int listen_at(struct door *door, const struct address *address, const char *text, const char *token,
-                     struct error *error)
+static int listen_at(struct door *door, const struct address *address, const char *text, bool listed, struct error *error)
 {
 	int on = 1;
-	if (token[0] == '\0' && !address_is_loopback(address))
+	door->loopback = address_is_loopback(address);
+	if (door->secret == NULL && !listed && !door->loopback)
 		return error_set(error, ERR_DENIED,
-		                 "%s is reachable from other hosts; publishing a topic there requires the cluster's client token",
+		                 "%s is reachable from other hosts; publishing an unlisted topic there requires the cluster's client token",
 		                 text);
 	int descriptor = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (descriptor < 0)
@@ -239,21 +297,21 @@ static int open_it(struct door *door, const struct door_options *options, struct
 	size_t count;
 	int code = check(options, error);
 	if (code == 0)
-		code = door_secret(options->token, &door->secret, error);
+		code = door_secret(door->base->token, &door->secret, error);
 	door->config.life = options->life;
 	if (code == 0 && options->life == 0)
 		code = channel_draw(&door->config.life, sizeof door->config.life, error);
 	if (code == 0)
 		code = address_resolve(listen, true, choices, &count, error);
 	if (code == 0)
-		code = listen_at(door, &choices[0], listen, options->token, error);
+		code = listen_at(door, &choices[0], listen, options->listed, error);
 	return code != 0 ? code : say_where(door, options->advertise, error);
 }
 
-int door_open(struct link_base *base, const struct door_options *options, struct door **ret_door, struct error *error)
+int door_open(struct clusterd_client *client, const struct door_options *options, struct door **ret_door, struct error *error)
 {
 	struct door *door = mem_zero(sizeof *door);
-	door->base = base;
+	door->base = &client->base;
 	TAILQ_INIT(&door->strangers);
 	door->pause = (struct timer){.call = listen_again, .context = door};
 	door->guest = options->guest;
@@ -271,6 +329,16 @@ int door_open(struct link_base *base, const struct door_options *options, struct
 	door->config.kind = options->kind;
 	door->config.secret = door->secret;
 	door->config.name = "";
+	door->tls_config = door->config;
+	door->tls_config.secret = NULL;
+	struct admission_options admission = {
+		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door)},
+		.listed = options->listed,
+		.loopback = door->loopback,
+		.tls_required = end_weak,
+		.context = door,
+	};
+	door->admission = admission_create(client, &admission);
 	*ret_door = door;
 	return 0;
 }
@@ -282,6 +350,9 @@ void door_close(struct door *door)
 		return;
 	while ((stranger = TAILQ_FIRST(&door->strangers)) != NULL)
 		send_off(stranger);
+	for (struct channel *channel = LIST_FIRST(&door->weak); channel != NULL; channel = LIST_NEXT(channel, weak))
+		channel->is_weak = false;
+	admission_destroy(door->admission);
 	timers_set(&door->base->timers, &door->pause, MSEC_NEVER);
 	channel_destroy(door->channel);
 	secret_destroy(door->secret);

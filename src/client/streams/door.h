@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_CLIENT_STREAMS_DOOR_H
 #define CLUSTERD_CLIENT_STREAMS_DOOR_H
 
+#include "client/client.h"
 #include "client/streams/channel.h"
 #include "client/streams/greeting.h"
 
@@ -24,14 +25,14 @@ struct door_options {
 	const char *schema;
 	const char *listen;    /* HOST:PORT; NULL: DOOR_LISTEN_DEFAULT */
 	const char *advertise; /* HOST or HOST:PORT, as others reach it; NULL: as it listens */
-	const char *token;     /* "": none */
+	bool listed;           /* in the cluster, so that nodes issue tickets for it */
 	uint64_t life;         /* 0: drawn */
 	door_guest *guest;
 	void *context;
 };
 
-/* ERR_DENIED: it is to listen to others than this machine, without a token; ERR_IO, ERR_INVALID, ERR_LIMIT. */
-int door_open(struct link_base *base, const struct door_options *options, struct door **ret_door, struct error *error);
+/* ERR_DENIED: it is to listen to others than this machine, unlisted and without a token; ERR_IO, ERR_INVALID, ERR_LIMIT. */
+int door_open(struct clusterd_client *client, const struct door_options *options, struct door **ret_door, struct error *error);
 void door_close(struct door *door);                  /* NULL is fine */
 const char *door_address(const struct door *door);   /* as others reach it */
 uint64_t door_life(const struct door *door);

@@ -6,6 +6,7 @@
 #include <sys/epoll.h>
 
 #define READ_SIZE (256u << 10)
+#define READ_MORE_SIZE (32u << 10) /* after a read of this size, more is probably waiting */
 #define TURN_SIZE (2u << 20)
 #define PAUSE_MIN_MS 50
 #define PAUSE_MAX_MS 1000
@@ -184,7 +185,7 @@ static void intake_ready(void *context, uint32_t events)
 	ssize_t got = READ_SIZE;
 	(void)events;
 	subscriber_hold(subscriber);
-	for (size_t turn = 0; turn < TURN_SIZE && got == READ_SIZE; turn += READ_SIZE) {
+	for (size_t turn = 0; turn < TURN_SIZE && got >= READ_MORE_SIZE; turn += (size_t)got) {
 		if (subscriber->destroyed || subscriber->paused || intake->channel == NULL)
 			break;
 		got = channel_read(intake->channel, &intake->input, READ_SIZE, &error);
@@ -245,7 +246,7 @@ static void time_has_come(void *context)
 		return;
 	}
 	intake->config.from = intake->started ? intake->epochs.from : subscriber->options.from;
-	intake->visit = visit_begin(&subscriber->client->base, intake->address, &intake->config, visited, intake);
+	intake->visit = visit_begin(&intake->visitor, intake->address, &intake->config, visited, intake);
 }
 
 static void connect_soon(struct intake *intake)
@@ -286,6 +287,7 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 	const struct clusterd_subscriber_options *options = &subscriber->options;
 	*intake = (struct intake){.subscriber = subscriber, .part = part, .topic = mem_string(topic)};
 	intake->timer = (struct timer){.call = time_has_come, .context = intake};
+	intake->visitor = (struct visitor){.client = subscriber->client, .listed = subscriber->finder != NULL};
 	epochs_init(&intake->epochs, options->held_max);
 	intake->config = (struct greeting_config){
 		.topic = intake->topic,

@@ -78,6 +78,16 @@ static void feed_end(struct feed *feed)
 	mem_free(feed);
 }
 
+static bool has_all_it_wants(const struct feed *feed)
+{
+	return feed->no_changes && feed->cursor.state == NULL && feed->cursor.note_at == feed->cursor.note_end;
+}
+
+static bool feed_has_more(const struct feed *feed)
+{
+	return backlog_has_more(&feed->publisher->backlog, &feed->cursor) || channel_has_output(feed->channel);
+}
+
 /* false: it has ended. */
 static bool feed_write(struct feed *feed)
 {
@@ -85,25 +95,26 @@ static bool feed_write(struct feed *feed)
 	struct backlog *backlog = &publisher->backlog;
 	struct iovec parts[PARTS_MAX];
 	for (size_t sent = 0; sent < TURN_SIZE;) {
-		size_t count = backlog_parts(&feed->cursor, parts, PARTS_MAX);
-		if (count == 0)
+		size_t count = has_all_it_wants(feed) ? 0 : backlog_parts(&feed->cursor, parts, PARTS_MAX);
+		if (count == 0 && !channel_has_output(feed->channel))
 			break;
 		ssize_t written = channel_write(feed->channel, parts, count, NULL);
 		if (written < 0) {
 			feed_end(feed);
 			return false;
 		}
-		feed->waits = written == 0;
+		if (written != 0)
+			backlog_got(backlog, &feed->cursor, (size_t)written);
+		sent += (size_t)written;
+		feed->waits = (written == 0 && count != 0) || channel_has_output(feed->channel);
 		if (feed->waits)
 			break;
-		backlog_got(backlog, &feed->cursor, (size_t)written);
-		sent += (size_t)written;
-		if (feed->no_changes && feed->cursor.state == NULL && feed->cursor.note_at == feed->cursor.note_end) {
+		if (has_all_it_wants(feed)) {
 			feed_end(feed);
 			return false;
 		}
 	}
-	channel_watch(feed->channel, backlog_has_more(backlog, &feed->cursor) ? EPOLLIN | EPOLLOUT : EPOLLIN);
+	channel_watch(feed->channel, feed_has_more(feed) ? EPOLLIN | EPOLLOUT : EPOLLIN);
 	return true;
 }
 
@@ -131,7 +142,7 @@ static void look(struct clusterd_publisher *publisher)
 	publisher->drained = publisher->frontier == publisher->backlog.frontier &&
 	                     backlog_unsealed(&publisher->backlog) == 0;
 	TAILQ_FOREACH (feed, &publisher->feeds, entry)
-		publisher->drained = publisher->drained && !backlog_has_more(&publisher->backlog, &feed->cursor);
+		publisher->drained = publisher->drained && !feed_has_more(feed);
 	if (!publisher->blocked || !publisher_has_room(publisher, 1))
 		return;
 	publisher->blocked = false;
@@ -334,12 +345,12 @@ static int open_door(struct clusterd_publisher *publisher, const struct clusterd
 		.schema = options->schema != NULL ? options->schema : "",
 		.listen = options->listen,
 		.advertise = options->advertise,
-		.token = publisher->client->base.token,
+		.listed = !options->unlisted,
 		.life = options->life,
 		.guest = take_guest,
 		.context = publisher,
 	};
-	int code = door_open(&publisher->client->base, &door, &publisher->door, error);
+	int code = door_open(publisher->client, &door, &publisher->door, error);
 	mem_free(topic);
 	return code;
 }

@@ -221,13 +221,13 @@ static int open_door(struct clusterd_service *service, const struct clusterd_ser
 		.schema = options->schema != NULL ? options->schema : "",
 		.listen = options->listen,
 		.advertise = options->advertise,
-		.token = service->client->base.token,
+		.listed = !options->unlisted,
 		.guest = take_guest,
 		.context = service,
 	};
 	if (options->topic == NULL || options->called == NULL)
 		return error_set(error, ERR_INVALID, "a service requires a name and a request callback");
-	return door_open(&service->client->base, &door, &service->door, error);
+	return door_open(service->client, &door, &service->door, error);
 }
 
 int clusterd_service_announce(struct clusterd_client *client, const struct clusterd_service_options *options,

@@ -16,6 +16,7 @@ struct intake {
 	char *topic;   /* with the part */
 	char *address; /* NULL: nobody is known to publish it */
 	struct greeting_config config;
+	struct visitor visitor;
 	struct visit *visit;
 	struct channel *channel;
 	struct buffer input;

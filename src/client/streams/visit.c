@@ -1,6 +1,7 @@
 #include "client/streams/visit.h"
 
 #include "base/memory.h"
+#include "client/streams/admission.h"
 
 #include <errno.h>
 #include <string.h>
@@ -9,10 +10,18 @@
 #include <unistd.h>
 
 #define READ_SIZE 4096
+#define TICKET_WAIT_MS 1000 /* instead of VISIT_MS, if there is an earlier ticket or no connection to a node */
+
+enum way { WAY_TICKET, WAY_TOKEN, WAY_PLAIN };
 
 struct visit {
 	struct link_base *base;
-	const struct greeting_config *config;
+	struct visitor *visitor;
+	struct greeting_config config;
+	const struct secret *secret; /* for WAY_PLAIN */
+	enum way way;
+	struct clusterd_request *request;
+	struct error no_ticket; /* why the node gave none */
 	char *address;
 	struct address choices[ADDRESS_CHOICES];
 	size_t choice_count;
@@ -30,6 +39,7 @@ struct visit {
 static void visit_free(struct visit *visit)
 {
 	timers_set(&visit->base->timers, &visit->timer, MSEC_NEVER);
+	clusterd_request_cancel(visit->request);
 	channel_destroy(visit->channel);
 	buffer_finish(&visit->input);
 	buffer_finish(&visit->out);
@@ -57,26 +67,100 @@ static void end(struct visit *visit, const struct error *error)
 
 /* --- greeting ------------------------------------------------------------------------------------------------------ */
 
+static void start(struct visit *visit, enum way way);
+
+static bool has_token(const struct visit *visit)
+{
+	return visit->base->token[0] != '\0';
+}
+
+/* Without a token, WAY_TOKEN does not authenticate the publisher. */
+static bool may_use_token(const struct visit *visit)
+{
+	return has_token(visit) || (!visit->visitor->require_tls && address_is_loopback(&visit->choices[0]));
+}
+
+/* A listed publisher may not have its keys yet, so the visitor can try again. */
+static void end_unauthenticated(struct visit *visit)
+{
+	struct error error;
+	if (!visit->visitor->listed)
+		error_set(&error, ERR_DENIED, "authentication failed: %s requires the same token as its publisher, but %s",
+		          visit->config.topic, has_token(visit) ? "the publisher has a different token or none" : "none was given");
+	else if (visit->no_ticket.code != 0)
+		error_set(&error, ERR_CLOSED, "cannot get a ticket for %s: %.300s", visit->config.topic, visit->no_ticket.text);
+	else
+		error_set(&error, ERR_CLOSED, "the publisher of %s did not accept the node's ticket; it may be unable to reach a node",
+		          visit->config.topic);
+	end(visit, &error);
+}
+
+/* A publisher of the first release answers with a short refusal, whose length has a second byte of 0. Another program
+ * that has taken over the port is no reason to give up. */
+static bool is_released_publisher(const struct visit *visit)
+{
+	struct slice first = tls_first_bytes(visit->channel->tls);
+	return first.size == TLS_DETECT_SIZE && first.data[TLS_DETECT_SIZE - 1] == 0;
+}
+
+static void handshake_failed(struct visit *visit, struct error *error)
+{
+	if (error->code == ERR_VERSION && !is_released_publisher(visit))
+		error_set(error, ERR_INVALID, "the remote side does not use the clusterd stream protocol");
+	if (error->code == ERR_DENIED && visit->way == WAY_TICKET && may_use_token(visit)) {
+		start(visit, WAY_TOKEN);
+	} else if (error->code == ERR_DENIED) {
+		end_unauthenticated(visit);
+	} else if (error->code == ERR_VERSION && visit->base->plaintext) {
+		start(visit, WAY_PLAIN);
+	} else {
+		if (error->code == ERR_VERSION)
+			error_set(error, ERR_VERSION,
+			          "the publisher of %s does not support TLS; upgrade it, or allow unencrypted connections with "
+			          "--plaintext or CLUSTERD_PLAINTEXT=1",
+			          visit->config.topic);
+		end(visit, error);
+	}
+}
+
 static void greet(struct visit *visit, uint32_t events)
 {
+	struct channel *channel = visit->channel;
 	struct error error;
 	size_t taken = 0;
 	ssize_t got = 0;
 	int code = 0;
 	if (events & (EPOLLIN | EPOLLHUP | EPOLLERR | EPOLLRDHUP))
-		got = channel_read(visit->channel, &visit->input, READ_SIZE, &error);
+		got = channel_read(channel, &visit->input, READ_SIZE, &error);
+	if (got < 0 && channel->tls != NULL && !tls_is_established(channel->tls)) {
+		handshake_failed(visit, &error);
+		return;
+	}
 	if (got > 0) {
 		code = greeting_take(&visit->greeting, buffer_slice(&visit->input), &taken, &visit->out, &error);
 		buffer_consume(&visit->input, taken);
 	}
 	if (got >= 0 && code == 0)
-		code = channel_flush(visit->channel, &visit->out, &error);
+		code = channel_flush(channel, &visit->out, &error);
+	bool writes = visit->out.size != 0 || channel_has_output(channel);
 	if (got < 0 || code != 0)
 		end(visit, &error);
-	else if (visit->greeting.open && visit->out.size == 0)
+	else if (visit->greeting.open && !writes)
 		end(visit, NULL);
 	else
-		channel_watch(visit->channel, visit->out.size != 0 ? EPOLLIN | EPOLLOUT : EPOLLIN);
+		channel_watch(channel, writes ? EPOLLIN | EPOLLOUT : EPOLLIN);
+}
+
+static struct tls *create_tls(const struct visit *visit)
+{
+	const struct ticket *ticket = &visit->visitor->ticket;
+	struct token_key own;
+	if (visit->way == WAY_TICKET)
+		return tls_client_create((struct slice){(const char *)ticket->identity, sizeof ticket->identity}, ticket->key);
+	admission_token_key(visit->base->token, &own);
+	struct tls *tls = tls_client_create((struct slice){(const char *)own.identity, sizeof own.identity}, own.key);
+	explicit_bzero(&own, sizeof own);
+	return tls;
 }
 
 /* --- connecting ---------------------------------------------------------------------------------------------------- */
@@ -136,14 +220,84 @@ static void visit_ready(void *context, uint32_t events)
 	visit->connected = true;
 	give_time(visit, VISIT_MS);
 	channel_tune(visit->channel->descriptor);
+	if (visit->way != WAY_PLAIN)
+		channel_encrypt(visit->channel, create_tls(visit), SLICE(""), &visit->input, NULL);
 	greet(visit, 0);
 }
+
+/* Each way has a connection of its own. */
+static void start(struct visit *visit, enum way way)
+{
+	struct error error = {0};
+	unsigned char nonce[GREETING_NONCE_SIZE];
+	if (channel_draw(nonce, sizeof nonce, &error) != 0) {
+		end(visit, &error);
+		return;
+	}
+	visit->way = way;
+	visit->config.secret = way == WAY_PLAIN ? visit->secret : NULL;
+	visit->connected = false;
+	visit->choice = 0;
+	buffer_clear(&visit->input);
+	buffer_clear(&visit->out);
+	greeting_begin(&visit->greeting, &visit->config, nonce, &visit->out);
+	dial_next(visit, 0);
+}
+
+/* --- tickets ------------------------------------------------------------------------------------------------------- */
+
+static void ticket_answered(void *context, struct clusterd_reply *reply, const struct error *error)
+{
+	struct visit *visit = context;
+	struct visitor *visitor = visit->visitor;
+	visit->request = NULL;
+	if (error != NULL) {
+		visit->no_ticket = *error;
+	} else if (reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_TICKET || reply->payload.size != sizeof visitor->ticket) {
+		request_unexpected(&visit->no_ticket);
+	} else {
+		memcpy(&visitor->ticket, reply->payload.data, sizeof visitor->ticket);
+		visitor->has_ticket = true;
+		visitor->require_tls = reply->response->ticket->require_tls != 0;
+	}
+	if (visit->no_ticket.code == ERR_DENIED)
+		end(visit, error);
+	else if (visitor->has_ticket || may_use_token(visit))
+		start(visit, visitor->has_ticket ? WAY_TICKET : WAY_TOKEN);
+	else
+		end_unauthenticated(visit);
+}
+
+static int ask_for_ticket(struct visit *visit, struct error *error)
+{
+	struct clusterd_client *client = visit->visitor->client;
+	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__GetTicket body = CLUSTERD__WIRE__GET_TICKET__INIT;
+	unsigned char seed[TICKET_SEED_SIZE];
+	int code = channel_draw(seed, sizeof seed, error);
+	if (code != 0)
+		return code;
+	body.topic = (char *)(uintptr_t)visit->config.topic;
+	body.address = visit->address;
+	body.seed = (ProtobufCBinaryData){sizeof seed, seed};
+	if (visit->config.kind == CLUSTERD__STREAM__KIND__KIND_SERVICE) {
+		message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_SERVICE_TICKET;
+		message.get_service_ticket = &body;
+	} else {
+		message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_STREAM_TICKET;
+		message.get_stream_ticket = &body;
+	}
+	bool patient = !visit->visitor->has_ticket && link_is_open(client->link);
+	visit->request = request_begin(client, &message, SLICE(""), patient ? VISIT_MS : TICKET_WAIT_MS, ticket_answered, visit);
+	return 0;
+}
+
+/* --- life ---------------------------------------------------------------------------------------------------------- */
 
 static void time_is_out(void *context)
 {
 	struct visit *visit = context;
 	struct error error = {0};
-	unsigned char nonce[GREETING_NONCE_SIZE];
 	if (visit->channel != NULL && !visit->connected && visit->choice < visit->choice_count) {
 		dial_next(visit, ETIMEDOUT);
 		return;
@@ -153,24 +307,25 @@ static void time_is_out(void *context)
 		end(visit, &error);
 		return;
 	}
-	int code = channel_draw(nonce, sizeof nonce, &error);
-	if (code == 0)
-		code = address_resolve(visit->address, false, visit->choices, &visit->choice_count, &error);
+	int code = address_resolve(visit->address, false, visit->choices, &visit->choice_count, &error);
 	visit->base->now = timers_now(); /* a name may take long to look up */
-	if (code == 0) {
-		greeting_begin(&visit->greeting, visit->config, nonce, &visit->out);
-		dial_next(visit, 0);
-	} else {
+	if (code == 0 && visit->visitor->listed)
+		code = ask_for_ticket(visit, &error);
+	if (code != 0)
 		end(visit, &error);
-	}
+	else if (!visit->visitor->listed)
+		start(visit, WAY_TOKEN);
 }
 
-struct visit *visit_begin(struct link_base *base, const char *address, const struct greeting_config *config,
+struct visit *visit_begin(struct visitor *visitor, const char *address, const struct greeting_config *config,
                           visit_done *done, void *context)
 {
 	struct visit *visit = mem_zero(sizeof *visit);
+	struct link_base *base = &visitor->client->base;
 	visit->base = base;
-	visit->config = config;
+	visit->visitor = visitor;
+	visit->config = *config;
+	visit->secret = config->secret;
 	visit->address = mem_string(address);
 	visit->done = done;
 	visit->context = context;

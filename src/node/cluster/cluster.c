@@ -86,6 +86,9 @@ static void take_change(struct node *node, const struct gossip_change *change)
 	if (node->host->peers.member != NULL && change->kind != GOSSIP_UPDATED && change->kind != GOSSIP_SUSPECTED)
 		node->host->peers.member(node->context, cluster_is_server(member), member->name, member->address,
 		                         gossip_change_name(change->kind));
+	if (node->host->peers.released != NULL && (gossip_is_live(member) || change->kind == GOSSIP_FORGOTTEN))
+		node->host->peers.released(node->context, member->id, member->address, cluster_is_released(member),
+		                           change->kind == GOSSIP_FORGOTTEN);
 	switch (change->kind) {
 	case GOSSIP_JOINED:
 	case GOSSIP_UPDATED:
@@ -357,6 +360,7 @@ void cluster_clock_turn(struct node *node)
 
 void cluster_turn(struct node *node, msec now)
 {
+	secret_keys_turn(node);
 	if (gossip_deadline(node->gossip) <= now) {
 		struct gossip_event event = event_of(node, GOSSIP_TICK);
 		gossip(node, &event, NULL);

@@ -11,6 +11,7 @@
 #define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
 #define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this node knows */
+#define KEY_SECRETS "secrets" /* gossip: the ids of its cluster secrets, the one in use first */
 #define KEY_TABLES "tables"   /* gossip: what its tables were when they were compared last */
 
 /* Who has a vote in the group, and how many of them live. */
@@ -78,6 +79,9 @@ bool roster_forget(struct node *node, uint64_t id);
 uint64_t roster_displaced(const struct node *node); /* the voter that is being replaced; 0: none */
 /* Demotes a voter whose replacement was promoted; node_on_voter_replaced follows. */
 void roster_displace(struct node *node, uint64_t voter);
+
+/* secret_keys.c */
+void cluster_print_secret_keys(const struct node *node, struct buffer *out); /* a JSON array */
 
 /* tags.c */
 /* "gpu" and "gpu=a100" for each member of the object, and how many they are; both are to be freed. */

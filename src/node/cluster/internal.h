@@ -61,6 +61,7 @@ struct cluster {
 	bool entering;           /* the cluster, once the vote is saved */
 	bool entered;            /* it takes part in the cluster; before, it does not listen to its leader */
 	uint32_t machine_known;  /* the highest version of the state machine that this node says it knows */
+	uint64_t announced_keys; /* the secret's revision plus one; 0: none yet */
 	struct {                 /* comparing.c */
 		uint64_t index;  /* after this one they were compared last */
 		uint64_t agreed; /* they were what most servers had, after this one */
@@ -112,6 +113,10 @@ void roster_turn(struct node *node, msec now);
 uint64_t roster_successor(const struct node *node, bool with_room);
 msec roster_deadline(const struct node *node);
 void roster_destroy(struct node *node);
+
+/* secret_keys.c */
+void secret_keys_turn(struct node *node);
+bool cluster_is_released(const struct gossip_member *member); /* it runs the first release */
 
 /* tags.c */
 /* Of a JSON object, up to `room`, as gossip has them; in the arena. */

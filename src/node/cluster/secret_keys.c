@@ -1,0 +1,65 @@
+/* Each node announces by gossip the ids of its cluster secrets, so that a rotation can check that its next step cuts no
+ * member off. */
+#include "node/cluster/internal.h"
+
+#include "base/json_writer.h"
+#include "wire/keyring.h"
+
+#define ENCRYPTION_VERSION 3 /* of the state machine; it came with encrypted connections */
+
+bool cluster_is_released(const struct gossip_member *member)
+{
+	return versions_of_member(member) < ENCRYPTION_VERSION;
+}
+
+void secret_keys_turn(struct node *node)
+{
+	char id[KEYRING_ID_SIZE];
+	struct buffer text = BUFFER_EMPTY;
+	if (node->secret == NULL || node->cluster->announced_keys == secret_revision(node->secret) + 1)
+		return;
+	node->cluster->announced_keys = secret_revision(node->secret) + 1;
+	for (size_t i = 0; i < secret_key_count(node->secret); i++) {
+		keyring_format_id(secret_key_id(node->secret, i), id);
+		buffer_format(&text, "%s%s", i == 0 ? "" : " ", id);
+	}
+	/* If the tags leave no space, announcing nothing is safer than announcing the previous keys. */
+	if (cluster_change(node, GOSSIP_SET, SLICE(KEY_SECRETS), buffer_slice(&text)) != 0)
+		cluster_change(node, GOSSIP_DELETE, SLICE(KEY_SECRETS), SLICE(""));
+	buffer_finish(&text);
+}
+
+static void print_member(struct json_writer *json, const char *name, const char *state, bool released,
+                         struct slice keys)
+{
+	size_t first = keys.size < KEYRING_ID_SIZE ? keys.size : KEYRING_ID_SIZE - 1;
+	json_begin_object(json, NULL);
+	json_write_string(json, "name", name);
+	json_write_string(json, "state", state);
+	json_write_bool(json, "upgraded", !released);
+	json_write_slice(json, "uses", (struct slice){keys.data, first});
+	json_write_slice(json, "accepts", keys);
+	json_end_object(json);
+}
+
+void cluster_print_secret_keys(const struct node *node, struct buffer *out)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct json_writer json = {.out = out};
+	struct gossip_member member;
+	json_begin_array(&json, NULL);
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		struct slice keys = SLICE("");
+		gossip_value(&member, KEY_SECRETS, &keys);
+		if (member.state != GOSSIP_LEFT)
+			print_member(&json, member.name, gossip_state_name(member.state), cluster_is_released(&member),
+			             keys);
+	}
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		uint64_t id = configuration->members[i].id;
+		if (!gossip_find(node->gossip, id, &member))
+			print_member(&json, cluster_member_name(node, id), "unknown",
+			             versions_current(node) < ENCRYPTION_VERSION, SLICE(""));
+	}
+	json_end_array(&json);
+}
