@@ -1,7 +1,7 @@
 #include "client/streams/door.h"
 
 #include "base/memory.h"
-#include "client/streams/admission.h"
+#include "client/streams/stream_auth.h"
 
 #include <errno.h>
 #include <string.h>
@@ -31,7 +31,7 @@ struct door {
 	struct link_base *base;
 	struct greeting_config config;     /* for plain connections, which prove the token in the greeting */
 	struct greeting_config tls_config;
-	struct admission *admission;
+	struct stream_auth *auth;
 	LIST_HEAD(, channel) weak;
 	bool loopback;
 	struct channel *channel;
@@ -75,7 +75,7 @@ static void is_late(void *context)
 static bool is_weak(const struct stranger *stranger)
 {
 	const struct tls *tls = stranger->channel->tls;
-	return admission_is_weak(stranger->door->admission, tls != NULL ? tls_identity(tls) : SLICE(""));
+	return stream_auth_is_weak(stranger->door->auth, tls != NULL ? tls_identity(tls) : SLICE(""));
 }
 
 /* Their owners read the end, and close them. */
@@ -126,7 +126,7 @@ static int detect(struct stranger *stranger, struct error *error)
 		return 0;
 	stranger->input = BUFFER_EMPTY;
 	stranger->greeting.config = &door->tls_config;
-	int code = channel_encrypt(stranger->channel, tls_server_create(admission_find_key, door->admission),
+	int code = channel_encrypt(stranger->channel, tls_server_create(stream_auth_find_key, door->auth),
 	                           buffer_slice(&received), &stranger->input, error);
 	buffer_finish(&received);
 	return code;
@@ -138,7 +138,7 @@ static int take_input(struct stranger *stranger, struct error *error)
 	int code = !stranger->detected && stranger->input.size >= DETECT_SIZE ? detect(stranger, error) : 0;
 	if (code != 0 || !stranger->detected || stranger->input.size == 0)
 		return code;
-	if (is_weak(stranger) && admission_check_weak(stranger->door->admission, error) != 0) {
+	if (is_weak(stranger) && stream_auth_check_weak(stranger->door->auth, error) != 0) {
 		refusal_append(&stranger->out, error);
 		return error->code;
 	}
@@ -331,14 +331,14 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 	door->config.name = "";
 	door->tls_config = door->config;
 	door->tls_config.secret = NULL;
-	struct admission_options admission = {
+	struct stream_auth_options auth = {
 		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door)},
 		.listed = options->listed,
 		.loopback = door->loopback,
 		.tls_required = end_weak,
 		.context = door,
 	};
-	door->admission = admission_create(client, &admission);
+	door->auth = stream_auth_create(client, &auth);
 	*ret_door = door;
 	return 0;
 }
@@ -352,7 +352,7 @@ void door_close(struct door *door)
 		send_off(stranger);
 	for (struct channel *channel = LIST_FIRST(&door->weak); channel != NULL; channel = LIST_NEXT(channel, weak))
 		channel->is_weak = false;
-	admission_destroy(door->admission);
+	stream_auth_destroy(door->auth);
 	timers_set(&door->base->timers, &door->pause, MSEC_NEVER);
 	channel_destroy(door->channel);
 	secret_destroy(door->secret);

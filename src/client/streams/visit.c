@@ -1,7 +1,7 @@
 #include "client/streams/visit.h"
 
 #include "base/memory.h"
-#include "client/streams/admission.h"
+#include "client/streams/stream_auth.h"
 
 #include <errno.h>
 #include <string.h>
@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 #define READ_SIZE 4096
-#define TICKET_WAIT_MS 1000 /* instead of VISIT_MS, if there is an earlier ticket or no connection to a node */
+#define RENEWAL_WAIT_MS 1000 /* for a ticket, if there is an earlier one */
+#define OUTAGE_WAIT_MS 100   /* for a ticket, if the connection to the node is lost */
 
 enum way { WAY_TICKET, WAY_TOKEN, WAY_PLAIN };
 
@@ -157,7 +158,7 @@ static struct tls *create_tls(const struct visit *visit)
 	struct token_key own;
 	if (visit->way == WAY_TICKET)
 		return tls_client_create((struct slice){(const char *)ticket->identity, sizeof ticket->identity}, ticket->key);
-	admission_token_key(visit->base->token, &own);
+	stream_auth_token_key(visit->base->token, &own);
 	struct tls *tls = tls_client_create((struct slice){(const char *)own.identity, sizeof own.identity}, own.key);
 	explicit_bzero(&own, sizeof own);
 	return tls;
@@ -287,8 +288,8 @@ static int ask_for_ticket(struct visit *visit, struct error *error)
 		message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_STREAM_TICKET;
 		message.get_stream_ticket = &body;
 	}
-	bool patient = !visit->visitor->has_ticket && link_is_open(client->link);
-	visit->request = request_begin(client, &message, SLICE(""), patient ? VISIT_MS : TICKET_WAIT_MS, ticket_answered, visit);
+	msec wait = !link_is_open(client->link) ? OUTAGE_WAIT_MS : visit->visitor->has_ticket ? RENEWAL_WAIT_MS : VISIT_MS;
+	visit->request = request_begin(client, &message, SLICE(""), wait, ticket_answered, visit);
 	return 0;
 }
 

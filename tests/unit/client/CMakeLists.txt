@@ -1,6 +1,6 @@
 clusterd_unit_test(timers clusterd_client)
 clusterd_unit_test(selector clusterd_client)
-foreach(test admission client contender finder membership watch worker)
+foreach(test client contender finder membership stream_auth watch worker)
   clusterd_unit_test(${test} clusterd_client)
   target_sources(test_${test} PRIVATE ${support}/fake_node.c)
 endforeach()

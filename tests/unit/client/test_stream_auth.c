@@ -3,7 +3,7 @@
 #include "fake_node.h"
 
 #include "client/clusterd_streams.h"
-#include "client/streams/admission.h"
+#include "client/streams/stream_auth.h"
 #include "client/streams/greeting.h"
 #include "net/address.h"
 #include "net/tls.h"
@@ -129,7 +129,7 @@ static struct tls *ticket(uint64_t id, uint64_t expiry, uint64_t keyed_expiry)
 static struct tls *token(const char *text)
 {
 	struct token_key key;
-	admission_token_key(text, &key);
+	stream_auth_token_key(text, &key);
 	return tls_client_create((struct slice){(const char *)key.identity, sizeof key.identity}, key.key);
 }
 

@@ -1,0 +1,152 @@
+/* The keys of a listed publication are fetched from the node at an interval, so that they follow a rotation of the
+ * cluster secret. While no node answers, the last keys and the last known time stay in force. */
+#include "client/streams/stream_auth.h"
+
+#include "base/memory.h"
+#include "wire/cipher.h"
+
+#include <string.h>
+
+#define EARLY_REFRESH_MS 100 /* after an unknown key; it bounds the requests that strangers can cause */
+
+struct stream_auth {
+	struct clusterd_client *client;
+	struct stream_auth_options options;
+	char *topic;
+	char *address;
+	struct token_key token_key;
+	uint64_t key_ids[SECRET_KEYS_MAX];
+	unsigned char keys[SECRET_KEYS_MAX][TICKET_KEY_SIZE];
+	size_t key_count;
+	msec node_time;
+	bool require_tls;
+	struct clusterd_request *request;
+	struct timer timer;
+	msec answered_at;
+};
+
+/* These differ from the token's keys for connections to a node, so that neither side can be confused with a node. */
+void stream_auth_token_key(const char *token, struct token_key *ret_key)
+{
+	struct slice material = token[0] != '\0' ? slice_of(token) : SLICE("no token");
+	derive_key(material, "stream token identity", SLICE(""), ret_key->identity, sizeof ret_key->identity);
+	derive_key(material, "stream token key", SLICE(""), ret_key->key, sizeof ret_key->key);
+}
+
+static void take_keys(struct stream_auth *auth, const struct clusterd_reply *reply)
+{
+	if (reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS)
+		return;
+	const Clusterd__Wire__PublicationKeys *keys = reply->response->publication_keys;
+	size_t count = keys->n_key_ids;
+	if (count == 0 || count > SECRET_KEYS_MAX || reply->payload.size != count * TICKET_KEY_SIZE)
+		return;
+	memcpy(auth->key_ids, keys->key_ids, count * sizeof keys->key_ids[0]);
+	memcpy(auth->keys, reply->payload.data, reply->payload.size);
+	auth->key_count = count;
+	auth->node_time = keys->now_ms;
+	auth->require_tls = keys->require_tls != 0;
+	if (auth->require_tls)
+		auth->options.tls_required(auth->options.context);
+}
+
+static void answered(void *context, struct clusterd_reply *reply, const struct error *error)
+{
+	struct stream_auth *auth = context;
+	struct link_base *base = &auth->client->base;
+	auth->request = NULL;
+	auth->answered_at = base->now;
+	timers_set(&base->timers, &auth->timer, base->now + STREAM_AUTH_REFRESH_MS);
+	if (error == NULL)
+		take_keys(auth, reply);
+	else if (error->code == ERR_DENIED)
+		auth->key_count = 0; /* The keys may be those of a secret that was removed. */
+}
+
+static void refresh(void *context)
+{
+	struct stream_auth *auth = context;
+	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__GetPublicationKeys body = CLUSTERD__WIRE__GET_PUBLICATION_KEYS__INIT;
+	body.topic = auth->topic;
+	body.address = auth->address;
+	body.service = auth->options.target.service;
+	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_PUBLICATION_KEYS;
+	message.get_publication_keys = &body;
+	auth->request = request_begin(auth->client, &message, SLICE(""), CLUSTERD_NO_TIMEOUT, answered, auth);
+}
+
+struct stream_auth *stream_auth_create(struct clusterd_client *client, const struct stream_auth_options *options)
+{
+	struct stream_auth *auth = mem_zero(sizeof *auth);
+	auth->client = client;
+	auth->options = *options;
+	auth->topic = mem_string(options->target.topic);
+	auth->address = mem_string(options->target.address);
+	auth->timer = (struct timer){.call = refresh, .context = auth};
+	stream_auth_token_key(client->base.token, &auth->token_key);
+	if (options->listed)
+		refresh(auth);
+	return auth;
+}
+
+void stream_auth_destroy(struct stream_auth *auth)
+{
+	if (auth == NULL)
+		return;
+	timers_set(&auth->client->base.timers, &auth->timer, MSEC_NEVER);
+	clusterd_request_cancel(auth->request);
+	mem_free(auth->topic);
+	mem_free(auth->address);
+	explicit_bzero(auth, sizeof *auth);
+	mem_free(auth);
+}
+
+static bool has_token(const struct stream_auth *auth)
+{
+	return auth->client->base.token[0] != '\0';
+}
+
+bool stream_auth_is_weak(const struct stream_auth *auth, struct slice identity)
+{
+	return identity.size == 0 || (identity.size == TOKEN_IDENTITY_SIZE && !has_token(auth));
+}
+
+int stream_auth_check_weak(const struct stream_auth *auth, struct error *error)
+{
+	if (auth->require_tls)
+		return error_set(error, ERR_DENIED,
+		                 "%s accepts only encrypted and authenticated connections, because require_tls is set; "
+		                 "upgrade the client, and let it find the topic through a node",
+		                 auth->topic);
+	if (!has_token(auth) && !auth->options.loopback)
+		return error_set(
+			error, ERR_DENIED,
+			"%s accepts only clients with a ticket from a node; upgrade the client, and let it find "
+			"the topic through a node",
+			auth->topic);
+	return 0;
+}
+
+bool stream_auth_find_key(void *context, struct slice identity, unsigned char ret_key[TICKET_KEY_SIZE])
+{
+	struct stream_auth *auth = context;
+	const struct token_key *own = &auth->token_key;
+	uint64_t key_id = 0;
+	msec expiry = 0;
+	if (slice_equal(identity, (struct slice){(const char *)own->identity, sizeof own->identity})) {
+		memcpy(ret_key, own->key, sizeof own->key);
+		return true;
+	}
+	if (!auth->options.listed || !ticket_parse(identity, &key_id, &expiry) || expiry < auth->node_time)
+		return false;
+	for (size_t i = 0; i < auth->key_count; i++) {
+		if (auth->key_ids[i] == key_id) {
+			ticket_key(auth->keys[i], identity, ret_key);
+			return true;
+		}
+	}
+	if (auth->request == NULL)
+		timers_set(&auth->client->base.timers, &auth->timer, auth->answered_at + EARLY_REFRESH_MS);
+	return false;
+}
