@@ -114,6 +114,8 @@ struct node_host {
 		void (*send)(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
 		             const struct slice *payload, size_t payload_count);
 		void (*send_datagram)(void *context, const char *address, struct slice bytes);
+		/* Whether the member at this address runs the first release, which cannot decrypt datagrams. May be NULL. */
+		void (*released)(void *context, uint64_t member, const char *address, bool released, bool forgotten);
 		/* A piece of a gossip exchange to whoever listens at the address (FRAME_EXCHANGE): its answers come as node_exchange. */
 		void (*send_exchange)(void *context, const char *address, struct slice bytes);
 		/* With whom there was no connection a moment ago, and why ("10.0.0.1:9189: …"); "": all is well. May be NULL. */

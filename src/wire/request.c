@@ -79,6 +79,7 @@ static const struct request_type types[] = {
 	[BODY(STATUS)]           = {"status",         REQUEST_READ,    ROUTE_THIS_NODE,  status_blocks,  PERMISSION_READ},
 	[BODY(MEMBERS)]          = {"members",        REQUEST_READ,    ROUTE_THIS_NODE,  members_blocks, PERMISSION_READ},
 	[BODY(CREATE_LOGIN_CODE)] = {"create_login_code", REQUEST_CONTROL, ROUTE_THIS_NODE, never,       PERMISSION_ADMIN},
+	[BODY(LIST_SECRET_KEYS)] = {"list_secret_keys", REQUEST_READ,  ROUTE_THIS_NODE,  never,          PERMISSION_READ},
 	[BODY(LEAVE)]            = {"leave",          REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
 	[BODY(REMOVE)]           = {"remove",         REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(PROMOTE)]          = {"promote",        REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
@@ -112,6 +113,9 @@ static const struct request_type types[] = {
 	[BODY(SUBSCRIBE)]        = {"subscribe",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(UNSUBSCRIBE)]      = {"unsubscribe",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(LOOKUP_TOPIC)]     = {"lookup_topic",   REQUEST_READ,    ROUTE_CONSISTENT, lookup_blocks,  PERMISSION_READ},
+	[BODY(GET_PUBLICATION_KEYS)] = {"get_publication_keys", REQUEST_READ, ROUTE_THIS_NODE, never,    PERMISSION_WRITE},
+	[BODY(GET_STREAM_TICKET)] = {"get_stream_ticket", REQUEST_READ, ROUTE_THIS_NODE, never,          PERMISSION_WRITE},
+	[BODY(GET_SERVICE_TICKET)] = {"get_service_ticket", REQUEST_READ, ROUTE_THIS_NODE, never,        PERMISSION_WRITE},
 	[BODY(WATCH_TOPIC)]      = {"watch_topic",    REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
 };
 /* clang-format on */

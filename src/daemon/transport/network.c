@@ -2,10 +2,9 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/transport/secret_source.h"
 #include "net/address.h"
 #include "net/datagram.h"
-#include "net/secret_file.h"
-#include "wire/seal.h"
 
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -29,9 +28,10 @@ struct network {
 	struct service *service;
 	struct resolver *resolver;
 	struct peers *peers;
-	struct datagram_socket *datagrams;
-	char *secret_file;
-	struct secret *secret;
+	struct datagram_socket *socket;
+	struct datagrams *datagrams;
+	struct secret_source *secret_source;
+	const struct secret *secret;
 	char token[SECRET_TOKEN_SIZE];
 	char other_token[SECRET_TOKEN_SIZE];
 	char *listening;       /* HOST:PORT */
@@ -41,58 +41,6 @@ struct network {
 	uint64_t received;
 	uint64_t refused[SEAL_REFUSAL_COUNT];
 };
-
-/* --- the secret ---------------------------------------------------------------------------------------------------- */
-
-/* Made when there is none yet. Where there is no home to write to (a service, a container that is read-only), the directory has its own;
- * once it has, that stays. For mem_free. */
-static char *make_secret(const char *directory, struct error *error)
-{
-	char *file = mem_format("%s/secret", directory);
-	char *own = secret_file_own();
-	struct error failure;
-	if (own != NULL && access(file, F_OK) != 0) {
-		if (secret_file_make(own, &failure) == 0) {
-			mem_free(file);
-			return own;
-		}
-		log_write(LOG_WARNING, "network", "%s. Using a separate secret for this node: %s", failure.text, file);
-	}
-	mem_free(own);
-	if (secret_file_make(file, error) == 0)
-		return file;
-	mem_free(file);
-	return NULL;
-}
-
-static void warn_of_encoding(const char *path, struct slice text)
-{
-	if (secret_has_byte_order_mark(text))
-		log_write(LOG_WARNING, "network", "secret file %s starts with a byte order mark; remove it once every node is upgraded",
-		          path);
-	else if (memcmp(text.data, "\xFF\xFE", 2) == 0 || memcmp(text.data, "\xFE\xFF", 2) == 0)
-		log_write(LOG_WARNING, "network", "secret file %s looks like UTF-16, and will not match a copy saved as UTF-8", path);
-}
-
-static int read_secret(struct network *network, struct error *error)
-{
-	const struct config *config = network->config;
-	struct buffer text = BUFFER_EMPTY;
-	network->secret_file = config->secret_file != NULL ? mem_string(config->secret_file) : make_secret(config->data_dir, error);
-	if (network->secret_file == NULL)
-		return ERR_IO;
-	int code = secret_file_read(network->secret_file, &text, error);
-	if (code == 0 && secret_create(buffer_slice(&text), &network->secret, error) != 0)
-		code = error_prefix(error, "secret file %s", network->secret_file);
-	if (code == 0)
-		warn_of_encoding(network->secret_file, buffer_slice(&text));
-	secret_file_forget(&text);
-	if (code != 0)
-		return code;
-	secret_token(network->secret, network->token);
-	secret_other_token(network->secret, network->other_token);
-	return 0;
-}
 
 /* --- files that others read ---------------------------------------------------------------------------------------- */
 
@@ -126,6 +74,39 @@ static int write_files(const struct network *network, struct error *error)
 {
 	int code = network_write_file(network, "token", network->token, 0600, error);
 	return code != 0 ? code : network_write_file(network, "endpoint", network->listening, 0666, error);
+}
+
+/* --- the secret ---------------------------------------------------------------------------------------------------- */
+
+static void derive_tokens(struct network *network)
+{
+	secret_token(network->secret, network->token);
+	secret_other_token(network->secret, network->other_token);
+}
+
+static void secret_changed(void *context)
+{
+	struct network *network = context;
+	struct error error;
+	derive_tokens(network);
+	if (network_write_file(network, "token", network->token, 0600, &error) != 0)
+		log_write(LOG_ERROR, "network", "%s; it keeps the previous token until the node restarts", error.text);
+	peers_keys_changed(network->peers);
+}
+
+static int read_secret(struct network *network, struct loop *loop, struct error *error)
+{
+	int code = secret_source_open(loop, network->config, secret_changed, network, &network->secret_source, error);
+	if (code != 0)
+		return code;
+	network->secret = secret_source_secret(network->secret_source);
+	derive_tokens(network);
+	return 0;
+}
+
+void network_check_secret(struct network *network)
+{
+	secret_source_check(network->secret_source);
 }
 
 /* --- addresses ----------------------------------------------------------------------------------------------------- */
@@ -233,14 +214,15 @@ static void received(void *context, const struct address *from, struct slice byt
 	struct network *network = context;
 	struct slice message;
 	char text[ADDRESS_TEXT_SIZE];
-	enum seal_refusal refusal = seal_open(network->secret, bytes, &message);
+	address_format(from, text);
+	enum seal_refusal refusal = datagrams_open(network->datagrams, peers_plain_allowed(network->peers), text, bytes, &message);
 	if (refusal != SEAL_INTACT) {
 		network->refused[refusal]++;
 		return;
 	}
 	network->received++;
-	address_format(from, text);
 	network->handler->datagram(network->context, text, message);
+	datagrams_handled(network->datagrams);
 }
 
 void network_datagram(struct network *network, const char *address, struct slice bytes)
@@ -248,16 +230,16 @@ void network_datagram(struct network *network, const char *address, struct slice
 	struct address addresses[ADDRESS_CHOICES];
 	struct error error;
 	size_t count;
-	assert(bytes.size <= SEAL_MESSAGE_MAX);
+	assert(bytes.size <= SEALER_MESSAGE_MAX);
 	if (resolver_find(network->resolver, address, addresses, &count, &error) <= 0)
 		return;
 	buffer_clear(&network->out);
-	seal_append(&network->out, network->secret, bytes);
+	datagrams_seal(network->datagrams, peers_plain_allowed(network->peers), address, bytes, &network->out);
 	/* The first may be of a family that this node does not speak. */
 	bool sent = false;
 	for (size_t i = 0; i < count && !sent; i++) {
 		bool allowed = network->config->secret_file != NULL || address_is_loopback(&addresses[i]);
-		sent = allowed && datagram_send(network->datagrams, &addresses[i], buffer_slice(&network->out));
+		sent = allowed && datagram_send(network->socket, &addresses[i], buffer_slice(&network->out));
 	}
 	network->sent += sent;
 }
@@ -277,7 +259,7 @@ static int listen_on_both(struct network *network, struct loop *loop, const stru
 		if (code != 0)
 			return code;
 		char *address = with_port(options->listen, service_port(network->service));
-		code = datagram_open(loop, address, received, network, &network->datagrams, error);
+		code = datagram_open(loop, address, received, network, &network->socket, error);
 		mem_free(address);
 	}
 	return code;
@@ -292,7 +274,7 @@ static void open_peers(struct network *network, struct loop *loop, const struct 
 		.name = network->config->name,
 		.address = network->address,
 		.secret = network->secret,
-		.secret_file = network->secret_file,
+		.secret_file = secret_source_path(network->secret_source),
 		.local = network->config->secret_file == NULL,
 		.seed = options->seed,
 	};
@@ -315,7 +297,7 @@ int network_open(struct loop *loop, const struct network_options *options, const
 		.node_name = options->config->name,
 		.connections_max = (uint32_t)options->config->connections,
 	};
-	int code = read_secret(network, error);
+	int code = read_secret(network, loop, error);
 	if (code == 0)
 		code = listen_on_both(network, loop, &service, error);
 	if (code == 0)
@@ -327,6 +309,7 @@ int network_open(struct loop *loop, const struct network_options *options, const
 		return code;
 	}
 	warn_when_out_of_reach(network);
+	network->datagrams = datagrams_create(network->secret, options->seed, network->address);
 	open_peers(network, loop, options);
 	*ret_network = network;
 	return 0;
@@ -338,13 +321,13 @@ void network_close(struct network *network)
 		return;
 	service_destroy(network->service); /* the first: what its clients still wait for is cancelled at other nodes */
 	peers_destroy(network->peers);
-	datagram_close(network->datagrams);
+	datagram_close(network->socket);
+	datagrams_destroy(network->datagrams);
 	resolver_destroy(network->resolver);
-	secret_destroy(network->secret);
+	secret_source_close(network->secret_source);
 	explicit_bzero(network->token, sizeof network->token);
 	explicit_bzero(network->other_token, sizeof network->other_token);
 	buffer_finish(&network->out);
-	mem_free(network->secret_file);
 	mem_free(network->listening);
 	mem_free(network->address);
 	mem_free(network);
@@ -373,6 +356,11 @@ struct service *network_service(const struct network *network)
 struct peers *network_peers(const struct network *network)
 {
 	return network->peers;
+}
+
+struct datagrams *network_datagrams(const struct network *network)
+{
+	return network->datagrams;
 }
 
 const char *network_address(const struct network *network)
@@ -414,4 +402,5 @@ void network_status(const struct network *network, struct buffer *out)
 	for (int refusal = SEAL_INTACT + 1; refusal < SEAL_REFUSAL_COUNT; refusal++)
 		add_count(out, &first, seal_refusal_name((enum seal_refusal)refusal), network->refused[refusal]);
 	buffer_append_char(out, '}');
+	secret_source_status(network->secret_source, out);
 }

@@ -1,9 +1,10 @@
 /* All that a node has on the network, opened and closed together: the door for clients (service.h), connections with other nodes
- * (peers.h), and datagrams, sealed with the cluster secret (wire/seal.h). TCP and UDP have one port number. */
+ * (peers.h), and datagrams, encrypted with the cluster secret (datagrams.h). TCP and UDP have one port number. */
 #ifndef CLUSTERD_DAEMON_TRANSPORT_NETWORK_H
 #define CLUSTERD_DAEMON_TRANSPORT_NETWORK_H
 
 #include "daemon/config.h"
+#include "daemon/transport/datagrams.h"
 #include "daemon/transport/peers.h"
 #include "daemon/transport/service.h"
 
@@ -32,15 +33,18 @@ void network_close(struct network *network); /* NULL is fine */
 
 struct service *network_service(const struct network *network);
 struct peers *network_peers(const struct network *network);
+struct datagrams *network_datagrams(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
 const struct secret *network_secret(const struct network *network);
 const char *network_token(const struct network *network);   /* what clients authenticate with */
 const char *network_other_token(const struct network *network);
 /* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */
 int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error);
+/* Reads the secret file now; otherwise a change is noticed within a second. */
+void network_check_secret(struct network *network);
 /* The node belongs to this cluster now. */
 void network_set_cluster(struct network *network, const char *cluster_id);
-/* Sends a message of up to SEAL_MESSAGE_MAX bytes, or loses it, as when the name is not known yet. */
+/* Sends a message of up to SEALER_MESSAGE_MAX bytes, or loses it, as when the name is not known yet. */
 void network_datagram(struct network *network, const char *address, struct slice bytes);
 /* Appends `,"name":value` for `status`. */
 void network_status(const struct network *network, struct buffer *out);

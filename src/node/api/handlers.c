@@ -45,6 +45,7 @@ static const struct request_handler handlers[] = {
 
 	/* The cluster */
 	[BODY(STATUS)] = {.handle = request_status, .via = request_read},
+	[BODY(LIST_SECRET_KEYS)] = {.handle = request_list_secret_keys},
 	[BODY(MEMBERS)] = {.handle = request_members, .intercept = request_members_forwarded},
 	[BODY(CREATE_LOGIN_CODE)] = {.handle = request_local},
 	[BODY(LEAVE)] = {.handle = request_leave},
@@ -82,6 +83,9 @@ static const struct request_handler handlers[] = {
                              .intercept = request_catalog_topic},
 	[BODY(UNSUBSCRIBE)] = {.handle = request_unsubscribe, .frees_space = true},
 	[BODY(LOOKUP_TOPIC)] = {.handle = request_lookup_topic, .intercept = request_catalog_topic},
+	[BODY(GET_PUBLICATION_KEYS)] = {.handle = request_get_publication_keys},
+	[BODY(GET_STREAM_TICKET)] = {.handle = request_get_stream_ticket},
+	[BODY(GET_SERVICE_TICKET)] = {.handle = request_get_service_ticket},
 	[BODY(WATCH_TOPIC)] = {.handle = request_watch_topic},
 };
 

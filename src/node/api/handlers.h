@@ -44,6 +44,12 @@ void request_leave(const struct request *request);
 bool request_members_forwarded(const struct request *request);
 void request_members(const struct request *request);
 
+/* requests_derived_keys.c */
+void request_list_secret_keys(const struct request *request);
+void request_get_publication_keys(const struct request *request);
+void request_get_stream_ticket(const struct request *request);
+void request_get_service_ticket(const struct request *request);
+
 /* requests_instances.c */
 void request_start(const struct request *request);
 void request_signal(const struct request *request);
