@@ -165,6 +165,8 @@ int guard_set_baseline(struct catalog *catalog)
 bool catalog_foreign_write(struct catalog *catalog)
 {
 	sqlite3_stmt *statement;
+	if (catalog->lent)
+		return false;
 	/* No other program can write during our transaction. Outside of one, any read runs guard_check. */
 	if (!catalog->in_transaction && statement_get(catalog, STATEMENT_PROBE, &statement) == 0) {
 		statement_row(catalog, statement);

@@ -1,27 +1,45 @@
-/* kv and kv_change: keys with their values, and what happened to them of late. */
+/* kv and kv_change: keys with their values, and their recent changes. Writes go to the transaction's buffer
+ * (key_buffer.h), and reads combine it with the stored rows. */
 #include "catalog/catalog.h"
 #include "catalog/statement.h"
 
-#include "base/utf8.h"
+#include "base/memory.h"
 
-/* What people can read is text, so that they see it; whatever else is a blob. */
-static void bind_value(sqlite3_stmt *statement, int index, struct slice value)
+#define CHANGE_GAP "table kv_change has a gap in its sequence numbers"
+
+/* A write outside a transaction is stored immediately. */
+static int end_write(struct catalog *catalog)
 {
-	if (value.data == NULL)
-		sqlite3_bind_null(statement, index);
-	else if (utf8_is_text(value))
-		bind_text(statement, index, value);
-	else
-		bind_bytes(statement, index, value);
+	if (catalog->lent)
+		return 0;
+	return catalog->in_transaction || catalog->begin_deferred ? catalog->failed : keys_flush(catalog, &catalog->keys);
 }
 
-static void bind_key(sqlite3_stmt *statement, const struct catalog_key *key)
+int keys_store(struct catalog *catalog)
 {
-	bind_text(statement, 1, key->key);
-	bind_value(statement, 2, key->value);
-	bind_number(statement, 3, key->version);
-	bind_id(statement, 4, key->lease);
-	bind_number(statement, 5, key->created);
+	int result = catalog_resume(catalog);
+	return result != 0 ? result : keys_flush(catalog, &catalog->keys);
+}
+
+bool catalog_keys_full(const struct catalog *catalog)
+{
+	return key_buffer_full(&catalog->keys);
+}
+
+static int complete(struct catalog *catalog, struct buffered_key *key)
+{
+	int result = catalog_commit_wait(catalog);
+	return result == 0 && key->unread ? keys_read_stored(catalog, key) : result;
+}
+
+static int read_buffered(struct catalog *catalog, struct buffered_key *key, struct catalog_key *ret_key)
+{
+	int result = complete(catalog, key);
+	if (result != 0 || key->deleted)
+		return result;
+	*ret_key = buffered_key_row(key);
+	ret_key->key = ret_key->value = (struct slice){0};
+	return 1;
 }
 
 static struct catalog_key column_key(sqlite3_stmt *statement)
@@ -38,6 +56,11 @@ static struct catalog_key column_key(sqlite3_stmt *statement)
 int catalog_key_read(struct catalog *catalog, struct slice key, struct catalog_key *ret_key, struct buffer *ret_value)
 {
 	sqlite3_stmt *statement;
+	struct buffered_key *buffered = key_buffer_find(&catalog->keys, key);
+	if (buffered != NULL) {
+		buffer_append_slice(ret_value, buffered->row.value);
+		return read_buffered(catalog, buffered, ret_key);
+	}
 	int result = statement_get(catalog, STATEMENT_KEY_READ, &statement);
 	if (result != 0)
 		return result;
@@ -55,6 +78,9 @@ int catalog_key_read(struct catalog *catalog, struct slice key, struct catalog_k
 int catalog_key_stat(struct catalog *catalog, struct slice key, struct catalog_key *ret_key)
 {
 	sqlite3_stmt *statement;
+	struct buffered_key *buffered = key_buffer_find(&catalog->keys, key);
+	if (buffered != NULL)
+		return read_buffered(catalog, buffered, ret_key);
 	int result = statement_get(catalog, STATEMENT_KEY_STAT, &statement);
 	if (result != 0)
 		return result;
@@ -70,29 +96,61 @@ int catalog_key_stat(struct catalog *catalog, struct slice key, struct catalog_k
 	return result;
 }
 
+static int replace(struct catalog *catalog, const struct catalog_key *row, bool deleted)
+{
+	bool added;
+	struct buffered_key *key = key_buffer_get(&catalog->keys, row->key, &added);
+	key->row = (struct catalog_key){key->row.key, key_buffer_copy(&catalog->keys, row->value), row->version, row->lease,
+	                                row->created};
+	key->deleted = deleted;
+	key->inherits = false;
+	return end_write(catalog);
+}
+
 int catalog_key_put(struct catalog *catalog, const struct catalog_key *key)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_KEY_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_key(statement, key);
-	return statement_run(catalog, statement);
+	return replace(catalog, key, false);
 }
 
 int catalog_key_delete(struct catalog *catalog, struct slice key)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_KEY_DELETE, &statement);
-	if (result != 0)
-		return result;
-	bind_text(statement, 1, key);
-	return statement_run(catalog, statement);
+	return replace(catalog, &(struct catalog_key){.key = key}, true);
 }
 
 static bool begins_with(struct slice text, struct slice prefix)
 {
 	return text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix);
+}
+
+struct listing {
+	struct slice prefix, after;
+	size_t position; /* of the next buffered key */
+	int (*each)(void *context, const struct catalog_key *key);
+	void *context;
+};
+
+static int list_row(const struct listing *listing, const struct catalog_key *row)
+{
+	return listing->after.size != 0 && slice_equal(row->key, listing->after) ? 0 : listing->each(listing->context, row);
+}
+
+/* Lists the buffered keys up to a stored one, and then that one unless the buffer replaces it. NULL: all that remain. */
+static int list_up_to(struct catalog *catalog, struct listing *listing, const struct catalog_key *stored)
+{
+	while (listing->position < catalog->keys.key_count) {
+		struct buffered_key *key = catalog->keys.keys[listing->position].key;
+		int order = stored != NULL ? slice_compare(key->row.key, stored->key) : -1;
+		if (order > 0 || !begins_with(key->row.key, listing->prefix))
+			break;
+		listing->position++;
+		int result = complete(catalog, key);
+		struct catalog_key row = buffered_key_row(key);
+		if (result == 0 && !key->deleted)
+			result = list_row(listing, &row);
+		if (result != 0 || order == 0)
+			return result;
+	}
+	return stored != NULL ? list_row(listing, stored) : 0;
 }
 
 int catalog_keys(struct catalog *catalog, struct slice prefix, struct slice after,
@@ -102,35 +160,96 @@ int catalog_keys(struct catalog *catalog, struct slice prefix, struct slice afte
 	int result = statement_get(catalog, STATEMENT_KEYS, &statement);
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, slice_compare(after, prefix) > 0 ? after : prefix);
+	struct slice from = slice_compare(after, prefix) > 0 ? after : prefix;
+	struct listing listing = {prefix, after, key_buffer_seek(&catalog->keys, from), each, context};
+	bind_name(statement, 1, from);
 	while ((result = statement_row(catalog, statement)) == 1) {
 		struct catalog_key key = column_key(statement);
 		if (!begins_with(key.key, prefix)) {
 			result = 0;
 			break;
 		}
-		if (after.size != 0 && slice_equal(key.key, after))
-			continue;
-		result = each(context, &key);
+		result = list_up_to(catalog, &listing, &key);
 		if (result != 0)
 			break;
 	}
 	statement_end(statement);
-	return result;
+	return result == 0 ? list_up_to(catalog, &listing, NULL) : result;
 }
 
 /* --- changes ------------------------------------------------------------------------------------------------------ */
 
+static int append(struct catalog *catalog, uint64_t seq, struct buffered_change change)
+{
+	struct key_buffer *buffer = &catalog->keys;
+	struct change_sizes *sizes = &catalog->change_sizes;
+	if (seq != change_sizes_end(sizes)) { /* the first one since the catalog was opened or replaced */
+		if (buffer->change_count != 0)
+			return catalog->failed = catalog_refuse(catalog, ERR_CORRUPT, CHANGE_GAP);
+		sizes->head = sizes->count = 0;
+		sizes->first_seq = seq;
+	}
+	if (buffer->change_count == 0)
+		buffer->first_seq = seq;
+	mem_grow(buffer->changes, buffer->change_capacity, buffer->change_count + 1);
+	buffer->changes[buffer->change_count++] = change;
+	change_sizes_add(sizes, (struct change_size){change.key.version, change.bytes}, buffer->first_seq);
+	return end_write(catalog);
+}
+
 int catalog_change_append(struct catalog *catalog, const struct catalog_change *change)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CHANGE_APPEND, &statement);
+	struct catalog_key key = change->key;
+	const struct buffered_key *buffered = key_buffer_find(&catalog->keys, key.key);
+	bool same = buffered != NULL && key.value.size != 0 && slice_equal(buffered->row.value, key.value);
+	key.key = buffered != NULL ? buffered->row.key : key_buffer_copy(&catalog->keys, key.key);
+	key.value = same ? buffered->row.value : key_buffer_copy(&catalog->keys, key.value);
+	return append(catalog, change->seq, (struct buffered_change){key, change->bytes, NULL});
+}
+
+int catalog_key_set(struct catalog *catalog, const struct catalog_change *change)
+{
+	bool added;
+	struct buffered_key *key = key_buffer_get(&catalog->keys, change->key.key, &added);
+	int result = key->row.lease != 0 ? catalog_lease_key_delete(catalog, key->row.lease, key->row.key) : 0;
 	if (result != 0)
 		return result;
-	bind_key(statement, &change->key);
-	bind_number(statement, 6, change->seq);
-	bind_number(statement, 7, change->bytes);
-	return statement_run(catalog, statement);
+	if (added) {
+		key->unread = key->inherits = true;
+		key->stored_created = change->key.version;
+	} else if (key->deleted) {
+		key->deleted = false;
+		key->row.created = change->key.version;
+	}
+	key->row.value = key_buffer_copy(&catalog->keys, change->key.value);
+	key->row.version = change->key.version;
+	key->row.lease = 0;
+	return append(catalog, change->seq, (struct buffered_change){key->row, change->bytes, key->inherits ? key : NULL});
+}
+
+bool catalog_change_in_memory(const struct catalog *catalog, uint64_t seq)
+{
+	return change_sizes_find(&catalog->change_sizes, seq) != NULL;
+}
+
+static uint64_t skip_deleted(const struct catalog *catalog, uint64_t seq)
+{
+	return seq > catalog->keys.delete_before ? seq : catalog->keys.delete_before;
+}
+
+static int buffered_changes(struct catalog *catalog, uint64_t seq,
+                            int (*each)(void *context, const struct catalog_change *change), void *context)
+{
+	const struct key_buffer *buffer = &catalog->keys;
+	int result = 0;
+	for (size_t i = seq > buffer->first_seq ? seq - buffer->first_seq : 0; i < buffer->change_count && result == 0; i++) {
+		if (buffer->changes[i].inherits != NULL)
+			result = complete(catalog, buffer->changes[i].inherits);
+		struct catalog_change change = buffered_change_row(buffer, i);
+		if (result == 0)
+			result = each(context, &change);
+	}
+	return result;
 }
 
 int catalog_changes(struct catalog *catalog, uint64_t seq,
@@ -140,6 +259,7 @@ int catalog_changes(struct catalog *catalog, uint64_t seq,
 	int result = statement_get(catalog, STATEMENT_CHANGES, &statement);
 	if (result != 0)
 		return result;
+	seq = skip_deleted(catalog, seq);
 	bind_number(statement, 1, seq);
 	while ((result = statement_row(catalog, statement)) == 1) {
 		struct catalog_change change = {
@@ -152,7 +272,7 @@ int catalog_changes(struct catalog *catalog, uint64_t seq,
 			break;
 	}
 	statement_end(statement);
-	return result;
+	return result == 0 ? buffered_changes(catalog, seq, each, context) : result;
 }
 
 static struct catalog_change column_sizes(sqlite3_stmt *statement)
@@ -164,21 +284,36 @@ static struct catalog_change column_sizes(sqlite3_stmt *statement)
 	};
 }
 
-int catalog_change_sizes(struct catalog *catalog, uint64_t seq,
-                         int (*each)(void *context, const struct catalog_change *change), void *context)
+/* Advances `seq`, and stops where the sizes in memory start. */
+static int stored_sizes(struct catalog *catalog, uint64_t *seq,
+                        int (*each)(void *context, const struct catalog_change *change), void *context)
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_CHANGE_SIZES, &statement);
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, seq);
+	bind_number(statement, 1, *seq);
 	while ((result = statement_row(catalog, statement)) == 1) {
 		struct catalog_change change = column_sizes(statement);
+		*seq = change.seq + 1;
 		result = each(context, &change);
-		if (result != 0)
+		if (result != 0 || catalog_change_in_memory(catalog, *seq))
 			break;
 	}
 	statement_end(statement);
+	return result;
+}
+
+int catalog_change_sizes(struct catalog *catalog, uint64_t seq,
+                         int (*each)(void *context, const struct catalog_change *change), void *context)
+{
+	const struct change_sizes *sizes = &catalog->change_sizes;
+	seq = skip_deleted(catalog, seq);
+	int result = catalog_change_in_memory(catalog, seq) ? 0 : stored_sizes(catalog, &seq, each, context);
+	for (seq = seq > sizes->first_seq ? seq : sizes->first_seq; seq < change_sizes_end(sizes) && result == 0; seq++) {
+		const struct change_size *size = change_sizes_find(sizes, seq);
+		result = each(context, &(struct catalog_change){.seq = seq, .key.version = size->version, .bytes = size->bytes});
+	}
 	return result;
 }
 
@@ -197,13 +332,20 @@ static int read_change(struct catalog *catalog, enum statement_id id, struct cat
 
 int catalog_changes_kept(struct catalog *catalog, struct catalog_change *ret_first, struct catalog_change *ret_last)
 {
-	int result = read_change(catalog, STATEMENT_CHANGE_FIRST, ret_first);
+	int result = keys_store(catalog);
+	if (result == 0)
+		result = read_change(catalog, STATEMENT_CHANGE_FIRST, ret_first);
 	return result == 1 ? read_change(catalog, STATEMENT_CHANGE_LAST, ret_last) : result;
 }
 
 static int change_version(struct catalog *catalog, uint64_t seq, uint64_t *ret_version)
 {
 	sqlite3_stmt *statement;
+	const struct change_size *size = change_sizes_find(&catalog->change_sizes, seq);
+	if (size != NULL) {
+		*ret_version = size->version;
+		return 0;
+	}
 	int result = statement_get(catalog, STATEMENT_CHANGE_VERSION, &statement);
 	if (result != 0)
 		return result;
@@ -213,7 +355,7 @@ static int change_version(struct catalog *catalog, uint64_t seq, uint64_t *ret_v
 		*ret_version = column_number(statement, 0);
 	statement_end(statement);
 	if (result == 0)
-		result = catalog_refuse(catalog, ERR_CORRUPT, "table kv_change has a gap in its sequence numbers");
+		result = catalog_refuse(catalog, ERR_CORRUPT, CHANGE_GAP);
 	return result < 0 ? result : 0;
 }
 
@@ -238,10 +380,7 @@ int catalog_change_find(struct catalog *catalog, uint64_t first, uint64_t last, 
 
 int catalog_changes_delete(struct catalog *catalog, uint64_t before)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CHANGES_DELETE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, before);
-	return statement_run(catalog, statement);
+	catalog->keys.delete_before = skip_deleted(catalog, before);
+	change_sizes_drop(&catalog->change_sizes, before);
+	return end_write(catalog);
 }

@@ -81,14 +81,24 @@ int catalog_lease_key_delete(struct catalog *catalog, uint64_t lease, struct sli
 
 int catalog_lease_key_first(struct catalog *catalog, uint64_t lease, struct buffer *ret_key)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_LEASE_KEY_FIRST, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, lease);
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		buffer_append_slice(ret_key, column_text(statement, 0));
-	statement_end(statement);
-	return result;
+	for (;;) {
+		sqlite3_stmt *statement;
+		int result = statement_get(catalog, STATEMENT_LEASE_KEY_FIRST, &statement);
+		if (result != 0)
+			return result;
+		bind_number(statement, 1, lease);
+		result = statement_row(catalog, statement);
+		struct slice key = result == 1 ? column_text(statement, 0) : SLICE("");
+		/* A buffered plain put may have taken the key from the lease, whose row the commit would delete. */
+		const struct buffered_key *buffered = result == 1 ? key_buffer_find(&catalog->keys, key) : NULL;
+		bool stale = buffered != NULL && buffered->row.lease != lease;
+		if (!stale)
+			buffer_append_slice(ret_key, key);
+		statement_end(statement);
+		if (!stale)
+			return result;
+		result = catalog_lease_key_delete(catalog, lease, buffered->row.key);
+		if (result != 0)
+			return result;
+	}
 }

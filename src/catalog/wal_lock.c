@@ -70,11 +70,21 @@ int wal_lock_request(struct wal_lock *lock, int offset, int count, int flags)
 		return request_reset_lock(lock, flags);
 	if (offset == CHECKPOINT_LOCK && count == 1)
 		return flags == TAKE ? confirm_checkpoint_lock(lock) : SQLITE_OK;
-	int code = forward(lock, offset, count, flags);
+	int code = offset == WRITE_LOCK && lock->keep_writing ? SQLITE_OK : forward(lock, offset, count, flags);
+	if (offset == WRITE_LOCK && code == SQLITE_OK)
+		lock->writing = flags == TAKE;
 	/* After a plain SQLITE_BUSY, SQLite would go on with the checkpoint without the write lock. */
 	if (offset == WRITE_LOCK && code == SQLITE_BUSY && lock->truncating)
 		return SQLITE_BUSY_RECOVERY;
 	return code;
+}
+
+void wal_lock_keep(struct wal_lock *lock, bool keep)
+{
+	assert(!keep || lock->writing);
+	if (lock->keep_writing && !lock->writing)
+		forward(lock, WRITE_LOCK, 1, RELEASE);
+	lock->keep_writing = keep;
 }
 
 static int run_checkpoint(struct wal_lock *lock, sqlite3 *database, int mode, bool *ret_complete)

@@ -22,7 +22,12 @@ struct wal_lock {
 	bool checkpointing; /* the checkpoint lock is held for wal_lock_checkpoint */
 	bool truncating;    /* that checkpoint needs the write lock too */
 	bool resetting;     /* the checkpoint lock is held for a reset */
+	bool keep_writing;  /* SQLite's release of the write lock is ignored; set it only while the lock is held */
+	bool writing;       /* SQLite has taken the write lock and not released it */
 };
+
+/* Keeps the write lock, which must be held, after the transaction ends; or stops doing so. */
+void wal_lock_keep(struct wal_lock *lock, bool keep);
 
 /* Replaces xShmLock of the database file. */
 int wal_lock_request(struct wal_lock *lock, int offset, int count, int flags);

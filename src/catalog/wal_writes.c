@@ -346,6 +346,11 @@ int wal_writes_open(const char *path, int flags, const char *base, struct wal_wr
 	return 0;
 }
 
+void wal_writes_keep_lock(struct wal_writes *writes, bool keep)
+{
+	wal_lock_keep(&writes->lock, keep);
+}
+
 int wal_writes_checkpoint(struct wal_writes *writes, sqlite3 *database, int mode, bool *ret_complete)
 {
 	*ret_complete = false;

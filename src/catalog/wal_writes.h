@@ -23,6 +23,8 @@ int wal_writes_failure(const struct wal_writes *writes);
 /* Creates the VFS and opens a connection through it, with no automatic checkpoints. Close the connection first. */
 int wal_writes_open(const char *path, int flags, const char *base, struct wal_writes **ret_writes, sqlite3 **ret_database,
                     struct error *error);
+/* See wal_lock_keep. */
+void wal_writes_keep_lock(struct wal_writes *writes, bool keep);
 /* See wal_lock_checkpoint. */
 int wal_writes_checkpoint(struct wal_writes *writes, sqlite3 *database, int mode, bool *ret_complete);
 

@@ -130,6 +130,18 @@ static void host_save_snapshot(void *context, uint64_t connection, uint32_t stre
 		host_refuse_busy(host, connection, stream);
 }
 
+static void host_commit(void *context)
+{
+	struct host *host = context;
+	disk_commit(host->disk, host->catalog);
+}
+
+static void host_commit_wait(void *context)
+{
+	log_write(LOG_DEBUG, "catalog", "the event loop waits for a commit");
+	disk_commit_wait(((struct host *)context)->disk);
+}
+
 static void host_snapshot_make(void *context)
 {
 	snapshots_make(((struct host *)context)->snapshots);
@@ -378,6 +390,8 @@ const struct node_host host_wishes = {
 	.log.cut = host_cut,
 	.log.read = host_read,
 	.log.save_vote = host_save_vote,
+	.catalog.commit = host_commit,
+	.catalog.wait = host_commit_wait,
 	.snapshots.make = host_snapshot_make,
 	.snapshots.release = host_snapshot_release,
 	.snapshots.read = host_snapshot_read,

@@ -208,6 +208,15 @@ void jobs_collect(struct jobs *jobs)
 	}
 }
 
+void jobs_wait(struct jobs *jobs)
+{
+	assert(!jobs_idle(jobs));
+	pthread_mutex_lock(&jobs->mutex);
+	while (jobs->ran == NULL && jobs->done.first == NULL)
+		pthread_cond_wait(&jobs->done_changed, &jobs->mutex);
+	pthread_mutex_unlock(&jobs->mutex);
+}
+
 bool jobs_idle(const struct jobs *jobs)
 {
 	return jobs->outstanding == 0;
@@ -219,10 +228,7 @@ void jobs_destroy(struct jobs *jobs)
 		return;
 	while (!jobs_idle(jobs)) {
 		jobs_run_here(jobs);
-		pthread_mutex_lock(&jobs->mutex);
-		while (jobs->ran == NULL && jobs->done.first == NULL)
-			pthread_cond_wait(&jobs->done_changed, &jobs->mutex);
-		pthread_mutex_unlock(&jobs->mutex);
+		jobs_wait(jobs);
 		jobs_collect(jobs);
 	}
 	pthread_mutex_lock(&jobs->mutex);

@@ -31,6 +31,8 @@ void jobs_put_by(struct jobs *jobs, struct job *job);
 void jobs_run_here(struct jobs *jobs);
 /* Readable when jobs are done on the thread. */
 int jobs_descriptor(const struct jobs *jobs);
+/* Blocks until a job is done on the thread and not collected. There must be one that was given. */
+void jobs_wait(struct jobs *jobs);
 /* Calls `done` of all that are done. */
 void jobs_collect(struct jobs *jobs);
 bool jobs_idle(const struct jobs *jobs); /* none given that was not collected */

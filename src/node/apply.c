@@ -1,5 +1,8 @@
 /* Applies committed log entries to the state machine, a few milliseconds at a time, and decides when the catalog's
- * transaction is committed. One transaction holds the entries of many loop iterations. */
+ * transaction is committed. One transaction holds the entries of many loop iterations.
+ *
+ * The host commits on another thread. Meanwhile, and while the host holds, SQLite is unavailable: plain puts are applied
+ * to the catalog's memory table, and the first other entry waits. */
 #include "node/apply.h"
 
 #include "base/memory.h"
@@ -18,7 +21,7 @@
  * ends when nothing has come for a while, in any case after this time, or with so much in it. */
 #define COMMIT_QUIET_MS 50 /* longer than a slow sync, or each of those would end one */
 #define COMMIT_MS 1000
-#define COMMIT_ENTRIES 16384
+#define COMMIT_ENTRIES 16384 /* not counting plain puts, which catalog_keys_full limits */
 #define COMMIT_BYTES (16u << 20)
 #define LOCK_RETRY_MS 10 /* while another program holds the write lock of the catalog */
 
@@ -26,6 +29,8 @@ struct apply {
 	bool reading;            /* entries are being read from the disk */
 	bool hold;               /* the host wants no transaction to start */
 	bool again;              /* committed entries wait to be applied */
+	bool blocked;            /* the next of them needs SQLite, which is unavailable */
+	bool committing;         /* until node_committed */
 	uint64_t committed_seen; /* the applicable index at the last attempt */
 	uint64_t compare_due;    /* the tables are to be hashed as of this entry; 0: they are not */
 
@@ -38,7 +43,10 @@ struct apply {
 	msec open_since;
 	msec open_changed;   /* when an entry was last applied */
 	uint64_t open_after; /* the applied index before it */
-	size_t open_bytes;   /* of its entries */
+	size_t open_entries;
+	size_t open_bytes;
+
+	uint64_t commit_after; /* the applied index before the transaction that is being committed */
 
 	/* Registries of states that a snapshot replaced. Running calls may still use their definitions. */
 	struct registry **former;
@@ -73,6 +81,7 @@ int apply_reload_machine(struct node *node, struct error *error)
 	machine_destroy(node->machine);
 	node->machine = machine;
 	apply->locked = false;
+	apply->compare_due = 0;
 	runner_definitions(node);
 	replica_raise_clock(node, machine_last_stamp(machine));
 	return 0;
@@ -84,6 +93,53 @@ void apply_note_applicable(struct node *node, uint64_t index)
 	apply->again = apply->again || index > apply->committed_seen;
 }
 
+static bool sqlite_unavailable(const struct node *node)
+{
+	return node->apply->committing || node->apply->hold;
+}
+
+static bool transaction_full(const struct node *node)
+{
+	const struct apply *apply = node->apply;
+	return machine_is_open(node->machine) &&
+	       (apply->open_entries >= COMMIT_ENTRIES || apply->open_bytes >= COMMIT_BYTES || catalog_keys_full(node->catalog));
+}
+
+static int open_transaction(struct node *node, struct error *error)
+{
+	struct apply *apply = node->apply;
+	if (machine_is_open(node->machine))
+		return 0;
+	assert(!node->installing);
+	apply->open_since = node->host->clock.now(node->context);
+	apply->open_after = machine_applied_index(node->machine);
+	apply->open_entries = 0;
+	apply->open_bytes = 0;
+	int code = machine_begin(node->machine, error);
+	if (code == ERR_BUSY) {
+		apply->locked_since = apply->locked ? apply->locked_since : apply->open_since;
+		apply->retry_at = apply->open_since + LOCK_RETRY_MS;
+		apply->again = true;
+	}
+	apply->locked = code == ERR_BUSY;
+	return code;
+}
+
+/* Opens the transaction for an entry. ERR_BUSY: the entry must wait. */
+static int admit(struct node *node, uint64_t term, const struct command *command, struct error *error)
+{
+	struct apply *apply = node->apply;
+	bool in_memory = machine_applies_in_memory(node->machine, term, command);
+	apply->blocked = !in_memory && sqlite_unavailable(node);
+	int code = apply->blocked ? ERR_BUSY : open_transaction(node, error);
+	if (code != 0 || in_memory)
+		return code;
+	apply->open_entries++;
+	code = catalog_resume(node->catalog);
+	return code != 0 ? error_set(error, code, "the catalog cannot begin a transaction: %s", catalog_error(node->catalog)) : 0;
+}
+
+/* 1: the entry must wait. */
 static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct slice body, struct error *error)
 {
 	struct command command;
@@ -92,6 +148,12 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 		error_prefix(error, "log entry %" PRIu64, index);
 		return code;
 	}
+	code = admit(node, term, &command, error);
+	if (code != 0) {
+		arena_reset(&node->arena);
+		return node->apply->blocked || node->apply->locked ? 1 : code;
+	}
+	node->apply->open_bytes += body.size;
 	replica_raise_clock(node, command.stamp);
 	code = machine_apply(node->machine, index, term, &command, error);
 	if (code == 0 && command.kind == COMMAND_ASSIGNED)
@@ -109,33 +171,22 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 /* Others are let in after a while; tables that are to be compared must be of this entry, and no later one. */
 static bool stops_here(const struct node *node, long long begun)
 {
-	return node->apply->compare_due != 0 || node->host->clock.now_us(node->context) - begun > APPLY_STRETCH_US;
+	return node->apply->compare_due != 0 || transaction_full(node) ||
+	       node->host->clock.now_us(node->context) - begun > APPLY_STRETCH_US;
 }
 
 static msec apply_commit_deadline(const struct node *node)
 {
-	if (!machine_is_open(node->machine))
+	const struct apply *apply = node->apply;
+	if (node->failed || apply->committing)
 		return MSEC_NEVER;
-	return msec_earlier(node->apply->open_since + COMMIT_MS, node->apply->open_changed + COMMIT_QUIET_MS);
-}
-
-static int open_transaction(struct node *node, struct error *error)
-{
-	struct apply *apply = node->apply;
-	if (machine_is_open(node->machine))
+	if (!machine_is_open(node->machine)) /* node_settle may have done what was wanted */
+		return node->commit_wanted ? 0 : MSEC_NEVER;
+	if (apply->hold)
+		return catalog_writing(node->catalog) ? 0 : MSEC_NEVER;
+	if (node->commit_wanted || transaction_full(node))
 		return 0;
-	assert(!node->installing);
-	apply->open_since = node->host->clock.now(node->context);
-	apply->open_after = machine_applied_index(node->machine);
-	apply->open_bytes = 0;
-	int code = machine_begin(node->machine, error);
-	if (code == ERR_BUSY) {
-		apply->locked_since = apply->locked ? apply->locked_since : apply->open_since;
-		apply->retry_at = apply->open_since + LOCK_RETRY_MS;
-		apply->again = true;
-	}
-	apply->locked = code == ERR_BUSY;
-	return code;
+	return msec_earlier(apply->open_since + COMMIT_MS, apply->open_changed + COMMIT_QUIET_MS);
 }
 
 msec node_locked_ms(const struct node *node)
@@ -146,6 +197,67 @@ msec node_locked_ms(const struct node *node)
 msec apply_deadline(const struct node *node)
 {
 	return node->apply->locked ? node->apply->retry_at : apply_commit_deadline(node);
+}
+
+static void release_lock(struct node *node)
+{
+	if (!sqlite_unavailable(node) && !machine_is_open(node->machine))
+		catalog_unlock(node->catalog);
+}
+
+/* Continues what has waited for a commit. */
+static void after_commit(struct node *node)
+{
+	struct apply *apply = node->apply;
+	if (node->failed)
+		return;
+	machine_trim(node->machine);
+	release_lock(node);
+	node->commit_wanted = false; /* whatever still has to wait asks again */
+	uint64_t compare = apply->compare_due;
+	apply->compare_due = 0;
+	if (compare != 0 && !node->installing)
+		comparing_begin(node, compare);
+	api_committed(node);
+}
+
+static void start_commit(struct node *node)
+{
+	struct apply *apply = node->apply;
+	struct error error = {0};
+	if (node->host->catalog.commit == NULL || !machine_is_open(node->machine)) {
+		node_settle(node);
+		after_commit(node);
+		return;
+	}
+	if (machine_commit_start(node->machine, node->host->catalog.wait, node->context, &error) != 0) {
+		node_fail(node, &error);
+		return;
+	}
+	machine_trim(node->machine);
+	apply->committing = true;
+	apply->commit_after = apply->open_after;
+	node->host->catalog.commit(node->context);
+}
+
+static bool commit_due(const struct node *node)
+{
+	return apply_commit_deadline(node) <= node->host->clock.now(node->context);
+}
+
+void node_committed(struct node *node)
+{
+	node->apply->committing = false;
+	node->apply->blocked = false;
+	if (!node->failed && replica_await_commit(node))
+		after_commit(node);
+}
+
+uint64_t node_committed_index(const struct node *node)
+{
+	if (catalog_committing(node->catalog))
+		return node->apply->commit_after;
+	return machine_is_open(node->machine) ? node->apply->open_after : machine_applied_index(node->machine);
 }
 
 /* Some entries were applied. What follows from them does not wait for the catalog: they are in the logs of most nodes and in this
@@ -162,14 +274,8 @@ static void after_apply(struct node *node)
 		return;
 	}
 	node_effects(node);
-	uint64_t entries = machine_applied_index(node->machine) - apply->open_after;
-	if (apply->hold || apply->compare_due != 0 || entries >= COMMIT_ENTRIES || apply->open_bytes >= COMMIT_BYTES)
-		node_settle(node);
-	if (apply->compare_due != 0 && !node->failed) {
-		uint64_t index = apply->compare_due;
-		apply->compare_due = 0;
-		comparing_begin(node, index);
-	}
+	if (apply->compare_due != 0)
+		node->commit_wanted = true;
 	if (node->failed)
 		return;
 	reads_applied(node);
@@ -181,6 +287,8 @@ static void after_apply(struct node *node)
 		placing_lead(node);
 		topics_sweep(node);
 	}
+	if (commit_due(node))
+		start_commit(node);
 }
 
 /* Applies what is committed and at hand, for about 5 ms at a time, then lets the loop go on (INVARIANTS, 8). */
@@ -204,25 +312,37 @@ static void apply_committed(struct node *node)
 		}
 		return;
 	}
-	int code = open_transaction(node, &error);
-	if (code == ERR_BUSY)
-		return;
-	while (code == 0 && applied < commit) {
+	uint64_t before = applied;
+	int code = 0;
+	while (applied < commit) {
 		const struct tail_entry *entry = tail_at(tail, applied + 1);
 		assert(entry != NULL && entry->index == applied + 1);
 		code = apply_entry(node, entry->index, entry->term, buffer_slice(&entry->body), &error);
+		if (code != 0)
+			break;
 		replica_entry_applied(node, entry->body.size);
-		apply->open_bytes += entry->body.size;
 		applied++;
 		if (stops_here(node, begun))
 			break;
 	}
-	if (code != 0) {
+	if (code < 0) {
 		node_fail(node, &error);
 		return;
 	}
 	apply->again = applied < commit;
-	after_apply(node);
+	if (applied != before)
+		after_apply(node);
+}
+
+/* Whether the state of the transaction admits more entries. */
+static bool may_apply(const struct node *node)
+{
+	if (node->commit_wanted || transaction_full(node))
+		return false;
+	if (!sqlite_unavailable(node))
+		return true;
+	/* A put may wake a watch, which reads from SQLite. */
+	return !node->apply->blocked && catalog_keeps_lock(node->catalog) && waiters_count_watches(node->waiters) == 0;
 }
 
 void apply_read(struct node *node, const struct wal_record *records, size_t count)
@@ -239,61 +359,69 @@ void apply_read(struct node *node, const struct wal_record *records, size_t coun
 		return;
 	}
 	long long begun = node->host->clock.now_us(node->context);
-	int code = open_transaction(node, &error);
-	if (code == ERR_BUSY)
-		return;
-	uint64_t applicable = replica_applicable(node);
+	int code = 0;
+	uint64_t applicable = may_apply(node) ? replica_applicable(node) : 0;
 	for (size_t i = 0; i < count && code == 0 && records[i].index <= applicable; i++) {
 		code = apply_entry(node, records[i].index, records[i].term, records[i].body, &error);
-		apply->open_bytes += records[i].body.size;
 		if (stops_here(node, begun))
 			break; /* the others are read again */
 	}
-	if (code != 0) {
+	if (code < 0) {
 		node_fail(node, &error);
 		return;
 	}
 	apply->again = true;
-	after_apply(node);
+	if (machine_applied_index(node->machine) >= records[0].index)
+		after_apply(node);
 }
 
 static bool applies(const struct node *node)
 {
 	const struct apply *apply = node->apply;
 	bool waits = apply->locked && node->host->clock.now(node->context) < apply->retry_at;
-	return apply->again && !waits && !apply->hold && !node->installing && !node->failed;
+	return apply->again && !waits && may_apply(node) && !node->installing && !node->failed;
 }
 
 bool node_applies(const struct node *node)
 {
-	return applies(node) || apply_commit_deadline(node) <= node->host->clock.now(node->context);
+	return applies(node) || commit_due(node);
 }
 
 void node_apply(struct node *node)
 {
-	if (apply_commit_deadline(node) <= node->host->clock.now(node->context))
-		node_settle(node);
+	if (commit_due(node))
+		start_commit(node);
 	if (applies(node))
 		apply_committed(node);
 }
 
 void node_hold(struct node *node, bool hold)
 {
-	if (hold)
-		node_settle(node);
 	node->apply->hold = hold;
+	node->apply->blocked = false;
+	if (hold && commit_due(node))
+		start_commit(node);
+	release_lock(node);
 }
 
 bool node_return_pages(struct node *node)
 {
 	struct error error;
-	node_settle(node);
-	if (node->failed || node->apply->hold || node->installing)
+	struct catalog_space space = {0};
+	if (node->failed || sqlite_unavailable(node) || node->installing || node->apply->locked)
 		return false;
-	int returned = catalog_return_pages(node->catalog);
-	if (returned < 0 && returned != ERR_BUSY) {
-		error_set(&error, returned, "cannot write the catalog: %s", catalog_error(node->catalog));
+	int code = catalog_space(node->catalog, &space);
+	if (code == 0 && space.unused == 0)
+		return false;
+	if (code == 0)
+		code = open_transaction(node, &error);
+	node->apply->locked = false; /* no entry is waiting */
+	if (code == 0)
+		code = catalog_return_pages(node->catalog);
+	if (code < 0 && code != ERR_BUSY) {
+		error_set(&error, code, "cannot write the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	}
-	return returned > 0;
+	node_request_commit(node);
+	return code > 0;
 }

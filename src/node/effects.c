@@ -44,7 +44,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		calls_results_applied(node, effect->instance);
 		break;
 	case EFFECT_SESSION_CLOSED:
-		node_settle(node); /* who is done may look into the file next */
+		node_request_commit(node); /* who is done may look into the file next */
 		session_gone(node, effect->session);
 		break;
 	case EFFECT_TIMERS_CHANGED:

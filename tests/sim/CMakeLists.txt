@@ -62,7 +62,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set
     place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits
     apply_job_due apply_allocations machine_apply sessions_granted request_shows_secret owned_sweep node_request catalog_recent_find
-    machine_topic_turn request_catalog_list node_settle leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
+    machine_topic_turn request_catalog_list request_settled leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
   target_link_options(clusterd-sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
@@ -84,8 +84,6 @@ foreach(first RANGE 1 197 4)
   endif()
 endforeach()
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
-add_test(NAME sim/no_wal_restart COMMAND clusterd-sim --nodes mix --seed 201 --seeds 6 --no-wal-restart)
-set_tests_properties(sim/no_wal_restart PROPERTIES TIMEOUT ${limit} LABELS long)
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES
   PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")

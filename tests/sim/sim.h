@@ -155,6 +155,7 @@ struct server {
 	struct vote_state vote_saved; /* as it was last said to be on it */
 	struct disk_job *jobs;
 	bool disk_works;
+	bool commit_waits; /* a commit of the catalog was given and has not run */
 	msec slow_until;
 	bool hangs;              /* until then, rather than that it is slow */
 	uint64_t wal_at_checkpoint; /* size of the catalog's WAL */
@@ -312,6 +313,8 @@ int disk_empty_log(struct server *server, uint64_t applied, struct wal_recovery 
 void disk_turn(struct server *server);
 void disk_use(struct server *server); /* files that are opened by their name alone are this server's from now on */
 void disk_give_append(struct server *server, const struct wal_record *records, size_t count);
+void disk_give_commit(struct server *server);
+void disk_commit_wait(struct server *server); /* runs that commit now, unless it has run */
 void disk_give_cut(struct server *server, uint64_t last);
 void disk_give_read(struct server *server, uint64_t tag, uint64_t from, uint64_t to);
 void disk_give_vote(struct server *server, uint64_t term, uint64_t voted_for);

@@ -319,19 +319,6 @@ static int release_log(struct server *server, uint64_t applied, struct error *er
 	return code;
 }
 
-/* Behind catalog_wal_restart; the node may have gone on meanwhile, as when the sync is left out. */
-static int sync_wal(struct server *server, struct error *error)
-{
-	disk_use(server);
-	int code = catalog_wal_sync(SIM_CATALOG, error);
-	if (code != 0)
-		return code;
-	catalog_wal_synced(server->catalog);
-	node_hold(server->node, false);
-	server_trace(server, "disk: the WAL has begun anew");
-	return 1;
-}
-
 static int checkpoint(struct server *server, const struct disk_job *job, struct error *error)
 {
 	uint64_t applied = 0;
@@ -341,21 +328,15 @@ static int checkpoint(struct server *server, const struct disk_job *job, struct 
 		node_hold(server->node, sim_chance(server->sim, 40));
 		return 0;
 	}
-	if (job->step == 2)
-		return sync_wal(server, error);
 	disk_use(server);
 	int code = catalog_checkpoint(SIM_CATALOG, &applied, &complete, error);
 	if (code == 0 && !complete && !server->may_break)
 		server_fail(server, "a checkpoint that nobody disturbed was not complete");
-	int restarted = code == 0 && complete && server->sim->options.wal_restart ? catalog_wal_restart(server->catalog) : 0;
-	if (restarted < 0)
-		return error_set(error, restarted, "%s", catalog_error(server->catalog));
-	if (restarted == 0 || sim_chance(server->sim, 30))
-		node_hold(server->node, false);
+	node_hold(server->node, false);
 	server_trace(server, "disk: checkpoint of %" PRIu64 " entries", applied);
 	if (code == 0 && complete && server->releases && applied > 20)
 		code = release_log(server, applied, error);
-	return code != 0 ? code : restarted == 0;
+	return code != 0 ? code : 1;
 }
 
 static int idle(struct server *server, struct error *error)
@@ -406,6 +387,45 @@ static void carry_on(void *subject, uint64_t unused1, uint64_t unused2)
 		release_first(server);
 	if (server->jobs != NULL && !server->disk_works)
 		carry_on_later(server);
+}
+
+/* --- commits of the catalog, which have a thread of their own ------------------------------------------------------- */
+
+void disk_commit_wait(struct server *server)
+{
+	if (!server->commit_waits)
+		return;
+	server->commit_waits = false;
+	catalog_commit_run(server->catalog);
+}
+
+static void commit_done(void *subject, uint64_t unused1, uint64_t unused2)
+{
+	struct server *server = subject;
+	(void)unused1;
+	(void)unused2;
+	server_trace(server, "disk: the catalog's commit is over");
+	node_committed(server->node);
+}
+
+static void commit_run(void *subject, uint64_t unused1, uint64_t unused2)
+{
+	struct server *server = subject;
+	(void)unused1;
+	(void)unused2;
+	disk_commit_wait(server);
+	server_after(server, (msec)sim_below(server->sim, 3), commit_done, 0, 0);
+}
+
+/* The node goes on, and may crash, before the commit runs and again before it hears of the result. */
+void disk_give_commit(struct server *server)
+{
+	struct sim *sim = server->sim;
+	if (server->commit_waits)
+		server_fail(server, "two commits of the catalog run concurrently");
+	server->commit_waits = true;
+	if (!server->swallow)
+		server_after(server, (msec)sim_below(sim, sim_chance(sim, 5) ? 400 : 8), commit_run, 0, 0);
 }
 
 /* --- upkeep, and the node's lives ---------------------------------------------------------------------------------- */

@@ -18,7 +18,7 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless] [--no-wal-restart] [--plant NAME] [--trace | --tail N]\n"
+	"                    [--faults LIST] [--restless] [--plant NAME] [--trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
 	"  --seed N        the first seed (1)\n"
@@ -31,8 +31,6 @@ static const char usage[] =
 	"  --faults LIST   what goes wrong, of power,kill,stop,io,space,clock,calls,workers,clients,partition,net,pause,slow,\n"
 	"                  members,flip; or none (all)\n"
 	"  --restless      most jobs are services that change again and again, which some seeds choose by themselves\n"
-	"  --wal-restart   restart the SQLite WAL immediately after a checkpoint and sync it later, as the daemon does (default)\n"
-	"  --no-wal-restart  leave both to the next transaction, as the daemon does when it cannot restart the WAL\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
@@ -107,7 +105,6 @@ static enum sim_plant plant_of(const char *name)
 static void parse(int count, char **words, struct arguments *ret)
 {
 	*ret = (struct arguments){.options = {.seed = 1, .nodes = 3, .faults = SIM_ALL}, .seeds = 1, .tail = 40};
-	ret->options.wal_restart = true;
 	ret->words = words + 1;
 	for (int i = 1; i < count; i++) {
 		const char *word = words[i];
@@ -122,10 +119,6 @@ static void parse(int count, char **words, struct arguments *ret)
 		}
 		if (strcmp(word, "--restless") == 0) {
 			ret->options.restless = true;
-			continue;
-		}
-		if (strcmp(word, "--wal-restart") == 0 || strcmp(word, "--no-wal-restart") == 0) {
-			ret->options.wal_restart = strcmp(word, "--wal-restart") == 0;
 			continue;
 		}
 		i++;

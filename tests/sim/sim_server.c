@@ -254,6 +254,18 @@ static void host_exchange_send(void *context, const char *address, struct slice 
 		net_exchange(context, address, bytes);
 }
 
+/* Even in a dead process, since closing the catalog waits for it. It then finds the disk switched off. */
+static void host_commit(void *context)
+{
+	host_enter(context);
+	disk_give_commit(context);
+}
+
+static void host_commit_wait(void *context)
+{
+	disk_commit_wait(context);
+}
+
 static void host_snapshot_make(void *context)
 {
 	if (host_enter(context))
@@ -329,6 +341,8 @@ static const struct node_host node_host = {
 	.log.cut = host_cut,
 	.log.read = host_read,
 	.log.save_vote = host_save_vote,
+	.catalog.commit = host_commit,
+	.catalog.wait = host_commit_wait,
 	.snapshots.make = host_snapshot_make,
 	.snapshots.release = host_snapshot_release,
 	.snapshots.read = host_snapshot_read,

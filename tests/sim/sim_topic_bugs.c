@@ -87,11 +87,10 @@ void __wrap_request_catalog_list(const struct request *request)
 	listing = false;
 }
 
-void __real_node_settle(struct node *node);
-void __wrap_node_settle(struct node *node);
+bool __real_request_settled(const struct request *request);
+bool __wrap_request_settled(const struct request *request);
 
-void __wrap_node_settle(struct node *node)
+bool __wrap_request_settled(const struct request *request)
 {
-	if (sim_planted != PLANT_LIST_UNSETTLED || !listing)
-		__real_node_settle(node);
+	return (sim_planted == PLANT_LIST_UNSETTLED && listing) || __real_request_settled(request);
 }

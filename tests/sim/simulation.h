@@ -106,7 +106,6 @@ struct sim_options {
 	uint64_t operations;   /* on keys, to be answered while things fail, however long it takes; 0: a default, unless a time is given */
 	unsigned int faults;   /* of enum sim_fault */
 	bool restless;         /* most jobs are services that change again and again */
-	bool wal_restart;      /* behind a checkpoint, catalog_wal_restart; else the next transaction begins the WAL anew */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */

@@ -67,7 +67,7 @@ int changes_drop(struct machine *machine)
 	return catalog_changes_delete(machine->catalog, dropping.cut);
 }
 
-static int note_change(struct machine *machine, const struct catalog_key *key)
+static struct catalog_change next_change(struct machine *machine, const struct catalog_key *key)
 {
 	struct key_changes *changes = &machine->changes;
 	struct catalog_change change = {
@@ -78,7 +78,6 @@ static int note_change(struct machine *machine, const struct catalog_key *key)
 	struct effect *effect = effect_add(machine, EFFECT_KEY_CHANGED, 0);
 	effect->key = text_create(key->key);
 	effect->seq = key->version;
-	int code = catalog_change_append(machine->catalog, &change);
 	changes->last = change.seq;
 	changes->last_bytes = change.bytes;
 	changes->last_version = key->version;
@@ -86,7 +85,13 @@ static int note_change(struct machine *machine, const struct catalog_key *key)
 		changes->first = change.seq;
 		changes->first_bytes = change.bytes;
 	}
-	return code;
+	return change;
+}
+
+static int note_change(struct machine *machine, const struct catalog_key *key)
+{
+	struct catalog_change change = next_change(machine, key);
+	return catalog_change_append(machine->catalog, &change);
 }
 
 /* --- writing ------------------------------------------------------------------------------------------------------- */
@@ -104,6 +109,14 @@ static int key_write(struct machine *machine, const struct command_write *write,
 	if (code == 0 && before->lease != write->lease)
 		code = lease_rebind(machine, write->key, before->lease, write->lease);
 	return code == 0 ? note_change(machine, &after) : code;
+}
+
+/* A put without a lease does not depend on the key's former state. */
+static int key_set(struct machine *machine, struct slice key, struct slice value)
+{
+	struct catalog_key after = {.key = key, .value = value, .version = machine->applied_index};
+	struct catalog_change change = next_change(machine, &after);
+	return catalog_key_set(machine->catalog, &change);
 }
 
 int key_remove(struct machine *machine, struct slice key, const struct catalog_key *before)
@@ -149,10 +162,27 @@ static struct answer answer_no_lease(uint64_t lease)
 	return answer_error(ERR_NOT_FOUND, "there is no lease %" PRIu64 ": it was never granted, or has ended", lease);
 }
 
+static bool is_plain(const struct command *put)
+{
+	return !put->put.condition.given && put->put.lease == 0;
+}
+
+bool machine_applies_in_memory(const struct machine *machine, uint64_t term, const struct command *command)
+{
+	return command->kind == COMMAND_PUT && is_plain(command) && command->idempotency_key.size == 0 &&
+	       term == machine->applied_term && command->machine_version <= machine->version &&
+	       catalog_change_in_memory(machine->catalog, machine->changes.first);
+}
+
 int apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct catalog_key before;
 	struct command_write write = {command->put.key, false, command->put.value, command->put.lease};
+	if (is_plain(command)) {
+		ret_answer->number = machine->applied_index;
+		int set = key_set(machine, write.key, write.value);
+		return set == 0 ? changes_drop(machine) : set;
+	}
 	int code = key_stat(machine, write.key, &before);
 	if (code != 0)
 		return code;
@@ -210,6 +240,10 @@ static int write_all(struct machine *machine, const struct command_write *writes
 	int code = 0;
 	for (size_t i = 0; i < count && code == 0; i++) {
 		struct catalog_key before;
+		if (!writes[i].remove && writes[i].lease == 0) {
+			code = key_set(machine, writes[i].key, writes[i].value);
+			continue;
+		}
 		code = key_stat(machine, writes[i].key, &before);
 		if (code == 0 && !writes[i].remove)
 			code = key_write(machine, &writes[i], &before);

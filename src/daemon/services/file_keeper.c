@@ -9,6 +9,7 @@
 #define FIRST_MS 1000
 #define PERIOD_MS 30000
 #define REST_FACTOR 20 /* the pause after a search is at least this many times as long as the search */
+#define COMMIT_POLL_MS 20
 
 struct file_keeper {
 	struct loop *loop;
@@ -20,6 +21,7 @@ struct file_keeper {
 	struct loop_watch *watch;
 	struct loop_timer *timer;
 	uint64_t settled_index; /* the last search was at this log index and left nothing to do; 0: no */
+	struct search *next;    /* starts when the catalog has committed its index; NULL: none */
 	bool uses_files;
 	bool warned;
 };
@@ -87,9 +89,23 @@ static void search_done(struct job *job)
 	search_drop(job);
 }
 
+static void start_search(struct file_keeper *keeper)
+{
+	if (node_committed_index(keeper->node) < keeper->next->index) {
+		loop_timer_set(keeper->timer, loop_now(keeper->loop) + COMMIT_POLL_MS);
+		return;
+	}
+	jobs_give(keeper->jobs, &keeper->next->job);
+	keeper->next = NULL;
+}
+
 static void on_timer(void *context)
 {
 	struct file_keeper *keeper = context;
+	if (keeper->next != NULL) {
+		start_search(keeper);
+		return;
+	}
 	msec now = loop_now(keeper->loop);
 	uint64_t index = node_applied_index(keeper->node);
 	bool current = node_ready(keeper->node);
@@ -102,7 +118,7 @@ static void on_timer(void *context)
 		loop_timer_set(keeper->timer, now + keeper->period);
 		return;
 	}
-	node_settle(keeper->node);
+	node_request_commit(keeper->node);
 	struct search *search = mem_zero(sizeof *search);
 	search->job.run = search_run;
 	search->job.done = search_done;
@@ -111,7 +127,8 @@ static void on_timer(void *context)
 	search->index = index;
 	search->started = now;
 	search->current = current;
-	jobs_give(keeper->jobs, &search->job);
+	keeper->next = search;
+	start_search(keeper);
 }
 
 static void on_jobs(void *context, bool readable, bool writable)
@@ -151,6 +168,8 @@ void file_keeper_destroy(struct file_keeper *keeper)
 	loop_timer_destroy(keeper->timer);
 	loop_watch_destroy(keeper->watch);
 	jobs_abandon(keeper->jobs, search_drop);
+	if (keeper->next != NULL)
+		search_drop(&keeper->next->job);
 	mem_free(keeper->catalog_path);
 	mem_free(keeper);
 }

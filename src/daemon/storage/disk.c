@@ -122,10 +122,14 @@ int disk_run(struct disk *disk, struct loop *loop, const struct disk_handler *ha
 	int code = jobs_create("disk", &disk->jobs);
 	if (code == 0)
 		code = jobs_create("checkpoint", &disk->keeper);
+	if (code == 0)
+		code = jobs_create("commit", &disk->committer);
 	if (code != 0)
 		return error_set(error, code, "cannot start the disk threads");
 	disk->watch = loop_watch_create(loop, jobs_descriptor(disk->jobs), jobs_ready, disk->jobs);
 	disk->keeper_watch = loop_watch_create(loop, jobs_descriptor(disk->keeper), jobs_ready, disk->keeper);
+	disk->committer_watch = loop_watch_create(loop, jobs_descriptor(disk->committer), jobs_ready, disk->committer);
+	loop_watch_set(disk->committer_watch, true, false);
 	disk->pause = loop_pause_create(loop, run_here, ran_here, disk->jobs);
 	short_syncs_init(&disk->short_syncs);
 	loop_watch_set(disk->watch, true, false);
@@ -141,6 +145,8 @@ void disk_close(struct disk *disk)
 	disk->closing = true;
 	loop_watch_destroy(disk->watch);
 	loop_watch_destroy(disk->keeper_watch);
+	loop_watch_destroy(disk->committer_watch);
+	jobs_destroy(disk->committer);
 	loop_pause_destroy(disk->pause);
 	disk->pause = NULL;
 	if (disk->keeper != NULL)

@@ -10,6 +10,7 @@
 #include "store/vote.h"
 #include "store/wal.h"
 
+struct catalog;
 struct disk;
 
 /* All functions are called on the loop's thread. */
@@ -21,8 +22,8 @@ struct disk_handler {
 	void (*entries)(void *context, uint64_t tag, const struct wal_record *records, size_t count);
 	/* `complete`: everything that was in the WAL has been moved. */
 	void (*checkpointed)(void *context, bool complete);
-	/* disk_sync_wal is over. Not `synced`: it was left out, for want of a descriptor. */
-	void (*wal_synced)(void *context, bool synced);
+	/* disk_commit is over; the catalog has its result. */
+	void (*committed)(void *context);
 	/* Entries from here on should stay in the log, if that can be. */
 	uint64_t (*needed)(void *context);
 	/* Bytes of the copy of the catalog that a member is being given, or that is made for it; 0: none. For its sake the log may become
@@ -78,8 +79,9 @@ void disk_save_vote(struct disk *disk, uint64_t term, uint64_t voted_for);
 void disk_save_identity(struct disk *disk, const struct vote_state *identity);
 /* Moves the catalog's WAL into its file and lets go of the log that is covered. One at a time: more are ignored. */
 void disk_checkpoint(struct disk *disk);
-/* Syncs the catalog's WAL, while no checkpoint is made; it counts as one until it is over. */
-void disk_sync_wal(struct disk *disk);
+/* Calls catalog_commit_run on a thread of its own, and then catalog_commit_finish. One at a time. */
+void disk_commit(struct disk *disk, struct catalog *catalog);
+void disk_commit_wait(struct disk *disk); /* blocks until catalog_commit_run has returned */
 /* The catalog becomes the copy in the file `path`, which must be one (catalog_copy_check) and as of entry `index`, and the log is
  * emptied, so that index + 1 comes next: in this order, both durable, when checkpoints and what was given before are through. */
 void disk_install(struct disk *disk, const char *path, uint64_t index);

@@ -1,4 +1,4 @@
-/* The disk's jobs for the catalog, on the thread of the checkpoints, and what follows from them for the log. */
+/* The disk's jobs for the catalog, on the checkpoint and commit threads, and what follows from them for the log. */
 #include "daemon/storage/disk_internal.h"
 
 #include "base/log.h"
@@ -91,32 +91,33 @@ void disk_checkpoint(struct disk *disk)
 	jobs_give(disk->keeper, &disk_job_create(disk, checkpoint_run, checkpoint_done)->job);
 }
 
-static void sync_wal_run(struct job *base)
+/* --- commits -------------------------------------------------------------------------------------------------------- */
+
+static void commit_run(struct job *base)
 {
-	struct disk_job *job = (struct disk_job *)base;
-	job->code = catalog_wal_sync(job->disk->catalog_path, &job->error);
-	job->complete = job->code == 0;
-	if (job->code != 0 && disk_lacks_files(&job->error))
-		job->code = 0;
+	catalog_commit_run(((struct disk_job *)base)->catalog);
 }
 
-static void sync_wal_done(struct job *base)
+static void commit_done(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
-	struct disk *disk = job->disk;
-	disk->checkpointing = false;
-	job->log_size = disk->log_size;
-	job->log_first = disk->log_first;
-	if (disk_job_finish(job))
-		disk->handler->wal_synced(disk->context, job->complete);
+	catalog_commit_finish(job->catalog);
+	if (!job->disk->failed)
+		job->disk->handler->committed(job->disk->context);
 	disk_job_release(job);
 }
 
-void disk_sync_wal(struct disk *disk)
+void disk_commit(struct disk *disk, struct catalog *catalog)
 {
-	assert(!disk->checkpointing);
-	disk->checkpointing = true;
-	jobs_give(disk->keeper, &disk_job_create(disk, sync_wal_run, sync_wal_done)->job);
+	assert(jobs_idle(disk->committer));
+	struct disk_job *job = disk_job_create(disk, commit_run, commit_done);
+	job->catalog = catalog;
+	jobs_give(disk->committer, &job->job);
+}
+
+void disk_commit_wait(struct disk *disk)
+{
+	jobs_wait(disk->committer);
 }
 
 /* --- a copy of another node's catalog ------------------------------------------------------------------------------ */
@@ -125,9 +126,7 @@ static void install_run(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	do {
-		job->code = catalog_wal_sync(job->disk->catalog_path, &job->error); /* one may have been left out */
-		if (job->code == 0)
-			job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
+		job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
 		job->disk->install_locked = job->code == ERR_BUSY; /* the attempt itself has waited for a second */
 	} while (disk_job_again(job) || (job->code == ERR_BUSY && !job->disk->closing));
 }

@@ -12,6 +12,8 @@
 struct disk {
 	struct jobs *jobs;   /* the disk thread */
 	struct jobs *keeper; /* the thread that makes checkpoints */
+	struct jobs *committer;
+	struct loop_watch *committer_watch;
 	struct loop_watch *watch;
 	struct loop_watch *keeper_watch;
 	struct loop_pause *pause; /* in which the loop's thread does the disk thread's work */
@@ -72,6 +74,8 @@ struct disk_job {
 	uint64_t applied;
 	uint64_t needed;
 	uint64_t given;
+	/* commit */
+	struct catalog *catalog;
 	/* install: `last` is the index */
 	char *path;
 };

@@ -29,11 +29,11 @@ static bool is_locked(const struct upkeep *upkeep)
 	return node_locked_ms(upkeep->node) >= LOCK_PATIENCE_MS || disk_install_locked(upkeep->disk);
 }
 
-/* All zero while a snapshot is being installed, and after a failure, which the node's next access reports. */
+/* All zero during a commit, while a snapshot is being installed, and after a failure, which the node's next access reports. */
 static struct catalog_space find_space(const struct upkeep *upkeep)
 {
 	struct catalog_space space = {0};
-	if (!disk_installing(upkeep->disk))
+	if (!disk_installing(upkeep->disk) && !catalog_committing(upkeep->catalog))
 		catalog_space(upkeep->catalog, &space);
 	return space;
 }
@@ -41,26 +41,35 @@ static struct catalog_space find_space(const struct upkeep *upkeep)
 /* One bounded step for each checkpoint, which truncates the file. Entries are applied in between. */
 static void shrink(struct upkeep *upkeep)
 {
-	if (!upkeep->shrinking || disk_checkpointing(upkeep->disk))
+	if (!upkeep->shrinking || upkeep->holding || disk_checkpointing(upkeep->disk) || catalog_committing(upkeep->catalog))
 		return;
 	upkeep->shrinking = !upkeep->held_back && find_space(upkeep).unused > SHRINK_TO_BYTES && node_return_pages(upkeep->node);
 	if (upkeep->shrinking || upkeep->held_back)
 		disk_checkpoint(upkeep->disk);
 }
 
+static void start_second_checkpoint(struct upkeep *upkeep)
+{
+	if (!upkeep->second_due || catalog_writing(upkeep->catalog))
+		return;
+	upkeep->second_due = false;
+	disk_checkpoint(upkeep->disk);
+}
+
 /* The catalog's WAL grows with each transaction. A first checkpoint moves it into the file while transactions go on; SQLite begins
  * the WAL anew with the next transaction after everything was moved, so a second one, over the little that has come
- * meanwhile, is made while none begins. Nor does one begin until the WAL's new header is synced, beside the loop. */
+ * meanwhile, is made while none begins. */
 void upkeep_turn(struct upkeep *upkeep)
 {
 	if (is_locked(upkeep) != upkeep->locked)
 		upkeep_room(upkeep);
+	start_second_checkpoint(upkeep);
 	shrink(upkeep);
 	uint64_t wal = catalog_wal_size(upkeep->catalog);
 	uint64_t log = disk_log_size(upkeep->disk);
 	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, CHECKPOINT_WAL_BYTES);
 	bool log_has_grown = has_grown(log, &upkeep->log_from, CHECKPOINT_LOG_BYTES);
-	if (disk_checkpointing(upkeep->disk) || !(wal_has_grown || log_has_grown))
+	if (upkeep->holding || disk_checkpointing(upkeep->disk) || !(wal_has_grown || log_has_grown))
 		return;
 	upkeep->wal_from = wal;
 	upkeep->log_from = log;
@@ -73,26 +82,17 @@ static void hold(struct upkeep *upkeep, bool holding)
 	node_hold(upkeep->node, holding);
 }
 
-int upkeep_checkpointed(struct upkeep *upkeep, bool complete)
+void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 {
 	if (!upkeep->holding) {
 		hold(upkeep, true);
-		disk_checkpoint(upkeep->disk);
-		return 0;
+		upkeep->second_due = true;
+		start_second_checkpoint(upkeep);
+		return;
 	}
 	upkeep->held_back = !complete;
-	int restarted = complete && !disk_installing(upkeep->disk) ? catalog_wal_restart(upkeep->catalog) : 0;
-	if (restarted > 0)
-		disk_sync_wal(upkeep->disk);
-	else
-		hold(upkeep, false);
-	return restarted < 0 ? restarted : 0;
-}
-
-void upkeep_wal_synced(struct upkeep *upkeep, bool synced)
-{
-	if (synced)
-		catalog_wal_synced(upkeep->catalog);
+	if (complete && !disk_installing(upkeep->disk))
+		catalog_wal_emptied(upkeep->catalog);
 	hold(upkeep, false);
 }
 
@@ -149,7 +149,7 @@ void upkeep_room(struct upkeep *upkeep)
 		          " MiB: a long-running reader of the catalog blocks checkpoints",
 		          wal >> 20);
 	upkeep->wal_warned = wal > WAL_WARNING_BYTES;
-	if (wal > WAL_BUSY_BYTES) /* nothing grows meanwhile that would ask for one; the reader may have ended */
+	if (wal > WAL_BUSY_BYTES && !upkeep->holding) /* nothing grows meanwhile that would ask for one; the reader may have ended */
 		disk_checkpoint(upkeep->disk);
 	return_room(upkeep, room);
 	node_refuse(upkeep->node, upkeep->refusal);

@@ -11,6 +11,7 @@ struct upkeep {
 	struct node *node;
 	uint64_t wal_from, log_from; /* size of the catalog's WAL and of the log when the last checkpoint began, or less since */
 	bool holding;                /* no transaction begins until the checkpoint is over */
+	bool second_due;             /* that checkpoint starts when the open transaction is committed */
 	bool wal_warned;
 	bool locked;                 /* another program has held the catalog's write lock for long; it is the refusal */
 	bool shrinking;              /* free pages are being returned, some before each checkpoint */
@@ -20,9 +21,8 @@ struct upkeep {
 
 /* At the end of each turn, before the node's. */
 void upkeep_turn(struct upkeep *upkeep);
-/* `complete`: nothing is left in the WAL that is not in the file. An error is the catalog's, and ends the node. */
-int upkeep_checkpointed(struct upkeep *upkeep, bool complete);
-void upkeep_wal_synced(struct upkeep *upkeep, bool synced);
+/* `complete`: nothing is left in the WAL that is not in the file. */
+void upkeep_checkpointed(struct upkeep *upkeep, bool complete);
 /* Now and then, more often while something is written or it refuses. */
 void upkeep_room(struct upkeep *upkeep);
 bool upkeep_refuses(const struct upkeep *upkeep);

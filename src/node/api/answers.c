@@ -1,6 +1,7 @@
 #include "node/api/request.h"
 
 #include "base/memory.h"
+#include "node/api/commit_waits.h"
 #include "wire/message.h"
 
 #include <inttypes.h>
@@ -30,7 +31,9 @@ void node_respond(struct node *node, uint64_t connection, uint32_t stream, const
 {
 	if (node->failed)
 		return;
-	if ((connection & NODE_PEER_CONNECTION) != 0)
+	if (node->api->after_commit && !node_settled(node))
+		commit_hold_response(node, connection, stream, response, payload);
+	else if ((connection & NODE_PEER_CONNECTION) != 0)
 		respond_to_peer(node, connection & ~NODE_PEER_CONNECTION, stream, response, payload);
 	else
 		node->host->clients.respond(node->context, connection, stream, response, payload);
@@ -185,8 +188,14 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 void deliver_answer(struct node *node, const struct effect *effect)
 {
 	struct waiter waiter;
-	while (waiters_take(node->waiters, WAIT_ANSWER, effect->session, effect->sequence, &waiter))
+	const struct answer *known;
+	while (waiters_take(node->waiters, WAIT_ANSWER, effect->session, effect->sequence, &waiter)) {
+		/* A client that has closed its session may read the file next. */
+		node->api->after_commit = node->commit_wanted && effect->session != 0 &&
+		                          machine_session_answer(node->machine, effect->session, UINT64_MAX, &known) < 0;
 		respond_answer(node, &waiter, &effect->answer);
+		node->api->after_commit = false;
+	}
 }
 
 static struct slice optional(const struct text *text)
@@ -199,11 +208,13 @@ void deliver_finished(struct node *node, const struct effect *effect)
 	struct waiter waiter;
 	while (waiters_take(node->waiters, WAIT_FINISHED, effect->instance, 0, &waiter)) {
 		if (waiter.more == AWAITED_SETTLED)
-			node_settle(node);
+			node_request_commit(node);
 		if (node->failed)
 			return;
+		node->api->after_commit = waiter.more == AWAITED_SETTLED;
 		respond_finished(node, &waiter, effect->instance, effect->state, optional(effect->result),
 		                 optional(effect->error));
+		node->api->after_commit = false;
 	}
 	while (waiters_take(node->waiters, WAIT_GROWN, effect->instance, 0, &waiter))
 		respond_grown(node, &waiter, effect->instance, machine_history_seq(node->machine), true);

@@ -25,6 +25,9 @@ void api_turn(struct node *node, msec now);
 void api_end_turn(struct node *node); /* answers the clients that watch this node's status */
 msec api_deadline(const struct node *node);
 
+/* commit_waits.c */
+void api_committed(struct node *node); /* continues the requests and responses that waited for a commit */
+
 /* consistency.c */
 void consistency_read_ready(struct node *node, uint64_t id, int result); /* see node_on_read_ready */
 

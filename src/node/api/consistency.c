@@ -20,6 +20,9 @@ struct consistency {
 	uint64_t leader; /* when it was looked at last */
 	uint64_t term;
 	struct arena arena;
+	uint64_t *deferred; /* ids of the reads that wait for the catalog */
+	size_t deferred_count;
+	size_t deferred_capacity;
 };
 
 struct consistency *consistency_create(uint64_t seed)
@@ -37,6 +40,7 @@ void consistency_destroy(struct consistency *consistency)
 		return;
 	parked_clear(&consistency->parking);
 	arena_finish(&consistency->arena);
+	mem_free(consistency->deferred);
 	mem_free(consistency);
 }
 
@@ -107,6 +111,38 @@ static void carry_out(struct node *node, struct parked *parked)
 	request_read(&request);
 	arena_reset(&consistency->arena);
 	parked_destroy(parked);
+}
+
+void consistency_defer(const struct request *request)
+{
+	struct node *node = request->node;
+	struct consistency *consistency = node->api->consistency;
+	struct error error = {0};
+	uint64_t id = consistency->next_id++;
+	if (parked_add(&consistency->parking, id, request->connection, request->stream, request->message, request->payload,
+	               node->host->clock.now(node->context), &error) == NULL) {
+		node->counts.busy++;
+		request_refuse(request, error.code, "%s", error.text);
+		return;
+	}
+	request_wait(request, WAIT_READ, id, 0, 0);
+	mem_grow(consistency->deferred, consistency->deferred_capacity, consistency->deferred_count + 1);
+	consistency->deferred[consistency->deferred_count++] = id;
+}
+
+void consistency_resume(struct node *node)
+{
+	struct consistency *consistency = node->api->consistency;
+	uint64_t *ids = consistency->deferred;
+	size_t count = consistency->deferred_count;
+	consistency->deferred = NULL;
+	consistency->deferred_count = consistency->deferred_capacity = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct parked *parked = parked_find(&consistency->parking, ids[i]);
+		if (parked != NULL)
+			carry_out(node, parked);
+	}
+	mem_free(ids);
 }
 
 static void answer(struct node *node, struct parked *parked, int result)

@@ -17,5 +17,8 @@ void consistency_forget(struct node *node, uint64_t id);
 
 void consistency_turn(struct node *node);
 msec consistency_deadline(const struct node *node);
+/* Parks a read that has to wait for the catalog. consistency_resume handles all of those again. */
+void consistency_defer(const struct request *request);
+void consistency_resume(struct node *node);
 
 #endif

@@ -43,6 +43,10 @@ void request_to_named_node(const struct request *request);
 void request_change(const struct request *request);
 /* requests_read.c: keeps the session of a read alive, then calls its handler. */
 void request_read(const struct request *request);
+/* commit_waits.c: whether all that was applied is committed. If not, the read is handled again when it is. */
+bool request_settled(const struct request *request);
+/* The same for a read that only needs no commit to be running. */
+bool request_catalog_free(const struct request *request);
 /* Proposes the command with the request's session and sequence; its answer is the request's. */
 void request_propose(const struct request *request, struct command *command);
 

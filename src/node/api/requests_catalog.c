@@ -72,8 +72,7 @@ void request_catalog_list(const struct request *request)
 		request_refuse(request, ERR_INVALID, "row id %" PRIu64 " is out of range", body->after);
 		return;
 	}
-	node_settle(request->node);
-	if (request->node->failed)
+	if (!request_settled(request))
 		return;
 	int code = catalog_rows(request->node->catalog, table, body->after + 1, INT64_MAX, list_row, &listing);
 	if (code < 0) {
@@ -266,8 +265,7 @@ void request_catalog_watch(const struct request *request)
 		request_refuse(request, ERR_INVALID, "log index %" PRIu64 " is out of range", body->from);
 		return;
 	}
-	node_settle(node);
-	if (node->failed)
+	if (!request_settled(request))
 		return;
 	uint64_t from = body->from != 0 ? body->from : machine_applied_index(node->machine) + 1;
 	struct waiter waiter = {
@@ -284,9 +282,16 @@ void request_catalog_watch(const struct request *request)
 
 void catalog_watches_late(struct node *node, struct waiter *waiter)
 {
-	node_settle(node);
-	if (!node->failed)
+	node_request_commit(node);
+	if (node->failed)
+		return;
+	if (node_settled(node) && !node->installing) {
 		go_on_alone(node, waiter, true);
+		return;
+	}
+	waiter->first = 1;
+	waiter->until = MSEC_NEVER;
+	waiters_add(node->waiters, waiter);
 }
 
 void catalog_watches_turn(struct node *node)
@@ -297,7 +302,11 @@ void catalog_watches_turn(struct node *node)
 	size_t capacity = 0;
 	struct waiter waiter;
 	uint64_t end = catalog_recent_end(node->catalog);
-	if (machine_is_open(node->machine) || node->installing || end == node->api->catalog_told)
+	if (catalog_writing(node->catalog) || node->installing) /* buffered puts change none of these tables */
+		return;
+	while (!node->failed && waiters_take(node->waiters, WAIT_CATALOG, 1, 0, &waiter))
+		go_on_alone(node, &waiter, true);
+	if (end == node->api->catalog_told)
 		return;
 	node->api->catalog_told = end;
 	/* Those that find nothing wait again. */

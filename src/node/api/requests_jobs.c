@@ -153,9 +153,11 @@ static void answer_all(struct node *node, const struct effect *effect, uint64_t 
 {
 	struct waiter waiter;
 	while (!node->failed && waiters_take(node->waiters, WAIT_JOB, effect->job, which, &waiter)) {
-		node_settle(node); /* who waited may look into the file next */
+		node_request_commit(node); /* who waited may look into the file next */
+		node->api->after_commit = true;
 		respond_finished(node, &waiter, effect->job, effect->state, SLICE(""),
 		                 effect->error != NULL ? text_slice(effect->error) : SLICE(""));
+		node->api->after_commit = false;
 	}
 }
 
@@ -182,8 +184,7 @@ void await_job(const struct request *request, uint64_t id, bool running)
 		request_wait(request, WAIT_JOB, id, running ? 1 : 0, 0);
 		return;
 	}
-	node_settle(node); /* it may have ended a moment ago */
-	if (node->failed)
+	if (!request_settled(request)) /* it may have ended a moment ago */
 		return;
 	int found = job != NULL ? 1 : catalog_job_state(node->catalog, id, &state, &error);
 	if (job != NULL)

@@ -18,8 +18,7 @@ void request_query(const struct request *request)
 		.row_limit = body->row_limit,
 		.time_limit = body->time_limit_ms,
 	};
-	node_settle(request->node);
-	if (!request->node->failed)
+	if (request_settled(request))
 		request->node->host->clients.query(request->node->context, request->connection, request->stream, &query);
 }
 
@@ -30,15 +29,13 @@ void request_save_snapshot(const struct request *request)
 		               "only a server can save a snapshot; connect to a server instead of an agent");
 		return;
 	}
-	node_settle(request->node);
-	if (!request->node->failed)
+	if (request_settled(request))
 		request->node->host->clients.save_snapshot(request->node->context, request->connection, request->stream);
 }
 
 void request_wait_instance(const struct request *request)
 {
-	node_settle(request->node);
-	if (!request->node->failed)
+	if (request_settled(request))
 		request_await(request, request->message->wait->instance, AWAITED_SETTLED);
 }
 
@@ -170,5 +167,6 @@ void request_read(const struct request *request)
 			return;
 		session_touch(request->node, session, request->connection);
 	}
-	request_handler_of(request->message)->handle(request);
+	if (request_catalog_free(request))
+		request_handler_of(request->message)->handle(request);
 }

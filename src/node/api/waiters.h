@@ -19,13 +19,14 @@ enum wait_kind {
 	WAIT_READY,    /* of the node */
 	WAIT_FORWARDED, /* of (parked request, 0): the leader's answer */
 	WAIT_READ,     /* of (parked request, 0): it may be answered from what is applied */
+	WAIT_COMMIT,   /* of (0, 0): `text` is a packed response of `more` bytes and its payload, sent after the commit */
 	WAIT_KEY,      /* of (hash of the key, its size) */
 	WAIT_PREFIX,   /* of (hash of the prefix, its size): any key that begins with it */
 	WAIT_CONFIGURATION, /* of the index of an entry that changes the group, or rows of members: until it is applied */
 	WAIT_JOB,      /* of (job, 1: until it runs, 0: until it has ended) */
 	WAIT_TOPIC,    /* of (hash of the topic, its size): until its version is another */
 	WAIT_LOOKUP,   /* of (hash of the topic, its size): until what is looked up is there */
-	WAIT_CATALOG,  /* of (0, 0): until rows of the catalog have changed */
+	WAIT_CATALOG,  /* of (0, 0): until rows of the catalog have changed. (1, 0): its time is up, but a commit comes first */
 	WAIT_LEADER,   /* until this node leads no more */
 	WAIT_CHANGE,   /* of (1: the members, 0: this node): until there is something new to say */
 	WAIT_LEFT,     /* until this node leaves */

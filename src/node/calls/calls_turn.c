@@ -53,7 +53,7 @@ void calls_timers_changed(struct node *node, bool may_propose)
 static void update_timers(struct node *node)
 {
 	struct calls *calls = node->calls;
-	if (!calls->timers_changed)
+	if (!calls->timers_changed || catalog_committing(node->catalog))
 		return;
 	calls->timers_changed = false;
 	if (catalog_timer_next(node->catalog, &calls->next_timer) != 0) {
@@ -66,7 +66,7 @@ static void update_timers(struct node *node)
 static void fire_timers(struct node *node)
 {
 	struct calls *calls = node->calls;
-	if (calls->timers_proposed || !node->ready || calls->next_timer > node_time(node))
+	if (calls->timers_proposed || calls->timers_changed || !node->ready || calls->next_timer > node_time(node))
 		return;
 	calls->timers_proposed = true;
 	node_propose(node, &(struct command){.kind = COMMAND_TIMERS}, true);
@@ -111,7 +111,7 @@ msec calls_deadline(const struct node *node, msec now)
 	deadline = msec_earlier(deadline, node_calls_next_start(node));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
-	if (node->ready && calls->next_timer != MSEC_NEVER && !calls->timers_proposed) {
+	if (node->ready && calls->next_timer != MSEC_NEVER && !calls->timers_proposed && !calls->timers_changed) {
 		msec wait = calls->next_timer - node_time(node);
 		deadline = msec_earlier(deadline, now + (wait > 0 ? wait : 0));
 	}

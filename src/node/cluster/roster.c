@@ -426,6 +426,8 @@ void roster_turn(struct node *node, msec now)
 	if (!node->ready || (!autopilot->roster_changed && now < autopilot->roster_at))
 		return;
 	autopilot->roster_changed = false;
+	if (now >= autopilot->judge_at && catalog_committing(node->catalog))
+		autopilot->judge_at = now + RETRY_MS;
 	if (now >= autopilot->judge_at)
 		autopilot->judge_at = now + (catalog_nodes(node->catalog, judge_unknown, node) == 0 ? JUDGE_MS : RETRY_MS);
 	autopilot->roster_at = autopilot->judge_at;

@@ -74,14 +74,41 @@ bool replica_caught_up(const struct node *node)
 	       machine_applied_index(node->machine) >= node->replica->caught_up_at;
 }
 
+bool node_settled(const struct node *node)
+{
+	return !machine_is_open(node->machine) && !catalog_committing(node->catalog);
+}
+
+bool replica_await_commit(struct node *node)
+{
+	struct error error = {0};
+	int code = catalog_commit_wait(node->catalog);
+	if (code != 0) {
+		error_set(&error, code, MACHINE_CANNOT_COMMIT, catalog_error(node->catalog));
+		node_fail(node, &error);
+	}
+	return code == 0;
+}
+
 void node_settle(struct node *node)
 {
 	struct error error = {0};
-	if (node->failed || !machine_is_open(node->machine))
+	if (node->failed || (catalog_keeps_lock(node->catalog) && !replica_await_commit(node)))
 		return;
-	if (machine_commit(node->machine, &error) != 0) {
-		node_fail(node, &error);
-		return;
+	if (machine_is_open(node->machine)) {
+		if (machine_commit(node->machine, &error) != 0) {
+			node_fail(node, &error);
+			return;
+		}
+		machine_trim(node->machine);
 	}
-	machine_trim(node->machine);
+	catalog_unlock(node->catalog);
+}
+
+void node_request_commit(struct node *node)
+{
+	if (node->host->catalog.commit == NULL)
+		node_settle(node);
+	else if (!node_settled(node))
+		node->commit_wanted = true;
 }

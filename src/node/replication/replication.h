@@ -54,6 +54,8 @@ bool replica_urgent(const struct node *node);               /* an entry of the n
 bool replica_saving_vote(const struct node *node);
 /* Whether this follower has applied all that was committed when it first heard from its leader. */
 bool replica_caught_up(const struct node *node);
+bool node_settled(const struct node *node);   /* other connections to the catalog see all that was applied */
+bool replica_await_commit(struct node *node); /* blocks until a running commit ends; false: the node has failed */
 
 /* replica_status.c */
 void replica_status_indexes(const struct node *node, struct buffer *out);

@@ -363,97 +363,33 @@ static void write_and_checkpoint(struct disk *disk, uint64_t *index, uint64_t co
 	assert_true(complete && safe == *index);
 }
 
-static uint64_t syncs(const struct disk *disk)
-{
-	return faulty_vfs_count(disk->vfs, FAULTY_SYNC);
-}
-
-static void sync_beside(struct disk *disk)
-{
-	assert_int_equal(catalog_wal_sync(PATH, &disk->error), 0);
-	catalog_wal_synced(disk->catalog);
-}
-
-static void handle_waits_for_no_sync_that_another_has_made(void **state)
-{
-	struct disk *disk = *state;
-	uint64_t index = 0;
-	write_and_checkpoint(disk, &index, 20);
-	uint64_t before = syncs(disk);
-	assert_int_equal(catalog_wal_restart(disk->catalog), 1);
-	assert_int_equal(syncs(disk), before);
-	sync_beside(disk);
-	assert_int_equal(write_index(disk->catalog, ++index), 0);
-	assert_int_equal(syncs(disk), before + 1);
-	assert_false(catalog_foreign_write(disk->catalog));
-
-	write_and_checkpoint(disk, &index, 20);
-	before = syncs(disk);
-	assert_int_equal(catalog_wal_restart(disk->catalog), 1);
-	for (int i = 0; i < 3; i++)
-		assert_int_equal(write_index(disk->catalog, ++index), 0);
-	assert_int_equal(syncs(disk), before + 1); /* nobody else has */
-
-	write_and_checkpoint(disk, &index, 20);
-	before = syncs(disk);
-	assert_int_equal(write_index(disk->catalog, ++index), 0);
-	assert_int_equal(syncs(disk), before + 1); /* SQLite's own is back */
-}
-
-static void reader_keeps_the_wal_from_beginning_anew(void **state)
-{
-	struct disk *disk = *state;
-	struct catalog_view *view;
-	uint64_t index = 1;
-	assert_int_equal(write_index(disk->catalog, index), 0);
-	assert_int_equal(catalog_view_open(PATH, &view, &disk->error), 0);
-	write_and_checkpoint(disk, &index, 0);
-	uint64_t before = catalog_wal_size(disk->catalog);
-	assert_int_equal(catalog_wal_restart(disk->catalog), 0);
-	assert_true(catalog_wal_size(disk->catalog) > before);
-	catalog_view_close(view);
-}
-
-/* To cut it earlier would leave a beginning of the former frames. */
-static void long_wal_is_cut_behind_the_sync(void **state)
+static void long_wal_is_cut_when_it_restarts(void **state)
 {
 	struct disk *disk = *state;
 	uint64_t index = 0;
 	while (catalog_wal_size(disk->catalog) < 130u << 20)
 		assert_int_equal(write_index(disk->catalog, ++index), 0);
 	write_and_checkpoint(disk, &index, 0);
-	int64_t size = faulty_vfs_size(disk->vfs, PATH "-wal");
-	assert_int_equal(catalog_wal_restart(disk->catalog), 0);
-	assert_int_equal(faulty_vfs_size(disk->vfs, PATH "-wal"), size);
-	assert_int_equal(catalog_wal_size(disk->catalog), 0);
 	assert_int_equal(write_index(disk->catalog, ++index), 0);
 	assert_int_equal(faulty_vfs_size(disk->vfs, PATH "-wal"), 128u << 20);
-	write_and_checkpoint(disk, &index, 1);
-	assert_int_equal(catalog_wal_restart(disk->catalog), 1);
 }
 
-enum behind_restart { NOTHING, SYNC_BESIDE, NO_SYNC_BESIDE, SYNC_BESIDE_FAILS, OWN_SYNC_FAILS, DEATH, BEHIND_RESTART_COUNT };
+enum after_checkpoint { NOTHING, COMMIT, SYNC_FAILS, DEATH, AFTER_CHECKPOINT_COUNT };
 
-static void go_on(struct disk *disk, enum behind_restart how, uint64_t index)
+static void go_on(struct disk *disk, enum after_checkpoint how, uint64_t index)
 {
-	faulty_vfs_fail(disk->vfs, FAULTY_SYNC, how == SYNC_BESIDE_FAILS || how == OWN_SYNC_FAILS, SQLITE_IOERR_FSYNC, false);
-	if (how == SYNC_BESIDE)
-		sync_beside(disk);
-	if (how == SYNC_BESIDE_FAILS) {
-		assert_int_equal(catalog_wal_sync(PATH, &disk->error), ERR_IO);
-		assert_non_null(strstr(disk->error.text, "disk I/O error"));
-	}
-	if (how == OWN_SYNC_FAILS) {
+	if (how == SYNC_FAILS) { /* that of the new header */
+		faulty_vfs_fail(disk->vfs, FAULTY_SYNC, 1, SQLITE_IOERR_FSYNC, false);
 		assert_int_equal(write_index(disk->catalog, index + 1), ERR_IO);
 		assert_int_equal(catalog_begin(disk->catalog), ERR_IO);
 	}
-	if (how == SYNC_BESIDE_FAILS || how == OWN_SYNC_FAILS || how == DEATH)
+	if (how == SYNC_FAILS || how == DEATH)
 		start_again(disk);
 	if (how != NOTHING)
 		assert_int_equal(write_index(disk->catalog, index + 1), 0);
 }
 
-/* The former WAL begins with a transaction of one frame, which would be read over the file if what follows it alone were overwritten. */
+/* The first transactions of the former WAL would be read over the file if only what follows them were overwritten. */
 static void loss_of_power_while_the_wal_begins_anew_harms_nothing(void **state)
 {
 	struct disk *disk = *state;
@@ -463,14 +399,10 @@ static void loss_of_power_while_the_wal_begins_anew_harms_nothing(void **state)
 		faulty_vfs_destroy(disk->vfs);
 		disk->vfs = faulty_vfs_create("faulty", true, round + 1);
 		open_catalog(disk);
-		for (int i = 0; i < 2; i++) {
-			if (i > 0)
-				sync_beside(disk);
+		for (int i = 0; i < 2; i++)
 			write_and_checkpoint(disk, &index, 4);
-			assert_int_equal(catalog_wal_restart(disk->catalog), 1);
-		}
 		assert_int_equal(catalog_hash(disk->catalog, &hash), 0);
-		go_on(disk, round % BEHIND_RESTART_COUNT, index);
+		go_on(disk, round % AFTER_CHECKPOINT_COUNT, index);
 		lose_power(disk, FAULTY_LOSE_SOME);
 		assert_in_range(applied_index(disk), index, index + 1);
 		assert_int_equal(catalog_hash(disk->catalog, &found), 0);
@@ -579,9 +511,7 @@ int main(void)
 		TEST(loss_of_power_takes_nothing_that_a_complete_checkpoint_had),
 		TEST(what_a_failed_sync_has_left_is_not_taken_for_synced),
 		TEST(loss_of_power_within_a_checkpoint_harms_nothing),
-		TEST(handle_waits_for_no_sync_that_another_has_made),
-		TEST(reader_keeps_the_wal_from_beginning_anew),
-		TEST(long_wal_is_cut_behind_the_sync),
+		TEST(long_wal_is_cut_when_it_restarts),
 		TEST(loss_of_power_while_the_wal_begins_anew_harms_nothing),
 		TEST(loss_of_power_within_an_installation_leaves_the_one_or_the_other),
 		TEST(installation_beside_a_reader_survives_the_loss_of_power),

@@ -165,14 +165,23 @@ static void trimmed_backup_is_no_catalog_until_it_is_restored(void **state)
 	mem_free(copy);
 }
 
-static void write_lock_postpones_the_wal_restart(void **state)
+static void run_commit(void *catalog)
+{
+	catalog_commit_run(catalog);
+}
+
+static void write_lock_is_kept_after_a_commit_on_another_thread(void **state)
 {
 	struct fixture *fixture = *state;
-	write_key(fixture, 1);
 	sqlite3 *other = outside_open(fixture, SQLITE_OPEN_READWRITE);
+	sqlite3_busy_timeout(other, 0);
+	must(fixture, catalog_begin(fixture->catalog));
+	must(fixture, catalog_commit_start(fixture->catalog, run_commit, fixture->catalog));
+	must(fixture, catalog_commit_wait(fixture->catalog));
+	assert_int_equal(sqlite3_exec(other, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_BUSY);
+	catalog_unlock(fixture->catalog);
 	assert_int_equal(sqlite3_exec(other, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-	assert_int_equal(catalog_wal_restart(fixture->catalog), 0);
-	assert_int_equal(read_key(fixture), 1);
+	assert_int_equal(catalog_begin(fixture->catalog), ERR_BUSY);
 	sqlite3_close(other);
 	write_key(fixture, 2);
 }
@@ -189,7 +198,7 @@ int main(void)
 		TEST(expected_install_is_not_a_change),
 		TEST(restore_accepts_an_edited_copy),
 		TEST(trimmed_backup_is_no_catalog_until_it_is_restored),
-		TEST(write_lock_postpones_the_wal_restart),
+		TEST(write_lock_is_kept_after_a_commit_on_another_thread),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -141,15 +141,6 @@ static void transaction_does_not_reset_the_wal_during_a_checkpoint(void **state)
 	other_lock(RELEASE);
 }
 
-static void restart_does_not_reset_the_wal_during_a_checkpoint(void **state)
-{
-	struct fixture *fixture = *state;
-	uint32_t before = salt();
-	other_lock(TAKE);
-	assert_int_equal(catalog_wal_restart(fixture->catalog), 0);
-	assert_int_equal(salt(), before);
-}
-
 static void install_does_not_reset_the_wal_during_a_checkpoint(void **state)
 {
 	uint32_t before = salt();
@@ -180,7 +171,6 @@ int main(void)
 		TEST(no_checkpoint_starts_after_a_foreign_or_earlier_one),
 		TEST(no_checkpoint_starts_after_a_snapshot_is_installed),
 		TEST(transaction_does_not_reset_the_wal_during_a_checkpoint),
-		TEST(restart_does_not_reset_the_wal_during_a_checkpoint),
 		TEST(install_does_not_reset_the_wal_during_a_checkpoint),
 		TEST(startup_leaves_the_wal_to_a_foreign_writer),
 	};

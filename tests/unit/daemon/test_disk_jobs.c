@@ -31,7 +31,7 @@ static char *body; /* BODY bytes */
 
 /* What was told. */
 static struct {
-	unsigned synced, votes, identities, entries, checkpoints, incomplete, wal_syncs, wal_left_out, compacted, failed;
+	unsigned synced, votes, identities, entries, checkpoints, incomplete, compacted, failed;
 	uint64_t synced_index, compacted_index, tag;
 	uint64_t first, last; /* of the entries that were read; 0: none */
 	uint64_t first_term;
@@ -90,15 +90,6 @@ static void checkpointed(void *context, bool complete)
 		told.incomplete++;
 }
 
-static void wal_synced(void *context, bool done)
-{
-	(void)context;
-	if (done)
-		told.wal_syncs++;
-	else
-		told.wal_left_out++;
-}
-
 static uint64_t what_is_needed(void *context)
 {
 	(void)context;
@@ -131,7 +122,7 @@ static void failed(void *context, const struct error *failure)
 }
 
 static const struct disk_handler handler = {
-	synced, vote_saved, identity_saved, entries, checkpointed, wal_synced,
+	synced, vote_saved, identity_saved, entries, checkpointed, NULL,
 	what_is_needed, what_is_given, compacted, installed, failed,
 };
 
@@ -435,17 +426,12 @@ static void what_can_be_done_later_is_left_out_while_there_are_no_files(void **s
 	files_run_out();
 	disk_checkpoint(disk);
 	wait_for(&told.incomplete, 1);
-	disk_sync_wal(disk);
-	wait_for(&told.wal_left_out, 1);
 	append(1, 1, 1, 200 << 10); /* more than half of the first segment: the next one is prepared */
 	wait_for(&told.synced, 1);
 	append(2, 2, 1, 5000); /* behind that */
 	wait_for(&told.synced, 2);
 	files_come_back();
 	checkpoint();
-	disk_sync_wal(disk);
-	assert_true(disk_checkpointing(disk));
-	wait_for(&told.wal_syncs, 1);
 	append(3, 3, 1, BODY);
 	wait_for(&told.synced, 3);
 	assert_int_equal(told.failed, 0);

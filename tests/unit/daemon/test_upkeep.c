@@ -15,8 +15,7 @@
 static struct {
 	uint64_t wal, log;
 	bool checkpointing, held, installing;
-	bool syncing, unsynced; /* the WAL's new header */
-	int failure;            /* of the catalog */
+	bool writing;        /* a transaction is open or being committed */
 	uint64_t used;       /* of a disk of 100 MiB; 0: it is endless */
 	uint64_t free_pages; /* bytes of them in the catalog */
 	uint64_t returned;   /* of them, since the last checkpoint */
@@ -31,21 +30,22 @@ uint64_t catalog_wal_size(const struct catalog *catalog)
 	return world.wal;
 }
 
-int catalog_wal_restart(struct catalog *catalog)
+void catalog_wal_emptied(struct catalog *catalog)
 {
 	(void)catalog;
-	assert_true(world.held && !world.installing);
-	if (world.failure != 0 || world.wal == 0)
-		return world.failure;
+	assert_true(world.held && !world.installing && !world.writing);
 	world.wal = 0;
-	world.unsynced = true;
-	return 1;
 }
 
-void catalog_wal_synced(struct catalog *catalog)
+bool catalog_writing(const struct catalog *catalog)
 {
 	(void)catalog;
-	world.unsynced = false;
+	return world.writing;
+}
+
+bool catalog_committing(const struct catalog *catalog)
+{
+	return catalog_writing(catalog);
 }
 
 int catalog_space(struct catalog *catalog, struct catalog_space *ret_space)
@@ -66,12 +66,6 @@ bool disk_install_locked(const struct disk *disk)
 {
 	(void)disk;
 	return world.install_locked;
-}
-
-void disk_sync_wal(struct disk *disk)
-{
-	(void)disk;
-	world.syncing = true;
 }
 
 bool disk_installing(const struct disk *disk)
@@ -128,55 +122,37 @@ bool node_return_pages(struct node *node)
 }
 
 /* A turn, and all checkpoints that come of it. */
-static int checkpoints(struct upkeep *upkeep, bool complete)
+static void turn(struct upkeep *upkeep, bool complete)
 {
-	int code = 0;
 	upkeep_turn(upkeep);
 	while (world.checkpointing) {
 		world.checkpointing = false;
 		world.used -= world.used != 0 ? world.returned : 0;
 		world.returned = 0;
-		code = upkeep_checkpointed(upkeep, complete);
+		upkeep_checkpointed(upkeep, complete);
 	}
-	assert_int_equal(world.held, world.syncing);
-	return code;
+	assert_int_equal(world.held, world.writing);
 }
 
-static void end_sync(struct upkeep *upkeep, bool synced)
-{
-	world.syncing = false;
-	upkeep_wal_synced(upkeep, synced);
-	assert_int_equal(world.unsynced, !synced);
-	assert_false(world.held);
-}
-
-static void turn(struct upkeep *upkeep, bool complete)
-{
-	assert_int_equal(checkpoints(upkeep, complete), 0);
-	if (world.syncing)
-		end_sync(upkeep, true);
-}
-
-static void nothing_is_applied_until_the_new_wal_is_synced(void **state)
+static void second_checkpoint_waits_for_the_commit(void **state)
 {
 	struct upkeep upkeep = {0};
 	(void)state;
-	for (int synced = 0; synced < 2; synced++) {
-		world.wal = 70 * MIB;
-		assert_int_equal(checkpoints(&upkeep, true), 0);
-		assert_true(world.held);
-		end_sync(&upkeep, synced);
-		turn(&upkeep, true);
-	}
+	world.wal = 70 * MIB;
+	world.writing = true;
+	turn(&upkeep, true);
+	world.wal = 140 * MIB;
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 140 * MIB);
+	world.writing = false;
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 0);
+	turn(&upkeep, true);
 	world.wal = 70 * MIB;
 	world.installing = true; /* another connection writes */
 	turn(&upkeep, true);
 	assert_int_equal(world.wal, 70 * MIB);
 	world.installing = false;
-	world.wal = 140 * MIB;
-	world.failure = ERR_IO;
-	assert_int_equal(checkpoints(&upkeep, true), ERR_IO);
-	world.failure = 0;
 	world.wal = 0;
 }
 
@@ -267,7 +243,7 @@ static void lasting_write_lock_is_reported_until_it_ends(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(nothing_is_applied_until_the_new_wal_is_synced),
+		cmocka_unit_test(second_checkpoint_waits_for_the_commit),
 		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
 		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
 		cmocka_unit_test(free_pages_are_returned_once_they_are_a_large_share),
