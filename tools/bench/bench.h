@@ -22,6 +22,7 @@ struct bench {
 	const char *address;  /* of nodes that run, HOST:PORT,…, for puts; NULL: one of our own */
 	uint32_t connections; /* for puts; 0: several numbers of them */
 	uint64_t keys;        /* different ones, for puts; 0: the default */
+	uint64_t stored;      /* rows to store before measuring */
 
 	const char *directory; /* ours alone, removed at the end */
 	struct report *report;

@@ -30,6 +30,7 @@ static const struct report_column columns[] = {
 	{"entries_per_put", "entry/put", 2},
 	{"busy", "busy", 0},
 	{"lost", "lost", 0},
+	{"resident_mib", "RSS MiB", 1}, /* of our own node */
 };
 
 struct run {
@@ -39,6 +40,7 @@ struct run {
 	double cpu_us[NODES_MAX];        /* the same; then what it cost */
 	double syncs, entries;
 	bool asked[NODES_MAX];
+	struct node *own;
 };
 
 /* A pid says something about a process of this machine only if it is a clusterd. */
@@ -102,6 +104,7 @@ static void report(struct bench *bench, const char *name, const struct run *run,
 		per(run->entries, puts),
 		(double)found->busy,
 		(double)found->lost,
+		run->own != NULL ? process_resident_mib(node_pid(run->own)) : NAN,
 	};
 	_Static_assert(sizeof values / sizeof *values == sizeof columns / sizeof *columns, "a value for each column");
 	report_row(bench->report, name, values);
@@ -125,11 +128,13 @@ static int split(char *text, struct run *run, struct error *error)
 static int run_level(struct bench *bench, const char *name, struct run *run, uint32_t connections, struct error *error)
 {
 	struct puts_report found;
+	uint64_t keys = bench->keys != 0 ? bench->keys : KEYS_DEFAULT;
 	struct puts_plan plan = {
 		.addresses = run->addresses,
 		.address_count = run->address_count,
 		.connections = connections,
-		.keys = bench->keys != 0 ? bench->keys : KEYS_DEFAULT,
+		.keys = bench->stored != 0 ? bench->stored : keys,
+		.fill = bench->stored != 0,
 		.value_size = VALUE_SIZE,
 		.warm_up = bench->duration / 4 > WARM_UP_MS ? bench->duration / 4 : WARM_UP_MS,
 		.duration = bench->duration,
@@ -150,6 +155,7 @@ static int run_own(struct bench *bench, const char *name, uint32_t connections, 
 	int code = node_start(bench->program, directory, NULL, &node, error);
 	if (code == 0) {
 		bench_say(bench, "%s: clusterd is process %d", name, (int)node_pid(node));
+		run.own = node;
 		run.addresses[0] = node_address(node);
 		code = run_level(bench, name, &run, connections, error);
 	}

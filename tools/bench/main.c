@@ -30,6 +30,7 @@ static const char help[] =
 	"  --address HOST:PORT[,HOST:PORT…]  running nodes to send the puts to (default: start one node)\n"
 	"  --connections N    number of connections for --puts (default 1, 16, 64 and 256 in turn)\n"
 	"  --keys N           number of distinct keys for --puts (default 100000)\n"
+	"  --stored N         first store N rows: the keys that --puts then overwrites, or workflows of the same kind\n"
 	"  --check            report which targets were met\n"
 	"  -o table|json      output format (default table)\n"
 	"  --help\n\n"
@@ -171,7 +172,8 @@ static int read_options(int argc, char **argv, struct bench *bench, const char *
 			bench->address = value;
 		else
 			known = strcmp(option, "--seconds") == 0 || strcmp(option, "-o") == 0 ||
-			        strcmp(option, "--connections") == 0 || strcmp(option, "--keys") == 0;
+			        strcmp(option, "--connections") == 0 || strcmp(option, "--keys") == 0 ||
+			        strcmp(option, "--stored") == 0;
 		if (!known)
 			return usage("unknown option ", option, "");
 		if (value == NULL)
@@ -184,6 +186,8 @@ static int read_options(int argc, char **argv, struct bench *bench, const char *
 			bench->connections = (uint32_t)number;
 		if (strcmp(option, "--keys") == 0 && !take_number(value, UINT64_C(1) << 48, &bench->keys))
 			return usage("--keys must be a positive number, not ", value, "");
+		if (strcmp(option, "--stored") == 0 && !take_number(value, UINT64_C(1) << 48, &bench->stored))
+			return usage("--stored must be a positive number, not ", value, "");
 		if (strcmp(option, "-o") == 0 && strcmp(value, "json") == 0)
 			bench->format = REPORT_JSON;
 		else if (strcmp(option, "-o") == 0 && strcmp(value, "table") != 0)

@@ -43,10 +43,12 @@ struct load {
 	struct loop_timer *timer;
 	struct loop_timer *retry_timer;
 	bool retrying;
+	bool warm_again;
 	enum phase phase;
 	struct random random;
 	struct putter *putters;
 	uint32_t sessions; /* that are open */
+	uint64_t filled;   /* keys */
 	char *value;
 	double begin_us;
 	double last_us; /* when a put was answered last */
@@ -101,10 +103,11 @@ static void ask(struct putter *putter)
 static void next_put(struct putter *putter)
 {
 	struct load *load = putter->load;
-	uint64_t number = random_below(&load->random, load->plan->keys);
-	/* Spread over all keys, and the same key for the same number. */
+	uint64_t keys = load->plan->keys;
+	uint64_t number = load->plan->fill && load->filled < keys ? load->filled++ : random_below(&load->random, keys);
+	/* Spread over all keys in the order of the numbers, and the same key for the same number. */
 	struct random spread = {number};
-	uint64_t first = random_next(&spread);
+	uint64_t first = number * (UINT64_MAX / keys);
 	snprintf(putter->key, sizeof putter->key, "%016" PRIx64 "%016" PRIx64, first, random_next(&spread));
 	putter->sequence++;
 	putter->since_us = clock_us();
@@ -134,11 +137,22 @@ static void end_measuring(struct load *load)
 	loop_stop(load->loop);
 }
 
+/* Random puts take a few commits to reach their steady cost. */
+static void warm_up_again(struct load *load)
+{
+	load->warm_again = true;
+	loop_timer_set(load->timer, loop_now(load->loop) + load->plan->duration);
+}
+
 static void time_is_up(void *context)
 {
 	struct load *load = context;
 	if (load->phase == PHASE_OPENING)
 		fail(load, ERR_TIMEOUT, "timed out opening a session on every connection");
+	else if (load->plan->fill && load->filled < load->plan->keys)
+		loop_timer_set(load->timer, loop_now(load->loop) + load->plan->warm_up);
+	else if (load->phase == PHASE_WARMING && load->plan->fill && !load->warm_again)
+		warm_up_again(load);
 	else if (load->phase == PHASE_WARMING)
 		begin_measuring(load);
 	else

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/time.h"
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -16,6 +17,7 @@ struct puts_plan {
 	size_t address_count;
 	uint32_t connections;
 	uint64_t keys;       /* how many different ones */
+	bool fill;           /* before the warm-up, put each of them once, in key order */
 	uint32_t value_size;
 	msec warm_up;        /* nothing of it counts */
 	msec duration;

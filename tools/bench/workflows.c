@@ -122,6 +122,20 @@ static int measure_floor(struct run *run, struct error *error)
 	return code;
 }
 
+/* A workflow has a row in pi_instance and two in pi_history, and each step one in pi_call and two in pi_history. */
+static int store_rows(const struct run *run, const struct shape *shape, struct error *error)
+{
+	struct load_report found;
+	struct load_plan plan = {
+		.node = run->node,
+		.workflow = shape->workflow,
+		.args = shape->args,
+		.in_flight = levels[LEVEL_COUNT - 1],
+		.count = 1 + run->bench->stored / (3 + 3 * (uint64_t)shape->steps),
+	};
+	return load_run(&plan, &found, error);
+}
+
 static int run_load(struct run *run, const char *name, const struct shape *shape, uint32_t in_flight,
                     struct error *error)
 {
@@ -139,7 +153,9 @@ static int run_load(struct run *run, const char *name, const struct shape *shape
 		.context = run,
 	};
 	bench_say(bench, "%s: clusterd is process %d", name, (int)node_pid(run->node));
-	int code = load_run(&plan, &found, error);
+	int code = bench->stored != 0 ? store_rows(run, shape, error) : 0;
+	if (code == 0)
+		code = load_run(&plan, &found, error);
 	if (code == 0 && in_flight == 1)
 		code = measure_floor(run, error);
 	if (code == 0)

@@ -1,0 +1,55 @@
+#!/bin/bash
+# A leader whose catalog commit hangs keeps its leadership and applies plain puts. Requests that need the commit wait.
+# shellcheck disable=SC2034,SC2154 # variables shared with node.sh
+CLUSTERD=$1 CLUSTERCTL=$2 library=$3 bench=$4
+# shellcheck source=/dev/null
+. "$(dirname "$0")/node.sh"
+# shellcheck source=/dev/null
+. "$(dirname "$0")/nodes.sh"
+load=
+trap 'exec 2>/dev/null; kill $load; cleanup_nodes' EXIT
+
+launch() {
+	shift
+	LD_PRELOAD=$library ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 exec "$@"
+}
+start a --expect 3
+start b --expect 3 --join "$(address_of a)"
+start c --expect 3 --join "$(address_of a)"
+until_true "three nodes form a cluster" agree a b c
+until_true "all vote" voters_are 3 a
+
+applied_beyond() { [ "$(status_field "$1" applied_index)" -gt "$2" ]; }
+hashed() { [ "$(status_field "$1" tables_compared_index)" -gt 0 ]; }
+until_true "the first comparison of the tables is over" hashed "$leader"
+CLUSTERD_TOKEN=$(cat "$work/a/token") "$bench" --puts --seconds 100 --connections 1 --keys 10 \
+	--address "$(address_of a)" >/dev/null 2>&1 &
+load=$!
+until_true "puts are applied" applied_beyond a $(($(status_field a applied_index) + 20))
+until_true "there is one leader" agree a b c
+term=$(status_field "$leader" term)
+wal=$work/$leader/catalog.db-wal
+touch "$wal.stall"
+until_true "the leader's commit hangs" test -e "$wal.stalled"
+until_true "it still applies puts" applied_beyond "$leader" $(($(status_field "$leader" applied_index) + 20))
+
+of "$leader" sql "SELECT 'keys: ' || (count(*) > 0) FROM kv" >"$work/query" &
+query=$!
+of "$leader" kv put late value >"$work/put" &
+put=$!
+# Several election timeouts must pass.
+until=$((SECONDS + 3))
+while [ $SECONDS -lt $until ]; do
+	[ "$(status_field "$leader" state)" = primary ] || fail_with "$leader" "the leader does not report that it leads"
+	sleep 0.2
+done
+same "the query waits for the commit" "$(cat "$work/query")" ""
+rm "$wal.stall"
+wait $query $put
+has "the query then sees the puts" "$(cat "$work/query")" "keys: 1"
+same "the put is in the file when its client has exited" \
+	"$(sqlite3 -readonly "$work/$leader/catalog.db" "SELECT value FROM kv WHERE key = 'late'")" value
+for name in a b c; do
+	same "the term of $name is unchanged" "$(status_field "$name" term)" "$term"
+done
+finish
