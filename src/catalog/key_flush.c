@@ -37,8 +37,8 @@ static void note_stored(sqlite3_context *context, int count, sqlite3_value **arg
 
 int keys_register(struct catalog *catalog)
 {
-	int code = sqlite3_create_function(catalog->database, "note_stored", 2, SQLITE_UTF8 | SQLITE_DIRECTONLY, catalog,
-	                                   note_stored, NULL, NULL);
+	int code = sqlite3_create_function(catalog->database, "note_stored", 2, SQLITE_UTF8 | SQLITE_DIRECTONLY,
+	                                   catalog, note_stored, NULL, NULL);
 	return code == SQLITE_OK ? 0 : catalog_failure(catalog, code, "set up");
 }
 
@@ -109,7 +109,8 @@ static int end_stored_lease(struct catalog *catalog, const struct buffered_key *
 static int append_changes(struct catalog *catalog, const struct key_buffer *buffer, size_t position, int count)
 {
 	sqlite3_stmt *statement;
-	int result = statement_prepare(catalog, count == 1 ? STATEMENT_CHANGE_APPEND : STATEMENT_CHANGES_APPEND, &statement);
+	int result = statement_prepare(catalog, count == 1 ? STATEMENT_CHANGE_APPEND : STATEMENT_CHANGES_APPEND,
+	                               &statement);
 	if (result != 0)
 		return result;
 	for (int i = 0; i < count; i++) {

@@ -102,7 +102,8 @@ static bool transaction_full(const struct node *node)
 {
 	const struct apply *apply = node->apply;
 	return machine_is_open(node->machine) &&
-	       (apply->open_entries >= COMMIT_ENTRIES || apply->open_bytes >= COMMIT_BYTES || catalog_keys_full(node->catalog));
+	       (apply->open_entries >= COMMIT_ENTRIES || apply->open_bytes >= COMMIT_BYTES ||
+	        catalog_keys_full(node->catalog));
 }
 
 static int open_transaction(struct node *node, struct error *error)
@@ -136,7 +137,9 @@ static int admit(struct node *node, uint64_t term, const struct command *command
 		return code;
 	apply->open_entries++;
 	code = catalog_resume(node->catalog);
-	return code != 0 ? error_set(error, code, "the catalog cannot begin a transaction: %s", catalog_error(node->catalog)) : 0;
+	return code != 0 ? error_set(error, code, "the catalog cannot begin a transaction: %s",
+	                             catalog_error(node->catalog))
+	                 : 0;
 }
 
 /* 1: the entry must wait. */

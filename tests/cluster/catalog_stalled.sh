@@ -20,7 +20,7 @@ until_true "three nodes form a cluster" agree a b c
 until_true "all vote" voters_are 3 a
 
 applied_beyond() { [ "$(status_field "$1" applied_index)" -gt "$2" ]; }
-hashed() { [ "$(status_field "$1" tables_compared_index)" -gt 0 ]; }
+hashed() { [ "$(status_field "$1" compared_index)" -gt 0 ]; }
 until_true "the first comparison of the tables is over" hashed "$leader"
 CLUSTERD_TOKEN=$(cat "$work/a/token") "$bench" --puts --seconds 100 --connections 1 --keys 10 \
 	--address "$(address_of a)" >/dev/null 2>&1 &

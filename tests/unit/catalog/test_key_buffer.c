@@ -28,7 +28,7 @@ struct model {
 	struct fixture *fixture;
 	struct catalog *catalog;
 	struct random random;
-	struct catalog_key keys[KEYS]; /* version 0: absent */
+	struct catalog_key keys[KEYS];  /* version 0: absent */
 	struct catalog_change *changes; /* by seq */
 	uint64_t first, last;
 	uint64_t version;
@@ -74,7 +74,8 @@ static struct catalog_change *record(struct model *model, size_t which, struct s
 {
 	struct catalog_key *key = &model->keys[which];
 	uint64_t version = ++model->version;
-	*key = (struct catalog_key){slice_of(names[which]), value, version, lease, key->version ? key->created : version};
+	*key = (struct catalog_key){slice_of(names[which]), value, version, lease,
+	                            key->version ? key->created : version};
 	model->last++;
 	model->changes[model->last] = (struct catalog_change){model->last, *key, 7 * model->last};
 	if (value.data == NULL)
@@ -99,7 +100,8 @@ static void write_after_lookup(struct model *model, size_t which, struct slice v
 	assert_int_equal(before.version, model->keys[which].version);
 	assert_int_equal(before.lease, model->keys[which].lease);
 	const struct catalog_change *change = record(model, which, value, lease);
-	must(fixture, value.data ? catalog_key_put(model->catalog, &change->key) : catalog_key_delete(model->catalog, name));
+	must(fixture,
+	     value.data ? catalog_key_put(model->catalog, &change->key) : catalog_key_delete(model->catalog, name));
 	if (before.lease != lease && before.lease != 0)
 		must(fixture, catalog_lease_key_delete(model->catalog, before.lease, name));
 	if (before.lease != lease && lease != 0)
@@ -165,8 +167,7 @@ static void check_lease(struct model *model, uint64_t lease)
 	expect_equal(&found, &expected);
 }
 
-#define ROW                                                                                                            \
-	"key || '=' || iif(value IS NULL, '-', hex(value)) || printf(',%d,%d,%d;', version, lease, created)"
+#define ROW "key || '=' || iif(value IS NULL, '-', hex(value)) || printf(',%d,%d,%d;', version, lease, created)"
 #define ALL(row, rest) "(SELECT coalesce(group_concat(r, ''), '') FROM (SELECT " row " AS r FROM " rest "))"
 
 static void check_file(struct model *model)
@@ -180,8 +181,10 @@ static void check_file(struct model *model)
 	for (size_t i = 0; i < KEYS; i++)
 		if (model->keys[i].lease != 0)
 			buffer_format(&expected, "%s%" PRIu64, names[i], model->keys[i].lease);
-	char *keys = outside_text(model->fixture, "SELECT " ALL(ROW, "kv ORDER BY key") " || " ALL(
-		"seq || ',' || bytes || ':' || " ROW, "kv_change ORDER BY seq") " || " ALL("key || lease", "lease_key ORDER BY key"));
+	char *keys = outside_text(
+		model->fixture, "SELECT " ALL(ROW, "kv ORDER BY key") " || " ALL(
+					"seq || ',' || bytes || ':' || " ROW,
+					"kv_change ORDER BY seq") " || " ALL("key || lease", "lease_key ORDER BY key"));
 	assert_string_equal(keys, buffer_string(&expected));
 	mem_free(keys);
 	buffer_finish(&expected);
