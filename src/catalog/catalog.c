@@ -15,10 +15,12 @@
 
 #define PAGE_SIZE 4096
 #define CACHE_SIZE_KIB 32768
+/* Pages. Dirty pages may exceed the cache up to this number, so that applying normally writes nothing before the commit. */
+#define CACHE_SPILL 16384
 #define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin */
 #define WAL_HEADER_SIZE 32
 #define WAL_FRAME_HEADER_SIZE 24
-/* A WAL that has grown past this is cut back when it begins anew, which the loop waits for: more than it has with each checkpoint. */
+/* A WAL that has grown past this is cut back when it begins anew: more than it has with each checkpoint. */
 #define WAL_SIZE_KEPT 134217728
 
 #define STRING_(x) #x
@@ -173,6 +175,7 @@ static int set_up(struct catalog *catalog)
 	/* What secure_delete costs buys nothing: whoever can read the free pages can read the others. */
 	int result = run(catalog,
 	                 "PRAGMA cache_size = -" STRING(CACHE_SIZE_KIB) ";"
+	                 "PRAGMA cache_spill = " STRING(CACHE_SPILL) ";"
 	                 "PRAGMA temp_store = MEMORY;"
 	                 "PRAGMA mmap_size = 0;"
 	                 "PRAGMA secure_delete = OFF;"
@@ -194,6 +197,8 @@ static int set_up(struct catalog *catalog)
 		result = ask_number(catalog, "PRAGMA page_size", &page_size);
 	if (result == 0)
 		result = empty_wal(catalog);
+	if (result == 0)
+		result = keys_register(catalog);
 	if (result != 0)
 		return result;
 	catalog->page_size = (uint32_t)page_size;
@@ -231,6 +236,10 @@ void catalog_close(struct catalog *catalog)
 {
 	if (catalog == NULL)
 		return;
+	catalog_commit_wait(catalog);
+	catalog_unlock(catalog);
+	key_buffer_finish(&catalog->keys);
+	mem_free(catalog->change_sizes.items);
 	/* The last connection that closes moves the WAL into the file; but not past a failure. */
 	if (catalog->failed != 0)
 		sqlite3_db_config(catalog->database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
@@ -252,23 +261,11 @@ const char *catalog_error(const struct catalog *catalog)
 
 /* --- transactions ------------------------------------------------------------------------------------------------- */
 
-/* When nobody else has, behind catalog_wal_restart. */
-static int sync_wal(struct catalog *catalog)
-{
-	int code = sqlite_sync_wal(catalog->database);
-	if (code != SQLITE_OK)
-		return catalog->failed = catalog_failure(catalog, code, "sync the SQLite WAL of");
-	catalog_wal_synced(catalog);
-	return 0;
-}
-
-int catalog_begin(struct catalog *catalog)
+static int begin(struct catalog *catalog)
 {
 	sqlite3_stmt *statement;
 	assert(!catalog->in_transaction);
-	int result = statement_get(catalog, STATEMENT_BEGIN, &statement);
-	if (result == 0 && catalog->wal_unsynced)
-		result = sync_wal(catalog);
+	int result = statement_prepare(catalog, STATEMENT_BEGIN, &statement);
 	if (result != 0)
 		return result;
 	sqlite3_busy_timeout(catalog->database, 0);
@@ -286,11 +283,32 @@ int catalog_begin(struct catalog *catalog)
 	return result;
 }
 
-int catalog_commit(struct catalog *catalog)
+int catalog_begin(struct catalog *catalog)
+{
+	assert(!catalog->begin_deferred);
+	if (!catalog->keeps_lock)
+		return begin(catalog);
+	catalog->begin_deferred = true;
+	return catalog->lent ? 0 : catalog->failed;
+}
+
+int catalog_resume(struct catalog *catalog)
+{
+	int result = catalog_commit_wait(catalog);
+	if (result != 0 || !catalog->begin_deferred)
+		return result;
+	catalog->begin_deferred = false;
+	catalog->failed = begin(catalog); /* the lock is ours, so no failure is temporary */
+	catalog_unlock(catalog);
+	return catalog->failed;
+}
+
+static int commit(struct catalog *catalog, struct key_buffer *keys)
 {
 	sqlite3_stmt *statement;
-	assert(catalog->failed != 0 || catalog->in_transaction);
-	int result = statement_get(catalog, STATEMENT_COMMIT, &statement);
+	int result = keys_flush(catalog, keys);
+	if (result == 0)
+		result = statement_prepare(catalog, STATEMENT_COMMIT, &statement);
 	if (result != 0)
 		return result;
 	int code = sqlite3_step(statement);
@@ -302,9 +320,80 @@ int catalog_commit(struct catalog *catalog)
 	}
 	sqlite3_reset(statement);
 	catalog->in_transaction = false;
-	pending_trim(catalog->pending);
 	catalog_note_version(catalog);
 	return result;
+}
+
+static int prepare_commit(struct catalog *catalog)
+{
+	sqlite3_stmt *statement;
+	int result = catalog_resume(catalog);
+	assert(result != 0 || catalog->in_transaction);
+	if (result == 0)
+		result = statement_get(catalog, STATEMENT_COMMIT, &statement); /* which writes the pending rows */
+	pending_trim(catalog->pending);
+	return result;
+}
+
+int catalog_commit(struct catalog *catalog)
+{
+	int result = prepare_commit(catalog);
+	return result != 0 ? result : commit(catalog, &catalog->keys);
+}
+
+int catalog_commit_start(struct catalog *catalog, void (*wait)(void *context), void *context)
+{
+	int result = prepare_commit(catalog);
+	if (result != 0)
+		return result;
+	wal_writes_keep_lock(catalog->writes, true);
+	catalog->keeps_lock = true;
+	catalog->committed_keys = catalog->keys;
+	catalog->keys = (struct key_buffer){0};
+	catalog->wait = wait;
+	catalog->wait_context = context;
+	catalog->lent = true;
+	return 0;
+}
+
+void catalog_commit_run(struct catalog *catalog)
+{
+	catalog->failed = commit(catalog, &catalog->committed_keys);
+}
+
+void catalog_commit_finish(struct catalog *catalog)
+{
+	catalog->lent = false;
+}
+
+int catalog_commit_wait(struct catalog *catalog)
+{
+	if (catalog->lent)
+		catalog->wait(catalog->wait_context);
+	catalog_commit_finish(catalog);
+	return catalog->failed;
+}
+
+void catalog_unlock(struct catalog *catalog)
+{
+	assert(!catalog->lent);
+	wal_writes_keep_lock(catalog->writes, false);
+	catalog->keeps_lock = false;
+}
+
+bool catalog_keeps_lock(const struct catalog *catalog)
+{
+	return catalog->keeps_lock;
+}
+
+bool catalog_committing(const struct catalog *catalog)
+{
+	return catalog->lent;
+}
+
+bool catalog_writing(const struct catalog *catalog)
+{
+	return catalog->lent || catalog->in_transaction;
 }
 
 int catalog_accept(struct catalog *catalog)
@@ -325,6 +414,8 @@ int catalog_accept(struct catalog *catalog)
 		return result;
 	}
 	find_wal_size(catalog);
+	mem_free(catalog->change_sizes.items);
+	catalog->change_sizes = (struct change_sizes){0};
 	catalog->data_version--; /* the next access checks for a change made since the installation */
 	return 0;
 }
@@ -334,42 +425,9 @@ uint64_t catalog_wal_size(const struct catalog *catalog)
 	return catalog->wal_size;
 }
 
-/* SQLite syncs the new header first because later frames could reach the disk before it: the former header would then count with a
- * beginning of the former frames, which would be read over the newer pages of the file. That takes a second frame. With the first one alone
- * overwritten, the disk has the former WAL whole, or none of it counts, and either is what the file has. So this transaction is one page.
- * To cut the WAL would leave such a beginning, too: one that is too long is left to the next transaction, and to SQLite's sync. */
-int catalog_wal_restart(struct catalog *catalog)
+void catalog_wal_emptied(struct catalog *catalog)
 {
-	if (catalog->failed != 0 || catalog->in_transaction || catalog->wal_size == 0)
-		return catalog->failed;
-	catalog->wal_size = UINT64_MAX; /* unless it can be found */
-	find_wal_size(catalog);
-	if (catalog->wal_size > WAL_SIZE_KEPT) {
-		catalog->wal_size = 0;
-		return 0;
-	}
-	uint64_t one_frame = WAL_HEADER_SIZE + WAL_FRAME_HEADER_SIZE + catalog->page_size;
-	const char *action = "restart the SQLite WAL of";
-	int result = run(catalog, "PRAGMA synchronous = OFF", action);
-	if (result == 0)
-		result = catalog_begin(catalog);
-	if (result == ERR_BUSY) /* another program holds the write lock */
-		return catalog->failed = run(catalog, "PRAGMA synchronous = NORMAL", action);
-	if (result == 0)
-		result = run(catalog, SET_APPLICATION_ID, action);
-	if (result == 0)
-		result = catalog_commit(catalog);
-	if (result == 0)
-		result = run(catalog, "PRAGMA synchronous = NORMAL", action);
-	if (result != 0)
-		return catalog->failed = result; /* nothing is written without that setting */
-	catalog->wal_unsynced = catalog->wal_size == one_frame;
-	return catalog->wal_unsynced;
-}
-
-void catalog_wal_synced(struct catalog *catalog)
-{
-	catalog->wal_unsynced = false;
+	catalog->wal_size = 0;
 }
 
 /* --- meta and settings -------------------------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
 /* The catalog: SQLite, and every SQL statement of the project that changes it. A handle, nothing global. Not
- * thread-safe: the loop's thread. The tables and columns that users query are a public interface.
+ * thread-safe, except for catalog_commit_run. The tables and columns that users query are a public interface.
  *
  * Functions return 0 or an ERR_ (ERR_IO, ERR_NO_SPACE, ERR_CORRUPT, …) with the text in catalog_error; after an I/O
  * error the node ends: the first one is remembered, and every later call fails with it. Not remembered are ERR_BUSY,
@@ -35,6 +35,25 @@ const char *catalog_error(const struct catalog *catalog); /* text of the last fa
 int catalog_begin(struct catalog *catalog);
 /* COMMIT. A failure ends the node (nothing after it can be trusted). */
 int catalog_commit(struct catalog *catalog);
+
+/* A commit on another thread. After catalog_commit_start has returned 0, call catalog_commit_run once on any thread, and
+ * then catalog_commit_finish on the handle's. In between, a function that needs SQLite first calls `wait`, which must
+ * return when catalog_commit_run has. These do not need it: catalog_begin, catalog_key_set, catalog_changes_delete,
+ * catalog_change_sizes for a change in memory, and the functions that return no error code. */
+int catalog_commit_start(struct catalog *catalog, void (*wait)(void *context), void *context);
+void catalog_commit_run(struct catalog *catalog);
+void catalog_commit_finish(struct catalog *catalog);
+/* Waits for that commit if it is unfinished. Returns its result. */
+int catalog_commit_wait(struct catalog *catalog);
+bool catalog_committing(const struct catalog *catalog);
+/* Such a commit keeps the write lock, so that the next transaction cannot fail to start. That transaction starts in
+ * memory only; SQLite's starts with catalog_resume, or with the first write that is not buffered. If no transaction
+ * follows, release the lock with catalog_unlock. */
+bool catalog_keeps_lock(const struct catalog *catalog);
+int catalog_resume(struct catalog *catalog);
+void catalog_unlock(struct catalog *catalog);
+bool catalog_writing(const struct catalog *catalog); /* SQLite's transaction is open or being committed */
+
 /* Whether another program has changed the tables since the catalog was opened (guard.h). Every read and every transaction checks this,
  * and all fail with ERR_CONFLICT from then on. Call it before using what was read on another connection; it takes a few microseconds. */
 bool catalog_foreign_write(struct catalog *catalog);
@@ -115,7 +134,7 @@ int catalog_instances_open(struct catalog *catalog, uint64_t after, uint64_t *re
  * once, so that a large instance takes several calls, and fewer than `count` does not mean that none is left. Gives
  * free pages back, some at a time, also when it deletes nothing. */
 int catalog_instances_expire(struct catalog *catalog, msec before, int count);
-/* Gives some free pages back however few there are, for a disk that is full. In a transaction of its own, which writes 4 MiB at most to the
+/* Gives some free pages back however few there are, for a disk that is full. In the open transaction; it adds 4 MiB at most to the
  * WAL. 1, 0: there are none, or an ERR_. */
 int catalog_return_pages(struct catalog *catalog);
 struct catalog_space {
@@ -252,7 +271,13 @@ struct catalog_change {
 	struct catalog_key key; /* value.data NULL: it was deleted */
 	uint64_t bytes;
 };
-int catalog_change_append(struct catalog *catalog, const struct catalog_change *change);
+int catalog_change_append(struct catalog *catalog, const struct catalog_change *change); /* seq is the last one + 1 */
+/* A put without a lease, and its change, with no lookup. The key keeps its `created` if it exists, and leaves its lease. */
+int catalog_key_set(struct catalog *catalog, const struct catalog_change *change);
+/* Keys and changes are buffered until the commit. Whether the buffer has reached its limit, and the caller should commit. */
+bool catalog_keys_full(const struct catalog *catalog);
+/* Whether catalog_change_sizes can start at this change without SQLite. */
+bool catalog_change_in_memory(const struct catalog *catalog, uint64_t seq);
 /* From `seq` on, ascending. */
 int catalog_changes(struct catalog *catalog, uint64_t seq,
                     int (*each)(void *context, const struct catalog_change *change), void *context);
@@ -444,18 +469,10 @@ struct recent_change catalog_recent_change(const struct catalog *catalog, uint64
  * while a checkpoint runs (after one beside the writer, so that little is left to move). */
 int catalog_checkpoint(const char *path, uint64_t *ret_applied_index, bool *ret_complete, struct error *error);
 uint64_t catalog_wal_size(const struct catalog *catalog); /* bytes in use; the file itself may be longer */
-/* The transaction that begins the WAL anew waits for a sync of its header (sqlite.org/src/info/ff5be73dee), which a busy disk takes
- * hundreds of milliseconds for. These three have another thread wait instead.
- *
- * Behind a complete checkpoint, while no other connection writes: begins the WAL anew with a transaction that changes nothing and syncs
- * nothing. 1: it has; 0: there is nothing to begin anew, a reader or an open transaction is in the way, or the WAL is so long that
- * the next transaction has to cut it; below 0: as catalog_commit.
- * After 1, no other connection may write before catalog_wal_sync has returned 0; this handle may, and then makes the sync itself. */
-int catalog_wal_restart(struct catalog *catalog);
+/* A checkpoint was complete and nothing was written since: the next commit can restart the WAL, so its size counts as 0. */
+void catalog_wal_emptied(struct catalog *catalog);
 /* On a connection of its own, from any one thread. After ERR_IO or ERR_NO_SPACE of the sync nothing more may be written. */
 int catalog_wal_sync(const char *path, struct error *error);
-/* A catalog_wal_sync that began behind the last catalog_wal_restart has returned 0. */
-void catalog_wal_synced(struct catalog *catalog);
 /* XXH3-64 over all rows of all tables in a fixed order: equal on nodes that applied the same log. */
 int catalog_hash(struct catalog *catalog, uint64_t *ret_hash);
 /* The tables as they are when it is opened, to be hashed on any thread while the catalog goes on. Its WAL does not begin anew before the

@@ -120,7 +120,7 @@ static int hash_tables(sqlite3 *database, uint64_t *ret_hash)
 
 int catalog_hash(struct catalog *catalog, uint64_t *ret_hash)
 {
-	if (catalog->failed != 0 || pending_write_all(catalog) != 0)
+	if (keys_store(catalog) != 0 || pending_write_all(catalog) != 0)
 		return catalog->failed;
 	int code = hash_tables(catalog->database, ret_hash);
 	return code == SQLITE_OK ? 0 : catalog_failure(catalog, code, "hash");

@@ -230,11 +230,8 @@ int catalog_return_pages(struct catalog *catalog)
 	int result = ask(catalog, STATEMENT_FREE_PAGES, &free_pages);
 	if (result != 0 || free_pages == 0)
 		return result;
-	result = catalog_begin(catalog);
 	for (int i = 0; i < RETURNED_AT_ONCE && result == 0; i++)
 		result = vacuum(catalog);
-	if (result == 0)
-		result = catalog_commit(catalog);
 	return result != 0 ? result : 1;
 }
 

@@ -20,6 +20,8 @@
 	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref > coalesce(" CHECKPOINT("last_ref") ", 0)"
 #define HISTORY_UP_TO(seq) " FROM pi_history WHERE instance = ?1 AND seq <= " seq " AND kind <> 'start'"
 #define KEY_COLUMNS "key, value, version, lease, created"
+#define CHANGE_ROW "(?, ?, ?, ?, ?, ?, ?)"
+#define TWICE(rows) rows ", " rows
 #define NODE_COLUMNS \
 	"id, name, role, address, datacenter, state, generation, tags, cpu, memory, port_low, port_high"
 #define JOB_COLUMNS \
@@ -128,10 +130,15 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_KEY_STAT] = "SELECT version, lease, created FROM kv WHERE key = ?1",
 	/* Without a second index, REPLACE overwrites in place, too. */
 	[STATEMENT_KEY_PUT] = "INSERT OR REPLACE INTO kv (" KEY_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5)",
+	[STATEMENT_KEY_UPSERT] = "INSERT OR FAIL INTO kv (" KEY_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT (key) DO UPDATE"
+				 " SET value = ?2, version = ?3, lease = ?4, created = note_stored(created, lease)",
 	[STATEMENT_KEY_DELETE] = "DELETE FROM kv WHERE key = ?1",
 	[STATEMENT_KEYS] = "SELECT " KEY_COLUMNS " FROM kv WHERE key >= ?1 ORDER BY key",
 	[STATEMENT_CHANGE_APPEND] = "INSERT INTO kv_change (" KEY_COLUMNS ", seq, bytes)"
 				    " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+	/* OR FAIL needs no statement journal. */
+	[STATEMENT_CHANGES_APPEND] = "INSERT OR FAIL INTO kv_change (" KEY_COLUMNS ", seq, bytes)"
+				     " VALUES " TWICE(TWICE(TWICE(TWICE(TWICE(CHANGE_ROW))))),
 	[STATEMENT_CHANGES] = "SELECT " KEY_COLUMNS ", seq, bytes FROM kv_change WHERE seq >= ?1 ORDER BY seq",
 	[STATEMENT_CHANGE_SIZES] = "SELECT version, seq, bytes FROM kv_change WHERE seq >= ?1 ORDER BY seq",
 	[STATEMENT_CHANGE_FIRST] = "SELECT version, seq, bytes FROM kv_change ORDER BY seq LIMIT 1",
@@ -322,7 +329,7 @@ static bool needs_pending_rows(enum statement_id id)
 	}
 }
 
-int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement)
+int statement_prepare(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement)
 {
 	if (catalog->failed != 0)
 		return catalog->failed;
@@ -335,11 +342,21 @@ int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **
 		catalog->statements[id] = statement;
 		catalog->needs_rows[id] = needs_pending_rows(id);
 	}
-	if (catalog->needs_rows[id] && pending_write_all(catalog) != 0)
-		return catalog->failed;
 	assert(!sqlite3_stmt_busy(statement)); /* called again from within its own callback */
 	*ret_statement = statement;
 	return 0;
+}
+
+int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement)
+{
+	int result = catalog->lent ? catalog_commit_wait(catalog) : 0;
+	if (result == 0)
+		result = statement_prepare(catalog, id, ret_statement);
+	if (result == 0 && catalog->needs_rows[id])
+		result = pending_write_all(catalog);
+	if (result == 0 && catalog->begin_deferred && !sqlite3_stmt_readonly(*ret_statement))
+		result = catalog_resume(catalog);
+	return result;
 }
 
 int statement_run(struct catalog *catalog, sqlite3_stmt *statement)

@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "catalog/catalog.h"
+#include "catalog/key_buffer.h"
 #include "base/error.h"
 #include "base/time.h"
 
@@ -74,9 +75,11 @@ enum statement_id {
 	STATEMENT_KEY_READ,
 	STATEMENT_KEY_STAT,
 	STATEMENT_KEY_PUT,
+	STATEMENT_KEY_UPSERT,
 	STATEMENT_KEY_DELETE,
 	STATEMENT_KEYS,
 	STATEMENT_CHANGE_APPEND,
+	STATEMENT_CHANGES_APPEND,
 	STATEMENT_CHANGES,
 	STATEMENT_CHANGE_SIZES,
 	STATEMENT_CHANGE_FIRST,
@@ -132,6 +135,8 @@ enum statement_id {
 	STATEMENT_COUNT
 };
 
+#define CHANGES_PER_APPEND 32 /* rows of STATEMENT_CHANGES_APPEND */
+
 /* What has changed of late: a ring of numbers `begin` … `end` − 1, by their index. */
 struct recent {
 	struct recent_change *ring;
@@ -155,11 +160,32 @@ struct catalog {
 	uint64_t applied_index;    /* as this handle last wrote or found it */
 	unsigned int data_version; /* of the file, after our last commit */
 	uint32_t page_size;
-	uint64_t wal_size;
-	bool wal_unsynced;         /* it was begun anew, and the disk may have its former header */
+	_Atomic uint64_t wal_size;
 	struct buffer row;         /* what catalog_instance_read gave out */
 	struct error error;
+
+	struct key_buffer keys;
+	struct change_sizes change_sizes;
+	struct buffered_key *upserted; /* the key that STATEMENT_KEY_UPSERT is writing */
+
+	/* From catalog_commit_start to catalog_commit_finish, another thread owns the connection, its statements,
+	 * `failed`, `error`, `in_transaction`, `data_version`, `upserted` and `committed_keys`. */
+	bool lent;
+	struct key_buffer committed_keys;
+	void (*wait)(void *context);
+	void *wait_context;
+	bool keeps_lock;     /* the write lock is held between SQLite's transactions */
+	bool begin_deferred; /* a transaction has started, but SQLite's has not */
 };
+
+/* keys.c: stores the buffered keys now, so that SQL on this connection sees them. */
+int keys_store(struct catalog *catalog);
+/* key_flush.c */
+int keys_register(struct catalog *catalog);
+int keys_flush(struct catalog *catalog, struct key_buffer *buffer); /* empties the buffer */
+int keys_read_stored(struct catalog *catalog, struct buffered_key *key);
+struct catalog_key buffered_key_row(const struct buffered_key *key);
+struct catalog_change buffered_change_row(const struct key_buffer *buffer, size_t position);
 
 /* Result codes. A code that says that the file or the disk cannot be trusted is remembered: everything fails after
  * it. */
@@ -183,6 +209,8 @@ void catalog_note_version(struct catalog *catalog);
 
 /* Ready to be bound. Ends with statement_run or statement_end. */
 int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement);
+/* The same for the thread that owns the connection: it neither waits for a commit nor starts a deferred transaction. */
+int statement_prepare(struct catalog *catalog, enum statement_id id, sqlite3_stmt **ret_statement);
 /* Runs it to its end. What is bound must live until then, not longer. */
 int statement_run(struct catalog *catalog, sqlite3_stmt *statement);
 /* 1: a row, 0: no more, or an ERR_. */

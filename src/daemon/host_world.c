@@ -46,15 +46,12 @@ bool host_catalog_intact(struct host *host)
 
 static void disk_checkpointed(void *context, bool complete)
 {
-	struct host *host = context;
-	int code = upkeep_checkpointed(&host->upkeep, complete);
-	if (code != 0)
-		fail_of_catalog(host, code);
+	upkeep_checkpointed(&((struct host *)context)->upkeep, complete);
 }
 
-static void disk_wal_synced(void *context, bool synced)
+static void disk_committed(void *context)
 {
-	upkeep_wal_synced(&((struct host *)context)->upkeep, synced);
+	node_committed(((struct host *)context)->node);
 }
 
 static uint64_t disk_needed(void *context)
@@ -92,7 +89,7 @@ const struct disk_handler host_disk_handler = {
 	.identity_saved = disk_identity_saved,
 	.entries = disk_entries,
 	.checkpointed = disk_checkpointed,
-	.wal_synced = disk_wal_synced,
+	.committed = disk_committed,
 	.needed = disk_needed,
 	.given = disk_given,
 	.compacted = disk_compacted,

@@ -119,6 +119,7 @@ void node_snapshot_installed(struct node *node)
 	}
 	replica_snapshot_installed(node);
 	api_snapshot_installed(node);
+	api_committed(node);
 }
 
 /* --- events of replication ----------------------------------------------------------------------------------------- */
@@ -204,7 +205,7 @@ void node_on_leave_refused(struct node *node, const struct error *error)
 static void housekeeping(struct node *node)
 {
 	msec now = node->host->clock.now(node->context);
-	if (!node->ready || now < node->next_housekeeping)
+	if (!node->ready || now < node->next_housekeeping || catalog_committing(node->catalog))
 		return;
 	bool leased = sessions_keep(node, now);
 	comparing_ask(node);
@@ -266,7 +267,7 @@ msec node_deadline(const struct node *node)
 	msec now = node->host->clock.now(node->context);
 	if (node->failed)
 		return MSEC_NEVER;
-	if (calls_scanning(node))
+	if (calls_scanning(node) && !catalog_committing(node->catalog))
 		return now;
 	msec deadline = msec_earlier(raft_deadline(node->raft), reads_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));
@@ -275,7 +276,7 @@ msec node_deadline(const struct node *node)
 		deadline = msec_earlier(deadline, apply_deadline(node));
 	if (!node->installing)
 		deadline = msec_earlier(deadline, cluster_deadline(node));
-	if (node->ready)
+	if (node->ready && !catalog_committing(node->catalog))
 		deadline = msec_earlier(deadline, node->next_housekeeping);
 	return deadline;
 }
@@ -299,6 +300,8 @@ void node_drain(struct node *node)
 
 bool node_quiet(const struct node *node)
 {
+	if (node->commit_wanted) /* responses may be waiting for it */
+		return false;
 	/* What others lead goes on without this node. */
 	if (node->draining && !node->leader)
 		return !replica_disk_busy(node) && runner_quiet(node);

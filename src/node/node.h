@@ -86,6 +86,12 @@ struct node_host {
 		void (*save_vote)(void *context, uint64_t term, uint64_t voted_for); /* then node_vote_saved */
 	} log;
 
+	/* Commits of the catalog, one at a time. NULL: the node commits on its own thread. */
+	struct {
+		void (*commit)(void *context); /* call catalog_commit_run on another thread, then node_committed */
+		void (*wait)(void *context);   /* block until that catalog_commit_run has returned */
+	} catalog;
+
 	/* Copies of the catalog, of which there is one at a time to give and one to take. */
 	struct {
 		void (*make)(void *context);    /* then node_snapshot_made; kept until release */
@@ -253,6 +259,7 @@ uint64_t node_needed_index(const struct node *node);
 uint64_t node_given_size(const struct node *node);
 void node_compacted(struct node *node, uint64_t index); /* entries up to it are gone from the log */
 void node_identity_saved(struct node *node);
+void node_committed(struct node *node);
 void node_tables_hashed(struct node *node, uint64_t index, uint64_t hash); /* as they were after that entry */
 void node_snapshot_made(struct node *node, const struct raft_snapshot *snapshot); /* NULL: it could not be made now */
 void node_chunk_written(struct node *node);
@@ -323,11 +330,13 @@ msec node_deadline(const struct node *node);
 bool node_applies(const struct node *node);
 void node_apply(struct node *node);
 
-/* The catalog's file says what was applied so far: the transaction that is open ends. Before somebody else than the node reads it, and
- * before the node goes down (it need not). */
+/* Commits all that was applied, blocking the caller. For a node that stops or replaces its catalog. */
 void node_settle(struct node *node);
+/* The same without blocking: it is done when node_committed_index has reached the present node_applied_index. */
+void node_request_commit(struct node *node);
+uint64_t node_committed_index(const struct node *node);
 
-/* While it holds, committed entries wait: the host wants no transaction to be open. */
+/* While it holds, the node commits SQLite's open transaction and starts no other (catalog_writing). */
 void node_hold(struct node *node, bool hold);
 /* How long committed entries have been waiting for another program to release the catalog's write lock; 0: they are not. */
 msec node_locked_ms(const struct node *node);

@@ -59,6 +59,7 @@ struct node {
 	bool leader;
 	bool ready;      /* an entry of the own term was applied */
 	bool installing; /* the catalog is becoming another: nobody may touch it */
+	bool commit_wanted; /* something waits until all that was applied is committed */
 	bool draining;
 	bool failed;
 	char *refusal; /* why nothing new is begun; NULL: it is */

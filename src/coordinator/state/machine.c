@@ -423,7 +423,7 @@ bool machine_is_open(const struct machine *machine)
 	return machine->open;
 }
 
-int machine_commit(struct machine *machine, struct error *error)
+int machine_commit_start(struct machine *machine, void (*wait)(void *context), void *context, struct error *error)
 {
 	assert(machine->open);
 	machine->within = false;
@@ -435,11 +435,16 @@ int machine_commit(struct machine *machine, struct error *error)
 	if (code == 0)
 		code = save_numbers(machine);
 	if (code == 0)
-		code = catalog_commit(machine->catalog);
+		code = wait != NULL ? catalog_commit_start(machine->catalog, wait, context) : catalog_commit(machine->catalog);
 	if (code != 0)
-		return error_set(error, code, "the catalog cannot commit: %s", catalog_error(machine->catalog));
+		return error_set(error, code, MACHINE_CANNOT_COMMIT, catalog_error(machine->catalog));
 	machine->open = false;
 	return 0;
+}
+
+int machine_commit(struct machine *machine, struct error *error)
+{
+	return machine_commit_start(machine, NULL, NULL, error);
 }
 
 /* --- commands ------------------------------------------------------------------------------------------------------ */

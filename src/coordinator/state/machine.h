@@ -246,6 +246,11 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 int machine_pause(struct machine *machine, struct error *error);
 /* Writes what is dirty, commits. */
 int machine_commit(struct machine *machine, struct error *error);
+/* The same with catalog_commit_start in place of catalog_commit. The next transaction may start immediately. */
+int machine_commit_start(struct machine *machine, void (*wait)(void *context), void *context, struct error *error);
+#define MACHINE_CANNOT_COMMIT "the catalog cannot commit: %s"
+/* Whether applying the command needs no SQLite, so that it can proceed during a commit. */
+bool machine_applies_in_memory(const struct machine *machine, uint64_t term, const struct command *command);
 bool machine_is_open(const struct machine *machine); /* a transaction is */
 
 /* The effects of what was applied since machine_effects_done, in order, after machine_pause or machine_commit. */

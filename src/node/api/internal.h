@@ -29,6 +29,7 @@ struct api {
 	struct lease_clock *leases;
 	uint64_t next_nonce;
 	bool handing_over;    /* as a request asked: it is answered when another leads, or when that came to nothing */
+	bool after_commit;    /* responses made now are held until all that was applied is committed */
 	struct waiter *woken; /* watchers of keys or topics that changed in this transaction */
 	size_t woken_count;
 	size_t woken_capacity;

@@ -211,7 +211,7 @@ void node_calls_scan(struct node *node)
 	struct calls *calls = node->calls;
 	uint64_t ids[SCAN_AT_ONCE];
 	struct error error = {0};
-	if (!calls->scanning || !node->ready)
+	if (!calls->scanning || !node->ready || catalog_committing(node->catalog))
 		return;
 	int count = catalog_instances_open(node->catalog, calls->scan_after, ids, SCAN_AT_ONCE);
 	if (count < 0) {
