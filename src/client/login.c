@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 bool login_wants_plaintext(void)
 {
@@ -43,7 +44,9 @@ struct tls *login_start_tls(const char *token)
 		token_derive(slice_of(token), &key);
 	} else {
 		identity = SLICE("none");
-		arc4random_buf(key.key, sizeof key.key); /* with a known key, anyone could pose as a node */
+		/* With a known key, anyone could pose as a node. */
+		if (getentropy(key.key, sizeof key.key) != 0)
+			abort();
 	}
 	struct tls *tls = tls_client_create(identity, key.key);
 	explicit_bzero(&key, sizeof key);

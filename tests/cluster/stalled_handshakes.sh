@@ -18,7 +18,7 @@ term=$(status_field "$leader" term)
 
 relay stall "$(last_recording a)" "$(address_of "$leader")" >"$work/stall" &
 staller=$!
-until_true "the connections are open" grep -q "1000 connections" "$work/stall"
+until_true "the connections are open" grep -qs "1000 connections" "$work/stall"
 "$CLUSTERCTL" --address "$(address_of "$leader")" --token-file "$work/a/token" kv put key value >/dev/null ||
 	fail "a client is kept out"
 start d --role agent --join "$(address_of "$leader")"

@@ -98,8 +98,9 @@ int need_client(struct context *context)
 	if (context->error.code == ERR_INVALID) /* no address at all */
 		return EXIT_USAGE;
 	if (context->error.code == ERR_DENIED) {
-		fprintf(stderr, "TCP connections require the cluster's token, which every node stores in DIR/token. Pass it with "
-		                "--token-file FILE or CLUSTERD_TOKEN.\n");
+		if (strstr(context->error.text, "authentication failed") != NULL)
+			fprintf(stderr, "TCP connections require the cluster's token, which every node stores in DIR/token. Pass it with "
+			                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;
 	}
 	if (context->error.code == ERR_VERSION)
