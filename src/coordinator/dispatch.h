@@ -56,6 +56,13 @@ void dispatch_destroy(struct dispatch *dispatch);
  * offer wherever they are. */
 struct place *dispatch_place_add(struct dispatch *dispatch, enum place_kind kind, uint32_t credit, void *context,
                                  const struct definition *only, struct place_site *site);
+/* A process with secrets goes only to the places for which `check` returns true. Its results are remembered until
+ * dispatch_review_secrets. Without a check, secrets are ignored. */
+typedef bool dispatch_secrets_check(void *context, const struct place *place, const struct definition *process);
+void dispatch_check_secrets(struct dispatch *dispatch, dispatch_secrets_check *check, void *context);
+void dispatch_review_secrets(struct dispatch *dispatch);
+/* Whether the node can compile the process, and has every tag that it requires and none that it excludes ("!old"). */
+bool dispatch_site_suits(const struct place_site *site, const struct definition *process);
 /* Replaces what a worker offers; the slices are copied. */
 void dispatch_place_offer(struct dispatch *dispatch, struct place *place, const struct offer *offers, size_t count,
                           uint32_t credit);

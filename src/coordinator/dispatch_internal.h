@@ -75,12 +75,16 @@ struct dispatch {
 	struct heap deadlines;
 	uint64_t turns;
 	bool recovering;
+	dispatch_secrets_check *secrets_check;
+	void *secrets_context;
 	uint32_t waiting_count;
 	uint32_t running_count;
 };
 
 /* dispatch_targets.c */
 bool place_serves(const struct place *place, const struct definition *process);
+/* It serves the process and can get its secrets. */
+bool place_accepts(const struct dispatch *dispatch, const struct place *place, const struct definition *process);
 /* The best place with free capacity, or NULL. `before` is the node where the call's last attempt failed, or NULL. */
 struct place *best_place(const struct waiting *queue, const struct place_site *before);
 

@@ -13,8 +13,7 @@ static bool site_has(const struct place_site *site, struct slice tag)
 	return false;
 }
 
-/* Whether the node can compile the process, and has every tag that it requires and none that it excludes ("!old"). */
-static bool site_suits(const struct place_site *site, const struct definition *process)
+bool dispatch_site_suits(const struct place_site *site, const struct definition *process)
 {
 	if (site != NULL && site->machine_version < process->since)
 		return false;
@@ -33,9 +32,9 @@ bool place_serves(const struct place *place, const struct definition *process)
 	case PLACE_ANY:
 		return true;
 	case PLACE_EXEC:
-		return process->settings.exec_count > 0 && site_suits(place->site, process);
+		return process->settings.exec_count > 0 && dispatch_site_suits(place->site, process);
 	case PLACE_POOL:
-		return place->only == process && site_suits(place->site, process);
+		return place->only == process && dispatch_site_suits(place->site, process);
 	case PLACE_WORKER:
 		if (process->settings.exec_count + process->settings.pool_count > 0)
 			return false;
@@ -48,6 +47,18 @@ bool place_serves(const struct place *place, const struct definition *process)
 		return false;
 	}
 	return false;
+}
+
+void dispatch_check_secrets(struct dispatch *dispatch, dispatch_secrets_check *check, void *context)
+{
+	dispatch->secrets_check = check;
+	dispatch->secrets_context = context;
+}
+
+bool place_accepts(const struct dispatch *dispatch, const struct place *place, const struct definition *process)
+{
+	return place_serves(place, process) && (process->settings.secrets.count == 0 || dispatch->secrets_check == NULL ||
+	                                        dispatch->secrets_check(dispatch->secrets_context, place, process));
 }
 
 static bool site_fails(const struct place_site *site)

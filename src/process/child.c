@@ -179,9 +179,9 @@ static char **copy_strings(size_t first, const char *const *strings, char prefix
 static void fill_start(struct start *start, const struct child_options *options)
 {
 	const struct child_limits *limits = &options->limits;
-	snprintf(start->limits, sizeof start->limits, "%llu,%llu,%llu,%d,%llu", (unsigned long long)limits->address_space,
+	snprintf(start->limits, sizeof start->limits, "%llu,%llu,%llu,%d,%llu,%d", (unsigned long long)limits->address_space,
 	         (unsigned long long)limits->open_files, (unsigned long long)limits->processes,
-	         options->without_group ? 1 : 0, (unsigned long long)launch_files());
+	         options->without_group ? 1 : 0, (unsigned long long)launch_files(), options->no_core_dumps ? 1 : 0);
 	start->argv = copy_strings(SHIM_COMMAND, options->argv, '\0');
 	start->argv[0] = unconst(SHIM_NAME);
 	start->argv[1] = unconst(SHIM_MARK);

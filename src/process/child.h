@@ -28,6 +28,7 @@ struct child_options {
 	const char *const *env;         /* "NAME=value", NULL at the end; nothing else is inherited */
 	const char *directory;          /* working directory */
 	struct child_limits limits;
+	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */
 };
 

@@ -16,6 +16,7 @@ struct output {
 	uint64_t unsaid;  /* dropped bytes that no file mentions yet */
 	uint64_t log_size;
 	uint32_t log_files;
+	struct mask_stream *mask; /* for what is read from the pipe; NULL: none */
 };
 
 /* Appends bytes. Those that cannot be written are dropped, and a later line of the output says how many. */

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -146,6 +147,8 @@ void child_shim_main(int argc, char **argv)
 	shim.limits.processes = strtoull(limits + 1, &limits, 10);
 	shim.without_group = strtoul(limits + 1, &limits, 10) != 0;
 	launch_limit_files(0, strtoull(limits + 1, &limits, 10));
+	if (*limits == ',' && strtoul(limits + 1, &limits, 10) != 0)
+		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 	for (char **entry = environ; *entry != NULL; entry++)
 		*entry += **entry == SHIM_VARIABLE_PREFIX;
 	launch_reset_signals();

@@ -492,6 +492,7 @@ static int write_order(const struct supervised_options *options)
 	char *mark = strays_mark(options->directory);
 	struct supervisor_order head = {
 		.stop_signal = options->stop_signal,
+		.secret_count = options->secret_count,
 		.stop_grace = options->stop_grace,
 		.deadline = options->deadline,
 		.limits = options->limits,

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -46,6 +47,7 @@ struct supervisor {
 	bool stopping;
 	bool signalled; /* by a signal to this process, not by the daemon */
 	bool killed;
+	bool has_secrets; /* so this process is not reused */
 	bool haunted; /* something below it could not be killed */
 	int refused;  /* errno's value, when the machine could not give what the command takes to start */
 	msec kill_at; /* MSEC_NEVER: not, or done */
@@ -274,6 +276,7 @@ static void watch_over(struct supervisor *supervisor)
 	for (int i = 0; i < OUTPUTS; i++) {
 		for (int chunks = 0; chunks < LAST_OUTPUT && output_take(&supervisor->outputs[i]); chunks++)
 			;
+		output_end(&supervisor->outputs[i]);
 	}
 }
 
@@ -360,6 +363,10 @@ static void start_command(struct supervisor *supervisor)
 		snprintf(text, sizeof text, "could not be executed: cannot create output pipes: %s", strerror(failure));
 		not_started(supervisor, failure, text);
 		return;
+	}
+	if (order->secret_count > 0) {
+		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+		outputs_mask(supervisor->outputs, OUTPUTS, launch.env + order->envc - order->secret_count, order->secret_count);
 	}
 	set_limits(supervisor, &launch);
 	supervisor->exit.started_ms = clock_ms(CLOCK_REALTIME);
@@ -501,6 +508,7 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 		return false;
 	}
 	supervisor->order = order;
+	supervisor->has_secrets = order->secret_count > 0;
 	supervisor->stop_signal = order->stop_signal;
 	supervisor->stop_grace = order->stop_grace;
 	supervisor->exit.code = -1;
@@ -516,7 +524,7 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 		refuse(supervisor, supervisor->refused);
 	else if (!ends_with_the_machine(supervisor))
 		write_record(supervisor);
-	bool is_free = !refused && !supervisor->stopping && !supervisor->haunted && !supervisor->adopted;
+	bool is_free = !refused && !supervisor->stopping && !supervisor->haunted && !supervisor->adopted && !supervisor->has_secrets;
 	if (!is_free)
 		disconnect(supervisor);
 	close_files(supervisor);

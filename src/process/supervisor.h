@@ -46,6 +46,8 @@ struct supervised_options {
 	/* "NAME=value", NULL at the end; nothing else is inherited. CLUSTERD_DIRECTORY is added: what a supervisor that was killed leaves
 	 * behind is found by that. */
 	const char *const *env;
+	/* The last entries of `env` are secrets. Their values are masked in the output, and the task dumps no core. */
+	uint32_t secret_count;
 	int stop_signal;
 	msec stop_grace;
 	struct cgroup_limits limits; /* they apply only where cgroup_enable_limits has succeeded */

@@ -23,6 +23,7 @@ struct supervisor_order {
 	uint64_t size; /* of all */
 	uint32_t argc;
 	uint32_t envc;
+	uint32_t secret_count;
 	int stop_signal;
 	uint32_t log_files;
 	msec stop_grace;
@@ -77,6 +78,9 @@ int exit_record_write(int place, int file, const struct supervised_exit *how);
 
 /* Takes what is there, up to a buffer full. False: nothing, or the pipe is at its end. Files are of the current directory. */
 bool output_take(struct output *output);
+/* Masks the values of these "NAME=value" entries in the outputs from now on. */
+void outputs_mask(struct output *outputs, size_t count, char *const *entries, uint32_t entry_count);
+void output_end(struct output *output); /* writes what the mask has held back */
 
 /* The name of the control group of what runs in this directory. */
 #define SUPERVISOR_GROUP_SIZE 64

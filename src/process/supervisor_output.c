@@ -2,6 +2,9 @@
  * never held up or ended because of its log. */
 #include "process/supervisor_internal.h"
 
+#include "base/mask.h"
+#include "base/memory.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -90,6 +93,37 @@ bool output_take(struct output *output)
 		output->pipe = -1;
 		return false;
 	}
-	output_keep(output, chunk, (size_t)size);
+	struct buffer masked = BUFFER_EMPTY;
+	struct slice bytes = {chunk, (size_t)size};
+	if (output->mask != NULL) {
+		mask_stream_write(output->mask, bytes, &masked);
+		bytes = buffer_slice(&masked);
+	}
+	output_keep(output, bytes.data, bytes.size);
+	buffer_finish(&masked);
 	return true;
+}
+
+void outputs_mask(struct output *outputs, size_t count, char *const *entries, uint32_t entry_count)
+{
+	struct slice *values = mem_array(entry_count, sizeof *values);
+	for (uint32_t i = 0; i < entry_count; i++)
+		values[i] = slice_of(strchr(entries[i], '=') + 1);
+	struct mask *mask = mask_create(values, entry_count);
+	for (size_t i = 0; i < count; i++)
+		outputs[i].mask = mask_stream_create(mask);
+	mask_release(mask);
+	mem_free(values);
+}
+
+void output_end(struct output *output)
+{
+	struct buffer rest = BUFFER_EMPTY;
+	if (output->mask == NULL)
+		return;
+	mask_stream_end(output->mask, &rest);
+	output_keep(output, rest.data, rest.size);
+	buffer_finish(&rest);
+	mask_stream_destroy(output->mask);
+	output->mask = NULL;
 }

@@ -277,6 +277,7 @@ static void explain(struct context *context, uint64_t id)
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ExplainJob body = CLUSTERD__WIRE__EXPLAIN_JOB__INIT;
 	struct buffer why = BUFFER_EMPTY;
+	struct slice reason;
 	struct error unheard;
 	struct reply reply;
 	body.job = id;
@@ -289,7 +290,9 @@ static void explain(struct context *context, uint64_t id)
 		member_text(reply.payload, "why", &why);
 		if (delayed > 0)
 			printf("\n%" PRIu64 " task%s in backoff after a failure\n", delayed, delayed == 1 ? " is" : "s are");
-		if (waiting > 0)
+		if (json_member(reply.payload, SLICE("reason"), &reason))
+			printf("\nWaiting: %s\n", buffer_string(&why));
+		else if (waiting > 0)
 			printf("\n%" PRIu64 " task%s waiting for a node\n%s", waiting, waiting == 1 ? " is" : "s are", buffer_string(&why));
 		reply_finish(&reply);
 	}

@@ -55,6 +55,7 @@ void job_close(struct scheduler *scheduler, struct job *job)
 	job->pins = NULL;
 	job->shape = NULL;
 	job->settings = NULL;
+	job->held = false;
 	job->refused = 0;
 }
 
@@ -124,6 +125,16 @@ void scheduler_task_waits(struct scheduler *scheduler, uint64_t id, uint32_t tas
 	tasks_remove(scheduler, job, task);
 	task_delay(scheduler, job, task, not_before);
 	queue_update(scheduler, job);
+}
+
+void scheduler_job_hold(struct scheduler *scheduler, uint64_t id, bool held)
+{
+	struct job *job = scheduler_job_find(scheduler, id);
+	if (job == NULL || job->settings == NULL || job->held == held)
+		return;
+	job->held = held;
+	queue_update(scheduler, job);
+	queue_wake(scheduler, job);
 }
 
 void scheduler_job_remove(struct scheduler *scheduler, uint64_t id)

@@ -137,6 +137,7 @@ struct job {
 	const struct job_settings *settings; /* NULL: removed, or only its allocations are known */
 	struct shape *shape;
 	uint32_t priority;
+	bool held;
 	struct range *ranges; /* tasks that wait and are due, rising, none touching the next */
 	size_t range_count;
 	size_t range_capacity;

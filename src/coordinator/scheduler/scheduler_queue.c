@@ -89,7 +89,7 @@ static void shape_empties(struct scheduler *scheduler, struct shape *shape)
 
 bool job_wants(const struct job *job)
 {
-	if (job->settings == NULL)
+	if (job->settings == NULL || job->held)
 		return false;
 	if (job_is_system(job))
 		return true;

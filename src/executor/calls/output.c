@@ -135,13 +135,19 @@ static int read_result(const char *directory, const char *path, uint64_t limit, 
 	return code;
 }
 
-int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct buffer *out,
-                      struct error *error)
+int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct mask *mask,
+                      struct buffer *out, struct error *error)
 {
 	struct buffer content = BUFFER_EMPTY;
 	struct buffer scratch = BUFFER_EMPTY;
 	struct slice value = SLICE("");
 	int code = form != STDOUT_NONE ? read_result(directory, path, limit, &content, error) : 0;
+	if (code == 0 && mask != NULL) {
+		struct buffer unmasked = content;
+		content = BUFFER_EMPTY;
+		mask_text(mask, buffer_slice(&unmasked), &content);
+		buffer_finish(&unmasked);
+	}
 	if (code == 0)
 		code = convert(path, form, buffer_slice(&content), &scratch, &value, error);
 	if (code == 0)

@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
+#include "base/mask.h"
 #include "process/child.h"
 #include "workflow/definition.h"
 
@@ -12,9 +13,9 @@
 int output_value(enum stdout_form form, struct slice printed, struct buffer *scratch, struct slice *ret_value,
                  struct error *error);
 /* The same for the file `path` in a step's working directory, which may have `limit` bytes. The value is appended to
- * `out`. */
-int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct buffer *out,
-                      struct error *error);
+ * `out`. `mask` may be NULL. */
+int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct mask *mask,
+                      struct buffer *out, struct error *error);
 /* Without a UTF-8 byte order mark at its start. */
 struct slice output_without_mark(struct slice text);
 /* Appends ": " and the end of stderr, if there is any. */

@@ -21,6 +21,9 @@ struct piped {
 	struct loop_timer *patience;
 	struct buffer complaints_end;
 	uint32_t complaints_max;
+	struct mask_stream *output_mask; /* NULL: not masked */
+	struct mask_stream *complaints_mask;
+	struct buffer masked_output;
 	const struct piped_handler *handler;
 	void *context;
 	struct child_exit how;
@@ -34,11 +37,14 @@ static void close_stream(struct stream **stream)
 	*stream = NULL;
 }
 
+static void flush_masks(struct piped *piped);
+
 static void tell_when_over(struct piped *piped)
 {
 	if (!piped->exited || piped->output != NULL || piped->complaints != NULL || piped->told)
 		return;
 	piped->told = true;
+	flush_masks(piped);
 	piped->handler->ended(piped->context, &piped->how); /* may destroy it */
 }
 
@@ -48,10 +54,15 @@ static void on_printed(void *context, struct stream *stream, struct buffer *inpu
 {
 	struct piped *piped = context;
 	(void)stream;
+	if (piped->output_mask != NULL) {
+		mask_stream_write(piped->output_mask, buffer_slice(input), &piped->masked_output);
+		buffer_consume(input, input->size);
+		input = &piped->masked_output;
+	}
 	piped->handler->printed(piped->context, input);
 }
 
-static void take_complaints(struct piped *piped, struct slice bytes)
+static void keep_complaints(struct piped *piped, struct slice bytes)
 {
 	struct buffer *end = &piped->complaints_end;
 	if (piped->handler->complained != NULL)
@@ -59,6 +70,31 @@ static void take_complaints(struct piped *piped, struct slice bytes)
 	buffer_append_slice(end, bytes);
 	if (end->size > piped->complaints_max)
 		buffer_consume(end, end->size - piped->complaints_max);
+}
+
+static void take_complaints(struct piped *piped, struct slice bytes)
+{
+	struct buffer masked = BUFFER_EMPTY;
+	if (piped->complaints_mask != NULL) {
+		mask_stream_write(piped->complaints_mask, bytes, &masked);
+		bytes = buffer_slice(&masked);
+	}
+	keep_complaints(piped, bytes);
+	buffer_finish(&masked);
+}
+
+static void flush_masks(struct piped *piped)
+{
+	struct buffer rest = BUFFER_EMPTY;
+	if (piped->output_mask != NULL) {
+		mask_stream_end(piped->output_mask, &piped->masked_output);
+		piped->handler->printed(piped->context, &piped->masked_output);
+	}
+	if (piped->complaints_mask != NULL) {
+		mask_stream_end(piped->complaints_mask, &rest);
+		keep_complaints(piped, buffer_slice(&rest));
+	}
+	buffer_finish(&rest);
 }
 
 static void on_complained(void *context, struct stream *stream, struct buffer *input)
@@ -176,6 +212,14 @@ int piped_start(struct loop *loop, struct children *children, const struct child
 	return 0;
 }
 
+void piped_mask(struct piped *piped, struct mask *mask, bool with_stdout)
+{
+	if (mask == NULL)
+		return;
+	piped->complaints_mask = mask_stream_create(mask);
+	piped->output_mask = with_stdout ? mask_stream_create(mask) : NULL;
+}
+
 void piped_destroy(struct piped *piped)
 {
 	if (piped == NULL)
@@ -186,6 +230,9 @@ void piped_destroy(struct piped *piped)
 	stream_destroy(piped->output);
 	stream_destroy(piped->complaints);
 	buffer_finish(&piped->complaints_end);
+	mask_stream_destroy(piped->output_mask);
+	mask_stream_destroy(piped->complaints_mask);
+	buffer_finish(&piped->masked_output);
 	mem_free(piped);
 }
 

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_EXECUTOR_CALLS_PIPED_H
 #define CLUSTERD_EXECUTOR_CALLS_PIPED_H
 
-#include "base/buffer.h"
+#include "base/mask.h"
 #include "process/child.h"
 
 struct piped;
@@ -24,6 +24,9 @@ struct piped_handler {
 /* Errors as child_start. */
 int piped_start(struct loop *loop, struct children *children, const struct child_options *options, uint32_t complaints_max,
                 const struct piped_handler *handler, void *context, struct piped **ret_piped, struct error *error);
+/* Masks stderr, and optionally stdout, before the handler or piped_complaints sees it. Call it right after piped_start.
+ * A NULL mask does nothing. */
+void piped_mask(struct piped *piped, struct mask *mask, bool with_stdout);
 /* Before it has ended: kills all. NULL is fine. */
 void piped_destroy(struct piped *piped);
 void piped_write(struct piped *piped, const struct slice *slices, size_t count); /* dropped when stdin is closed */

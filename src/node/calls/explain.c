@@ -9,9 +9,13 @@
 
 #define EXPLAINED_MAX 10000 /* calls in one response */
 
-static const char *explain_no_place(const struct definition *process, struct buffer *message)
+static const char *explain_no_place(struct node *node, const struct call *call, struct buffer *message)
 {
+	const struct definition *process = call->process;
 	const struct process_settings *settings = &process->settings;
+	const char *secrets = secrets_explain_call(node, call, message);
+	if (secrets != NULL)
+		return secrets;
 	if (settings->exec_count == 0 && settings->pool_count == 0) {
 		buffer_format(message, "no worker serves %.*s", SLICE_ARGS(process->name));
 		return "no_worker";
@@ -25,7 +29,7 @@ static const char *explain_no_place(const struct definition *process, struct buf
 	return "no_node";
 }
 
-static const char *explain_dispatch(const struct node *node, const struct call *call, struct buffer *message)
+static const char *explain_dispatch(struct node *node, const struct call *call, struct buffer *message)
 {
 	const struct process_settings *settings = &call->process->settings;
 	enum dispatch_obstacle obstacle = dispatch_obstacle(node->calls->dispatch, node->host->clock.now(node->context),
@@ -44,7 +48,7 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 	}
 	switch (obstacle) {
 	case OBSTACLE_NO_PLACE:
-		return explain_no_place(call->process, message);
+		return explain_no_place(node, call, message);
 	case OBSTACLE_CONCURRENCY:
 		buffer_format(message, "concurrency limit of %u reached", settings->concurrency);
 		return "concurrency";
@@ -68,7 +72,7 @@ static long long seconds_until(const struct node *node, msec time)
 }
 
 /* Returns the reason's code, or NULL if the call is running. */
-static const char *explain_call(const struct node *node, const struct call *call, struct buffer *message)
+static const char *explain_call(struct node *node, const struct call *call, struct buffer *message)
 {
 	if (call->kind == INSTANCE_CALL_SLEEP) {
 		buffer_format(message, "sleeping for another %lld s", seconds_until(node, call->due_ms));
@@ -88,11 +92,14 @@ static const char *explain_call(const struct node *node, const struct call *call
 		return explain_dispatch(node, call, message);
 	if (call->started_ms != 0)
 		return NULL;
+	const char *secrets = secrets_explain_call(node, call, message);
+	if (secrets != NULL)
+		return secrets;
 	buffer_format(message, "job %" PRIu64 " has not started; see clusterctl job status %" PRIu64, job->id, job->id);
 	return "job";
 }
 
-void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out)
+void node_calls_explain(struct node *node, const struct running *running, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	struct buffer message = BUFFER_EMPTY;

@@ -17,6 +17,15 @@ struct report {
 	UT_hash_handle hh;
 };
 
+/* The progress of the leader's pass over the stored envelopes. */
+struct reencryption {
+	uint64_t term;
+	uint64_t revision; /* of the cluster secret */
+	uint64_t awaited;  /* the log index that must be applied before the next batch */
+	size_t table;
+	struct buffer after; /* the last name that was examined in that table */
+};
+
 struct calls {
 	struct sequencer *sequencer;
 	struct dispatch *dispatch;
@@ -32,6 +41,8 @@ struct calls {
 	bool timers_proposed;
 	struct runner runner;
 	struct supply supply;
+	struct reencryption reencryption;
+	bool secrets_changed;
 	struct held *held; /* what waits for files */
 	size_t held_bytes;
 	uint64_t last_token;
@@ -49,6 +60,17 @@ void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id ca
 
 /* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
 void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
+
+/* reencrypt.c */
+void reencrypt_turn(struct node *node);
+
+/* secrets.c */
+struct key_ids secrets_own_keys(const struct node *node);
+bool key_ids_contain(const struct key_ids *keys, uint64_t id);
+void secrets_take_keys(struct node *node, struct site *site, const struct key_ids *keys); /* from its report */
+dispatch_secrets_check secrets_reach;                                                     /* its context is the node */
+/* As secrets_obstacle, for a call that no node has been given. */
+const char *secrets_explain_call(struct node *node, const struct call *call, struct buffer *why);
 
 /* calls.c */
 void node_calls_finish(struct node *node);

@@ -182,6 +182,13 @@ void groups_turn(struct node *node);
 bool group_is_placed(const struct job *job);
 void stop_if_unwanted(struct placing *placing, const struct allocation *allocation);
 
+/* job_secrets.c */
+bool job_lacks_secrets(struct node *node, const struct job *job); /* no new task of it may be placed */
+void task_order_add_secrets(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
+                            struct arena *arena);
+/* As secrets_obstacle, if tasks of the job are waiting for a secret. */
+const char *job_explain_secrets(struct node *node, const struct job *job, struct buffer *why);
+
 /* job_zones.c */
 /* What the host knows of a zone; good as long as the node. "UTC" is always known. ERR_NOT_FOUND: it is not. */
 int node_zone(const struct node *node, struct slice name, struct timetable_zone *ret_zone, struct error *error);

@@ -162,19 +162,25 @@ int plan_print(const struct node *node, const struct registration *registration,
 	return code;
 }
 
-void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
+void plan_explain(struct node *node, uint64_t id, struct buffer *out)
 {
 	struct buffer why = BUFFER_EMPTY;
 	const struct scheduler *scheduler = node->placing->scheduler;
 	uint32_t waiting = 0;
 	uint32_t delayed = 0;
-	if (scheduler != NULL && machine_job(node->machine, id) != NULL) {
+	const struct job *job = machine_job(node->machine, id);
+	const char *reason = NULL;
+	if (scheduler != NULL && job != NULL) {
 		waiting = scheduler_waiting(scheduler, id);
 		delayed = scheduler_delayed(scheduler, id);
-		scheduler_explain(scheduler, id, &why);
+		reason = job_explain_secrets(node, job, &why);
+		if (reason == NULL)
+			scheduler_explain(scheduler, id, &why);
 	}
 	buffer_format(out, "{\"waiting\":%u,\"in_backoff\":%u,\"why\":", waiting, delayed < waiting ? delayed : waiting);
 	json_quote(out, buffer_slice(&why));
+	if (reason != NULL)
+		buffer_format(out, ",\"reason\":\"%s\"", reason);
 	buffer_append_char(out, '}');
 	buffer_finish(&why);
 }

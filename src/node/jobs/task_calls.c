@@ -41,6 +41,7 @@ static const struct call *call_of(struct node *node, const struct allocation *al
 void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
                          struct arena *arena)
 {
+	task_order_add_secrets(node, allocation, order, arena);
 	if (allocation->definition->argument_files.size != 0 && allocation->job->args != NULL)
 		add_inputs(allocation, order, arena);
 	const struct call *call = call_of(node, allocation);

@@ -191,6 +191,8 @@ static bool replace(const struct review *review, const struct allocation *old)
 	const struct job *job = review->job;
 	const struct job_settings *settings = job_placed_definition(job)->job;
 	struct scheduler *scheduler = review->placing->scheduler;
+	if (job_lacks_secrets(review->node, job))
+		return false;
 	if (versions_current(review->node) >= 3 && allocation_may_overlap(old) && start_replacement(review, old))
 		return true;
 	if (is_draining(old) ? !scheduler_can_move(scheduler, job->id, settings, 1)

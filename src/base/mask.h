@@ -1,0 +1,28 @@
+/* Replaces secret values in output with "***". A value is found however the output is split into writes, and also where
+ * it is written with JSON escapes. The lines of a multi-line value are also found separately, if they are long enough.
+ * Overlapping occurrences become one replacement. The time taken is linear in the size of the output. */
+#ifndef CLUSTERD_BASE_MASK_H
+#define CLUSTERD_BASE_MASK_H
+
+#include "base/buffer.h"
+
+#define MASK_REPLACEMENT "***"
+#define MASK_LINE_MIN 8 /* bytes, without the white space around the line */
+
+struct mask;
+struct mask_stream;
+
+/* The values are copied. Empty ones are ignored. */
+struct mask *mask_create(const struct slice *values, size_t count);
+void mask_release(struct mask *mask); /* It lives on while it has streams. NULL is fine. */
+/* Appends the masked text. With a NULL mask, the text is appended unchanged. */
+void mask_text(struct mask *mask, struct slice text, struct buffer *out);
+
+struct mask_stream *mask_stream_create(struct mask *mask);
+void mask_stream_destroy(struct mask_stream *stream); /* NULL is fine. */
+/* Appends the masked bytes, but holds back those at the end that may be the start of a value. */
+void mask_stream_write(struct mask_stream *stream, struct slice bytes, struct buffer *out);
+/* Appends what was held back. Call it at the end of the output. */
+void mask_stream_end(struct mask_stream *stream, struct buffer *out);
+
+#endif

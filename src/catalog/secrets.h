@@ -1,0 +1,34 @@
+/* The table `secret`, and the envelopes of every table that has them. The conventions of catalog.h apply. */
+#ifndef CLUSTERD_CATALOG_SECRETS_H
+#define CLUSTERD_CATALOG_SECRETS_H
+
+#include "catalog/catalog.h"
+
+struct catalog_secret {
+	struct slice name;
+	uint64_t version;
+	msec created_ms;
+	msec updated_ms;
+	struct slice envelope;
+};
+
+/* Creates or replaces a secret. Returns 1, or 0 if it is new and there are `limit` secrets already. */
+int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now, uint32_t limit);
+/* Returns 1, or 0 if there is no such secret. */
+int catalog_secret_delete(struct catalog *catalog, struct slice name);
+/* Appends the envelope. Returns 1, or 0 if there is no such secret. */
+int catalog_secret_read(struct catalog *catalog, struct slice name, struct buffer *out);
+/* Calls `each` for every secret, in the order of their names. */
+int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const struct catalog_secret *row),
+                    void *context);
+
+/* `kind` is the name of a table with the columns `name` and `envelope`, as in the view encrypted_value. */
+/* Reads the first row after `*name` whose envelope has a key id other than `key_id`, and replaces the contents of both
+ * buffers with it. Returns 1, or 0 if there is none. */
+int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t key_id, struct buffer *name,
+                          struct buffer *envelope);
+/* Replaces the row's envelope if it starts with `previous`. */
+int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct slice name, struct slice previous,
+                             struct slice envelope);
+
+#endif

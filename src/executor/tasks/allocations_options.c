@@ -1,0 +1,26 @@
+/* Copies the options of the task executor, and fills in their defaults. */
+#include "base/memory.h"
+#include "executor/tasks/allocations_internal.h"
+
+void allocations_set_options(struct allocations *allocations, const struct allocations_options *options)
+{
+	uint32_t cpu;
+	uint64_t memory;
+	struct allocations_options *own = &allocations->options;
+	*own = *options;
+	own->node_name = allocations->strings[0] = mem_string(options->node_name != NULL ? options->node_name : "");
+	own->address = allocations->strings[1] = mem_string(options->address != NULL ? options->address : "");
+	own->socket = allocations->strings[2] = mem_string(options->socket != NULL ? options->socket : "");
+	if (own->log_size == 0)
+		own->log_size = LOG_SIZE;
+	if (own->log_files == 0)
+		own->log_files = LOG_FILES;
+	if (own->kept == 0)
+		own->kept = KEPT_MS;
+	if (own->kept_bytes == 0)
+		own->kept_bytes = KEPT_BYTES;
+	if (own->starts == 0) {
+		allocations_capacity(&cpu, &memory);
+		own->starts = cpu > 1000 ? cpu / 1000 : 1;
+	}
+}

@@ -1,0 +1,118 @@
+/* The requests that put, delete and list users' secrets. No request returns a value. The node that receives a value
+ * encrypts it immediately, so only an envelope is queued, forwarded or proposed. */
+#include "base/json_writer.h"
+#include "catalog/secrets.h"
+#include "node/api/handlers.h"
+#include "wire/user_secret.h"
+
+#include <stdio.h>
+
+static uint64_t next_nonce(const struct node *node)
+{
+	return (uint64_t)node->host->clock.wall(node->context) << 16 ^ node->counts.requests;
+}
+
+static bool is_supported(const struct request *request)
+{
+	bool supported = request->node->secret != NULL && versions_current(request->node) >= 3;
+	if (!supported)
+		request_refuse(request, ERR_UNSUPPORTED, "secrets need state machine version 3; upgrade all servers first");
+	return supported;
+}
+
+bool request_seal_secret(const struct request *request)
+{
+	struct slice name = slice_of(request->message->put_secret->name);
+	struct buffer envelope = BUFFER_EMPTY;
+	struct error error;
+	if ((request->connection & NODE_PEER_CONNECTION) != 0 || request->node->secret == NULL)
+		return false;
+	if (user_secret_check_name(name, &error) != 0 || user_secret_check_value(request->payload, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+		return true;
+	}
+	/* The fingerprint of an idempotency key is a hash of the value, and would be stored. A repeated put is harmless. */
+	Clusterd__Wire__Request message = *request->message;
+	message.idempotency_key = message.fingerprint = (char *)(uintptr_t) "";
+	user_secret_seal(request->node->secret, name, next_nonce(request->node), request->payload, &envelope);
+	struct request sealed = *request;
+	sealed.message = &message;
+	sealed.payload = buffer_slice(&envelope);
+	request_to_leader(&sealed);
+	buffer_finish(&envelope);
+	return true;
+}
+
+/* During a rotation the receiving node may have used another key, so the leader encrypts the value with its own. */
+void request_put_secret(const struct request *request)
+{
+	struct node *node = request->node;
+	struct command command = {.kind = COMMAND_PUT_SECRET};
+	struct slice name = command.secret.name = slice_of(request->message->put_secret->name);
+	struct buffer value = BUFFER_EMPTY;
+	struct buffer envelope = BUFFER_EMPTY;
+	struct error error;
+	if (!is_supported(request))
+		return;
+	if (user_secret_check_name(name, &error) != 0 ||
+	    user_secret_open(node->secret, name, request->payload, &value, &error) != 0 ||
+	    user_secret_check_value(buffer_slice(&value), &error) != 0) {
+		request_refuse(request, ERR_INVALID, "the leader, %s, cannot store the secret: %s", node->name, error.text);
+	} else {
+		user_secret_seal(node->secret, name, next_nonce(node), buffer_slice(&value), &envelope);
+		command.secret.envelope = buffer_slice(&envelope);
+		request_propose(request, &command);
+	}
+	buffer_finish(&value);
+	buffer_finish(&envelope);
+}
+
+void request_delete_secret(const struct request *request)
+{
+	struct command command = {.kind = COMMAND_DELETE_SECRET};
+	struct error error;
+	command.secret.name = slice_of(request->message->delete_secret->name);
+	if (user_secret_check_name(command.secret.name, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else if (is_supported(request))
+		request_propose(request, &command);
+}
+
+struct listing {
+	const struct secret *secret;
+	struct json_writer json;
+};
+
+static void write_row(void *context, const struct catalog_secret *row)
+{
+	struct listing *listing = context;
+	uint64_t key = envelope_key_id(row->envelope);
+	char key_text[17];
+	size_t index;
+	snprintf(key_text, sizeof key_text, "%016" PRIx64, key);
+	json_begin_object(&listing->json, NULL);
+	json_write_slice(&listing->json, "name", row->name);
+	json_write_uint(&listing->json, "version", row->version);
+	json_write_int(&listing->json, "created_ms", row->created_ms);
+	json_write_int(&listing->json, "updated_ms", row->updated_ms);
+	json_write_string(&listing->json, "key_id", key_text);
+	json_write_bool(&listing->json, "readable",
+	                listing->secret != NULL && secret_find_key(listing->secret, key, &index));
+	json_end_object(&listing->json);
+}
+
+void request_list_secrets(const struct request *request)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct listing listing = {request->node->secret, {.out = &text}};
+	json_begin_object(&listing.json, NULL);
+	json_begin_array(&listing.json, "items");
+	int code = catalog_secrets(request->node->catalog, write_row, &listing);
+	json_end_array(&listing.json);
+	json_end_object(&listing.json);
+	if (code != 0)
+		request_catalog_fails(request);
+	else
+		respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
+}

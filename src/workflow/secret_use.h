@@ -1,0 +1,37 @@
+/* The setting `secrets` of a process or job, and the limits on users' secrets. */
+#ifndef CLUSTERD_WORKFLOW_SECRET_USE_H
+#define CLUSTERD_WORKFLOW_SECRET_USE_H
+
+#include "base/slice.h"
+
+#include <stdint.h>
+
+#define USER_SECRET_NAME_MAX 128
+#define USER_SECRET_NAME_RULE "1 to 128 letters, digits, '_', '-' and '.', and does not start with '-' or '.'"
+#define USER_SECRET_SIZE_MIN 4 /* bytes; masking a shorter value would ruin ordinary output */
+#define USER_SECRET_SIZE_MAX 32768
+#define USER_SECRETS_MAX 1000 /* in a cluster */
+#define SECRET_USES_MAX 32    /* in one process or job */
+
+struct secret_use {
+	struct slice variable;
+	struct slice name;
+};
+
+struct secret_uses {
+	const struct secret_use *items;
+	uint32_t count;
+};
+
+static inline bool user_secret_name_is_valid(struct slice name)
+{
+	for (size_t i = 0; i < name.size; i++) {
+		char c = name.data[i];
+		bool word = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+		if (!word && (i == 0 || (c != '-' && c != '.')))
+			return false;
+	}
+	return name.size > 0 && name.size <= USER_SECRET_NAME_MAX;
+}
+
+#endif

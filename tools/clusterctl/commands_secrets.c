@@ -1,0 +1,33 @@
+/* The commands listed under "Secrets". Help, completion, the manual page and the reference are generated from this
+ * table. */
+#include "command.h"
+
+static const struct command_line commands[] = {
+	{
+		.words = "secret put",
+		.usage = "NAME",
+		.summary = "create or replace a secret for steps and tasks; reads the value from stdin",
+		.example = "clusterctl secret put db <password.txt",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_secret_put,
+	},
+	{
+		.words = "secret list",
+		.usage = "",
+		.summary = "list the secrets, without their values",
+		.example = "clusterctl secret list",
+		.run = run_secret_list,
+	},
+	{
+		.words = "secret delete",
+		.usage = "NAME",
+		.summary = "delete a secret; work that is running keeps its value",
+		.example = "clusterctl secret delete db",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_secret_delete,
+	},
+};
+
+const struct command_topic commands_secrets = {"Secrets", commands, sizeof commands / sizeof commands[0]};
