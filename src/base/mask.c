@@ -35,10 +35,10 @@ struct range {
 
 struct mask_stream {
 	struct mask *mask;
-	uint32_t raw;     /* the state of each run */
+	uint32_t raw; /* the state of each run */
 	uint32_t decoded;
-	uint64_t offset;   /* of the next input byte */
-	uint64_t released; /* the input before this offset has been dealt with */
+	uint64_t offset;    /* of the next input byte */
+	uint64_t released;  /* the input before this offset has been dealt with */
 	struct buffer held; /* the input that ends at `offset` */
 	char escape[ESCAPE_MAX];
 	size_t escape_size; /* of an incomplete escape */

@@ -4,9 +4,10 @@
 static void put_secret(struct exchange *exchange)
 {
 	if (exchange->http->options.tls_cert == NULL && !listener_is_loopback(exchange->http)) {
-		reply_problem(exchange, 403, "denied",
-		              "a secret cannot be put over plain HTTP, and this value may have been seen on the network; "
-		              "use HTTPS or clusterctl secret put");
+		reply_problem(
+			exchange, 403, "denied",
+			"a secret cannot be put over plain HTTP, and this value may have been seen on the network; "
+			"use HTTPS or clusterctl secret put");
 		return;
 	}
 	native_bind(exchange);

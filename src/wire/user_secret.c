@@ -28,11 +28,13 @@ int user_secret_check_value(struct slice value, struct error *error)
 	if (value.size == 0)
 		return error_set(error, ERR_INVALID, "the value is empty");
 	if (value.size > USER_SECRET_SIZE_MAX)
-		return error_set(error, ERR_LIMIT, "the value is larger than the limit of %d bytes", USER_SECRET_SIZE_MAX);
+		return error_set(error, ERR_LIMIT, "the value is larger than the limit of %d bytes",
+		                 USER_SECRET_SIZE_MAX);
 	if (memchr(value.data, '\0', value.size) != NULL)
-		return error_set(error, ERR_INVALID,
-		                 "the value contains a NUL byte, which an environment variable cannot hold; save text as "
-		                 "UTF-8, and encode binary data with base64");
+		return error_set(
+			error, ERR_INVALID,
+			"the value contains a NUL byte, which an environment variable cannot hold; save text as "
+			"UTF-8, and encode binary data with base64");
 	if (value.size < USER_SECRET_SIZE_MIN)
 		return error_set(error, ERR_INVALID,
 		                 "the value must have at least %d bytes, or masking it would ruin ordinary output",

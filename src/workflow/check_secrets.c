@@ -21,17 +21,19 @@ static bool take_use(const struct setting_context *context, const struct syntax_
 	size_t errors = diagnostics->error_count;
 	use->variable = unit_keep(context->checker->unit, entry->key.text);
 	if (!is_variable_name(use->variable))
-		diagnostics_error(diagnostics, entry->key.span,
-		                  "a variable name has up to %d letters, digits and `_`, and does not start with a digit",
-		                  VARIABLE_SIZE_MAX);
+		diagnostics_error(
+			diagnostics, entry->key.span,
+			"a variable name has up to %d letters, digits and `_`, and does not start with a digit",
+			VARIABLE_SIZE_MAX);
 	else if (use->variable.size >= 9 && memcmp(use->variable.data, "CLUSTERD_", 9) == 0 &&
 	         !slice_is(use->variable, "CLUSTERD_TOKEN"))
 		diagnostics_error(diagnostics, entry->key.span, "variables that start with `CLUSTERD_` are reserved");
 	if (setting_text(context, key, entry->value, "the names of secrets, in quotes", &use->name) &&
 	    !user_secret_name_is_valid(use->name))
-		diagnostics_hint(diagnostics,
-		                 diagnostics_error(diagnostics, entry->value->span, "this is not the name of a secret"),
-		                 "store the value with `clusterctl secret put NAME`; a name has " USER_SECRET_NAME_RULE);
+		diagnostics_hint(
+			diagnostics,
+			diagnostics_error(diagnostics, entry->value->span, "this is not the name of a secret"),
+			"store the value with `clusterctl secret put NAME`; a name has " USER_SECRET_NAME_RULE);
 	return diagnostics->error_count == errors;
 }
 
@@ -41,12 +43,14 @@ static void take_uses(const struct setting_context *context, const struct syntax
 	const struct syntax_value *value = setting->value;
 	bool valid = true;
 	if (value->kind != SYNTAX_VALUE_OBJECT) {
-		setting_refuse(context, &setting->key, value, "variables and secret names, such as {PGPASSWORD: \"db\"}");
+		setting_refuse(context, &setting->key, value,
+		               "variables and secret names, such as {PGPASSWORD: \"db\"}");
 		return;
 	}
 	if (!setting_fits(context, &setting->key, value, value->entry_count, SECRET_USES_MAX))
 		return;
-	struct secret_use *items = arena_alloc(&context->checker->unit->arena, (value->entry_count + 1) * sizeof *items);
+	struct secret_use *items = arena_alloc(&context->checker->unit->arena,
+	                                       (value->entry_count + 1) * sizeof *items);
 	for (uint32_t i = 0; i < value->entry_count; i++)
 		valid = take_use(context, &setting->key, &value->entries[i], &items[i]) && valid;
 	if (valid)
@@ -79,7 +83,8 @@ void process_check_secrets(const struct setting_context *context)
 	const struct syntax_setting *secrets = settings_get(context, "secrets");
 	const struct syntax_setting *job = settings_get(context, "job");
 	struct diagnostics *diagnostics = context->checker->diagnostics;
-	bool runner_given = job != NULL || settings_get(context, "exec") != NULL || settings_get(context, "pool") != NULL;
+	bool runner_given = job != NULL || settings_get(context, "exec") != NULL ||
+	                    settings_get(context, "pool") != NULL;
 	if (settings->secrets.count == 0)
 		return;
 	if (settings->job != NULL && (secrets != NULL || job != NULL))

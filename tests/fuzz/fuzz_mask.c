@@ -64,7 +64,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct mask_stream *stream = mask_stream_create(mask);
 	mask_text(mask, text, &whole);
 	for (size_t at = 0; at < text.size; at += piece)
-		mask_stream_write(stream, (struct slice){text.data + at, text.size - at < piece ? text.size - at : piece},
+		mask_stream_write(stream,
+		                  (struct slice){text.data + at, text.size - at < piece ? text.size - at : piece},
 		                  &pieces);
 	mask_stream_end(stream, &pieces);
 	assert(slice_equal(buffer_slice(&whole), buffer_slice(&pieces)));

@@ -62,9 +62,10 @@ static int prompt(const char *name, struct buffer *value, struct error *error)
 		sigaction(signals[i], &saved[i], NULL);
 	fputc('\n', stderr);
 	if (code == 0 && (pasted || value->size > TERMINAL_LINE_MAX))
-		return error_set(error, ERR_INVALID,
-		                 "a terminal takes only one line of less than %d bytes; use clusterctl secret put %s <FILE",
-		                 TERMINAL_LINE_MAX, name);
+		return error_set(
+			error, ERR_INVALID,
+			"a terminal takes only one line of less than %d bytes; use clusterctl secret put %s <FILE",
+			TERMINAL_LINE_MAX, name);
 	return code;
 }
 
@@ -104,11 +105,13 @@ int run_secret_put(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	if (client_library(context->client)->base.plaintext) {
-		fprintf(stderr, "clusterctl: a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT\n");
+		fprintf(stderr,
+		        "clusterctl: a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT\n");
 		return EXIT_USAGE;
 	}
-	code = read_value(body.name, &value, &context->error) != 0 ? report(context)
-	                                                           : ask_simple(context, &request, buffer_slice(&value));
+	code = read_value(body.name, &value, &context->error) != 0
+	               ? report(context)
+	               : ask_simple(context, &request, buffer_slice(&value));
 	buffer_finish(&value);
 	return code;
 }

@@ -54,7 +54,8 @@ void task_secrets_load(struct task *task)
 	if (file >= 0)
 		close(file);
 	bundle.size = size > 0 ? (size_t)size : 0;
-	if (secret_values_open(task->allocations->options.secret, buffer_slice(&bundle), &task->facts.secrets, &error) != 0)
+	if (secret_values_open(task->allocations->options.secret, buffer_slice(&bundle), &task->facts.secrets,
+	                       &error) != 0)
 		log_write(LOG_WARNING, "jobs", "%s: %s", task->directory, error.text);
 	task->facts.secrets_lost = task->facts.secrets == NULL;
 	buffer_finish(&bundle);

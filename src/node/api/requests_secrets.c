@@ -16,7 +16,8 @@ static bool is_supported(const struct request *request)
 {
 	bool supported = request->node->secret != NULL && versions_current(request->node) >= 3;
 	if (!supported)
-		request_refuse(request, ERR_UNSUPPORTED, "secrets need state machine version 3; upgrade all servers first");
+		request_refuse(request, ERR_UNSUPPORTED,
+		               "secrets need state machine version 3; upgrade all servers first");
 	return supported;
 }
 
@@ -57,7 +58,8 @@ void request_put_secret(const struct request *request)
 	if (user_secret_check_name(name, &error) != 0 ||
 	    user_secret_open(node->secret, name, request->payload, &value, &error) != 0 ||
 	    user_secret_check_value(buffer_slice(&value), &error) != 0) {
-		request_refuse(request, ERR_INVALID, "the leader, %s, cannot store the secret: %s", node->name, error.text);
+		request_refuse(request, ERR_INVALID, "the leader, %s, cannot store the secret: %s", node->name,
+		               error.text);
 	} else {
 		user_secret_seal(node->secret, name, next_nonce(node), buffer_slice(&value), &envelope);
 		command.secret.envelope = buffer_slice(&envelope);

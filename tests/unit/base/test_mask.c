@@ -13,8 +13,8 @@ static void mask_in_pieces(struct mask *mask, struct slice text, size_t piece, s
 	struct mask_stream *stream = mask_stream_create(mask);
 	buffer_clear(out);
 	for (size_t at = 0; at < text.size; at += piece)
-		mask_stream_write(stream, (struct slice){text.data + at, text.size - at < piece ? text.size - at : piece},
-		                  out);
+		mask_stream_write(stream,
+		                  (struct slice){text.data + at, text.size - at < piece ? text.size - at : piece}, out);
 	mask_stream_end(stream, out);
 	mask_stream_destroy(stream);
 }
@@ -84,11 +84,13 @@ static void mask_by_search(const struct slice *values, size_t count, struct slic
 		size_t end = covered;
 		for (size_t i = 0; i < count; i++) {
 			size_t size = values[i].size;
-			if (size <= text.size - at && memcmp(text.data + at, values[i].data, size) == 0 && at + size > end)
+			if (size <= text.size - at && memcmp(text.data + at, values[i].data, size) == 0 &&
+			    at + size > end)
 				end = at + size;
 		}
 		if (at >= covered)
-			buffer_append_slice(out, end > at ? SLICE(MASK_REPLACEMENT) : (struct slice){text.data + at, 1});
+			buffer_append_slice(out,
+			                    end > at ? SLICE(MASK_REPLACEMENT) : (struct slice){text.data + at, 1});
 		covered = end;
 	}
 }
@@ -120,10 +122,8 @@ static void it_agrees_with_a_plain_search(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(values_are_replaced),
-		cmocka_unit_test(json_escapes_are_decoded),
-		cmocka_unit_test(lines_are_masked_separately),
-		cmocka_unit_test(only_a_possible_start_is_held_back),
+		cmocka_unit_test(values_are_replaced),           cmocka_unit_test(json_escapes_are_decoded),
+		cmocka_unit_test(lines_are_masked_separately),   cmocka_unit_test(only_a_possible_start_is_held_back),
 		cmocka_unit_test(it_agrees_with_a_plain_search),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -138,6 +138,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 	case EFFECT_SESSION_CLOSED:
 	case EFFECT_TIMERS_CHANGED:
 	case EFFECT_REGISTERED:
+	case EFFECT_SECRETS_CHANGED:
 	case EFFECT_KEY_CHANGED:
 		return; /* what they lead to is seen elsewhere */
 	}

@@ -1,0 +1,65 @@
+/* Tests of users' secrets in the state machine, which treats envelopes as opaque bytes. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "machine_fixture.h"
+
+#include <stdio.h>
+
+#define ROWS "SELECT name, version, CAST(envelope AS TEXT) FROM secret"
+
+static int changes(struct machine_fixture *fixture, enum command_kind kind, const char *name, const char *previous,
+                   const char *envelope)
+{
+	struct command command = {.kind = kind};
+	command.secret.table = SLICE("secret");
+	command.secret.name = slice_of(name);
+	command.secret.previous = slice_of(previous);
+	command.secret.envelope = slice_of(envelope);
+	fixture->answered_below = ++fixture->sequence;
+	machine_fixture_apply(fixture, &command);
+	return fixture->answer.code;
+}
+
+static void reencryption_never_undoes_a_change(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->session = opens_session(fixture);
+	changes(fixture, COMMAND_PUT_SECRET, "db", "", "old key, value 1");
+	changes(fixture, COMMAND_PUT_SECRET, "db", "", "old key, value 2");
+	changes(fixture, COMMAND_REENCRYPT, "db", "old key, value 1", "new key, value 1");
+	assert_tells(fixture, ROWS, "db|2|old key, value 2");
+	changes(fixture, COMMAND_REENCRYPT, "db", "old key, value 2", "new key, value 2");
+	assert_tells(fixture, ROWS, "db|2|new key, value 2");
+	assert_int_equal(changes(fixture, COMMAND_DELETE_SECRET, "db", "", ""), 0);
+	changes(fixture, COMMAND_REENCRYPT, "db", "new key, value 2", "third key, value 2");
+	assert_tells(fixture, "SELECT count(*) FROM secret", "0");
+}
+
+static void a_full_table_takes_only_replacements(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	char name[16];
+	fixture->session = opens_session(fixture);
+	machine_fixture_begin(fixture);
+	for (int i = 0; i < USER_SECRETS_MAX; i++) {
+		snprintf(name, sizeof name, "s%d", i);
+		changes(fixture, COMMAND_PUT_SECRET, name, "", "value");
+	}
+	machine_fixture_commit(fixture);
+	assert_int_equal(changes(fixture, COMMAND_PUT_SECRET, "more", "", "value"), ERR_LIMIT);
+	assert_int_equal(changes(fixture, COMMAND_PUT_SECRET, "s7", "", "value"), 0);
+	assert_tells(fixture, "SELECT count(*), sum(version) FROM secret", "1000|1001");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		MACHINE_TEST(reencryption_never_undoes_a_change),
+		cmocka_unit_test_setup_teardown(a_full_table_takes_only_replacements, machine_setup, machine_teardown),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
