@@ -21,6 +21,7 @@ static const char *const tables[] = {
 	"SELECT * FROM timer ORDER BY due_ms, instance, ref",
 	"SELECT * FROM signal ORDER BY instance, name, key, seq",
 	"SELECT * FROM rate_window ORDER BY process, time_ms",
+	"SELECT * FROM secret ORDER BY name",
 	"SELECT * FROM session ORDER BY id",
 	"SELECT * FROM idempotency_key ORDER BY id",
 	"SELECT * FROM node ORDER BY id",

@@ -363,6 +363,20 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* Calls and files. */
 	""
 
+	/* Users' secrets. */
+	"CREATE TABLE secret ("
+	"  name TEXT PRIMARY KEY,"
+	"  version INTEGER NOT NULL,"
+	"  created_ms INTEGER NOT NULL,"
+	"  updated_ms INTEGER NOT NULL,"
+	"  envelope BLOB NOT NULL" /* wire/user_secret.h */
+	") STRICT;"
+
+	"CREATE VIEW encrypted_value AS" /* An envelope has the id of its key in little-endian order. */
+	" SELECT kind, name, lower(substr(id, 15, 2) || substr(id, 13, 2) || substr(id, 11, 2) || substr(id, 9, 2) ||"
+	"  substr(id, 7, 2) || substr(id, 5, 2) || substr(id, 3, 2) || substr(id, 1, 2)) AS key_id"
+	" FROM (SELECT 'secret' AS kind, name, hex(substr(envelope, 2, 8)) AS id FROM secret);"
+
 	/* Checkpoints of instances. */
 	"CREATE TABLE pi_checkpoint ("
 	"  instance INTEGER PRIMARY KEY,"

@@ -40,6 +40,7 @@ struct allocation_order {
 	uint32_t argv_count;
 	const struct process_variable *env;
 	uint32_t env_count;
+	struct slice secrets; /* a bundle of wire/user_secret.h; empty: none */
 	const struct process_file *files;
 	uint32_t file_count;
 	struct job_program program;

@@ -31,6 +31,9 @@ enum command_kind {
 	COMMAND_CONTROL,       /* pause, resume or terminate an instance */
 	COMMAND_SET_SETTING,
 	COMMAND_EXPIRE,
+	COMMAND_PUT_SECRET,    /* these three since version 3 */
+	COMMAND_DELETE_SECRET,
+	COMMAND_REENCRYPT,     /* replaces a stored envelope after a rotation, unless it has changed */
 	COMMAND_NODE,
 	COMMAND_CONFIGURATION, /* who is in the group: Raft's, and written down by the state machine */
 	COMMAND_PUT,
@@ -250,6 +253,12 @@ struct command {
 			struct slice name;
 			struct slice value;
 		} set_setting;
+		struct {
+			struct slice name;
+			struct slice envelope;
+			struct slice table;    /* REENCRYPT: "secret" or "token" */
+			struct slice previous; /* REENCRYPT: the first ENVELOPE_OVERHEAD bytes of the old envelope */
+		} secret;
 		struct {
 			uint64_t id;
 			struct slice name, role, address, datacenter, state, tags;

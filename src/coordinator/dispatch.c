@@ -139,7 +139,7 @@ static struct waiting *queue_of(struct dispatch *dispatch, const struct definiti
 	HASH_ADD_PTR(dispatch->queues, process, queue);
 	struct place *place;
 	TAILQ_FOREACH(place, &dispatch->places, link) {
-		if (place_serves(place, process))
+		if (place_accepts(dispatch, place, process))
 			queue_link(queue, place);
 	}
 	return queue;
@@ -151,10 +151,25 @@ static void place_link(struct dispatch *dispatch, struct place *place)
 {
 	for (struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {
 		queue_unlink(queue, place);
-		if (place_serves(place, queue->process))
+		if (place_accepts(dispatch, place, queue->process))
 			queue_link(queue, place);
 	}
 	place_wake(dispatch, place);
+}
+
+void dispatch_review_secrets(struct dispatch *dispatch)
+{
+	struct place *place;
+	for (struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {
+		if (queue->process->settings.secrets.count == 0)
+			continue;
+		queue->place_count = 0;
+		TAILQ_FOREACH(place, &dispatch->places, link) {
+			if (place_accepts(dispatch, place, queue->process))
+				queue_link(queue, place);
+		}
+		queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+	}
 }
 
 struct place *dispatch_place_add(struct dispatch *dispatch, enum place_kind kind, uint32_t credit, void *context,

@@ -53,6 +53,7 @@ static int open_executor(struct host *host, struct error *error)
 		.isolation = host->isolation,
 		.directory = directory,
 		.log_directory = logs,
+		.secret = network_secret(host->network),
 		.store = {host_transfer, host},
 		.node_name = host->config->name,
 		.exec_slots = (uint32_t)host->config->exec_slots,
@@ -106,6 +107,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 		.address = network_address(host->network),
 		.socket = socket,
 		.isolation = host->isolation,
+		.secret = network_secret(host->network),
 		.store = {host_transfer, host},
 		.processes = (uint64_t)host->config->task_processes,
 		.disk = (uint64_t)host->config->task_disk,
@@ -192,13 +194,13 @@ int host_open(struct host *host, struct error *error)
 	if (code == 0)
 		code = disk_run(host->disk, host->loop, &host_disk_handler, host, error);
 	if (code == 0)
-		code = open_executor(host, error);
-	if (code == 0)
 		code = open_reader(host, error);
 	if (code == 0)
 		code = draw_seed(&node.seed, error);
 	if (code == 0)
 		code = open_network(host, &node, error);
+	if (code == 0)
+		code = open_executor(host, error);
 	if (code == 0)
 		code = open_allocations(host, &node, error);
 	if (code == 0)

@@ -203,10 +203,11 @@ static void host_exchange_send(void *context, const char *address, struct slice 
 	peers_exchange(network_peers(((struct host *)context)->network), address, bytes);
 }
 
-static void host_call_start(void *context, struct call_id call, const struct definition *process, struct text *args)
+static void host_call_start(void *context, struct call_id call, const struct definition *process, struct text *args,
+                            struct slice secrets)
 {
 	struct host *host = context;
-	executor_start(host->executor, (struct executor_key){call.instance, call.ref, call.attempt}, process, args);
+	executor_start(host->executor, (struct executor_key){call.instance, call.ref, call.attempt}, process, args, secrets);
 }
 
 static void host_call_abandon(void *context, struct call_id call)

@@ -23,6 +23,7 @@ const struct route_group route_groups[] = {
 	{"Workers", worker_routes},
 	{"Jobs", job_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
+	{"Secrets", secret_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", openapi_routes},
 	{"Web UI", login_routes}, {"Web UI", ui_routes},
 	{NULL, NULL},

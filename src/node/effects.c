@@ -53,6 +53,9 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_REGISTERED:
 		runner_definitions(node);
 		break;
+	case EFFECT_SECRETS_CHANGED:
+		secrets_changed(node);
+		break;
 	case EFFECT_KEY_CHANGED:
 		watches_changed(node, effect);
 		break;

@@ -226,6 +226,8 @@ static void lead(struct node *node)
 	node_calls_scan(node);
 	if (!node->failed)
 		sites_turn(node);
+	if (!node->failed && secrets_turn(node))
+		placing_secrets_changed(node);
 	if (node->failed)
 		return; /* the catalog could not be read: nothing more is begun */
 	node_calls_expire(node);

@@ -3,6 +3,7 @@
 #include "proto/log.pb-c.h"
 #include "wire/command_jobs.h"
 #include "wire/command_keys.h"
+#include "wire/command_secrets.h"
 #include "wire/command_topics.h"
 #include "wire/message.h"
 
@@ -220,6 +221,9 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_CONTROL] = CLUSTERD__LOG__ENTRY__COMMAND_CONTROL,
 	[COMMAND_SET_SETTING] = CLUSTERD__LOG__ENTRY__COMMAND_SET_SETTING,
 	[COMMAND_EXPIRE] = CLUSTERD__LOG__ENTRY__COMMAND_EXPIRE,
+	[COMMAND_PUT_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_PUT_SECRET,
+	[COMMAND_DELETE_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_DELETE_SECRET,
+	[COMMAND_REENCRYPT] = CLUSTERD__LOG__ENTRY__COMMAND_REENCRYPT,
 	[COMMAND_NODE] = CLUSTERD__LOG__ENTRY__COMMAND_NODE,
 	[COMMAND_CONFIGURATION] = CLUSTERD__LOG__ENTRY__COMMAND_CONFIGURATION,
 	[COMMAND_PUT] = CLUSTERD__LOG__ENTRY__COMMAND_PUT,
@@ -296,6 +300,11 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	case COMMAND_JOB_DUE:
 	case COMMAND_ROLLOUT:
 		command_jobs_encode(command, scratch, &encoder.entry);
+		break;
+	case COMMAND_PUT_SECRET:
+	case COMMAND_DELETE_SECRET:
+	case COMMAND_REENCRYPT:
+		command_secrets_encode(command, scratch, &encoder.entry);
 		break;
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:
@@ -496,6 +505,8 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 	case CLUSTERD__LOG__ENTRY__COMMAND_CONFIGURATION:
 		return decode_configuration(entry->configuration, arena, command, error);
 	default:
+		if (command_secrets_has(entry))
+			return command_secrets_decode(entry, command, error);
 		if (command_topics_has(entry))
 			return command_topics_decode(entry, command, error);
 		return command_jobs_has(entry) ? command_jobs_decode(entry, arena, command, error)

@@ -64,6 +64,11 @@ static const struct request_type types[] = {
 	[BODY(CATALOG_LIST)]     = {"catalog_list",   REQUEST_READ,    ROUTE_ANY_SERVER, never,          PERMISSION_READ},
 	[BODY(CATALOG_WATCH)]    = {"catalog_watch",  REQUEST_READ,    ROUTE_ANY_SERVER, always,         PERMISSION_READ},
 
+	/* Secrets */
+	[BODY(PUT_SECRET)]       = {"put_secret",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(DELETE_SECRET)]    = {"delete_secret",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(LIST_SECRETS)]     = {"list_secrets",   REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
+
 	/* Keys and leases */
 	[BODY(PUT)]              = {"put",            REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(GET)]              = {"get",            REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},

@@ -157,6 +157,7 @@ const struct setting_rule job_rules[] = {
 	{"placement", job_placement, false, COUNTED, "it runs one task on every matching node"},
 	{.name = "nodes", .apply = job_nodes},
 	{.name = "on", .apply = job_on},
+	{.name = "secrets", .apply = job_secrets, .since = 3},
 	{.name = "datacenter", .apply = job_datacenter},
 	{.name = "priority", .apply = job_priority},
 	{.name = "cpu", .apply = job_cpu},

@@ -349,6 +349,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "result", .apply = apply_result, .since = 3},
 	{.name = "stdout", .apply = apply_stdout},
 	{.name = "env", .apply = apply_env},
+	{.name = "secrets", .apply = process_secrets, .since = 3},
 	{.name = "on", .apply = apply_on},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
@@ -373,5 +374,6 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	settings_order_backoff(&context, settings_of(&context)->backoff, &settings_of(&context)->backoff_max);
 	settings_check_pool_env(&context);
 	process_check_isolation(&context);
+	process_check_secrets(&context);
 	give_warnings(&context);
 }

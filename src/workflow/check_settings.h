@@ -94,6 +94,11 @@ void settings_check_pool_env(const struct setting_context *context);
 void setting_isolation(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_isolation(const struct setting_context *context); /* after all settings */
 
+/* check_secrets.c */
+void process_secrets(struct setting_context *context, const struct syntax_setting *setting);
+void process_check_secrets(const struct setting_context *context); /* after all settings */
+void job_secrets(struct setting_context *context, const struct syntax_setting *setting); /* after `env` and `on` */
+
 /* check_word.c */
 /* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */
 bool setting_expression(const struct setting_context *context, const struct syntax_value *value,

@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "workflow/isolation.h"
 #include "workflow/program.h"
+#include "workflow/secret_use.h"
 #include "workflow/type.h"
 
 enum definition_kind { DEFINITION_PROCESS, DEFINITION_WORKFLOW, DEFINITION_JOB };
@@ -51,6 +52,7 @@ struct process_settings {
 	uint32_t file_count;
 	struct process_variable *env;
 	uint32_t env_count;
+	struct secret_uses secrets;
 	struct slice *on; /* tags */
 	uint32_t on_count;
 	struct isolation_settings isolation;

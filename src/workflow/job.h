@@ -110,6 +110,7 @@ struct job_settings {
 	struct job_program program;
 	struct process_variable *env;
 	uint32_t env_count;
+	struct secret_uses secrets;
 	uint32_t count; /* tasks; SYSTEM: 1, on each node. default 1 */
 
 	enum job_placement placement;

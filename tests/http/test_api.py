@@ -333,6 +333,20 @@ class Api(NodeTest):
         self.refused(404, "not_found", "POST", "/v1/locks/backup/acquire", second)
         self.assertEqual(self.node.ctl("lock", "backup", "--wait", "10s", "--", "true").returncode, 0)
 
+    def test_secrets(self) -> None:
+        for value in b"first value", b"second value":
+            self.node.ok("PUT", "/v1/secrets/db", value, {"Idempotency-Key": "put a secret"})
+        (item,) = self.node.get("/v1/secrets")["items"]
+        self.assertEqual((item["name"], item["version"], item["readable"]), ("db", 2, True))
+        self.assertEqual(self.node.sql("SELECT key_id FROM encrypted_value WHERE name = 'db'"), [[item["key_id"]]])
+        self.assertEqual(self.node.sql("SELECT count(*) FROM idempotency_key WHERE key LIKE '%put a secret'"), [[0]])
+        self.refused(400, "invalid", "PUT", "/v1/secrets/db", b"with\0nul")
+        self.refused(400, "invalid", "PUT", "/v1/secrets/-db", b"a value")
+        self.assertEqual(self.node.request("PUT", "/v1/secrets/db", b"x" * 32769).status, 413)
+        self.assertEqual(self.node.request("GET", "/v1/secrets/db").status, 405)
+        self.node.ok("DELETE", "/v1/secrets/db")
+        self.refused(404, "not_found", "DELETE", "/v1/secrets/db")
+
     def test_sql_and_snapshot(self) -> None:
         result = self.node.post("/v1/sql", {"sql": "SELECT ?1 AS a, ?2 + 1 AS b", "parameters": ["it's", 2]})
         self.assertEqual(result, {"columns": ["a", "b"], "rows": [["it's", 3]], "truncated": False})

@@ -181,8 +181,10 @@ static void host_save_snapshot(void *context, uint64_t connection, uint32_t stre
 	server_fail(context, "a snapshot that nobody asked for");
 }
 
-static void host_call_start(void *context, struct call_id call, const struct definition *process, struct text *args)
+static void host_call_start(void *context, struct call_id call, const struct definition *process, struct text *args,
+                            struct slice secrets)
 {
+	(void)secrets;
 	if (host_enter(context))
 		calls_start(context, call, process, args);
 }

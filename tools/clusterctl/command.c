@@ -24,6 +24,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_workflows,
 	&commands_jobs,
 	&commands_keys,
+	&commands_secrets,
 	&commands_topics,
 	&commands_cluster,
 	&commands_catalog,

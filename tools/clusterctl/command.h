@@ -76,6 +76,7 @@ struct command_topic {
 #include "commands_extensions.h"
 #include "commands_jobs.h"
 #include "commands_keys.h"
+#include "commands_secrets.h"
 #include "commands_shell.h"
 #include "commands_store.h"
 #include "commands_topics.h"

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/state/idempotency.h"
+#include "coordinator/state/secrets.h"
 #include "catalog/replay.h"
 
 #include <assert.h>
@@ -612,18 +613,10 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_END_LEASES:
 		code = apply_end_leases(machine, command, ret_answer);
 		break;
-	case COMMAND_RUN_JOBS:
-	case COMMAND_DISPATCH_JOB:
-	case COMMAND_STOP_JOB:
-	case COMMAND_SCALE_JOB:
-	case COMMAND_PLACE:
-	case COMMAND_ALLOCATIONS:
-	case COMMAND_STOP_ALLOCATIONS:
-	case COMMAND_ELIGIBLE:
-	case COMMAND_DRAIN:
-	case COMMAND_JOB_DUE:
-	case COMMAND_ROLLOUT:
-		code = execute_job(machine, command, ret_answer);
+	case COMMAND_PUT_SECRET:
+	case COMMAND_DELETE_SECRET:
+	case COMMAND_REENCRYPT:
+		code = apply_secrets(machine, command, ret_answer);
 		break;
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:
@@ -637,6 +630,9 @@ static int execute_alone(struct machine *machine, const struct command *command,
 		break;
 	case COMMAND_NOOP:
 	case COMMAND_OPEN_SESSION:
+		break;
+	default:
+		code = execute_job(machine, command, ret_answer);
 		break;
 	}
 	if (code != 0)

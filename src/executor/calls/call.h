@@ -7,6 +7,7 @@
 #include "executor/calls/complaints.h"
 #include "executor/calls/executor.h"
 #include "executor/calls/piped.h"
+#include "executor/calls/secret_values.h"
 #include "executor/calls/step_logs.h"
 #include "executor/calls/workdir.h"
 #include "process/child.h"
@@ -23,6 +24,7 @@ struct call {
 	struct executor_key key; /* its padding is zero: it is hashed as bytes */
 	enum call_kind kind;
 	struct text *args;
+	struct secret_values *secrets; /* NULL: none */
 	bool abandoned;          /* not in by_key any more; `finished` is not called */
 	bool isolated;           /* it has a user or a sandbox */
 	bool dying;              /* in the executor's `dying` */
@@ -132,7 +134,7 @@ void call_drop_moving(struct call *call); /* frees it */
 /* ---- exec.c ---- */
 
 void exec_submit(struct executor *executor, struct executor_key key, const struct definition *process,
-                 struct text *args);
+                 struct text *args, struct secret_values *take_secrets);
 void exec_pump(struct executor *executor); /* starts what waits */
 void exec_placed(struct call *call);
 void exec_abandon(struct call *call);
@@ -142,7 +144,7 @@ void exec_destroy_all(struct executor *executor);
 /* ---- pool.c ---- */
 
 void pool_submit(struct executor *executor, struct executor_key key, const struct definition *process,
-                 struct text *args);
+                 struct text *args, struct secret_values *take_secrets);
 uint32_t pool_room(const struct executor *executor, const struct definition *process);
 void pool_placed(struct call *call);
 void pool_child_collected(struct pool_child *child); /* a call no longer needs its directory */

@@ -48,7 +48,8 @@ static int read_value(const struct exec_call *call, struct buffer *scratch, stru
 		return output_value(call->stdout_form, buffer_slice(&call->printed), scratch, ret_value, error);
 	char *name = mem_format("%.*s", SLICE_ARGS(path));
 	int code = output_file_value(process_output_form(call->call.process), call->call.directory, name,
-	                             call->call.executor->options.output_max, scratch, error);
+	                             call->call.executor->options.output_max, secret_values_mask(call->call.secrets), scratch,
+	                             error);
 	*ret_value = buffer_slice(scratch);
 	mem_free(name);
 	return code;
@@ -178,13 +179,15 @@ static int execute(struct exec_call *call, struct error *error)
 	if (result == 0) {
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, env, settings->env_count};
-		options.env = command_line_environment(&environment, &arena);
+		options.env = secret_values_environment(call->call.secrets, command_line_environment(&environment, &arena), &arena);
+		options.no_core_dumps = call->call.secrets != NULL;
 		options.directory = call->call.directory;
 		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
 		                     &handler, call, &call->child, error);
 	}
 	if (result == 0) {
 		struct buffer input = BUFFER_EMPTY;
+		piped_mask(call->child, secret_values_mask(call->call.secrets), true);
 		if (call->call.process->argument_files.size != 0)
 			file_values_as_paths(call->call.process->argument_files, args, "", &input);
 		const struct slice line[] = {input.size != 0 ? buffer_slice(&input) : args, SLICE("\n")};
@@ -254,9 +257,10 @@ void exec_placed(struct call *call)
 }
 
 void exec_submit(struct executor *executor, struct executor_key key, const struct definition *process,
-                 struct text *args)
+                 struct text *args, struct secret_values *take_secrets)
 {
 	struct exec_call *call = mem_zero(sizeof *call);
+	call->call.secrets = take_secrets;
 	call->call.process = process;
 	call->stdout_form = process->settings.result_path.size == 0 ? process_output_form(process) : STDOUT_NONE;
 	call_init(&call->call, executor, CALL_EXEC, key, args);

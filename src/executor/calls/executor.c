@@ -49,6 +49,8 @@ void call_forget(struct call *call)
 	call->abandoned = true;
 	text_release(call->args);
 	call->args = NULL;
+	secret_values_release(call->secrets);
+	call->secrets = NULL;
 }
 
 void call_log(struct call *call, struct slice process, struct slice bytes)
@@ -281,13 +283,21 @@ uint32_t executor_room(const struct executor *executor, const struct definition 
 }
 
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
-                    struct text *args)
+                    struct text *args, struct slice secrets)
 {
+	struct secret_values *values = NULL;
+	struct error error;
 	assert(executor_serves(process));
-	if (process->settings.pool_count > 0)
-		pool_submit(executor, key, process, args);
-	else
-		exec_submit(executor, key, process, args);
+	if (secret_values_open(executor->options.secret, secrets, &values, &error) != 0) {
+		struct call *call = mem_zero(sizeof *call);
+		call->process = process;
+		call_init(call, executor, CALL_EXEC, key, args);
+		call_fail_soon(call, error.text);
+	} else if (process->settings.pool_count > 0) {
+		pool_submit(executor, key, process, args, values);
+	} else {
+		exec_submit(executor, key, process, args, values);
+	}
 }
 
 struct call *call_find(const struct executor *executor, struct executor_key key)

@@ -11,6 +11,7 @@
 #include "workflow/definition.h"
 
 struct executor;
+struct secret;
 struct step_logs;
 
 /* Names one attempt of a call. */
@@ -51,6 +52,7 @@ struct executor_options {
 	const char *pool_directory; /* where children of pools run; NULL: each in a working directory of its own */
 	struct file_store store;   /* for File values and large attachments */
 	struct isolation_policy isolation;
+	const struct secret *secret; /* decrypts the secrets of calls; may be NULL */
 	uint32_t exec_slots;       /* exec children at once */
 	uint32_t pool_children;    /* children of one pool at most */
 	uint32_t pool_depth;       /* calls that one pool child has at once at most; default POOL_DEPTH_DEFAULT */
@@ -71,9 +73,10 @@ void executor_destroy(struct executor *executor);
 bool executor_serves(const struct definition *process);
 /* How many more calls it would start at once now. */
 uint32_t executor_room(const struct executor *executor, const struct definition *process);
-/* Starts a call; `args` is held. Errors come by `finished`, never from inside this call. The definition must live on. */
+/* Starts a call; `args` is held. Errors come by `finished`, never from inside this call. The definition must live on.
+ * `secrets` is a bundle of wire/user_secret.h, or empty. */
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
-                    struct text *args);
+                    struct text *args, struct slice secrets);
 /* Makes the executor enforce the time limits of a call that was started. They count only while a child has the call.
  * `heartbeat` may be 0. */
 void executor_limit(struct executor *executor, struct executor_key key, msec timeout, msec heartbeat);

@@ -86,6 +86,7 @@ static void destroy_pool(struct pool *pool)
 	HASH_DELETE(hh, executor->pools, pool);
 	transfer_cancel(pool->transfer);
 	workdirs_remove(executor->workdirs, pool->staging);
+	secret_values_release(pool->secrets);
 	arena_finish(&pool->arena);
 	mem_free(pool);
 }
@@ -303,7 +304,7 @@ static msec tick_child(struct pool_child *child, msec now)
 	if (child->calls != NULL)
 		return MSEC_NEVER;
 	msec limit = count_lasting(child->pool) == 1 ? options->pool_idle_last : options->pool_idle;
-	if (now < child->idle_since + limit)
+	if (now < child->idle_since + limit && child->secrets == child->pool->secrets)
 		return child->idle_since + limit;
 	pool_child_dismiss(child);
 	return child->kill_at;
@@ -330,23 +331,40 @@ msec pool_tick(struct executor *executor, msec now)
 
 /* ---- Calls ---- */
 
+/* When a value has changed, each child is replaced as soon as it is idle. A call that waited for its files may arrive
+ * after a later one, with older values. */
+static void update_secrets(struct pool *pool, const struct pool_call *call)
+{
+	if (call->id < pool->secrets_call)
+		return;
+	pool->secrets_call = call->id;
+	if (secret_values_equal(pool->secrets, call->call.secrets))
+		return;
+	secret_values_release(pool->secrets);
+	pool->secrets = secret_values_hold(call->call.secrets);
+	executor_wake_by(pool->executor, loop_now(pool->executor->loop));
+}
+
 void pool_placed(struct call *call)
 {
 	struct pool *pool = find_or_make_pool(call->executor, call->process);
 	pool_directory_share(call);
+	if (call->secrets != NULL)
+		update_secrets(pool, pool_call_of(call));
 	pool_call_of(call)->pool = pool;
 	pool_queue_add(pool, pool_call_of(call));
 	pool_pump(pool);
 }
 
 void pool_submit(struct executor *executor, struct executor_key key, const struct definition *process,
-                 struct text *args)
+                 struct text *args, struct secret_values *take_secrets)
 {
 	struct error error;
 	struct pool_call *call = mem_zero(sizeof *call);
 	bool takes_files = process->argument_files.size != 0;
 	call->call.process = process;
 	call_init(&call->call, executor, CALL_POOL, key, args);
+	call->call.secrets = take_secrets;
 	call->id = ++executor->next_id;
 	if ((takes_files || process->result_files.size != 0) && workdirs_add(executor->workdirs, &call->call.directory, &error) != 0)
 		call_fail_soon(&call->call, error.text);

@@ -35,6 +35,8 @@ struct pool_child {
 	bool warned;              /* of an answer that nobody waits for */
 	struct buffer complaint;  /* a line of stderr that is not complete */
 	struct complaints_rate complaints;
+	struct secret_values *secrets; /* that it was started with; NULL: none */
+	struct mask_stream *strays;    /* masks the lines of stdout that are not responses */
 };
 
 /* Of one version of a process. It outlives the definition, so it has its own copy of what it needs. */
@@ -48,6 +50,8 @@ struct pool {
 	struct process_settings settings; /* files, env and isolation only */
 	struct slice argument_files;
 	struct slice result_files;
+	struct secret_values *secrets; /* for new children; a child with other values gets no more calls */
+	uint64_t secrets_call;         /* the id of the call that brought them */
 	char *staging;            /* has those of its files that come from the store; NULL: none, or not yet */
 	struct transfer *transfer; /* that places them */
 	TAILQ_HEAD(, pool_child) children;

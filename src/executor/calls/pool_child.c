@@ -27,6 +27,7 @@ uint32_t pool_child_load(const struct pool_child *child)
 bool pool_child_takes_calls(const struct pool_child *child)
 {
 	return !child->ending && child->overdue_count == 0 && (child->calls == NULL || !child->calls->suspect)
+	       && child->secrets == child->pool->secrets
 	       && pool_child_load(child) + child->collecting < executor_of(child)->options.pool_depth
 	       && piped_queued(child->piped) < STREAM_HIGH_MARK;
 }
@@ -210,7 +211,7 @@ static void take_call_out(struct pool_child *child, struct pool_call *call)
 	if (child->calls == NULL) {
 		struct executor *executor = executor_of(child);
 		child->idle_since = loop_now(executor->loop);
-		executor_wake_by(executor, child->idle_since + executor->options.pool_idle);
+		executor_wake_by(executor, child->idle_since + (child->secrets == child->pool->secrets ? executor->options.pool_idle : 0));
 	}
 	kill_when_stuck(child);
 }
@@ -255,7 +256,7 @@ static bool succeed_call(struct pool_child *child, struct pool_call *call, const
 	return true;
 }
 
-static void take_answer(struct pool_child *child, const struct answer *answer)
+static void take_masked_answer(struct pool_child *child, const struct answer *answer)
 {
 	struct executor *executor = executor_of(child);
 	struct pool_call *call = find_call(child, answer->id);
@@ -282,12 +283,56 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 	mem_free(call);
 }
 
+/* The members are masked one by one, so that a value can never match the call's id or the protocol's keys. */
+static void take_answer(struct pool_child *child, const struct answer *answer)
+{
+	if (child->secrets == NULL) {
+		take_masked_answer(child, answer);
+		return;
+	}
+	struct answer masked = *answer;
+	struct slice *members[] = {&masked.error, &masked.output, &masked.metadata};
+	struct buffer texts[sizeof members / sizeof *members] = {0};
+	for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
+		if (members[i]->data == NULL)
+			continue;
+		mask_text(secret_values_mask(child->secrets), *members[i], &texts[i]);
+		*members[i] = buffer_slice(&texts[i]);
+		if (json_check(*members[i], NULL) != 0)
+			masked.error = SLICE("\"the response contains a secret, and is not valid JSON once that is masked\"");
+	}
+	take_masked_answer(child, &masked);
+	for (size_t i = 0; i < sizeof members / sizeof *members; i++)
+		buffer_finish(&texts[i]);
+}
+
 static void on_complained(void *context, struct slice bytes);
 
 static void log_stray(struct pool_child *child, struct slice text)
 {
-	on_complained(child, text);
-	on_complained(child, SLICE("\n"));
+	struct buffer masked = BUFFER_EMPTY;
+	if (child->strays == NULL) {
+		on_complained(child, text);
+		on_complained(child, SLICE("\n"));
+		return;
+	}
+	mask_stream_write(child->strays, text, &masked);
+	mask_stream_write(child->strays, SLICE("\n"), &masked);
+	on_complained(child, buffer_slice(&masked));
+	buffer_finish(&masked);
+}
+
+static void refuse_line(struct pool_child *child, struct slice line)
+{
+	struct error error;
+	struct buffer masked = BUFFER_EMPTY;
+	struct buffer excerpt = BUFFER_EMPTY;
+	mask_text(secret_values_mask(child->secrets), line, &masked);
+	const char *cause = json_check(buffer_slice(&masked), &error) != 0 ? error.text : "expected an object with an integer \"call\"";
+	output_plain(&excerpt, (struct slice){masked.data, masked.size < EXCERPT_SIZE ? masked.size : EXCERPT_SIZE});
+	offend(child, mem_format("printed a line that is not a valid response (%s): %s", cause, buffer_string(&excerpt)));
+	buffer_finish(&excerpt);
+	buffer_finish(&masked);
 }
 
 /* Text that was printed without a newline stands in front of the next response. */
@@ -308,14 +353,12 @@ static void take_stray(struct pool_child *child, struct slice line)
  * would otherwise wait until its timeout. */
 static void take_line(struct pool_child *child, struct slice line)
 {
-	struct error error;
-	struct buffer excerpt = BUFFER_EMPTY;
 	line = output_without_mark(line);
 	if (line.size > 0 && line.data[line.size - 1] == '\r')
 		line.size--;
 	if (line.size == 0)
 		return;
-	if (json_check(line, &error) == 0) {
+	if (json_check(line, NULL) == 0) {
 		struct answer answer = read_answer(line);
 		if (answer.id >= 0 && (has_content(&answer) || answer.input.data == NULL)) {
 			take_answer(child, &answer);
@@ -325,14 +368,11 @@ static void take_line(struct pool_child *child, struct slice line)
 			log_stray(child, line);
 			return;
 		}
-		error_set(&error, ERR_INVALID, "expected an object with an integer \"call\"");
 	} else if (line.data[0] != '{' || memmem(line.data, line.size, "\"call\"", 6) == NULL) {
 		take_stray(child, line);
 		return;
 	}
-	output_plain(&excerpt, (struct slice){line.data, line.size < EXCERPT_SIZE ? line.size : EXCERPT_SIZE});
-	offend(child, mem_format("printed a line that is not a valid response (%s): %s", error.text, buffer_string(&excerpt)));
-	buffer_finish(&excerpt);
+	refuse_line(child, line);
 }
 
 static void on_printed(void *context, struct buffer *input)
@@ -403,11 +443,16 @@ static int execute(struct pool_child *child, struct error *error)
 		                                        settings->env, settings->env_count};
 		const struct child_options options = {
 			.argv = argv,
-			.env = command_line_environment(&environment, &arena),
+			.env = secret_values_environment(child->secrets, command_line_environment(&environment, &arena), &arena),
+			.no_core_dumps = child->secrets != NULL,
 			.directory = directory,
 		};
 		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
 		                     &handler, child, &child->piped, error);
+	}
+	if (result == 0 && child->secrets != NULL) {
+		piped_mask(child->piped, secret_values_mask(child->secrets), false);
+		child->strays = mask_stream_create(secret_values_mask(child->secrets));
 	}
 	arena_finish(&arena);
 	return result;
@@ -418,6 +463,7 @@ int pool_child_start(struct pool *pool, struct pool_child **ret_child, struct er
 	struct pool_child *child = mem_zero(sizeof *child);
 	child->pool = pool;
 	child->executor = pool->executor;
+	child->secrets = secret_values_hold(pool->secrets);
 	child->kill_at = MSEC_NEVER;
 	child->idle_since = loop_now(pool->executor->loop);
 	int result = execute(child, error);
@@ -438,6 +484,8 @@ void pool_child_destroy(struct pool_child *child)
 		return;
 	workdirs_remove(executor_of(child)->workdirs, child->directory);
 	buffer_finish(&child->complaint);
+	mask_stream_destroy(child->strays);
+	secret_values_release(child->secrets);
 	mem_free(child->breach);
 	mem_free(child);
 }

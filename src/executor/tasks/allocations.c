@@ -96,6 +96,7 @@ static void on_again(void *context)
 		if (task->state == ALLOCATION_ENDED)
 			note(task);
 	}
+	task_secrets_follow_rotation(allocations);
 	retention_prune(allocations->retention, loop_now(allocations->loop));
 	loop_timer_set(allocations->again, loop_now(allocations->loop) + REPORT_AGAIN_MS);
 }
@@ -157,6 +158,7 @@ static void drop(struct task *task)
 	loop_timer_destroy(task->again);
 	task_files_destroy(task);
 	supervised_release(task->supervised);
+	secret_values_release(task->facts.secrets);
 	arena_finish(&task->arena);
 	mem_free(task->directory);
 	mem_free(task);
@@ -166,6 +168,7 @@ static void drop(struct task *task)
 static void put_by(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
+	task_secrets_remove(task);
 	if (!task->put_by)
 		retention_add(allocations->retention, task->id, task->directory, loop_now(allocations->loop));
 	set_forgotten(task, false);
@@ -349,6 +352,8 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 	if (code == 0)
 		code = task_facts_write(task->directory, order, &task->facts, error);
 	if (code == 0)
+		code = task_secrets_save(task, error);
+	if (code == 0)
 		code = task_files_install(task, order, work, error);
 	if (code == 0)
 		code = task_place_program(&order->program, program, work, error);
@@ -357,6 +362,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 			.directory = task->directory,
 			.argv = task_words(order->argv, order->argv_count, &arena),
 			.env = task_environment(options, order, work, &arena),
+			.secret_count = secret_values_count(task->facts.secrets),
 			.stop_signal = order->stop_signal,
 			.stop_grace = order->stop_grace,
 			.limits = task_cgroup_limits(&task->facts),
@@ -365,6 +371,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 			.log_files = options->log_files,
 		};
 		task_isolate(task, order, &how, &arena);
+		how.env = secret_values_environment(task->facts.secrets, how.env, &arena);
 		code = supervised_start(allocations->supervisors, &how, &supervised_handler, task, &task->supervised,
 		                        error);
 	}
@@ -473,14 +480,19 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 		report_lost(allocations, order->id, order->job, order->task);
 		return;
 	}
+	struct secret_values *secrets = NULL;
+	struct error error;
+	int code = secret_values_open(allocations->options.secret, order->secrets, &secrets, &error);
+	if (code == ERR_NOT_FOUND)
+		return;
 	task = add(allocations, order->id);
 	char *work = mem_format("%s/work", task->directory);
 	task_facts_of(&allocations->options, order, work, &task->arena, &task->facts);
 	mem_free(work);
+	task->facts.secrets = secrets;
 	task->wants = order->program.path.size != 0;
 	task->hold = task_hold_create(order);
-	struct error error;
-	if (task_files_stage(task, order, &error) != 0) {
+	if (code != 0 || task_files_stage(task, order, &error) != 0) {
 		end_without_start(task, error.text);
 		return;
 	}
@@ -534,6 +546,9 @@ static void take_up(struct allocations *allocations, uint64_t id)
 		task->state = ALLOCATION_STOPPING;
 		supervised_stop(task->supervised);
 	}
+	task_secrets_load(task);
+	if (task->facts.secrets_lost && task->facts.check.kind == JOB_CHECK_EXEC)
+		stop_because(task, "secrets", "its health check needs values that this node can no longer decrypt");
 }
 
 static int take_up_all(struct allocations *allocations, struct error *error)
@@ -555,29 +570,6 @@ static int take_up_all(struct allocations *allocations, struct error *error)
 }
 
 /* ---- The door ---- */
-
-static void fill_options(struct allocations *allocations, const struct allocations_options *options)
-{
-	uint32_t cpu;
-	uint64_t memory;
-	struct allocations_options *own = &allocations->options;
-	*own = *options;
-	own->node_name = allocations->strings[0] = mem_string(options->node_name != NULL ? options->node_name : "");
-	own->address = allocations->strings[1] = mem_string(options->address != NULL ? options->address : "");
-	own->socket = allocations->strings[2] = mem_string(options->socket != NULL ? options->socket : "");
-	if (own->log_size == 0)
-		own->log_size = LOG_SIZE;
-	if (own->log_files == 0)
-		own->log_files = LOG_FILES;
-	if (own->kept == 0)
-		own->kept = KEPT_MS;
-	if (own->kept_bytes == 0)
-		own->kept_bytes = KEPT_BYTES;
-	if (own->starts == 0) {
-		allocations_capacity(&cpu, &memory);
-		own->starts = cpu > 1000 ? cpu / 1000 : 1;
-	}
-}
 
 static int open_parts(struct allocations *allocations, struct error *error)
 {
@@ -616,7 +608,7 @@ int allocations_create(struct loop *loop, const struct allocations_options *opti
 	TAILQ_INIT(&allocations->dirty);
 	allocations->soon = loop_timer_create(loop, on_soon, allocations);
 	allocations->again = loop_timer_create(loop, on_again, allocations);
-	fill_options(allocations, options);
+	allocations_set_options(allocations, options);
 	health_find_hosts(allocations->options.address, &allocations->hosts);
 	allocations->starts = task_starts_create(loop, allocations->options.starts, begin, allocations);
 	int code = open_parts(allocations, error);
@@ -633,6 +625,7 @@ void allocations_destroy(struct allocations *allocations)
 {
 	if (allocations == NULL)
 		return;
+	task_secrets_follow_rotation(allocations);
 	while (allocations->tasks != NULL)
 		drop(allocations->tasks);
 	task_starts_destroy(allocations->starts);

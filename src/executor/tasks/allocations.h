@@ -19,6 +19,7 @@
  * after a restart) and `reason`
  * (why it was stopped, when this node wanted it). Acknowledged, it is at DIR/allocations/ended/ID, without its work/, for the output. */
 struct allocations;
+struct secret;
 
 struct allocations_handler {
 	/* From the loop, never from inside a call of this door. */
@@ -36,6 +37,7 @@ struct allocations_options {
 	const char *socket;        /* CLUSTERD_SOCKET: its Unix socket */
 	struct file_store store;   /* for File values and large attachments */
 	struct isolation_policy isolation;
+	const struct secret *secret; /* decrypts the secrets of tasks; may be NULL */
 	uint64_t log_size;         /* of one file; default 10 MiB */
 	uint32_t log_files;        /* default 3 */
 	msec kept;                 /* the directory of one that ended is kept so long for its logs; default 24 h */
@@ -55,7 +57,8 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 void allocations_destroy(struct allocations *allocations);
 
 /* Begins it, once its turn has come and all those have ended that the group does not know any more: it may have been given their ports. One
- * that is known (also as ended) is reported again and nothing else. */
+ * that is known (also as ended) is reported again and nothing else. An order is ignored if one of its secrets is missing or
+ * has an unknown key. */
 void allocations_start(struct allocations *allocations, const struct allocation_order *order);
 /* The program that tasks wait for is in the file `path`, whole, with its executable bit; NULL: it cannot be had, and `why`. */
 void allocations_supply(struct allocations *allocations, struct slice hash, const char *path, const char *why);

@@ -3,6 +3,7 @@
 #define CLUSTERD_EXECUTOR_TASKS_ALLOCATIONS_INTERNAL_H
 
 #include "base/arena.h"
+#include "executor/calls/secret_values.h"
 #include "executor/tasks/allocations.h"
 #include "net/address.h"
 #include "process/cgroup.h"
@@ -36,6 +37,8 @@ struct task_facts {
 	struct job_check check;
 	uint16_t check_port;    /* its number */
 	const char **check_env; /* of a check that is a command: the same as the task's; NULL at the end */
+	struct secret_values *secrets; /* held; NULL: none. They are in neither `check_env` nor the file `order` */
+	bool secrets_lost;             /* they could not be decrypted after a restart */
 	enum task_output output;
 	uint64_t output_max;
 	struct slice result_path; /* NUL-terminated unless empty; see struct allocation_call */
@@ -50,6 +53,8 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
                    struct arena *arena, struct task_facts *ret_facts);
 /* ERR_IO, ERR_NO_SPACE, ERR_BUSY (launch_error) */
 int task_make_directories(const char *directory, const char *work, struct error *error);
+/* Replaces a file of the directory atomically. As task_make_directories. */
+int task_write_file(const char *directory, const char *name, struct slice text, struct error *error);
 /* The file `order` of the directory. As task_make_directories; ERR_CORRUPT: it is not whole. */
 int task_facts_write(const char *directory, const struct allocation_order *order, const struct task_facts *facts,
                      struct error *error);
@@ -133,6 +138,13 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
                   struct arena *arena);
 void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena);
 void task_token_announce(const struct task *task, bool valid);
+
+/* ---- task_secrets.c ---- */
+
+int task_secrets_save(const struct task *task, struct error *error); /* as task_make_directories */
+void task_secrets_load(struct task *task);                           /* after its facts were read */
+void task_secrets_remove(const struct task *task);
+void task_secrets_follow_rotation(struct allocations *allocations);
 
 /* ---- health.c ---- */
 
@@ -234,11 +246,15 @@ struct allocations {
 	char token_key[TASK_TOKEN_BYTES];
 	bool has_token_key;
 	struct task *tasks;
+	uint64_t secret_revision; /* with which the files of secrets are encrypted */
 	uint32_t port_conflicts; /* consecutive starts that found a port in use */
 	uint32_t leaving; /* forgotten ones that have not ended: what is new waits for them */
 	struct task_queue dirty; /* to be reported */
 	struct loop_timer *soon;
 	struct loop_timer *again;
 };
+
+/* allocations_options.c */
+void allocations_set_options(struct allocations *allocations, const struct allocations_options *options);
 
 #endif

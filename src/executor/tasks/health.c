@@ -163,11 +163,15 @@ static void look_by_command(struct health *health)
 		words[i] = arena_string(&arena, check->exec[i].literal);
 	struct child_options options = {.argv = words, .env = health->facts->check_env, .directory = work};
 	task_isolate_check(&health->facts->isolation, &options, &arena);
+	options.env = secret_values_environment(health->facts->secrets, options.env, &arena);
+	options.no_core_dumps = health->facts->secrets != NULL;
 	health->late = false;
 	int code = piped_start(health->loop, health->children, &options, COMPLAINTS_MAX, &handler, health,
 	                       &health->command, &error);
-	if (code == 0)
+	if (code == 0) {
+		piped_mask(health->command, secret_values_mask(health->facts->secrets), false);
 		piped_finish(health->command);
+	}
 	arena_finish(&arena);
 	mem_free(work);
 	if (code == ERR_BUSY)

@@ -76,11 +76,11 @@ int task_make_directories(const char *directory, const char *work, struct error 
 }
 
 /* Not synced: after a power cut nothing runs any more, and what is not whole is as if it had never come. */
-static int write_file(const char *directory, struct slice text, struct error *error)
+int task_write_file(const char *directory, const char *name, struct slice text, struct error *error)
 {
 	char path[4096];
 	char fresh[4110];
-	snprintf(path, sizeof path, "%s/order", directory);
+	snprintf(path, sizeof path, "%s/%s", directory, name);
 	snprintf(fresh, sizeof fresh, "%s.new", path);
 	int file = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	ssize_t written = file >= 0 ? write(file, text.data, text.size) : -1;
@@ -121,7 +121,7 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 		buffer_format(&text, ",\"result_files\":%.*s", SLICE_ARGS(facts->result_files));
 	print_check(&text, facts);
 	buffer_append_string(&text, "}\n");
-	int code = write_file(directory, buffer_slice(&text), error);
+	int code = task_write_file(directory, "order", buffer_slice(&text), error);
 	buffer_finish(&text);
 	return code;
 }

@@ -76,8 +76,10 @@ static enum task_outcome read_result(const struct task *task, const char *work, 
 	struct error error = {0};
 	if (facts->result_path.size == 0 || facts->output > TASK_OUTPUT_UNIT)
 		return task_output_value(task->directory, facts->output, facts->output_max, task->dropped, ret_value);
-	if (output_file_value((enum stdout_form)(facts->output - TASK_OUTPUT_JSON), work, facts->result_path.data,
-	                      facts->output_max, ret_value, &error) == 0)
+	if (facts->secrets_lost)
+		error_set(&error, ERR_NOT_FOUND, "cannot mask the result: the task's secrets could not be decrypted");
+	else if (output_file_value((enum stdout_form)(facts->output - TASK_OUTPUT_JSON), work, facts->result_path.data,
+	                           facts->output_max, secret_values_mask(facts->secrets), ret_value, &error) == 0)
 		return TASK_OUTCOME_VALUE;
 	buffer_append_string(ret_value, error.text);
 	return TASK_OUTCOME_FAULT;

@@ -53,6 +53,7 @@ struct task_hold *task_hold_create(const struct allocation_order *order)
 	*kept = *order;
 	kept->job_name = keep(arena, order->job_name);
 	kept->call = (struct allocation_call){0}; /* the task's facts have what is needed of it */
+	kept->secrets = SLICE("");
 	kept->argv = keep_all(arena, order->argv, order->argv_count);
 	kept->hosts = keep_all(arena, order->hosts, order->host_count);
 	keep_lists(arena, order, kept);

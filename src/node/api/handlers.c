@@ -32,6 +32,11 @@ static const struct request_handler handlers[] = {
 	[BODY(CATALOG_LIST)] = {.handle = request_catalog_list},
 	[BODY(CATALOG_WATCH)] = {.handle = request_catalog_watch},
 
+	/* Secrets */
+	[BODY(PUT_SECRET)] = {.handle = request_put_secret, .intercept = request_seal_secret},
+	[BODY(DELETE_SECRET)] = {.handle = request_delete_secret, .frees_space = true},
+	[BODY(LIST_SECRETS)] = {.handle = request_list_secrets},
+
 	/* Keys and leases */
 	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN},
 	[BODY(GET)] = {.handle = request_get},

@@ -87,6 +87,12 @@ void request_status(const struct request *request);
 void request_watch(const struct request *request);
 void request_inspect(const struct request *request);
 
+/* requests_secrets.c */
+bool request_seal_secret(const struct request *request);
+void request_put_secret(const struct request *request);
+void request_delete_secret(const struct request *request);
+void request_list_secrets(const struct request *request);
+
 /* requests_sessions.c */
 void request_open_session(const struct request *request);
 void request_close_session(const struct request *request);

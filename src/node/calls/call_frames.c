@@ -32,6 +32,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	message.version = order->version;
 	message.timeout_ms = order->timeout_ms;
 	message.heartbeat_ms = order->heartbeat_ms;
+	message.secrets = (ProtobufCBinaryData){order->secrets.size, (uint8_t *)(uintptr_t)order->secrets.data};
 	buffer_clear(&node->scratch);
 	buffer_append_slice(&node->scratch, order->process);
 	message.process = (char *)(uintptr_t)buffer_string(&node->scratch);
@@ -152,6 +153,8 @@ void frames_send_report(struct node *node, uint64_t member, const struct node_re
 	message.tags = arena_string(&arena, report->tags);
 	message.exec_slots = report->exec_slots;
 	message.machine_version = report->machine_version;
+	message.key_ids = (uint64_t *)(uintptr_t)report->keys.ids;
+	message.n_key_ids = report->keys.count;
 	message.pool_calls = report->pool_calls;
 	pack_places(&arena, report, &message);
 	message.n_runs = report->run_count;
@@ -170,6 +173,9 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 	struct place_report *places = arena_alloc(&arena, message->n_places * sizeof *places);
 	struct run_report *runs = arena_alloc(&arena, message->n_runs * sizeof *runs);
 	struct offer *offers = arena_alloc(&arena, message->n_offers * sizeof *offers);
+	struct key_ids keys = {0};
+	for (; keys.count < message->n_key_ids && keys.count < SECRET_KEYS_MAX; keys.count++)
+		keys.ids[keys.count] = message->key_ids[keys.count];
 	for (size_t i = 0, next = 0; i < message->n_places; i++) {
 		const Clusterd__Wire__Place *place = message->places[i];
 		size_t first = next;
@@ -192,6 +198,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		.tags = slice_of(message->tags),
 		.exec_slots = message->exec_slots,
 		.machine_version = message->machine_version,
+		.keys = keys,
 		.pool_calls = message->pool_calls,
 		.places = places,
 		.place_count = message->n_places,
@@ -235,6 +242,7 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.timeout_ms = message->timeout_ms,
 		.heartbeat_ms = message->heartbeat_ms,
 		.args = args,
+		.secrets = {(const char *)message->secrets.data, message->secrets.len},
 	});
 	text_release(args);
 }

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "coordinator/dispatch.h"
+#include "wire/secret.h"
 
 /* Leader to runner: run this. */
 struct call_order {
@@ -17,6 +18,7 @@ struct call_order {
 	uint64_t heartbeat_ms;
 	const struct definition *definition; /* NULL: to be found by name and version */
 	struct text *args;
+	struct slice secrets;    /* a bundle of wire/user_secret.h; empty: none */
 };
 
 /* Runner to leader: what became of it. */
@@ -46,6 +48,12 @@ struct run_report {
 	uint64_t place;
 };
 
+/* The keys of a node's cluster secret. */
+struct key_ids {
+	uint64_t ids[SECRET_KEYS_MAX];
+	size_t count;
+};
+
 /* Runner to leader: what the node can run, and what it runs. In answer to a survey all of it, else what has changed. */
 struct node_report {
 	uint64_t term;           /* of the last survey */
@@ -56,6 +64,7 @@ struct node_report {
 	struct slice name;
 	struct slice tags;       /* a JSON object */
 	uint32_t machine_version; /* the newest that the node supports; 0: it does not report one */
+	struct key_ids keys;
 	uint32_t exec_slots;
 	uint32_t pool_calls;
 	const struct place_report *places;

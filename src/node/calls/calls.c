@@ -283,10 +283,16 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.definition = process,
 		.args = call->args,
 	};
+	struct buffer secrets = BUFFER_EMPTY;
+	if (process->settings.secrets.count > 0) {
+		secrets_bundle(node, process->settings.secrets, &secrets);
+		order.secrets = buffer_slice(&secrets);
+	}
 	if (spot->site->own)
 		runner_order(node, &order);
 	else
 		frames_send_order(node, spot->site->member, &order);
+	buffer_finish(&secrets);
 }
 
 static bool may_dispatch(const struct node *node)

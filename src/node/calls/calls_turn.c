@@ -14,6 +14,7 @@ void calls_create(struct node *node, const struct node_config *config)
 	node->calls = calls;
 	calls->sequencer = sequencer_create();
 	calls->dispatch = dispatch_create();
+	dispatch_check_secrets(calls->dispatch, secrets_reach, node);
 	calls->next_timer = MSEC_NEVER;
 	runner_init(node, config->exec_slots, config->pool_calls);
 	runner_definitions(node);
@@ -30,6 +31,7 @@ void calls_destroy(struct node *node)
 	sites_finish(node);
 	dispatch_destroy(calls->dispatch);
 	sequencer_destroy(calls->sequencer);
+	buffer_finish(&calls->reencryption.after);
 	mem_free(calls);
 }
 

@@ -1,6 +1,7 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
+#include "wire/user_secret.h"
 #include "base/word_hash.h"
 
 #include <assert.h>
@@ -52,6 +53,7 @@ void run_forget(struct runner *runner, struct run *run)
 	text_release(run->value);
 	text_release(run->metadata);
 	text_release(run->args);
+	text_release(run->secrets);
 	mem_free(run->process);
 	mem_free(run);
 }
@@ -148,6 +150,7 @@ static void tell_report(struct node *node, struct node_report *report)
 	report->name = slice_of(node->name);
 	report->tags = slice_of(node->tags);
 	report->machine_version = MACHINE_VERSION;
+	report->keys = secrets_own_keys(node);
 	report->exec_slots = begins ? runner->exec_slots : 0;
 	report->pool_calls = begins ? runner->pool_calls : 0;
 	if (runner->leader == node->id)
@@ -299,12 +302,13 @@ static const struct definition *definition_of(const struct node *node, struct sl
 
 static void begin_here(struct node *node, const struct call_order *order, const struct definition *definition)
 {
-	if (definition->settings.exec_count == 0 && definition->settings.pool_count == 0) {
+	if ((definition->settings.exec_count == 0 && definition->settings.pool_count == 0) ||
+	    (order->secrets.size != 0 && !bundle_is_readable(node->secret, order->secrets))) {
 		refuse(node, order->call);
 		return;
 	}
 	run_create(&node->calls->runner, order->call, NULL);
-	node->host->calls.start(node->context, order->call, definition, order->args);
+	node->host->calls.start(node->context, order->call, definition, order->args, order->secrets);
 	if (node->host->calls.limit != NULL)
 		node->host->calls.limit(node->context, order->call, (msec)order->timeout_ms, (msec)order->heartbeat_ms);
 }
@@ -320,6 +324,7 @@ static void wait_for_definition(struct node *node, const struct call_order *orde
 	run->timeout_ms = order->timeout_ms;
 	run->heartbeat_ms = order->heartbeat_ms;
 	run->args = text_hold(order->args);
+	run->secrets = order->secrets.size != 0 ? text_create(order->secrets) : NULL;
 	run->until = node->host->clock.now(node->context) + (node->agent ? SUPPLY_WAIT_MS : DEFINITION_WAIT_MS);
 	TAILQ_INSERT_TAIL(&runner->waiting, run, link);
 	if (definition_of(node, order->process, order->version) == NULL)
@@ -445,7 +450,9 @@ static void look_at_waiting(struct node *node, msec now)
 	struct run *next;
 	for (struct run *run = TAILQ_FIRST(&runner->waiting); run != NULL; run = next) {
 		next = TAILQ_NEXT(run, link);
+		struct text *secrets = text_hold(run->secrets);
 		struct call_order order = {.call = run->call,
+		                           .secrets = secrets != NULL ? text_slice(secrets) : SLICE(""),
 		                           .timeout_ms = run->timeout_ms,
 		                           .heartbeat_ms = run->heartbeat_ms,
 		                           .args = text_hold(run->args)};
@@ -459,6 +466,7 @@ static void look_at_waiting(struct node *node, msec now)
 		else if (late)
 			refuse(node, order.call);
 		text_release(order.args);
+		text_release(secrets);
 	}
 }
 
@@ -497,6 +505,10 @@ void runner_turn(struct node *node)
 			look_at_waiting(node, now);
 	}
 	runner->definitions = false;
+	if (node->secret != NULL && secret_revision(node->secret) != runner->secret_revision) {
+		runner->secret_revision = secret_revision(node->secret);
+		runner->changed = true;
+	}
 	if (runner->away_count > 0)
 		workers_expire(node, node->host->clock.now(node->context));
 	tell(node);

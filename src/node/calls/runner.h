@@ -49,6 +49,7 @@ struct run {
 	char *process;
 	uint32_t version;
 	struct text *args;
+	struct text *secrets; /* NULL: none */
 	uint64_t timeout_ms;
 	uint64_t heartbeat_ms;
 	msec until;
@@ -86,6 +87,7 @@ struct runner {
 	uint32_t exec_slots;
 	uint32_t pool_calls;
 	bool draining;
+	uint64_t secret_revision; /* of the keys that it reports */
 
 	/* Who wants to know. */
 	uint64_t leader;       /* 0: nobody has asked so far, or who did leads no more */

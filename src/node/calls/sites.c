@@ -400,6 +400,7 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 		site_ask(node, site);
 		return;
 	}
+	secrets_take_keys(node, site, &report->keys);
 	if (report->answer && !site->answering)
 		answer_begin(node, site, report);
 	else if (!report->answer && !site->reported && !site->answered)

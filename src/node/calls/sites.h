@@ -87,6 +87,7 @@ struct site {
 	struct slice *tags;
 	char *tag_words;
 	struct place_site on;
+	struct key_ids keys;
 	struct spot spot;         /* of its executor */
 	struct place *exec;
 	uint32_t exec_slots;

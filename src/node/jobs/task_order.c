@@ -339,6 +339,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.argv_count = (uint32_t)packed->n_argv,
 		.env = env,
 		.env_count = (uint32_t)packed->n_env,
+		.secrets = to_slice(packed->secrets),
 		.files = files,
 		.file_count = (uint32_t)packed->n_files,
 		.program = program,

@@ -253,6 +253,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
 		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",
 		"INSERT INTO job_port VALUES (1, 1, 0, 'http', 0)",
+		"INSERT INTO secret VALUES ('db', 1, 2, 3, x'01')",
 		"INSERT INTO kv VALUES ('k', 'v', 3, NULL, 3)",
 		"UPDATE kv SET value = CAST(value AS BLOB)",
 		"INSERT INTO kv_change VALUES (1, 3, 'k', NULL, 3, 2, 'v')",
