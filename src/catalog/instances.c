@@ -1,6 +1,7 @@
 /* pi_instance: one row for each PiInstance, and what becomes of it. */
 #include "base/memory.h"
 #include "catalog/catalog.h"
+#include "catalog/expire.h"
 #include "catalog/pending.h"
 #include "catalog/statement.h"
 
@@ -17,9 +18,9 @@
 
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance)
 {
-	int result = pending_add_row(catalog, PENDING_INSTANCE, instance->id, instance);
-	/* The next start must find the key in the index. */
-	return result == 0 && instance->key.data != NULL ? pending_write_instance(catalog, instance->id) : result;
+	if (pending_instance_by_key(catalog->pending, instance->key) != NULL)
+		return catalog_refuse(catalog, ERR_EXISTS, "another instance has this key");
+	return pending_add_row(catalog, PENDING_INSTANCE, instance->id, instance);
 }
 
 /* Returns how many rows it changed, or an ERR_. */
@@ -118,7 +119,11 @@ int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_i
 
 int catalog_instance_by_key(struct catalog *catalog, struct slice key, struct slice process, uint64_t *ret_id)
 {
-	return statement_by_key(catalog, STATEMENT_INSTANCE_BY_KEY, key, process, ret_id);
+	const struct catalog_instance *pending = pending_instance_by_key(catalog->pending, key);
+	if (pending == NULL)
+		return statement_by_key(catalog, STATEMENT_INSTANCE_BY_KEY, key, process, ret_id);
+	*ret_id = pending->id;
+	return slice_equal(pending->process, process) ? 0 : ERR_CONFLICT;
 }
 
 int catalog_instances_open(struct catalog *catalog, uint64_t after, uint64_t *ret_ids, int count)
@@ -237,8 +242,10 @@ int catalog_return_pages(struct catalog *catalog)
 
 int catalog_instances_expire(struct catalog *catalog, msec before, int count)
 {
-	int deleted = 0;
 	int rows = count > INT32_MAX / EXPIRE_ROWS_PER_INSTANCE ? INT32_MAX : count * EXPIRE_ROWS_PER_INSTANCE;
+	int deleted = expire_small_instances(catalog, before, count, &rows);
+	if (deleted < 0)
+		return deleted;
 	while (deleted < count && rows > 0) {
 		uint64_t id = 0;
 		int result = first_expired(catalog, before, &id);

@@ -9,10 +9,12 @@
 
 #include <assert.h>
 #include <stddef.h>
+#include <sys/queue.h>
 
-#define BATCH_BYTES (256U << 10) /* finished instances are written whenever this much has been added */
-#define TOTAL_BYTES (3U << 20)   /* above this, everything is written; it bounds the time that one write takes */
-#define GROUP_BYTES 2048         /* counted for each instance in addition to its rows, for its arena */
+#define IDLE_BYTES (32U << 10)  /* the batch that an idle node writes: about eight short workflows */
+#define BUSY_BYTES (512U << 10) /* the batch that a node writes although it has other work */
+#define TOTAL_BYTES (3U << 20)  /* above this, running instances are written too */
+#define GROUP_BYTES 2048        /* counted for each instance in addition to its rows, for its arena */
 
 /* --- the columns, in the order of the INSERT statements ----------------------------------------------------------- */
 
@@ -80,21 +82,30 @@ struct row_list {
 /* The pending rows of one instance. */
 struct group {
 	uint64_t id;
-	bool running; /* it started in this transaction and has not finished, so more rows will come soon */
+	struct queue *queue;
 	struct row_list rows[PENDING_TABLE_COUNT];
 	struct arena arena;
-	struct group *next_spare;
+	TAILQ_ENTRY(group) link;
+	bool has_key;
 	UT_hash_handle hh;
+	UT_hash_handle by_key;
+};
+
+struct queue {
+	TAILQ_HEAD(, group) groups;
+	size_t bytes;
 };
 
 struct pending {
-	struct group *groups; /* iterated in the order of their first rows, so that new instances are appended */
-	struct group *spare;  /* written groups, kept for their arenas until the transaction ends */
-	size_t bytes;
-	size_t bytes_left; /* after the last write */
+	struct group *groups;
+	struct group *keys;   /* those with a row of pi_instance that has an idempotency key */
+	struct queue running; /* their row of pi_instance is pending and unfinished, so it will change soon */
+	struct queue ready;   /* all others, oldest first */
+	struct queue written; /* kept for their arenas until the transaction ends */
 
 	/* What is being written. */
-	struct row_list batch[PENDING_TABLE_COUNT];
+	struct queue batch;
+	struct row_list rows[PENDING_TABLE_COUNT];
 	enum pending_table table;
 };
 
@@ -113,21 +124,43 @@ static struct group *group_find(const struct pending *pending, uint64_t id)
 	return group;
 }
 
+static void group_leave(struct group *group)
+{
+	TAILQ_REMOVE(&group->queue->groups, group, link);
+	group->queue->bytes -= GROUP_BYTES + group->arena.used;
+}
+
+static void group_join(struct group *group, struct queue *queue)
+{
+	group->queue = queue;
+	TAILQ_INSERT_TAIL(&queue->groups, group, link);
+	queue->bytes += GROUP_BYTES + group->arena.used;
+}
+
+static void group_move(struct group *group, struct queue *queue)
+{
+	group_leave(group);
+	group_join(group, queue);
+}
+
 static struct group *group_create(struct pending *pending, uint64_t id)
 {
-	struct group *group = pending->spare != NULL ? pending->spare : mem_zero(sizeof *group);
-	pending->spare = group->next_spare;
+	struct group *group = TAILQ_FIRST(&pending->written.groups);
+	if (group != NULL)
+		group_leave(group);
+	else
+		group = mem_zero(sizeof *group);
 	*group = (struct group){.id = id, .arena = group->arena};
 	WORD_HASH_ADD(pending->groups, id, group);
-	pending->bytes += GROUP_BYTES;
+	group_join(group, &pending->ready);
 	return group;
 }
 
-static void *group_alloc(struct pending *pending, struct group *group, size_t size)
+static void *group_alloc(struct group *group, size_t size)
 {
 	size_t before = group->arena.used;
 	void *memory = arena_alloc(&group->arena, size);
-	pending->bytes += group->arena.used - before;
+	group->queue->bytes += group->arena.used - before;
 	return memory;
 }
 
@@ -140,14 +173,14 @@ static char *move_text(struct slice *text, char *to)
 	return to + text->size;
 }
 
-static struct row *row_copy(struct pending *pending, struct group *group, const struct layout *layout, const char *from)
+static struct row *row_copy(struct group *group, const struct layout *layout, const char *from)
 {
 	size_t size = sizeof(struct row) + layout->size;
 	for (size_t i = 0; i < layout->column_count; i++) {
 		if (layout->columns[i].type >= COLUMN_TEXT)
 			size += ((const struct slice *)(const void *)(from + layout->columns[i].offset))->size;
 	}
-	struct row *row = group_alloc(pending, group, size);
+	struct row *row = group_alloc(group, size);
 	char *fields = memcpy(row->fields, from, layout->size);
 	char *text = fields + layout->size;
 	for (size_t i = 0; i < layout->column_count; i++) {
@@ -159,72 +192,69 @@ static struct row *row_copy(struct pending *pending, struct group *group, const 
 
 void pending_trim(struct pending *pending)
 {
-	while (pending->spare != NULL) {
-		struct group *group = pending->spare;
-		pending->spare = group->next_spare;
+	struct group *group = TAILQ_FIRST(&pending->written.groups);
+	while (group != NULL) {
+		struct group *next = TAILQ_NEXT(group, link);
+		group_leave(group);
 		arena_finish(&group->arena);
 		mem_free(group);
+		group = next;
 	}
 }
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-/* Moves a group's rows to the batch, and the group to the list `taken`. */
-static void take_group(struct pending *pending, struct group *group, struct group **taken)
+static void take_group(struct pending *pending, struct group *group)
 {
 	for (int table = 0; table < PENDING_TABLE_COUNT; table++)
-		list_append(&pending->batch[table], group->rows[table]);
+		list_append(&pending->rows[table], group->rows[table]);
 	HASH_DEL(pending->groups, group);
-	pending->bytes -= GROUP_BYTES + group->arena.used;
-	group->next_spare = *taken;
-	*taken = group;
+	if (group->has_key)
+		HASH_DELETE(by_key, pending->keys, group);
+	group_move(group, &pending->batch);
 }
 
-static struct group *take_groups(struct pending *pending, bool also_running)
+/* Fills the batch up to `bytes` with the oldest groups of a queue. */
+static void take_groups(struct pending *pending, struct queue *queue, size_t bytes)
 {
-	struct group *taken = NULL;
+	while (pending->batch.bytes < bytes && !TAILQ_EMPTY(&queue->groups))
+		take_group(pending, TAILQ_FIRST(&queue->groups));
+}
+
+static void clear_batch(struct pending *pending)
+{
 	struct group *group;
-	struct group *next;
-	HASH_ITER (hh, pending->groups, group, next) {
-		if (also_running || !group->running)
-			take_group(pending, group, &taken);
-	}
-	pending->bytes_left = pending->bytes;
-	return taken;
-}
-
-static void recycle(struct pending *pending, struct group *taken)
-{
-	memset(pending->batch, 0, sizeof pending->batch);
-	while (taken != NULL) {
-		struct group *group = taken;
-		taken = group->next_spare;
+	memset(pending->rows, 0, sizeof pending->rows);
+	while ((group = TAILQ_FIRST(&pending->batch.groups)) != NULL) {
+		group_leave(group);
 		arena_reset(&group->arena);
-		group->next_spare = pending->spare;
-		pending->spare = group;
+		group_join(group, &pending->written);
 	}
 }
 
-static int write_batch(struct catalog *catalog, struct group *taken)
+static int write_batch(struct catalog *catalog)
 {
 	struct pending *pending = catalog->pending;
 	int result = 0;
 	for (int table = 0; table < PENDING_TABLE_COUNT && result == 0; table++) {
 		sqlite3_stmt *statement;
-		if (pending->batch[table].first == NULL)
+		if (pending->rows[table].first == NULL)
 			continue;
 		pending->table = (enum pending_table)table;
 		result = statement_get(catalog, layouts[table].insert, &statement);
 		if (result == 0)
 			result = statement_run(catalog, statement);
 	}
-	recycle(pending, taken);
+	clear_batch(pending);
 	return result;
 }
 
-static int write_groups(struct catalog *catalog, bool also_running)
+static int write_groups(struct catalog *catalog, size_t ready_bytes, size_t running_bytes)
 {
-	int result = write_batch(catalog, take_groups(catalog->pending, also_running));
+	struct pending *pending = catalog->pending;
+	take_groups(pending, &pending->ready, ready_bytes);
+	take_groups(pending, &pending->running, running_bytes);
+	int result = write_batch(catalog);
 	if (result != 0)
 		catalog->failed = result;
 	return result;
@@ -232,25 +262,47 @@ static int write_groups(struct catalog *catalog, bool also_running)
 
 int pending_write_all(struct catalog *catalog)
 {
-	return catalog->pending->groups != NULL ? write_groups(catalog, true) : 0;
+	return catalog->pending->groups != NULL ? write_groups(catalog, SIZE_MAX, SIZE_MAX) : 0;
 }
 
-int pending_write_instance(struct catalog *catalog, uint64_t id)
+int pending_write_finished(struct catalog *catalog)
 {
-	struct group *group = group_find(catalog->pending, id);
-	struct group *taken = NULL;
-	if (group != NULL)
-		take_group(catalog->pending, group, &taken);
-	return write_batch(catalog, taken);
+	return catalog->pending->ready.bytes != 0 ? write_groups(catalog, SIZE_MAX, 0) : 0;
 }
 
-int catalog_write_finished(struct catalog *catalog)
+bool catalog_rows_wait(const struct catalog *catalog)
 {
-	const struct pending *pending = catalog->pending;
-	return pending->bytes > pending->bytes_left + BATCH_BYTES ? write_groups(catalog, false) : 0;
+	return catalog->pending->ready.bytes >= IDLE_BYTES;
+}
+
+int catalog_write_rows(struct catalog *catalog)
+{
+	return write_groups(catalog, IDLE_BYTES, 0);
+}
+
+int catalog_limit_rows(struct catalog *catalog)
+{
+	return catalog->pending->ready.bytes >= BUSY_BYTES ? pending_write_finished(catalog) : 0;
 }
 
 /* --- adding and changing ------------------------------------------------------------------------------------------ */
+
+static struct catalog_instance *instance_of(const struct group *group)
+{
+	struct row *row = group != NULL ? group->rows[PENDING_INSTANCE].first : NULL;
+	return row != NULL ? (struct catalog_instance *)(void *)row->fields : NULL;
+}
+
+static void note_instance(struct pending *pending, struct group *group)
+{
+	const struct catalog_instance *row = instance_of(group);
+	if (row->finished_ms == 0)
+		group_move(group, &pending->running);
+	if (row->key.data != NULL && !group->has_key) {
+		group->has_key = true;
+		HASH_ADD_KEYPTR(by_key, pending->keys, row->key.data, row->key.size, group);
+	}
+}
 
 int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row)
 {
@@ -260,24 +312,28 @@ int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t 
 	struct group *group = group_find(pending, instance);
 	if (group == NULL)
 		group = group_create(pending, instance);
-	struct row *copy = row_copy(pending, group, &layouts[table], row);
+	struct row *copy = row_copy(group, &layouts[table], row);
 	list_append(&group->rows[table], (struct row_list){copy, copy});
 	if (table == PENDING_INSTANCE)
-		group->running = ((const struct catalog_instance *)row)->finished_ms == 0;
-	if (!catalog->in_transaction)
-		return pending_write_instance(catalog, instance);
-	return pending->bytes > TOTAL_BYTES ? pending_write_all(catalog) : 0;
-}
-
-static struct catalog_instance *instance_of(const struct group *group)
-{
-	struct row *row = group != NULL ? group->rows[PENDING_INSTANCE].first : NULL;
-	return row != NULL ? (struct catalog_instance *)(void *)row->fields : NULL;
+		note_instance(pending, group);
+	if (!catalog->in_transaction) {
+		take_group(pending, group);
+		return write_batch(catalog);
+	}
+	return pending->ready.bytes + pending->running.bytes > TOTAL_BYTES ? pending_write_all(catalog) : 0;
 }
 
 const struct catalog_instance *pending_instance(struct pending *pending, uint64_t id)
 {
 	return instance_of(group_find(pending, id));
+}
+
+const struct catalog_instance *pending_instance_by_key(struct pending *pending, struct slice key)
+{
+	struct group *group = NULL;
+	if (key.data != NULL)
+		HASH_FIND(by_key, pending->keys, key.data, key.size, group);
+	return instance_of(group);
 }
 
 bool pending_update_instance(struct pending *pending, const struct catalog_instance *change)
@@ -289,7 +345,7 @@ bool pending_update_instance(struct pending *pending, const struct catalog_insta
 	/* The two cases of STATEMENT_INSTANCE_SAVE and STATEMENT_INSTANCE_UPDATE. */
 	bool stays_open = row->finished_ms == 0 && change->finished_ms == 0;
 	size_t size = change->state.size + change->result.size + change->error.size + change->limits.size;
-	char *text = group_alloc(pending, group, size);
+	char *text = group_alloc(group, size);
 	if (!stays_open || !slice_is(row->state, "paused")) {
 		row->state = change->state;
 		text = move_text(&row->state, text);
@@ -304,7 +360,7 @@ bool pending_update_instance(struct pending *pending, const struct catalog_insta
 	row->step = change->step;
 	row->failing = change->failing;
 	row->finished_ms = change->finished_ms;
-	group->running = change->finished_ms == 0;
+	group_move(group, change->finished_ms == 0 ? &pending->running : &pending->ready);
 	return true;
 }
 
@@ -372,7 +428,7 @@ static int cursor_start(sqlite3_vtab_cursor *base, int plan, const char *plan_te
 	struct cursor *cursor = (struct cursor *)base;
 	const struct pending *pending = ((const struct source *)base->pVtab)->pending;
 	cursor->columns = layouts[pending->table].columns;
-	cursor->row = pending->batch[pending->table].first;
+	cursor->row = pending->rows[pending->table].first;
 	return SQLITE_OK;
 }
 
@@ -444,6 +500,10 @@ static const sqlite3_module module = {
 struct pending *pending_create(sqlite3 *database)
 {
 	struct pending *pending = mem_zero(sizeof *pending);
+	TAILQ_INIT(&pending->running.groups);
+	TAILQ_INIT(&pending->ready.groups);
+	TAILQ_INIT(&pending->written.groups);
+	TAILQ_INIT(&pending->batch.groups);
 	int code = sqlite3_create_module(database, PENDING_ROWS, &module, pending);
 	assert(code == SQLITE_OK);
 	return pending;
@@ -451,7 +511,9 @@ struct pending *pending_create(sqlite3 *database)
 
 void pending_destroy(struct pending *pending)
 {
-	recycle(pending, take_groups(pending, true));
+	take_groups(pending, &pending->ready, SIZE_MAX);
+	take_groups(pending, &pending->running, SIZE_MAX);
+	clear_batch(pending);
 	pending_trim(pending);
 	mem_free(pending);
 }

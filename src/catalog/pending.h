@@ -5,7 +5,7 @@
  * have finished. The row of a short workflow is then inserted once, in its final state, and never updated.
  *
  * The delay cannot be observed: statement_get writes all pending rows before COMMIT and before any statement that
- * names one of the three tables. */
+ * could see them. */
 #ifndef CLUSTERD_CATALOG_PENDING_H
 #define CLUSTERD_CATALOG_PENDING_H
 
@@ -38,11 +38,12 @@ void pending_trim(struct pending *pending);
 int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row);
 /* Returns NULL unless the instance's row is pending. The row is valid until the next write. */
 const struct catalog_instance *pending_instance(struct pending *pending, uint64_t id);
+const struct catalog_instance *pending_instance_by_key(struct pending *pending, struct slice key);
 /* Does what catalog_instance_update does. Returns false unless the instance's row is pending. */
 bool pending_update_instance(struct pending *pending, const struct catalog_instance *change);
-/* Writes the rows of one instance. A constraint violation is returned and not remembered. */
-int pending_write_instance(struct catalog *catalog, uint64_t id);
 /* Any failure is remembered in the handle, because the callers that added the rows were told that they are written. */
 int pending_write_all(struct catalog *catalog);
+/* The same, but may leave out the rows of unfinished instances. */
+int pending_write_finished(struct catalog *catalog);
 
 #endif

@@ -19,6 +19,8 @@
 	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref IN " OPEN_AT_CHECKPOINT " UNION ALL " \
 	"SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref > coalesce(" CHECKPOINT("last_ref") ", 0)"
 #define HISTORY_UP_TO(seq) " FROM pi_history WHERE instance = ?1 AND seq <= " seq " AND kind <> 'start'"
+#define IN_RANGE(table) " FROM " table " WHERE instance BETWEEN ?1 AND ?2"
+#define COUNT_IN_RANGE(table) "(SELECT count(*) FROM (SELECT 1" IN_RANGE(table) " LIMIT ?3))"
 #define KEY_COLUMNS "key, value, version, lease, created"
 #define CHANGE_ROW "(?, ?, ?, ?, ?, ?, ?)"
 #define TWICE(rows) rows ", " rows
@@ -62,11 +64,18 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCES_OPEN] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
 				     " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2",
 	[STATEMENT_INSTANCES_EXPIRED] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
-					" WHERE finished_ms < ?1 ORDER BY finished_ms, id LIMIT 1",
+					" WHERE finished_ms < ?1 ORDER BY finished_ms, id",
 	[STATEMENT_INSTANCES_FINISHED] = "SELECT count(*) FROM pi_instance INDEXED BY pi_instance_finished"
 					 " WHERE finished_ms IS NOT NULL",
 	[STATEMENT_INSTANCE_DELETE] = "DELETE FROM pi_instance WHERE id = ?1",
 	[STATEMENT_INSTANCE_PARTIAL] = "UPDATE pi_instance SET state = 'expired' WHERE id = ?1",
+	[STATEMENT_RANGE_COUNT] = "SELECT " COUNT_IN_RANGE("pi_call") ", " COUNT_IN_RANGE("pi_history") ", "
+				  COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint"),
+	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
+	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),
+	[STATEMENT_RANGE_SIGNALS] = "DELETE" IN_RANGE("signal"),
+	[STATEMENT_RANGE_CHECKPOINTS] = "DELETE" IN_RANGE("pi_checkpoint"),
+	[STATEMENT_RANGE_INSTANCES] = "DELETE FROM pi_instance WHERE id BETWEEN ?1 AND ?2",
 	/* Without a second index, REPLACE overwrites in place: one search, no delete. */
 	[STATEMENT_CALLS_PUT] = "INSERT OR REPLACE INTO pi_call (" CALL_COLUMNS ") SELECT * FROM " PENDING_ROWS,
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
@@ -328,16 +337,27 @@ void catalog_note_version(struct catalog *catalog)
 
 /* --- statements --------------------------------------------------------------------------------------------------- */
 
-static bool needs_pending_rows(enum statement_id id)
+/* The pending rows that must be written before a statement runs. */
+static enum rows_needed rows_needed(enum statement_id id)
 {
 	switch (id) {
-	case STATEMENT_INSTANCE_READ: /* the callers of these three look for a pending row first */
+	case STATEMENT_INSTANCE_READ: /* the callers of these four look for a pending row first */
 	case STATEMENT_INSTANCE_SAVE:
 	case STATEMENT_INSTANCE_UPDATE:
-	case STATEMENT_INSTANCE_BY_KEY: /* a row with a key is never pending */
-		return false;
+	case STATEMENT_INSTANCE_BY_KEY:
+	case STATEMENT_CHECKPOINT_EXPIRED: /* reads only pi_checkpoint */
+		return ROWS_NONE;
+	case STATEMENT_INSTANCES_EXPIRED:
+	case STATEMENT_RANGE_COUNT:
+	case STATEMENT_RANGE_CALLS:
+	case STATEMENT_RANGE_HISTORY:
+	case STATEMENT_RANGE_CHECKPOINTS:
+	case STATEMENT_RANGE_INSTANCES:
+		return ROWS_FINISHED;
+	case STATEMENT_COMMIT:
+		return ROWS_ALL;
 	default:
-		return id == STATEMENT_COMMIT || (strstr(texts[id], " pi_") != NULL && strstr(texts[id], PENDING_ROWS) == NULL);
+		return strstr(texts[id], " pi_") != NULL && strstr(texts[id], PENDING_ROWS) == NULL ? ROWS_ALL : ROWS_NONE;
 	}
 }
 
@@ -352,7 +372,7 @@ int statement_prepare(struct catalog *catalog, enum statement_id id, sqlite3_stm
 		if (code != SQLITE_OK)
 			return catalog_failure(catalog, code, "prepare a statement for");
 		catalog->statements[id] = statement;
-		catalog->needs_rows[id] = needs_pending_rows(id);
+		catalog->rows_needed[id] = rows_needed(id);
 	}
 	assert(!sqlite3_stmt_busy(statement)); /* called again from within its own callback */
 	*ret_statement = statement;
@@ -364,8 +384,8 @@ int statement_get(struct catalog *catalog, enum statement_id id, sqlite3_stmt **
 	int result = catalog->lent ? catalog_commit_wait(catalog) : 0;
 	if (result == 0)
 		result = statement_prepare(catalog, id, ret_statement);
-	if (result == 0 && catalog->needs_rows[id])
-		result = pending_write_all(catalog);
+	if (result == 0 && catalog->rows_needed[id] != ROWS_NONE)
+		result = catalog->rows_needed[id] == ROWS_ALL ? pending_write_all(catalog) : pending_write_finished(catalog);
 	if (result == 0 && catalog->begin_deferred && !sqlite3_stmt_readonly(*ret_statement))
 		result = catalog_resume(catalog);
 	return result;

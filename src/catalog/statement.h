@@ -36,6 +36,12 @@ enum statement_id {
 	STATEMENT_INSTANCES_FINISHED,
 	STATEMENT_INSTANCE_DELETE,
 	STATEMENT_INSTANCE_PARTIAL,
+	STATEMENT_RANGE_COUNT,
+	STATEMENT_RANGE_CALLS,
+	STATEMENT_RANGE_HISTORY,
+	STATEMENT_RANGE_SIGNALS,
+	STATEMENT_RANGE_CHECKPOINTS,
+	STATEMENT_RANGE_INSTANCES,
 	STATEMENT_CALLS_PUT,
 	STATEMENT_CALL_USED,
 	STATEMENT_CALLS_BY_REF,
@@ -159,7 +165,7 @@ struct catalog {
 	sqlite3 *database;
 	struct wal_writes *writes;
 	sqlite3_stmt *statements[STATEMENT_COUNT]; /* prepared at their first use */
-	bool needs_rows[STATEMENT_COUNT];          /* pending rows must be written before it runs */
+	enum rows_needed { ROWS_NONE, ROWS_FINISHED, ROWS_ALL } rows_needed[STATEMENT_COUNT]; /* of the pending ones */
 	struct pending *pending;
 	int failed;                                /* the I/O error that ended this handle; 0: none */
 	bool in_transaction;

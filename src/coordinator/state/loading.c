@@ -275,7 +275,7 @@ int machine_flush_closed(struct machine *machine)
 		machine->finished = running->idle_next;
 		running_destroy(machine, running);
 	}
-	return code != 0 ? code : catalog_write_finished(machine->catalog);
+	return code != 0 ? code : catalog_limit_rows(machine->catalog);
 }
 
 int machine_flush(struct machine *machine)

@@ -352,6 +352,30 @@ static void oldest_finished_instances_expire_first_with_all_their_rows(void **st
 	}
 }
 
+/* Servers of every release must delete the same rows, so the limit of 64 rows for each instance is exact. */
+static void instances_expire_together_up_to_the_exact_limit(void **state)
+{
+	struct fixture *fixture = *state;
+	struct catalog_instance running = sample_instance(3);
+	begin(fixture);
+	finish_instance(fixture, 1, 120, 31); /* 63 rows */
+	finish_instance(fixture, 2, 110, 32);
+	must(fixture, catalog_instance_insert(fixture->catalog, &running));
+	must(fixture, catalog_history_append(fixture->catalog, 1, 3, 1, SLICE("start"), 0, SLICE("{}")));
+	finish_instance(fixture, 4, 100, 31);
+	finish_instance(fixture, 5, 130, 31);
+	finish_instance(fixture, 6, 140, 32);
+	assert_int_equal(catalog_instances_expire(fixture->catalog, 200, 3), 3); /* 191 of 192 rows */
+	assert_int_equal(catalog_instances_expire(fixture->catalog, 200, 2), 1); /* 128 of 128 */
+	commit(fixture);
+	char *left = outside_text(fixture, "SELECT group_concat(id || ' ' || state) FROM pi_instance");
+	assert_string_equal(left, "3 running,6 expired");
+	mem_free(left);
+	assert_int_equal(outside_number(fixture, "SELECT group_concat(instance, '') FROM pi_history"), 3);
+	assert_int_equal(outside_number(fixture, "SELECT count(*) FROM pi_call"), 0);
+	assert_int_equal(outside_number(fixture, "SELECT count(*) FROM signal"), 0);
+}
+
 static void large_instance_expires_in_several_bounded_steps(void **state)
 {
 	struct fixture *fixture = *state;
@@ -444,6 +468,7 @@ int main(void)
 		TEST(timers_are_due_in_order),
 		TEST(signals_are_taken_in_the_order_they_came),
 		TEST(oldest_finished_instances_expire_first_with_all_their_rows),
+		TEST(instances_expire_together_up_to_the_exact_limit),
 		TEST(large_instance_expires_in_several_bounded_steps),
 		TEST(signals_that_nobody_took_expire_a_bounded_number_at_a_time),
 		TEST(free_pages_go_back_a_few_at_a_time),

@@ -205,7 +205,7 @@ static void random_changes_give_the_rows_of_single_statements(void **state)
 	open_reference(&run);
 	begin(run.fixture);
 	insert_instance(&run);
-	/* The first phase ends batches early, the second leaves it to the finished instances, the third to the limit. */
+	/* Each phase has another reason to write rows. In the last one, it is the limit on memory. */
 	for (unsigned i = 0; i < 18000; i++) {
 		unsigned action = pick(&run, 100);
 		if (action < 12)
@@ -220,8 +220,10 @@ static void random_changes_give_the_rows_of_single_statements(void **state)
 			compare_instance(&run);
 		else if (i < 4000)
 			use_tables(&run);
-		else if (i < 8000)
-			must(run.fixture, catalog_write_finished(run.fixture->catalog));
+		else if (i < 7000)
+			must(run.fixture, catalog_write_rows(run.fixture->catalog));
+		else if (i < 10000)
+			must(run.fixture, catalog_limit_rows(run.fixture->catalog));
 	}
 	uint64_t before_commit, after_commit;
 	must(run.fixture, catalog_hash(run.fixture->catalog, &before_commit));
