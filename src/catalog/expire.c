@@ -82,7 +82,7 @@ static int delete_range(struct catalog *catalog, enum statement_id id, const str
 
 int expire_small_instances(struct catalog *catalog, msec before, int count, int *rows)
 {
-	uint64_t ids[IDS_MAX];
+	uint64_t ids[IDS_MAX] = {0};
 	struct range ranges[IDS_MAX];
 	size_t range_count = 0;
 	int found = find_oldest(catalog, before, count < IDS_MAX ? count : IDS_MAX, ids);
