@@ -27,8 +27,6 @@ int host_open_http(struct host *host, uint64_t node_id, struct error *error)
 		.hosts = config->http_hosts,
 		.tls_cert = config->tls_cert,
 		.tls_key = config->tls_key,
-		.token = network_token(host->network),
-		.other_token = network_other_token(host->network),
 		.node_id = node_id,
 		.sync_times = &host->sync_times,
 		.apply_times = &host->apply_times,
@@ -53,14 +51,20 @@ void host_close_http(struct host *host)
 	http_destroy(http);
 }
 
-void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream)
+void host_credential_ended(void *context)
+{
+	http_credential_ended(((struct host *)context)->http);
+}
+
+void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream,
+                            const Clusterd__Wire__Caller *caller)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 	Clusterd__Wire__Text text = CLUSTERD__WIRE__TEXT__INIT;
 	struct buffer payload = BUFFER_EMPTY;
 	if (host->http != NULL) {
-		http_create_login_code(host->http, &payload);
+		http_create_login_code(host->http, caller, &payload);
 		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_TEXT;
 		response.text = &text;
 	} else {

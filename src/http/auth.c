@@ -1,8 +1,11 @@
 /* Decides who may make a request. Host and Origin keep other web sites out, including by DNS rebinding. The bearer
- * token is the cluster's client token, or a login token that a browser got for a single-use code. A login token is its
- * expiry time, signed with the client token, so every node can verify it without storing anything. */
+ * token is one of the node's credentials, or a login token that a browser got for a single-use code. A login token is
+ * the identity of the credential that asked for the code and an expiry time, signed with that credential's key. So every
+ * node can verify it without storing anything, and it has the role of that credential and ends with it. */
 #include "http/internal.h"
 #include "net/address.h"
+#include "wire/cipher.h"
+#include "wire/request.h"
 #include "wire/secret.h"
 
 #include <stdio.h>
@@ -15,28 +18,30 @@
 #define CODE_MS 60000
 #define LOGIN_MS (12 * 3600 * 1000LL)
 #define LOGIN_PREFIX "ui."
-#define LOGIN_TOKEN_SIZE 96
+#define LOGIN_TOKEN_SIZE 128
 
 struct login_code {
 	char text[2 * CODE_BYTES + 1];
-	msec expires; /* 0: used */
+	msec expires;  /* 0: used */
+	bool is_local; /* it was asked for on the Unix socket, so the login is one of DIR/token */
+	unsigned char identity[TOKEN_IDENTITY_SIZE];
 };
 
 struct http_auth {
-	struct secret *signer;
+	char last_token[TOKEN_TEXT_SIZE];
+	unsigned char last_identity[TOKEN_IDENTITY_SIZE];
 	struct login_code codes[CODES_MAX];
 	size_t next_code;
 };
 
-int auth_open(struct http *http, struct error *error)
+void auth_open(struct http *http)
 {
 	http->auth = mem_zero(sizeof *http->auth);
-	return secret_create(slice_of(http->options.token), &http->auth->signer, error);
 }
 
 void auth_close(struct http *http)
 {
-	secret_destroy(http->auth->signer);
+	explicit_bzero(http->auth, sizeof *http->auth);
 	mem_free(http->auth);
 }
 
@@ -113,22 +118,48 @@ bool auth_check_origin(struct exchange *exchange)
 
 /* --- tokens ------------------------------------------------------------------------------------------------------- */
 
-static void make_login_token(const struct http *http, msec expires, char token[LOGIN_TOKEN_SIZE])
+static void make_login_token(const struct credential *credential, msec expires, char token[LOGIN_TOKEN_SIZE])
 {
+	char identity[2 * TOKEN_IDENTITY_SIZE + 1];
 	unsigned char proof[SECRET_PROOF_SIZE];
-	int size = snprintf(token, LOGIN_TOKEN_SIZE, LOGIN_PREFIX "%" PRId64 ".", expires);
-	secret_prove(http->auth->signer, "browser login", slice_of(token), proof);
+	write_hex(identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
+	int size = snprintf(token, LOGIN_TOKEN_SIZE, LOGIN_PREFIX "%s.%" PRId64 ".", identity, expires);
+	derive_key((struct slice){(const char *)credential->key.key, TOKEN_KEY_SIZE}, "browser login", slice_of(token),
+	           proof, sizeof proof);
 	write_hex(token + size, proof, sizeof proof);
 }
 
-static bool is_login_token(const struct http *http, const char *shown)
+/* `shown` starts with LOGIN_PREFIX. Only the text that make_login_token gives is accepted, so parsing can be lenient. */
+static const struct credential *find_login(struct exchange *exchange, const char *shown)
 {
+	const char *at = shown + strlen(LOGIN_PREFIX);
+	unsigned char identity[TOKEN_IDENTITY_SIZE];
 	char expected[LOGIN_TOKEN_SIZE];
-	if (strncmp(shown, LOGIN_PREFIX, strlen(LOGIN_PREFIX)) != 0)
-		return false;
-	msec expires = strtoll(shown + strlen(LOGIN_PREFIX), NULL, 10);
-	make_login_token(http, expires, expected);
-	return is_same_secret(shown, expected) && expires > loop_wall(http->loop);
+	if (strlen(at) <= 2 * sizeof identity)
+		return NULL;
+	for (size_t i = 0; i < sizeof identity; i++, at += 2)
+		identity[i] = (unsigned char)strtoul((char[]){at[0], at[1], '\0'}, NULL, 16);
+	const struct credential *credential = node_credential(exchange->http->node, identity);
+	if (credential == NULL)
+		return NULL;
+	exchange->login_expires = strtoll(at + 1, NULL, 10);
+	make_login_token(credential, exchange->login_expires, expected);
+	bool valid = is_same_secret(shown, expected) && exchange->login_expires > loop_wall(exchange->http->loop);
+	return valid ? credential : NULL;
+}
+
+/* Deriving an identity costs as much as a small request, so the last valid token is remembered. */
+static const struct credential *find_token(struct http *http, const char *shown)
+{
+	struct http_auth *auth = http->auth;
+	if (shown[0] != '\0' && is_same_secret(shown, auth->last_token))
+		return node_credential(http->node, auth->last_identity);
+	const struct credential *credential = node_credential_of_token(http->node, slice_of(shown));
+	if (credential != NULL && strlen(shown) < sizeof auth->last_token) {
+		memcpy(auth->last_token, shown, strlen(shown) + 1);
+		memcpy(auth->last_identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
+	}
+	return credential;
 }
 
 static void reply_unauthorized(struct exchange *exchange, const char *detail)
@@ -137,29 +168,70 @@ static void reply_unauthorized(struct exchange *exchange, const char *detail)
 	reply_problem(exchange, 401, "unauthorized", "%s", detail);
 }
 
+enum request_permission route_permission(const struct route *route)
+{
+	return route->request != 0 ? request_type_find(route->request)->permission : route->permission;
+}
+
+/* The node checks each native request again. This check comes first, so that a refused request does no work. */
+static bool check_role(struct exchange *exchange, const struct credential *credential)
+{
+	const struct route *route = exchange->route;
+	char what[128];
+	struct error error;
+	if (route == NULL || token_role_allows(credential->role, route_permission(route)))
+		return true;
+	snprintf(what, sizeof what, "%s %s", route->method, route->path);
+	token_role_check(credential->name, credential->role, route_permission(route), what, &error);
+	reply_error(exchange, ERR_DENIED, error.text);
+	return false;
+}
+
+static bool starts_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
 bool auth_check_token(struct exchange *exchange)
 {
 	const char *header = exchange_header(exchange, "Authorization");
 	if (header == NULL || strncasecmp(header, "Bearer ", strlen("Bearer ")) != 0) {
 		reply_unauthorized(exchange,
-		                   "a token is required: send \"Authorization: Bearer TOKEN\", where TOKEN is "
-		                   "in the file `token` in the node's data directory");
+		                   "a token is required: send \"Authorization: Bearer TOKEN\", where TOKEN is from "
+		                   "`clusterctl token create` or the file `token` in the node's data directory");
 		return false;
 	}
 	const char *token = header + strlen("Bearer");
 	token += strspn(token, " ");
-	const struct http_options *options = &exchange->http->options;
-	if (is_same_secret(token, options->token) || is_same_secret(token, options->other_token))
-		return true;
-	exchange->from_browser = is_login_token(exchange->http, token);
-	if (!exchange->from_browser)
-		reply_unauthorized(exchange, "the token is wrong or has expired");
-	return exchange->from_browser;
+	bool is_login = starts_with(token, LOGIN_PREFIX);
+	const struct credential *credential = is_login ? find_login(exchange, token)
+	                                               : find_token(exchange->http, token);
+	if (credential == NULL) {
+		if ((is_login || starts_with(token, TOKEN_PREFIX)) && node_credentials_pending(exchange->http->node))
+			reply_problem(exchange, 503, "unavailable",
+			              "this node has not received the list of tokens yet");
+		else
+			reply_unauthorized(exchange, "the token is wrong, has expired or has been revoked");
+		return false;
+	}
+	memcpy(exchange->identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
+	exchange->authenticated = true;
+	return check_role(exchange, credential);
+}
+
+bool auth_check_still_valid(struct exchange *exchange)
+{
+	struct http *http = exchange->http;
+	bool valid = exchange->authenticated && node_credential(http->node, exchange->identity) != NULL &&
+	             (exchange->login_expires == 0 || exchange->login_expires > loop_wall(http->loop));
+	if (!valid)
+		reply_unauthorized(exchange, "the token has expired or has been revoked");
+	return valid;
 }
 
 /* --- logging in --------------------------------------------------------------------------------------------------- */
 
-void http_create_login_code(struct http *http, struct buffer *out)
+void http_create_login_code(struct http *http, const Clusterd__Wire__Caller *caller, struct buffer *out)
 {
 	struct login_code *code = &http->auth->codes[http->auth->next_code++ % CODES_MAX];
 	struct json_writer json = {.out = out};
@@ -167,6 +239,9 @@ void http_create_login_code(struct http *http, struct buffer *out)
 	if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
 		abort(); /* It worked at startup, and cannot fail afterwards for so few bytes. */
 	write_hex(code->text, bytes, sizeof bytes);
+	code->is_local = caller == NULL || caller->identity.len != TOKEN_IDENTITY_SIZE;
+	if (!code->is_local)
+		memcpy(code->identity, caller->identity.data, TOKEN_IDENTITY_SIZE);
 	code->expires = loop_now(http->loop) + CODE_MS;
 	char *url = mem_format("%s/ui/#code=%s", http->url, code->text);
 	json_begin_object(&json, NULL);
@@ -179,34 +254,39 @@ void http_create_login_code(struct http *http, struct buffer *out)
 
 static void create_code(struct exchange *exchange)
 {
-	if (exchange->from_browser)
+	if (exchange->login_expires != 0)
 		reply_error(exchange, ERR_DENIED, "a login token cannot create login codes; run `clusterctl ui`");
 	else
 		handle_native(exchange);
 }
 
-static bool use_code(struct http *http, const char *shown)
+static const struct credential *use_code(struct http *http, const char *shown)
 {
 	for (struct login_code *code = http->auth->codes; code < http->auth->codes + CODES_MAX; code++) {
 		if (is_same_secret(shown, code->text) && code->expires > loop_now(http->loop)) {
 			code->expires = 0;
-			return true;
+			return code->is_local ? node_cluster_credential(http->node)
+			                      : node_credential(http->node, code->identity);
 		}
 	}
-	return false;
+	return NULL;
 }
 
 static void log_in(struct exchange *exchange)
 {
 	char token[LOGIN_TOKEN_SIZE];
 	msec expires = loop_wall(exchange->http->loop) + LOGIN_MS;
-	if (!use_code(exchange->http, parameter_text(exchange, "code"))) {
+	const struct credential *credential = use_code(exchange->http, parameter_text(exchange, "code"));
+	if (credential == NULL) {
 		reply_unauthorized(exchange, "the login code is unknown, used or expired; run `clusterctl ui` again");
 		return;
 	}
-	make_login_token(exchange->http, expires, token);
+	if (credential->expires != 0)
+		expires = msec_earlier(expires, credential->expires);
+	make_login_token(credential, expires, token);
 	json_begin_object(&exchange->json, NULL);
 	json_write_string(&exchange->json, "token", token);
+	json_write_string(&exchange->json, "role", token_role_name(credential->role));
 	json_write_int(&exchange->json, "expires_ms", expires);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
@@ -218,7 +298,7 @@ const struct route login_routes[] = {
 	 .request = BODY(CREATE_LOGIN_CODE), .response = "{url:string,code:string,expires_in_ms:integer}"},
 	{"POST", "/v1/login", "logIn", "Exchange a login code for a token that lasts 12 hours", log_in,
 	 .parameters = PARAMETERS(MEMBER("code", AS_TEXT, "The login code", .required = true)),
-	 .response = "{token:string,expires_ms:integer}", .is_public = true},
+	 .response = "{token:string,role:string,expires_ms:integer}", .is_public = true},
 	{.method = NULL},
 };
 /* clang-format on */

@@ -24,8 +24,6 @@ struct http_options {
 	const char *hosts;     /* more names to accept in the Host header, separated by commas, or "*"; may be NULL */
 	const char *tls_cert;  /* NULL: plain HTTP */
 	const char *tls_key;
-	const char *token;
-	const char *other_token; /* also accepted; see wire/secret.h */
 	uint64_t node_id;
 	const struct histogram *sync_times; /* for /metrics */
 	const struct histogram *apply_times;
@@ -46,7 +44,10 @@ void http_send_frame(struct http *http, uint64_t connection, int frame_type, con
 /* Responds with the contents of a file, and removes the file. */
 void http_send_file(struct http *http, uint32_t stream, const char *path);
 
-/* Appends the payload of the response to a CreateLoginCode request. */
-void http_create_login_code(struct http *http, struct buffer *out);
+/* Ends the requests and workers whose token is no longer valid, in the next iteration. */
+void http_credential_ended(struct http *http);
+
+/* Appends the payload of the response to a CreateLoginCode request. The login will have the rights of `caller`. */
+void http_create_login_code(struct http *http, const Clusterd__Wire__Caller *caller, struct buffer *out);
 
 #endif

@@ -80,7 +80,10 @@ struct exchange {
 	exchange_step *next;     /* what to run when it is taken from the queue */
 	exchange_step *drained;
 	exchange_step *then; /* for the handler: what follows a lookup */
-	bool from_browser;   /* authenticated by a login token */
+	msec login_expires;  /* since 1970; 0 unless it was authenticated by a login token */
+	unsigned char
+		identity[TOKEN_IDENTITY_SIZE]; /* of its token; all zero, which no token has, for a public route */
+	bool authenticated;
 	bool streaming;
 	bool queued;
 	TAILQ_ENTRY(exchange) link;
@@ -99,6 +102,7 @@ struct http {
 	struct http_client *client;
 	struct http_workers *workers;
 	uint32_t event_streams;
+	bool credential_ended;
 	uint64_t responses[6]; /* by the first digit of the status */
 };
 
@@ -116,7 +120,8 @@ bool listener_is_wildcard(const struct http *http);
 uint32_t listener_connections(const struct http *http);
 bool listener_output_is_full(const struct http *http);               /* too much is waiting for clients to read it */
 bool listener_certifies(const struct http *http, struct slice host); /* the TLS certificate is valid for this name */
-void connection_release(struct http_connection *connection);         /* its exchange has finished */
+void listener_check_tokens(struct http *http);               /* calls auth_check_still_valid for each exchange */
+void connection_release(struct http_connection *connection); /* its exchange has finished */
 void connection_abort(struct http_connection *connection);
 
 /* exchange.c */
@@ -165,10 +170,12 @@ bool parameter_bytes(struct exchange *exchange, const struct parameter_value *te
                      const struct parameter_value *base64, ProtobufCBinaryData *ret_bytes);
 
 /* auth.c. The checks return false if they have responded with an error. */
-int auth_open(struct http *http, struct error *error);
+void auth_open(struct http *http);
 void auth_close(struct http *http);
 bool auth_check_origin(struct exchange *exchange);
-bool auth_check_token(struct exchange *exchange);
+bool auth_check_token(struct exchange *exchange); /* and that its role may use the route */
+bool auth_check_still_valid(struct exchange *exchange);
+enum request_permission route_permission(const struct route *route);
 
 /* native.c */
 void client_open(struct http *http);
@@ -219,6 +226,7 @@ void reply_state(struct exchange *exchange, const char *table); /* of the instan
 void workers_open(struct http *http);
 void workers_close(struct http *http);
 void workers_run(struct http *http);
+void workers_check_tokens(struct http *http); /* after listener_check_tokens */
 uint32_t workers_count(const struct http *http);
 
 #endif

@@ -162,6 +162,8 @@ static bool check(struct native *native)
 	struct buffer packed = BUFFER_EMPTY;
 	struct error error = {0};
 	const char *key = exchange_header(exchange, "Idempotency-Key");
+	if (native->message.body_case == BODY(CREATE_TOKEN))
+		key = NULL; /* A repeat would get a new token that was never stored. It is refused for its name instead. */
 	if (key != NULL && request_type_of(&native->message)->kind == REQUEST_WRITE && !native->is_write) {
 		if (!is_valid_key(key)) {
 			reply_invalid(exchange, "Idempotency-Key must be 1 to %d printable ASCII characters", KEY_MAX);
@@ -212,6 +214,8 @@ static void transmit(struct native *native)
 {
 	struct http *http = native->exchange->http;
 	struct http_client *client = http->client;
+	if (!auth_check_still_valid(native->exchange))
+		return;
 	loop_timer_set(native->timer, native->deadline);
 	if (native->is_write && native->message.session == 0)
 		native->message.session = client->session;
@@ -223,7 +227,8 @@ static void transmit(struct native *native)
 		native->message.answered_below = TAILQ_FIRST(&client->writes)->message.sequence;
 	native->stream = new_stream(client);
 	HASH_ADD(hh, client->by_stream, stream, sizeof native->stream, native);
-	node_request(http->node, HTTP_CONNECTION, native->stream, &native->message, native->payload);
+	node_request_as(http->node, native->exchange->identity, HTTP_CONNECTION, native->stream, &native->message,
+	                native->payload);
 }
 
 static void begin(struct native *native, struct slice payload, native_done *done)

@@ -147,6 +147,16 @@ static void write_body(struct json_writer *json, const struct route *route)
 	json_end_object(json);
 }
 
+static void write_roles(struct json_writer *json, const struct route *route)
+{
+	json_begin_array(json, "x-roles");
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_ADMIN; role++) {
+		if (token_role_allows(role, route_permission(route)))
+			json_write_string(json, NULL, token_role_name(role));
+	}
+	json_end_array(json);
+}
+
 static void write_operation(struct json_writer *json, const char *tag, const struct route *route)
 {
 	char method[8] = "";
@@ -162,6 +172,8 @@ static void write_operation(struct json_writer *json, const char *tag, const str
 		json_write_string(json, "x-native-request", request_type_find(route->request)->name);
 	if (route->is_public)
 		json_write_raw(json, "security", SLICE("[]"));
+	else
+		write_roles(json, route);
 	write_parameters(json, route);
 	write_body(json, route);
 	json_begin_object(json, "responses");
@@ -225,6 +237,7 @@ static void get_document(struct exchange *exchange)
 }
 
 const struct route openapi_routes[] = {
-	{"GET", "/openapi.json", "getOpenApi", "Download the OpenAPI document", get_document, .response = "object"},
+	{"GET", "/openapi.json", "getOpenApi", "Download the OpenAPI document", get_document, .response = "object",
+         .permission = PERMISSION_ANY},
 	{.method = NULL},
 };

@@ -4,6 +4,7 @@
 #define CLUSTERD_HTTP_ROUTE_H
 
 #include "proto/wire.pb-c.h"
+#include "wire/credential.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -47,10 +48,11 @@ struct route {
 	/* The row of wire/request.c that the route stands for, which gives its kind and permission. 0: it has none. */
 	uint32_t request;
 	const struct parameter *parameters;
-	const char *body;     /* a shape or media type, if the handler reads the body itself */
-	const char *response; /* a shape or media type; NULL: an empty object */
-	bool is_public;       /* it needs no token */
-	bool any_host;        /* it reveals and changes nothing, so Host and Origin are not checked */
+	const char *body;                   /* a shape or media type, if the handler reads the body itself */
+	const char *response;               /* a shape or media type; NULL: an empty object */
+	enum request_permission permission; /* of a route that has no request and is not public */
+	bool is_public;                     /* it needs no token */
+	bool any_host;                      /* it reveals and changes nothing, so Host and Origin are not checked */
 };
 
 struct route_group {
@@ -61,7 +63,7 @@ struct route_group {
 extern const struct route_group route_groups[]; /* a row without a name ends them */
 extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],
 	job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[], openapi_routes[],
-	secret_routes[], ui_routes[];
+	secret_routes[], ui_routes[], access_routes[];
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARAMETERS(...) ((const struct parameter[]){__VA_ARGS__, {.name = NULL}})

@@ -25,6 +25,7 @@ const struct route_group route_groups[] = {
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", openapi_routes},
+	{"Tokens and audit", access_routes},
 	{"Web UI", login_routes}, {"Web UI", ui_routes},
 	{NULL, NULL},
 };

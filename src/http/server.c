@@ -10,6 +10,11 @@ static void run(void *context)
 {
 	struct http *http = context;
 	http->slice_started_us = 0;
+	if (http->credential_ended) {
+		http->credential_ended = false;
+		listener_check_tokens(http);
+		workers_check_tokens(http);
+	}
 	client_run(http);
 	exchanges_run(http);
 	workers_run(http);
@@ -19,6 +24,14 @@ static void run(void *context)
 void http_wake(struct http *http)
 {
 	loop_task_queue(http->loop, LOOP_READY, &http->task);
+}
+
+void http_credential_ended(struct http *http)
+{
+	if (http == NULL)
+		return;
+	http->credential_ended = true;
+	http_wake(http);
 }
 
 bool http_slice_is_over(struct http *http)
@@ -49,9 +62,8 @@ int http_create(struct loop *loop, struct node *node, const struct http_options 
 	TAILQ_INIT(&http->queue);
 	client_open(http);
 	workers_open(http);
-	int code = auth_open(http, error);
-	if (code == 0)
-		code = listener_open(http, error);
+	auth_open(http);
+	int code = listener_open(http, error);
 	if (code != 0) {
 		http_destroy(http);
 		return code;

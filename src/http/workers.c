@@ -39,7 +39,8 @@ struct worker {
 	struct http *http;
 	uint64_t id;
 	uint64_t connection;
-	struct buffer offer; /* the processes as last offered */
+	unsigned char identity[TOKEN_IDENTITY_SIZE]; /* of the token of its last poll */
+	struct buffer offer;                         /* the processes as last offered */
 	int64_t concurrency;
 	struct worker_call *calls;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
@@ -483,6 +484,8 @@ static void handle_poll(struct exchange *exchange)
 	}
 	if (worker == NULL)
 		worker = worker_create(http, id);
+	memcpy(worker->identity, exchange->identity, sizeof worker->identity);
+	node_connection_authenticated(http->node, worker->connection, worker->identity);
 	mark_changed(worker); /* A new worker whose offer is refused is destroyed from there. */
 	if (offer(exchange, worker, &poll, &error) != 0) {
 		reply_error(exchange, error.code, error.text);
@@ -496,6 +499,19 @@ static void handle_poll(struct exchange *exchange)
 	exchange->cleanup = poll_abandoned;
 	if (parameter_number(exchange, "leave")) {
 		respond(worker);
+		worker_destroy(worker);
+	}
+}
+
+void workers_check_tokens(struct http *http)
+{
+	struct worker *worker;
+	struct worker *next;
+	HASH_ITER (hh, http->workers->by_id, worker, next) {
+		if (node_credential(http->node, worker->identity) != NULL)
+			continue;
+		if (worker->poll != NULL)
+			respond(worker); /* The poll has been refused already; this only lets go of it. */
 		worker_destroy(worker);
 	}
 }
@@ -523,6 +539,7 @@ uint32_t workers_count(const struct http *http)
 /* clang-format off */
 const struct route worker_routes[] = {
 	{"POST", "/v1/workers/poll", "poll", "Hand in results and heartbeats, and wait for calls and cancellations", handle_poll,
+	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer}],cancel:[string],taken:[string],reset:boolean}",
 	 .parameters = PARAMETERS(

@@ -3,13 +3,19 @@
 #ifndef CLUSTERD_WIRE_CREDENTIAL_H
 #define CLUSTERD_WIRE_CREDENTIAL_H
 
+#include "base/error.h"
 #include "base/time.h"
 #include "wire/token.h"
 
 #include <stdint.h>
 
 #define TOKEN_NAME_MAX 64
-#define TOKENS_MAX 1000
+#define TOKEN_PREFIX "cdt_" /* of named tokens, so that they can be recognized in a leak */
+#define TOKEN_RANDOM_SIZE 32
+#define TOKEN_TEXT_SIZE (sizeof TOKEN_PREFIX + (size_t)2 * TOKEN_RANDOM_SIZE)
+#define CLUSTER_TOKEN_NAME "cluster"
+#define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
+#define TOKEN_TTL_MAX (3650LL * 24 * 3600 * 1000)
 
 /* The numbers are sent between nodes. */
 enum token_role {
@@ -21,6 +27,19 @@ enum token_role {
 	TOKEN_ROLE_TASK = 5, /* of one sandboxed task or step; no named token has it */
 };
 
+/* What a request or an HTTP route requires. */
+enum request_permission {
+	PERMISSION_NONE,         /* no permission was chosen: it is refused to everyone, and a test fails */
+	PERMISSION_ANY,          /* every credential */
+	PERMISSION_READ_OR_WORK, /* read, work, write or admin */
+	PERMISSION_READ,         /* read, write or admin */
+	PERMISSION_WORK,         /* work, write or admin */
+	PERMISSION_WRITE,        /* write or admin */
+	PERMISSION_ADMIN,
+	PERMISSION_NODE, /* no client, only another node */
+};
+
+/* These numbers are sent between nodes, too. */
 enum credential_kind {
 	CREDENTIAL_CLUSTER, /* derived from the cluster secret, like DIR/token */
 	CREDENTIAL_NAMED,   /* made by `clusterctl token create` */
@@ -35,5 +54,15 @@ struct credential {
 	uint64_t allocation; /* of a task; 0 for a step and for the other kinds */
 	char name[TOKEN_NAME_MAX + 1];
 };
+
+const char *token_role_name(enum token_role role);
+enum token_role token_role_parse(struct slice name); /* TOKEN_ROLE_NONE unless a named token can have it */
+bool token_role_allows(enum token_role role, enum request_permission permission);
+/* The same as ERR_DENIED with an explanation. `name` is the token's, and `what` is what it tried. */
+int token_role_check(const char *name, enum token_role role, enum request_permission permission, const char *what,
+                     struct error *error);
+
+int token_name_check(struct slice name, struct error *error); /* ERR_INVALID if no named token can have it */
+void token_format(const unsigned char random[TOKEN_RANDOM_SIZE], char ret_token[TOKEN_TEXT_SIZE]);
 
 #endif

@@ -137,7 +137,8 @@ static void abandoned(void *context, struct clusterd_call *call)
 static void told(void *context, const struct clusterd_error *error)
 {
 	struct worker *worker = context;
-	if (error != NULL && (error->code == CLUSTERD_ERR_INVALID || error->code == CLUSTERD_ERR_LIMIT)) {
+	if (error != NULL &&
+	    (error->code == CLUSTERD_ERR_INVALID || error->code == CLUSTERD_ERR_LIMIT || error->code == CLUSTERD_ERR_DENIED)) {
 		worker->refused = report_failure(worker->context, error); /* it would be so each time */
 		client_interrupt(worker->context->client);
 	} else if (error == NULL && worker->lost)
@@ -156,6 +157,34 @@ static void asked_to_stop(void *context)
 }
 
 /* --- what it is to serve ------------------------------------------------------------------------------------------- */
+
+/* For a token with the role `work`, which cannot run SQL and does not get the source. */
+static int inspect_signature(struct context *context, char *name, uint32_t version, struct buffer *signature)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
+	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
+	struct slice value;
+	struct reply reply;
+	int code;
+	process.name = name;
+	process.version = version;
+	process.files = true;
+	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
+	inspect.process = &process;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_INSPECT;
+	request.inspect = &inspect;
+	while ((code = client_ask(context->client, &request, SLICE(""), &reply, &context->error)) != 0 && request_may_pass(code) &&
+	       !client_interrupted(context->client))
+		report(context);
+	if (code != 0)
+		return code == ERR_NOT_FOUND ? 0 : code;
+	if (json_check(reply.payload, NULL) == 0 && json_kind(reply.payload) == JSON_OBJECT &&
+	    json_member(reply.payload, SLICE("signature"), &value) && json_kind(value) == JSON_STRING)
+		json_unquote(signature, value);
+	reply_finish(&reply);
+	return 0;
+}
 
 /* A version of a process, 0: the newest; empty: there is none. Waits for a leader, who knows it: without one no calls come either. */
 static int look_up(struct context *context, struct slice name, uint32_t version, struct buffer *signature, struct buffer *source)
@@ -234,6 +263,8 @@ static int find_signature(struct worker *worker)
 {
 	struct buffer source = BUFFER_EMPTY;
 	int code = look_up(worker->context, slice_of(worker->name), worker->version, &worker->signature, &source);
+	if (code == ERR_DENIED)
+		code = inspect_signature(worker->context, worker->name, worker->version, &worker->signature);
 	if (code == 0 && worker->signature.size == 0)
 		fprintf(stderr, "clusterctl: process %s is not registered yet; calls will arrive once it is\n", worker->name);
 	else if (code == 0 && is_run_by_nodes(worker->context, buffer_slice(&source)))

@@ -1,5 +1,6 @@
 /* The life cycle of the request layer: its work in each loop iteration, and what happens to waiting requests when
  * leadership, the log or the catalog changes. */
+#include "node/api/access.h"
 #include "node/api/consistency.h"
 #include "node/api/credentials.h"
 #include "node/api/forward.h"
@@ -23,6 +24,7 @@ void api_create(struct node *node, const struct node_config *config)
 	node->waiters = waiters_create();
 	api->forwarding = forwarding_create();
 	api->credentials = credentials_create();
+	api->tokens = tokens_create();
 	api->consistency = consistency_create(config->seed);
 	api->leases = lease_clock_create();
 	api->next_nonce = api->told.seen = first_nonce(config);
@@ -34,6 +36,7 @@ void api_destroy(struct node *node)
 	struct api *api = node->api;
 	sessions_destroy(node);
 	credentials_destroy(api->credentials);
+	tokens_destroy(api->tokens);
 	forwarding_destroy(api->forwarding);
 	consistency_destroy(api->consistency);
 	waiters_destroy(node->waiters);
@@ -87,6 +90,7 @@ void api_snapshot_installed(struct node *node)
 		tell_unchanged(node, &waiter);
 	requests_look_again(node);
 	watches_changed_all(node);
+	tokens_changed(node);
 }
 
 /* Whoever was to lead was not ready in time: this node goes on. */
@@ -104,6 +108,7 @@ void api_check_transfer(struct node *node)
 void api_turn(struct node *node, msec now)
 {
 	credentials_turn(node);
+	tokens_turn(node, now);
 	if (!node->failed)
 		forward_turn(node);
 	if (!node->failed)
@@ -135,7 +140,7 @@ void api_end_turn(struct node *node)
 msec api_deadline(const struct node *node)
 {
 	msec deadline = msec_earlier(forward_deadline(node), consistency_deadline(node));
-	deadline = msec_earlier(deadline, credentials_deadline(node));
+	deadline = msec_earlier(deadline, msec_earlier(credentials_deadline(node), tokens_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(presence_deadline(node), waiters_deadline(node->waiters)));
 	return node->ready ? msec_earlier(deadline, lease_clock_deadline(node->api->leases)) : deadline;
 }

@@ -4,6 +4,7 @@
 #include "node/api/credentials.h"
 
 #include "base/memory.h"
+#include "node/api/access.h"
 #include "wire/secret.h"
 
 #include <stdio.h>
@@ -28,7 +29,8 @@ struct credentials {
 	struct binding *bindings;
 	bool has_cluster_tokens;
 	uint64_t secret_revision;
-	msec next_expiry; /* since 1970; MSEC_NEVER: none */
+	unsigned char cluster_identity[TOKEN_IDENTITY_SIZE]; /* of DIR/token */
+	msec next_expiry;                                    /* since 1970; MSEC_NEVER: none */
 };
 
 struct credentials *credentials_create(void)
@@ -71,7 +73,9 @@ static void entry_end(struct node *node, struct entry *entry, const char *reason
 {
 	struct credentials *table = node->api->credentials;
 	struct error error = {0};
-	error_set(&error, ERR_DENIED, "token \"%s\" %s", entry->credential.name, reason);
+	/* After a rotation, a client that reads the secret file can reconnect. */
+	int code = entry->credential.kind == CREDENTIAL_CLUSTER ? ERR_CLOSED : ERR_DENIED;
+	error_set(&error, code, "token \"%s\" %s", entry->credential.name, reason);
 	for (struct binding *binding = table->bindings; binding != NULL; binding = binding->hh.next) {
 		if (binding->entry != entry)
 			continue;
@@ -136,9 +140,11 @@ static void follow_secret(struct node *node)
 	table->secret_revision = secret_revision(node->secret);
 	size_t count = secret_tokens(node->secret, tokens);
 	for (size_t i = 0; i < count; i++) {
-		list[i] = (struct credential){.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = "cluster"};
+		list[i] = (struct credential){
+			.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = CLUSTER_TOKEN_NAME};
 		token_derive(slice_of(tokens[i]), &list[i].key);
 	}
+	memcpy(table->cluster_identity, list[0].key.identity, TOKEN_IDENTITY_SIZE);
 	credentials_replace(node, CREDENTIAL_CLUSTER, list, count);
 	explicit_bzero(tokens, sizeof tokens);
 	explicit_bzero(list, sizeof list);
@@ -173,8 +179,15 @@ msec credentials_deadline(const struct node *node)
 const struct credential *node_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE])
 {
 	follow_secret(node);
+	tokens_refresh(node);
 	struct entry *entry = entry_find(node->api->credentials, identity);
 	return entry != NULL && !has_expired(node, &entry->credential) ? &entry->credential : NULL;
+}
+
+const struct credential *node_cluster_credential(struct node *node)
+{
+	follow_secret(node);
+	return node_credential(node, node->api->credentials->cluster_identity);
 }
 
 const struct credential *node_credential_of_token(struct node *node, struct slice token)
@@ -231,8 +244,11 @@ void credentials_connection_closed(struct node *node, uint64_t connection)
 
 void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation)
 {
-	struct credential credential = {
-		.key = *key, .kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_TASK, .allocation = allocation, .name = "step"};
+	struct credential credential = {.key = *key,
+	                                .kind = CREDENTIAL_TASK,
+	                                .role = TOKEN_ROLE_TASK,
+	                                .allocation = allocation,
+	                                .name = "step"};
 	if (allocation != 0)
 		snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
 	put(node, &credential);

@@ -24,6 +24,8 @@ struct api {
 	struct forwarding *forwarding;
 	struct consistency *consistency;
 	struct credentials *credentials;
+	struct tokens *tokens;
+	uint32_t own_stream; /* the last one used on OWN_CONNECTION */
 	struct session_seen *sessions;
 	msec next_presence;
 	struct lease_clock *leases;

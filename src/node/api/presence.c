@@ -94,7 +94,8 @@ void sessions_destroy(struct node *node)
 void waiters_not_leader(struct node *node)
 {
 	struct waiter waiter;
-	while (waiters_take_any(node->waiters, WAIT_ANSWER, &waiter) || waiters_take_any(node->waiters, WAIT_DISPLACED, &waiter))
+	while (waiters_take_any(node->waiters, WAIT_ANSWER, &waiter) || waiters_take_any(node->waiters, WAIT_DISPLACED, &waiter) ||
+	       waiters_take_any(node->waiters, WAIT_TOKENS, &waiter))
 		respond_error(node, waiter.connection, waiter.stream, ERR_NOT_LEADER,
 		              SLICE("this node lost leadership and the outcome of the request is unknown; retry with "
 		                    "the same session and sequence number"));

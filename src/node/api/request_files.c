@@ -18,7 +18,7 @@ static void resume(struct node *node, const struct file_wait *wait, const struct
 		respond_error(node, wait->connection, wait->stream, ERR_BUSY, SLICE("the node is out of memory"));
 		return;
 	}
-	node_request(node, wait->connection, wait->stream, message, text_slice(wait->payload));
+	request_resume(&(struct request){node, wait->connection, wait->stream, message, text_slice(wait->payload)});
 	clusterd__wire__request__free_unpacked(message, NULL);
 }
 

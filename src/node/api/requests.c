@@ -1,3 +1,4 @@
+#include "node/api/access.h"
 #include "node/api/consistency.h"
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
@@ -13,7 +14,7 @@ void request_serve(const struct request *request)
 	else if (request_type_of(request->message)->kind == REQUEST_WRITE)
 		request_change(request);
 	else
-		handler->handle(request);
+		audit_handle(request);
 }
 
 void request_to_leader(const struct request *request)
@@ -55,20 +56,41 @@ static void route(const struct request *request)
 	}
 }
 
-void node_request(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *message,
-                  struct slice payload)
+void request_resume(const struct request *request)
 {
-	struct request request = {node, connection, stream, message, payload};
+	struct node *node = request->node;
+	const Clusterd__Wire__Request *message = request->message;
 	uint32_t most = NODE_WAITERS_MAX + (request_type_of(message)->blocks(message) ? 0 : NODE_WAITERS_MORE);
-	node->counts.requests++;
-	if (waiters_count_connection(node->waiters, connection) >= most) {
+	if (!access_check(request))
+		return;
+	if (waiters_count_connection(node->waiters, request->connection) >= most) {
 		node->counts.busy++;
-		request_refuse(&request, ERR_BUSY, "too many pending requests on this connection (limit %u)", most);
+		request_refuse(request, ERR_BUSY, "too many pending requests on this connection (limit %u)", most);
 		return;
 	}
 	const struct request_handler *handler = request_handler_of(message);
-	if (handler->intercept == NULL || !handler->intercept(&request))
-		route(&request);
+	if (handler->intercept == NULL || !handler->intercept(request))
+		route(request);
+}
+
+static void receive(struct request request, const unsigned char *identity)
+{
+	struct identified storage;
+	request.node->counts.requests++;
+	if (access_identify(&request, identity, &storage))
+		request_resume(&request);
+}
+
+void node_request(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *message,
+                  struct slice payload)
+{
+	receive((struct request){node, connection, stream, message, payload}, NULL);
+}
+
+void node_request_as(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], uint64_t connection, uint32_t stream,
+                     const Clusterd__Wire__Request *message, struct slice payload)
+{
+	receive((struct request){node, connection, stream, message, payload}, identity);
 }
 
 /* What nobody waits for any more. */

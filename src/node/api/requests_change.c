@@ -1,3 +1,4 @@
+#include "node/api/access.h"
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
 
@@ -22,6 +23,9 @@ static enum answer_form form_of(const Clusterd__Wire__Request *message)
 
 void request_propose(const struct request *request, struct command *command)
 {
+	struct buffer object = BUFFER_EMPTY;
+	if (request_handler_of(request->message)->audit.action != NULL)
+		audit_describe(request, command, &object);
 	command->session = request->message->session;
 	command->sequence = request->message->sequence;
 	command->answered_below = request->message->answered_below;
@@ -29,6 +33,7 @@ void request_propose(const struct request *request, struct command *command)
 	command->fingerprint = slice_of(request->message->fingerprint);
 	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form_of(request->message));
 	node_propose(request->node, command, true);
+	buffer_finish(&object);
 }
 
 static void respond_checked(const struct request *request, const struct buffer *warnings)
@@ -61,7 +66,7 @@ static int check_jobs(const struct node *node, const struct registration *regist
 
 /* The registration is tried before it is proposed, so that what the log gets is accepted as a rule. When it is only to be
  * checked, this is the answer. False: it was refused, which was answered. */
-static bool check_registration(const struct request *request, const struct command *command)
+static bool check_registration(const struct request *request, const struct command *command, struct buffer *names)
 {
 	struct node *node = request->node;
 	struct buffer diagnostics = BUFFER_EMPTY;
@@ -86,6 +91,8 @@ static bool check_registration(const struct request *request, const struct comma
 			code = check_jobs(node, &registration, &error);
 		if (code != 0)
 			buffer_clear(&diagnostics); /* warnings only */
+		for (uint32_t i = 0; i < registration.count; i++)
+			buffer_format(names, "%s%.*s", i != 0 ? ", " : "", SLICE_ARGS(registration.entries[i].definition->name));
 		registration_finish(&registration);
 	}
 	if (code != 0)
@@ -142,9 +149,13 @@ void request_register(const struct request *request)
 	command.registering.file_count = body->n_files;
 	command.registering.attachments = attachments;
 	command.registering.attachment_count = body->n_attachments;
-	if (check_contents(request) && check_registration(request, &command) && !body->check_only && !body->plan &&
-	    request_attachments_ready(request))
+	struct buffer names = BUFFER_EMPTY;
+	if (check_contents(request) && check_registration(request, &command, &names) && !body->check_only && !body->plan &&
+	    request_attachments_ready(request)) {
+		command.audit.object = slice_of(buffer_string(&names));
 		request_propose(request, &command);
+	}
+	buffer_finish(&names);
 	mem_free(attachments);
 	mem_free(files);
 }

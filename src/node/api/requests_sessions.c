@@ -15,14 +15,33 @@ static struct slice shown_secret(const struct request *request)
 	return (struct slice){(const char *)request->message->session_secret.data, request->message->session_secret.len};
 }
 
+/* The session of a named token or a task belongs to that credential, with or without a secret. */
+static bool owns_sessions(const struct request *request)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	return caller != NULL && caller->kind != CREDENTIAL_CLUSTER && !caller->shared_session;
+}
+
+static void make_proof(const struct request *request, char ret_proof[SECRET_TOKEN_SIZE])
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	struct buffer both = BUFFER_EMPTY;
+	if (owns_sessions(request)) {
+		buffer_append_slice(&both, shown_secret(request));
+		buffer_append(&both, caller->identity.data, caller->identity.len);
+	}
+	secret_digest(owns_sessions(request) ? buffer_slice(&both) : shown_secret(request), ret_proof);
+	buffer_finish(&both);
+}
+
 bool request_shows_secret(const struct request *request)
 {
 	const char *proof = machine_session_proof(request->node->machine, request->message->session);
 	char shown[SECRET_TOKEN_SIZE];
-	if (proof == NULL || proof[0] == '\0')
+	if (proof == NULL || (proof[0] == '\0' && !owns_sessions(request)))
 		return true;
-	secret_digest(shown_secret(request), shown);
-	if (secret_equal(shown, proof, SESSION_PROOF_SIZE))
+	make_proof(request, shown);
+	if (proof[0] != '\0' && secret_equal(shown, proof, SESSION_PROOF_SIZE))
 		return true;
 	request_refuse(request, ERR_DENIED,
 	               "session %" PRIu64 " belongs to another client: the session secret is missing or wrong",
@@ -47,8 +66,8 @@ void request_open_session(const struct request *request)
 		               SECRET_SIZE_MOST, secret.size);
 		return;
 	}
-	if (secret.size != 0) {
-		secret_digest(secret, proof);
+	if (secret.size != 0 || owns_sessions(request)) {
+		make_proof(request, proof);
 		command.open_session.proof = (struct slice){proof, SESSION_PROOF_SIZE};
 	}
 	command.open_session.ttl = (msec)ttl;

@@ -112,6 +112,8 @@ void supply_got(struct node *node, const Clusterd__Wire__Fetched *fetched, struc
 bool supply_wanted(const struct node *node); /* this agent may still lack definitions */
 
 /* workers.c */
+/* node_worker_offer, after the permission check. */
+int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error);
 void worker_gone(struct node *node, uint64_t connection);
 
 #endif

@@ -213,7 +213,7 @@ static struct worker *worker_arrives(struct node *node, uint64_t connection, con
 	return worker;
 }
 
-int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
+int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
 {
 	struct runner *runner = &node->calls->runner;
 	struct worker *worker = worker_of(runner, connection);

@@ -1,0 +1,87 @@
+/* Creates and revokes named tokens, and writes and trims the audit table. The state machine cannot read the keys of
+ * tokens; node/api/tokens.c decrypts them. */
+#include "coordinator/state/access.h"
+
+#include "catalog/access.h"
+#include "coordinator/state/internal.h"
+
+struct token_search {
+	const struct command *command;
+	msec now;
+	size_t count;
+	size_t valid_count;
+	bool has_name;
+	bool is_taken; /* a token that has not expired has the name or the identity */
+};
+
+static void look_at_token(void *context, const struct catalog_token *row)
+{
+	struct token_search *search = context;
+	bool valid = row->expires_ms == 0 || row->expires_ms > search->now;
+	bool same_name = slice_equal(row->name, search->command->token.name);
+	search->count++;
+	search->valid_count += valid;
+	search->has_name |= same_name;
+	search->is_taken |= valid && (same_name || slice_equal(row->identity, search->command->token.identity));
+}
+
+static int create_token(struct machine *machine, const struct token_search *search, struct answer *ret_answer)
+{
+	const struct command *command = search->command;
+	const struct catalog_token row = {
+		.name = command->token.name,
+		.role = command->token.role,
+		.created_ms = machine->now,
+		.expires_ms = command->token.ttl != 0 ? machine->now + command->token.ttl : 0,
+		.identity = command->token.identity,
+		.envelope = command->token.envelope,
+	};
+	if (search->is_taken) {
+		*ret_answer = answer_error(ERR_EXISTS, "token %.*s already exists; revoke it, or choose another name",
+		                           SLICE_ARGS(row.name));
+		return 0;
+	}
+	if (search->valid_count >= TOKENS_MAX) {
+		*ret_answer = answer_error(ERR_LIMIT, "too many tokens (limit %d); revoke unused ones", TOKENS_MAX);
+		return 0;
+	}
+	int code = catalog_token_delete(machine->catalog, row.name);
+	if (code == 0 && search->count >= TOKENS_MAX)
+		code = catalog_tokens_delete_expired(machine->catalog, machine->now);
+	return code != 0 ? code : catalog_token_insert(machine->catalog, &row);
+}
+
+int apply_token(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	struct token_search search = {.command = command, .now = machine->now};
+	int code = catalog_tokens(machine->catalog, look_at_token, &search);
+	if (code != 0)
+		return code;
+	if (command->token.role.size != 0)
+		return create_token(machine, &search, ret_answer);
+	if (search.has_name)
+		return catalog_token_delete(machine->catalog, command->token.name);
+	*ret_answer = answer_error(ERR_NOT_FOUND, "there is no token %.*s", SLICE_ARGS(command->token.name));
+	return 0;
+}
+
+int audit_record(struct machine *machine, const struct command *command, const struct answer *answer)
+{
+	if (command->audit.action.size == 0 || answer->code != 0)
+		return 0;
+	const struct catalog_audit row = {machine->now, command->audit.token, command->audit.action,
+	                                  command->audit.object};
+	return catalog_audit_insert(machine->catalog, &row);
+}
+
+int audit_has_expired(struct machine *machine, msec now)
+{
+	const struct machine_settings *settings = &machine->settings;
+	return catalog_audit_has_expired(machine->catalog, now - settings->audit_retention, settings->audit_count);
+}
+
+int audit_expire(struct machine *machine)
+{
+	const struct machine_settings *settings = &machine->settings;
+	return catalog_audit_expire(machine->catalog, machine->now - settings->audit_retention, settings->audit_count);
+}

@@ -1,0 +1,102 @@
+/* The routes for named tokens and the audit table. A new token is made here, so the node gets only its identity and
+ * its key. */
+#include "http/internal.h"
+
+#include <stdlib.h>
+#include <sys/random.h>
+
+struct new_token {
+	char text[TOKEN_TEXT_SIZE];
+	struct token_key key;
+};
+
+static void wipe_token(struct exchange *exchange)
+{
+	explicit_bzero(exchange->state, sizeof(struct new_token));
+}
+
+static void reply_token(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	const struct new_token *token = exchange->state;
+	struct slice unconfirmed = SLICE("[]");
+	json_member(payload, SLICE("unconfirmed"), &unconfirmed);
+	json_begin_object(&exchange->json, NULL);
+	json_write_string(&exchange->json, "name", parameter_text(exchange, "name"));
+	json_write_string(&exchange->json, "role", parameter_text(exchange, "role"));
+	json_write_string(&exchange->json, "token", token->text);
+	json_write_raw(&exchange->json, "unconfirmed", unconfirmed);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void create_token(struct exchange *exchange)
+{
+	unsigned char random[TOKEN_RANDOM_SIZE];
+	if (exchange->login_expires != 0) {
+		reply_error(exchange, ERR_DENIED, "a login token cannot create tokens; run `clusterctl token create`");
+		return;
+	}
+	if (parameter_find(exchange, "ttl") != NULL && parameter_number(exchange, "ttl") == 0) {
+		reply_invalid(exchange, "ttl must be positive; omit it for a token that never expires");
+		return;
+	}
+	struct new_token *token = arena_alloc(&exchange->arena, sizeof *token);
+	if (getrandom(random, sizeof random, 0) != sizeof random)
+		abort(); /* It worked at startup, and cannot fail afterwards for so few bytes. */
+	token_format(random, token->text);
+	explicit_bzero(random, sizeof random);
+	token_derive(slice_of(token->text), &token->key);
+	exchange->state = token;
+	exchange->cleanup = wipe_token;
+	Clusterd__Wire__CreateToken *body = native_bind(exchange);
+	body->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->key.identity};
+	body->key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, token->key.key};
+	native_send(&exchange->native, SLICE(""), reply_token);
+}
+
+static void reply_tokens(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	json_begin_object(&exchange->json, NULL);
+	json_write_raw(&exchange->json, "items", payload);
+	json_write_null(&exchange->json, "next");
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void list_tokens(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_send(&exchange->native, SLICE(""), reply_tokens);
+}
+
+static void list_audit(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT id, time_ms, token, action, object FROM audit WHERE 1");
+	query_filter(exchange, &query, "AND token = ?", "token");
+	query_filter(exchange, &query, "AND id > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY id");
+}
+
+/* clang-format off */
+const struct route access_routes[] = {
+	{"POST", "/v1/tokens", "createToken", "Create a token; only this response contains it", create_token,
+	 .request = BODY(CREATE_TOKEN), .response = "{name:string,role:string,token:string,unconfirmed:[string]}",
+	 .parameters = PARAMETERS(
+		MEMBER("name", AS_TEXT, "The name of the token", .field = "name", .required = true),
+		MEMBER("role", AS_TEXT, "read, work, write or admin", .field = "role", .required = true),
+		MEMBER("ttl", AS_DURATION, "How long it is valid; default: until it is revoked", .field = "ttl_ms"))},
+	{"GET", "/v1/tokens", "listTokens", "List all named tokens", list_tokens, .request = BODY(LIST_TOKENS),
+	 .response = LIST_OF("{name:string,role:string,state:string,created_ms:integer,expires_ms:integer?}"),
+	 .parameters = PARAMETERS(CONSISTENCY)},
+	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections", handle_native,
+	 .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",
+	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the token", .field = "name"))},
+	{"GET", "/v1/audit", "listAudit", "List administrative and definition changes, oldest first", list_audit,
+	 .request = BODY(QUERY),
+	 .response = LIST_OF("{id:integer,time_ms:integer,token:string,action:string,object:string}"),
+	 .parameters = PARAMETERS(QUERY("token", AS_TEXT, "Only changes made with this token"), PAGE(AS_NUMBER))},
+	{.method = NULL},
+};
+/* clang-format on */

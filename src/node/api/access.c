@@ -1,0 +1,166 @@
+/* The one place where permissions are enforced. The node that receives a request from a client records the client's
+ * credential in Request.caller, replacing whatever the client put there. That node and every node that the request is
+ * forwarded to then check the caller against the request table. */
+#include "node/api/access.h"
+
+#include "coordinator/state/jobs.h"
+#include "node/api/credentials.h"
+#include "node/api/handlers.h"
+#include "wire/request.h"
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define CALLER_VERSION 3 /* older nodes pass on a `caller` that their client has made up */
+
+static bool is_from_peer(const struct request *request)
+{
+	return (request->connection & NODE_PEER_CONNECTION) != 0;
+}
+
+static void set_caller(struct request *request, Clusterd__Wire__Caller *caller, struct identified *storage)
+{
+	if (caller == request->message->caller)
+		return;
+	storage->message = *request->message;
+	storage->message.caller = caller;
+	request->message = &storage->message;
+}
+
+/* A request without a caller has all rights, so the cluster's own clients need one only where their name matters. */
+static bool needs_caller(const Clusterd__Wire__Request *message, const struct credential *credential)
+{
+	return credential->kind != CREDENTIAL_CLUSTER || request_handler_of(message)->audit.action != NULL ||
+	       message->body_case == BODY(CREATE_LOGIN_CODE);
+}
+
+static bool refuse_ended(const struct request *request)
+{
+	request_refuse(request, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+	return false;
+}
+
+bool access_identify(struct request *request, const unsigned char *identity, struct identified *storage)
+{
+	static const struct credential local = {
+		.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = LOCAL_TOKEN_NAME};
+	struct node *node = request->node;
+	const struct credential *credential = &local;
+	if (is_from_peer(request)) {
+		if (request->message->caller != NULL &&
+		    versions_is_older(node, request->connection & ~NODE_PEER_CONNECTION, CALLER_VERSION))
+			set_caller(request, NULL, storage);
+		return true;
+	}
+	if (identity != NULL)
+		credential = node_credential(node, identity);
+	else
+		credentials_of_connection(node, request->connection, &credential);
+	if (credential == NULL)
+		return refuse_ended(request);
+	if (!needs_caller(request->message, credential)) {
+		set_caller(request, NULL, storage);
+		return true;
+	}
+	Clusterd__Wire__Caller *caller = &storage->caller;
+	storage->credential = *credential;
+	explicit_bzero(storage->credential.key.key, TOKEN_KEY_SIZE);
+	clusterd__wire__caller__init(caller);
+	caller->name = storage->credential.name;
+	caller->kind = credential->kind;
+	caller->role = credential->role;
+	caller->allocation = credential->allocation;
+	caller->shared_session = identity != NULL;
+	if (credential != &local)
+		caller->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, storage->credential.key.identity};
+	set_caller(request, caller, storage);
+	return true;
+}
+
+/* Whether the request concerns only the task's own allocation: 1, 0, or ERR_BUSY if this node cannot tell yet. */
+static int is_own_allocation(const struct request *request, uint64_t allocation)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	const struct allocation *own;
+	switch (message->body_case) {
+	case BODY(TASK_READY):
+		return message->task_ready->allocation == allocation;
+	case BODY(READ_OUTPUT):
+		return message->read_output->allocation == allocation;
+	case BODY(PUBLISH):
+		return message->publish->allocation == allocation;
+	case BODY(UNPUBLISH): /* A publication belongs to its session. */
+		return 1;
+	case BODY(AWAIT_JOB):
+		if (request->node->agent)
+			return 1; /* The leader decides. */
+		own = machine_allocation(request->node->machine, allocation);
+		return own != NULL ? own->job->id == message->await_job->job : ERR_BUSY;
+	default:
+		return 0;
+	}
+}
+
+/* The node that forwarded the request may have missed a revocation, so this node's table decides. */
+static bool check_named_token(const struct request *request, const Clusterd__Wire__Caller *caller)
+{
+	struct node *node = request->node;
+	const Clusterd__Wire__Request *message = request->message;
+	const struct credential *credential = NULL;
+	if (caller->identity.len == TOKEN_IDENTITY_SIZE)
+		credential = node_credential(node, caller->identity.data);
+	if (credential == NULL && node_credentials_pending(node)) {
+		request_refuse(request, ERR_BUSY, "node %s has not received the list of tokens yet", node->name);
+		return false;
+	}
+	if (credential == NULL || credential->role != caller->role)
+		return refuse_ended(request);
+	if (node_leader(node) == 0 && credential->role == TOKEN_ROLE_ADMIN &&
+	    request_type_of(message)->route != ROUTE_LEADER && request_permission(message) == PERMISSION_ADMIN &&
+	    message->body_case != BODY(CONTINUE_EXEC)) {
+		request_refuse(request, ERR_NOT_LEADER,
+		               "node %s has no leader and cannot confirm that token \"%s\" is still valid; use the "
+		               "Unix socket or DIR/token",
+		               node->name, caller->name);
+		return false;
+	}
+	return true;
+}
+
+bool access_check(const struct request *request)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	const Clusterd__Wire__Caller *caller = message->caller;
+	enum request_permission permission = request_permission(message);
+	const char *what = request_type_of(message)->name;
+	const char *name = caller != NULL ? caller->name : CLUSTER_TOKEN_NAME;
+	enum token_role role = caller != NULL ? caller->role : TOKEN_ROLE_ADMIN;
+	struct error error;
+	if (caller == NULL && permission == PERMISSION_NODE && is_from_peer(request))
+		return true;
+	if (caller != NULL && caller->kind == CREDENTIAL_NAMED && !check_named_token(request, caller))
+		return false;
+	int own = role == TOKEN_ROLE_TASK && caller->allocation != 0 ? is_own_allocation(request, caller->allocation)
+	                                                             : 0;
+	if (own < 0) {
+		request_refuse(request, own, "allocation %" PRIu64 " is not known on this node yet",
+		               caller->allocation);
+		return false;
+	}
+	int code = own ? 0 : token_role_check(name, role, permission, what, &error);
+	/* All tokens share one set of idempotency keys, so a reader could otherwise use up those of a writer. */
+	if (code == 0 && message->idempotency_key[0] != '\0')
+		code = token_role_check(name, role, PERMISSION_WRITE, "an idempotency key", &error);
+	if (code != 0)
+		request_refuse(request, code, "%s", error.text);
+	return code == 0;
+}
+
+int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
+{
+	const struct credential *credential = NULL;
+	if (!credentials_of_connection(node, connection, &credential))
+		return worker_offer(node, connection, offer, error);
+	if (credential == NULL)
+		return error_set(error, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+	int code = token_role_check(credential->name, credential->role, PERMISSION_WORK, "serving processes", error);
+	return code != 0 ? code : worker_offer(node, connection, offer, error);
+}

@@ -1,0 +1,38 @@
+/* Private to the api part: who sent a request (access.c), the audit table (audit.c) and named tokens (tokens.c). */
+#ifndef CLUSTERD_NODE_API_ACCESS_H
+#define CLUSTERD_NODE_API_ACCESS_H
+
+#include "node/api/request.h"
+
+/* The node's own requests come from this connection, and their responses are dropped. */
+#define OWN_CONNECTION (UINT64_C(1) << 59)
+
+/* Room for a copy of a request with its caller filled in. */
+struct identified {
+	Clusterd__Wire__Request message;
+	Clusterd__Wire__Caller caller;
+	struct credential credential;
+};
+
+/* access.c. Both return false if they have refused the request. */
+/* Replaces request->message by one whose `caller` can be trusted. `identity` is NULL for the connection's own. */
+bool access_identify(struct request *request, const unsigned char *identity, struct identified *storage);
+bool access_check(const struct request *request);
+
+/* audit.c */
+/* Adds the audit record to the command of an audited write. An object that is already set is kept. */
+void audit_describe(const struct request *request, struct command *command, struct buffer *storage);
+/* Runs the request's handler. If the request is audited but not a write, this records it unless it was refused. */
+void audit_handle(const struct request *request);
+
+/* tokens.c */
+struct tokens *tokens_create(void);
+void tokens_destroy(struct tokens *tokens);
+/* Brings the table of credentials up to date with the catalog and the cluster secret. */
+void tokens_refresh(struct node *node);
+/* Responds to a committed change when every live node has it. */
+void tokens_await_members(struct node *node, const struct waiter *waiter);
+void tokens_turn(struct node *node, msec now);
+msec tokens_deadline(const struct node *node);
+
+#endif

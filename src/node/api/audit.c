@@ -1,0 +1,143 @@
+/* Makes the records of the audit table, for the request types that have `.audit` in handlers.c. The record of a write
+ * is part of its log entry, so it exists exactly if the write took effect. Other requests must work without a leader.
+ * The node that accepts one sends the record to the leader afterwards, and keeps it in memory while there is none. */
+#include "node/api/access.h"
+
+#include "base/utf8.h"
+#include "coordinator/state/access.h"
+#include "coordinator/state/jobs.h"
+#include "node/api/handlers.h"
+#include "wire/request.h"
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define RECORD_KEPT_MS (24 * 3600 * 1000)
+
+/* Cuts the text to the limit, and at the first byte that is not valid UTF-8. */
+static struct slice audit_text(struct slice text)
+{
+	if (text.size > AUDIT_TEXT_MAX)
+		text.size = AUDIT_TEXT_MAX;
+	while (!utf8_is_text(text))
+		text.size--;
+	return text;
+}
+
+/* Some request types stand for several actions. NULL: this request is not audited. */
+static const char *action_of(const Clusterd__Wire__Request *message)
+{
+	static const char *const rollouts[] = {"job promote", "job revert", "job restart"};
+	const char *action = request_handler_of(message)->audit.action;
+	switch (message->body_case) {
+	case BODY(REGISTER):
+		return message->register_->run_jobs ? "job run" : action;
+	case BODY(ROLLOUT_JOB):
+		return message->rollout_job->action <= ROLLOUT_RESTART ? rollouts[message->rollout_job->action]
+		                                                       : action;
+	case BODY(DRAIN_NODE):
+		return message->drain_node->cancel ? "node drain cancel" : action;
+	case BODY(SET_ELIGIBLE):
+		return message->set_eligible->eligible ? "node enable" : action;
+	case BODY(CALL_SERVICE):
+		if (request_permission(message) != PERMISSION_ADMIN)
+			return NULL;
+		if (strcmp(message->call_service->method, "unload") == 0)
+			return "extension unload";
+		return strcmp(message->call_service->method, "load") == 0 ? action : NULL;
+	default:
+		return action;
+	}
+}
+
+static void append_field(const struct request *request, const char *name, struct buffer *out)
+{
+	const ProtobufCFieldDescriptor *field;
+	const void *place = request_body_field(request->message, name, &field);
+	if (field->type == PROTOBUF_C_TYPE_STRING) {
+		buffer_append_string(out, *(const char *const *)place);
+		return;
+	}
+	uint64_t id = *(const uint64_t *)place;
+	const struct job *job = strcmp(name, "job") == 0 ? machine_job(request->node->machine, id) : NULL;
+	if (job != NULL)
+		buffer_append_slice(out, job->definition->name);
+	else
+		buffer_format(out, "%" PRIu64, id);
+}
+
+static void append_object(const struct request *request, struct buffer *out)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	const char *field = request_handler_of(message)->audit.object;
+	if (message->body_case == BODY(CALL_SERVICE)) {
+		/* The extension's options follow its name after a NUL, and may contain passwords. */
+		struct slice name = audit_text(request->payload);
+		const char *member = message->call_service->member;
+		buffer_format(out, "%.*s on %s", SLICE_ARGS(name), member[0] != '\0' ? member : request->node->name);
+	} else if (field != NULL) {
+		append_field(request, field, out);
+	} else {
+		buffer_append_string(out, request->node->name);
+	}
+}
+
+static const char *token_of(const Clusterd__Wire__Request *message)
+{
+	return message->caller != NULL ? message->caller->name : CLUSTER_TOKEN_NAME;
+}
+
+void audit_describe(const struct request *request, struct command *command, struct buffer *storage)
+{
+	struct slice object = command->audit.object;
+	command->audit = (struct command_audit){0};
+	if (versions_current(request->node) < ACCESS_VERSION)
+		return;
+	if (object.data == NULL) {
+		append_object(request, storage);
+		object = buffer_slice(storage);
+	}
+	command->audit.token = audit_text(slice_of(token_of(request->message)));
+	command->audit.action = slice_of(action_of(request->message));
+	command->audit.object = audit_text(object);
+}
+
+static void send_record(struct node *node, const char *token, const char *action, const char *object)
+{
+	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__RecordAudit body = CLUSTERD__WIRE__RECORD_AUDIT__INIT;
+	body.token = (char *)(uintptr_t)token;
+	body.action = (char *)(uintptr_t)action;
+	body.object = (char *)(uintptr_t)object;
+	message.timeout_ms = RECORD_KEPT_MS;
+	message.body_case = BODY(RECORD_AUDIT);
+	message.record_audit = &body;
+	request_to_leader(&(struct request){node, OWN_CONNECTION, ++node->api->own_stream, &message, SLICE("")});
+}
+
+void audit_handle(const struct request *request)
+{
+	struct node *node = request->node;
+	const struct request_handler *handler = request_handler_of(request->message);
+	const char *action = handler->audit.action != NULL ? action_of(request->message) : NULL;
+	struct buffer object = BUFFER_EMPTY;
+	uint64_t refused = node->counts.refused;
+	handler->handle(request);
+	if (action == NULL || node->counts.refused != refused || node->failed ||
+	    (!node->agent && versions_current(node) < ACCESS_VERSION))
+		return;
+	append_object(request, &object);
+	object.size = audit_text(buffer_slice(&object)).size;
+	send_record(node, token_of(request->message), action, buffer_string(&object));
+	buffer_finish(&object);
+}
+
+void request_record_audit(const struct request *request)
+{
+	const Clusterd__Wire__RecordAudit *body = request->message->record_audit;
+	struct command command = {.kind = COMMAND_NOOP};
+	command.audit.token = audit_text(slice_of(body->token));
+	command.audit.action = audit_text(slice_of(body->action));
+	command.audit.object = audit_text(slice_of(body->object));
+	if (versions_current(request->node) >= ACCESS_VERSION)
+		node_propose(request->node, &command, true);
+	respond_text(request, SLICE(""));
+}
