@@ -124,6 +124,18 @@ class Api(NodeTest):
         self.refused(403, "forbidden", "POST", "/v1/login/codes", None, {"Authorization": f"Bearer {token}"})
         self.refused(401, "unauthorized", "GET", "/v1/status", None, {"Authorization": f"Bearer ui.9{token[3:]}"})
 
+    def test_tokens(self) -> None:
+        token = self.node.post("/v1/tokens", {"name": "ci", "role": "read", "ttl": "1h"}, "ignored")["token"]
+        self.refused(409, "already_exists", "POST", "/v1/tokens", {"name": "ci", "role": "read"})
+        self.refused(400, "invalid", "POST", "/v1/tokens", {"name": "root", "role": "root"})
+        self.refused(400, "invalid", "POST", "/v1/tokens", {"name": "zero", "role": "read", "ttl": "0s"})
+        (row,) = self.node.ok("GET", "/v1/tokens", None, {"Authorization": f"Bearer {token}"})["items"]
+        self.assertEqual((row["name"], row["state"], row["expires_ms"] - row["created_ms"]), ("ci", "active", 3600_000))
+        self.node.ok("DELETE", "/v1/tokens/ci")
+        self.refused(404, "not_found", "DELETE", "/v1/tokens/ci")
+        actions = [row["action"] for row in self.node.get("/v1/audit?token=cluster")["items"]]
+        self.assertEqual(actions[-2:], ["token create", "token revoke"])
+
     def test_static_files(self) -> None:
         for path in ("/", "/ui"):
             self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).headers["Location"], "/ui/")

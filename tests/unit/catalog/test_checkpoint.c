@@ -238,6 +238,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
+		"INSERT INTO token VALUES ('t', 'read', 1, NULL, x'00', x'00')",
+		"INSERT INTO audit VALUES (1, 1, 't', 'a', 'o')",
 		"INSERT INTO pi_history VALUES (1, 1, 1, 'start', NULL, '{}')",
 		"INSERT INTO timer VALUES (1, 1, 1)",
 		"INSERT INTO signal VALUES (1, 'n', 'k', 1, 'v')",

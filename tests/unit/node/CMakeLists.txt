@@ -5,6 +5,7 @@ target_link_libraries(node_fixture PUBLIC clusterd_flags clusterd_node faulty_vf
 clusterd_unit_test(node node_fixture)
 clusterd_unit_test(waiters clusterd_node)
 clusterd_unit_test(handlers clusterd_node)
+clusterd_unit_test(access node_fixture)
 clusterd_unit_test(log_facts clusterd_node)
 clusterd_unit_test(restart node_fixture)
 clusterd_unit_test(standing node_fixture)

@@ -41,6 +41,7 @@ static void open_node(struct node_fixture *fixture)
 		.address = "127.0.0.1:9189",
 		.datacenter = "",
 		.tags = "{}",
+		.secret = fixture->secret,
 		.id = NODE_FIXTURE_SELF,
 		.term = fixture->term,
 		.voted_for = fixture->voted_for,

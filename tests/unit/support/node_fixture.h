@@ -69,6 +69,8 @@ struct node_fixture {
 	struct faulty_vfs *vfs;
 	struct catalog *catalog;
 	struct node *node;
+	const struct secret *secret; /* for the next start of the node; may be NULL */
+	uint64_t last_closed;        /* the connection that the node last asked to close */
 	msec now;
 	msec wall_offset;
 	msec others_wall_offset;

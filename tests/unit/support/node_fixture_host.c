@@ -478,6 +478,12 @@ static void host_hash_tables(void *context, uint64_t index)
 	(void)context, (void)index;
 }
 
+static void host_close(void *context, uint64_t connection, const struct error *reason)
+{
+	(void)reason;
+	((struct node_fixture *)context)->last_closed = connection;
+}
+
 const struct node_host node_fixture_host = {
 	.clock.now = host_now,
 	.clock.wall = host_wall,
@@ -494,6 +500,7 @@ const struct node_host node_fixture_host = {
 	.peers.send_exchange = host_exchange_send,
 	.clients.respond = host_respond,
 	.clients.send = host_send,
+	.clients.close = host_close,
 	.clients.query = host_query,
 	.clients.save_snapshot = host_save_snapshot,
 	.calls.start = host_call_start,

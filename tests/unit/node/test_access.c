@@ -1,0 +1,436 @@
+/* Permissions: every type of request with every kind of credential, directly and forwarded; who may use a session; and
+ * the end of a credential. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* cmocka needs the headers above. */
+#include "base/memory.h"
+#include "catalog/access.h"
+#include "node/api/handlers.h"
+#include "unit/support/node_fixture.h"
+#include "wire/frame.h"
+#include "wire/request.h"
+#include "wire/secret.h"
+
+#include <cmocka.h>
+#include <stdio.h>
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define ALLOCATION 77
+#define PEER 8
+
+/* Connections. The first five have the numbers of their roles, and a token of the role's name. */
+enum { READ = 1, WORK, WRITE, ADMIN, TASK, STEP, UNKNOWN, LOCAL };
+
+struct world {
+	struct node_fixture fixture;
+	struct secret *secret;
+	struct arena arena;
+	uint64_t session; /* of LOCAL */
+	uint64_t sequence;
+};
+
+static struct token_key key_of(const char *token)
+{
+	struct token_key key;
+	token_derive(slice_of(token), &key);
+	return key;
+}
+
+/* A request with an empty body. */
+static Clusterd__Wire__Request *request_of(struct world *world, uint32_t type)
+{
+	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(
+		&clusterd__wire__request__descriptor, type);
+	const ProtobufCMessageDescriptor *descriptor = field->descriptor;
+	Clusterd__Wire__Request *request = arena_alloc(&world->arena, sizeof *request);
+	void *body = arena_alloc(&world->arena, descriptor->sizeof_message);
+	clusterd__wire__request__init(request);
+	descriptor->message_init(body);
+	request->body_case = type;
+	memcpy((char *)request + field->offset, &body, sizeof body);
+	return request;
+}
+
+/* The code of the response; 0 also if there is none yet. */
+static int ask(struct world *world, uint64_t connection, const Clusterd__Wire__Request *request)
+{
+	struct node_fixture *fixture = &world->fixture;
+	uint32_t count = fixture->answered.count;
+	uint32_t stream = node_fixture_ask(fixture, connection, request, SLICE(""));
+	node_fixture_settle(fixture);
+	node_fixture_cancel(fixture, connection, stream);
+	return fixture->answered.count != count ? fixture->answered.code : 0;
+}
+
+static int write_locally(struct world *world, Clusterd__Wire__Request *request)
+{
+	request->session = world->session;
+	request->sequence = ++world->sequence;
+	return ask(world, LOCAL, request);
+}
+
+static int create_token(struct world *world, const char *name, const char *role, uint64_t ttl)
+{
+	Clusterd__Wire__Request *request = request_of(world, BODY(CREATE_TOKEN));
+	struct token_key key = key_of(name);
+	request->create_token->name = (char *)(uintptr_t)name;
+	request->create_token->role = (char *)(uintptr_t)role;
+	request->create_token->ttl_ms = ttl;
+	request->create_token->identity = (ProtobufCBinaryData){sizeof key.identity, key.identity};
+	request->create_token->key = (ProtobufCBinaryData){sizeof key.key, key.key};
+	return write_locally(world, request);
+}
+
+static int revoke_token(struct world *world, const char *name)
+{
+	Clusterd__Wire__Request *request = request_of(world, BODY(REVOKE_TOKEN));
+	request->revoke_token->name = (char *)(uintptr_t)name;
+	return write_locally(world, request);
+}
+
+static bool log_in(struct world *world, uint64_t connection, const char *token)
+{
+	return node_connection_authenticated(world->fixture.node, connection, key_of(token).identity);
+}
+
+static int set_up(void **state)
+{
+	struct world *world = mem_zero(sizeof *world);
+	struct node_fixture *fixture = &world->fixture;
+	struct token_key task = key_of("task");
+	struct token_key step = key_of("step");
+	*state = world;
+	assert_int_equal(secret_create(SLICE("0123456789abcdef"), &world->secret, NULL), 0);
+	node_fixture_init(fixture);
+	fixture->secret = world->secret;
+	node_fixture_restart(fixture, true);
+	node_fixture_pass(fixture, 1000);
+	world->session = node_fixture_open_session(fixture, LOCAL);
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_ADMIN; role++) {
+		assert_int_equal(create_token(world, token_role_name(role), token_role_name(role), 0), 0);
+		assert_true(log_in(world, role, token_role_name(role)));
+	}
+	node_add_task_credential(fixture->node, &task, ALLOCATION);
+	node_add_task_credential(fixture->node, &step, 0);
+	assert_true(log_in(world, TASK, "task") && log_in(world, STEP, "step"));
+	assert_false(log_in(world, UNKNOWN, "unknown"));
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	struct world *world = *state;
+	node_fixture_finish(&world->fixture);
+	secret_destroy(world->secret);
+	arena_finish(&world->arena);
+	mem_free(world);
+	return 0;
+}
+
+static bool is_listed(const char *list, const char *name)
+{
+	char word[64];
+	snprintf(word, sizeof word, " %s ", name);
+	return strstr(list, word) != NULL;
+}
+
+#define SESSIONS " open_session close_session keep_session "
+
+/* What the roles are meant to do, stated independently of the permission column wherever that is possible. */
+static bool is_allowed(uint64_t connection, const struct request_type *type)
+{
+	bool is_for_nodes = is_listed(" record_audit ", type->name);
+	bool is_administrative = type->permission == PERMISSION_ADMIN ||
+	                         is_listed(" set_setting save_snapshot leave remove promote transfer set_eligible "
+	                                   "drain_node begin_exec continue_exec create_token revoke_token ",
+	                                   type->name);
+	switch (connection) {
+	case READ:
+		if (type->kind == REQUEST_READ)
+			return !is_administrative && type->permission != PERMISSION_WRITE;
+		return is_listed(SESSIONS "create_login_code subscribe unsubscribe ", type->name);
+	case WORK:
+		return is_listed(SESSIONS "find_file read_program upload_program ", type->name);
+	case WRITE: /* An empty call_service is not for the node's own service. */
+		return (!is_administrative && !is_for_nodes) || is_listed(" call_service ", type->name);
+	case TASK: /* await_job is answered with "busy", since the node has no such allocation. */
+		return is_listed(SESSIONS "unpublish await_job ", type->name);
+	case STEP:
+		return is_listed(SESSIONS, type->name);
+	case UNKNOWN:
+		return false;
+	default:
+		return !is_for_nodes;
+	}
+}
+
+static Clusterd__Wire__Caller *caller_of(struct world *world, uint64_t connection)
+{
+	Clusterd__Wire__Caller *caller = arena_alloc(&world->arena, sizeof *caller);
+	struct token_key *key = arena_alloc(&world->arena, sizeof *key);
+	bool is_task = connection == TASK || connection == STEP;
+	clusterd__wire__caller__init(caller);
+	caller->role = connection == UNKNOWN ? TOKEN_ROLE_ADMIN : is_task ? TOKEN_ROLE_TASK : (uint32_t)connection;
+	caller->kind = is_task ? CREDENTIAL_TASK : CREDENTIAL_NAMED;
+	caller->name = (char *)(uintptr_t)(connection == UNKNOWN ? "unknown" : token_role_name(caller->role));
+	caller->allocation = connection == TASK ? ALLOCATION : 0;
+	*key = key_of(caller->name);
+	caller->identity = (ProtobufCBinaryData){sizeof key->identity, key->identity};
+	return caller;
+}
+
+/* As a node that has not checked the request would forward it. */
+static bool is_denied_when_forwarded(struct world *world, uint64_t connection, Clusterd__Wire__Request *request)
+{
+	struct peer_frame frame;
+	bool denied = false;
+	request->caller = caller_of(world, connection);
+	node_fixture_hear(&world->fixture, PEER, FRAME_FORWARD, 1, &request->base, SLICE(""));
+	while (node_fixture_sent(&world->fixture, FRAME_FORWARDED, &frame)) {
+		Clusterd__Wire__Response *response = clusterd__wire__response__unpack(
+			NULL, frame.message.size, (const uint8_t *)frame.message.data);
+		denied = response->error != NULL && response->error->code == ERR_DENIED;
+		clusterd__wire__response__free_unpacked(response, NULL);
+		node_fixture_frame_finish(&frame);
+	}
+	return denied;
+}
+
+static void every_request_with_every_credential(void **state)
+{
+	struct world *world = *state;
+	unsigned denials = 0;
+	for (uint32_t number = 0; number < 1000; number++) {
+		const struct request_type *type = request_type_find(number);
+		if (type != NULL && type->permission == PERMISSION_NONE)
+			fail_msg("request %s has no permission in src/wire/request.c", type->name);
+		for (uint64_t connection = READ; type != NULL && connection <= LOCAL; connection++) {
+			Clusterd__Wire__Request *request = request_of(world, number);
+			bool allowed = is_allowed(connection, type);
+			request->caller = caller_of(world, ADMIN); /* A client's own claim must be ignored. */
+			if ((ask(world, connection, request) != ERR_DENIED) != allowed)
+				fail_msg("%s should be %s on connection %d", type->name, allowed ? "allowed" : "denied",
+				         (int)connection);
+			if (!allowed && connection != LOCAL && !is_denied_when_forwarded(world, connection, request))
+				fail_msg("%s is accepted when forwarded for connection %d", type->name,
+				         (int)connection);
+			denials += !allowed;
+		}
+	}
+	assert_true(denials > 200);
+	assert_false(is_denied_when_forwarded(world, READ, request_of(world, BODY(STATUS))));
+}
+
+static void administrative_requests_are_audited(void **state)
+{
+	struct world *world = *state;
+	for (uint32_t number = 0; number < 1000; number++) {
+		const struct request_type *type = request_type_find(number);
+		const struct request_handler *handler = request_handler_find(number);
+		const ProtobufCFieldDescriptor *field;
+		if (type == NULL)
+			continue;
+		if (type->permission == PERMISSION_ADMIN && handler->audit.action == NULL &&
+		    number != BODY(CONTINUE_EXEC))
+			fail_msg("request %s needs .audit in src/node/api/handlers.c", type->name);
+		if (handler->audit.object == NULL)
+			continue;
+		request_body_field(request_of(world, number), handler->audit.object, &field);
+		assert_true(field->type == PROTOBUF_C_TYPE_STRING || field->type == PROTOBUF_C_TYPE_UINT64);
+	}
+}
+
+static void some_requests_need_less(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Request *call = request_of(world, BODY(CALL_SERVICE));
+	Clusterd__Wire__Request *inspect = request_of(world, BODY(INSPECT));
+	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
+	call->call_service->service = (char *)(uintptr_t) "clusterd";
+	call->call_service->method = (char *)(uintptr_t) "stats";
+	assert_int_not_equal(ask(world, READ, call), ERR_DENIED);
+	call->call_service->method = (char *)(uintptr_t) "load";
+	assert_int_equal(ask(world, WRITE, call), ERR_DENIED);
+	inspect->inspect->what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
+	inspect->inspect->process = &process;
+	assert_int_equal(ask(world, WORK, inspect), ERR_DENIED);
+	process.files = true;
+	assert_int_equal(ask(world, WORK, inspect), ERR_NOT_FOUND);
+}
+
+static void a_task_acts_only_for_its_allocation(void **state)
+{
+	struct world *world = *state;
+	const uint32_t types[] = {BODY(TASK_READY), BODY(READ_OUTPUT), BODY(PUBLISH)};
+	for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+		const ProtobufCFieldDescriptor *field;
+		Clusterd__Wire__Request *request = request_of(world, types[i]);
+		uint64_t *allocation = (uint64_t *)(uintptr_t)request_body_field(request, "allocation", &field);
+		*allocation = ALLOCATION;
+		assert_int_not_equal(ask(world, TASK, request), ERR_DENIED);
+		assert_int_equal(ask(world, STEP, request), ERR_DENIED);
+		*allocation = ALLOCATION + 1;
+		assert_int_equal(ask(world, TASK, request), ERR_DENIED);
+	}
+	node_remove_task_credential(world->fixture.node, key_of("task").identity);
+	assert_int_equal(world->fixture.last_closed, TASK);
+	assert_int_equal(ask(world, TASK, request_of(world, BODY(OPEN_SESSION))), ERR_DENIED);
+}
+
+static void only_some_roles_serve_processes(void **state)
+{
+	struct world *world = *state;
+	const Clusterd__Wire__Offer offer = CLUSTERD__WIRE__OFFER__INIT;
+	struct error error;
+	for (uint64_t connection = READ; connection <= LOCAL; connection++) {
+		bool allowed = (connection >= WORK && connection <= ADMIN) || connection == LOCAL;
+		assert_int_equal(node_worker_offer(world->fixture.node, connection, &offer, &error),
+		                 allowed ? 0 : ERR_DENIED);
+	}
+}
+
+static void a_session_belongs_to_its_token(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Request *close = request_of(world, BODY(CLOSE_SESSION));
+	close->session = world->session; /* It has no secret. */
+	close->sequence = 100;
+	assert_int_equal(ask(world, READ, close), ERR_DENIED);
+	close->session = node_fixture_open_session(&world->fixture, WRITE);
+	assert_int_equal(ask(world, READ, close), ERR_DENIED);
+	assert_int_equal(ask(world, TASK, close), ERR_DENIED);
+	assert_int_equal(ask(world, WRITE, close), 0);
+	close->session = node_fixture_open_session(&world->fixture, READ);
+	close->idempotency_key = (char *)(uintptr_t) "that a writer will use";
+	assert_int_equal(ask(world, READ, close), ERR_DENIED);
+}
+
+static void tokens_end_with_their_connections(void **state)
+{
+	struct world *world = *state;
+	struct node_fixture *fixture = &world->fixture;
+	const Clusterd__Wire__Request *status = request_of(world, BODY(STATUS));
+	assert_int_equal(revoke_token(world, "read"), 0);
+	assert_int_equal(fixture->last_closed, READ);
+	assert_int_equal(ask(world, READ, status), ERR_DENIED);
+	assert_int_equal(revoke_token(world, "read"), ERR_NOT_FOUND);
+
+	assert_int_equal(create_token(world, "brief", "read", 5000), 0);
+	assert_int_equal(create_token(world, "brief", "read", 0), ERR_EXISTS);
+	assert_true(log_in(world, 20, "brief"));
+	node_fixture_pass(fixture, 4000);
+	assert_int_equal(ask(world, 20, status), 0);
+	node_fixture_pass(fixture, 1100);
+	assert_int_equal(fixture->last_closed, 20);
+	assert_null(node_credential_of_token(fixture->node, SLICE("brief")));
+	assert_int_equal(create_token(world, "brief", "read", 0), 0);
+
+	node_fixture_restart(fixture, true);
+	node_fixture_pass(fixture, 1000);
+	assert_int_equal(node_credential_of_token(fixture->node, SLICE("write"))->role, TOKEN_ROLE_WRITE);
+	assert_null(node_credential_of_token(fixture->node, SLICE("read")));
+	node_fixture_compare(fixture);
+}
+
+static void cluster_tokens_follow_the_secret(void **state)
+{
+	struct world *world = *state;
+	struct secret *next;
+	char old_token[SECRET_TOKEN_SIZE];
+	char new_token[SECRET_TOKEN_SIZE];
+	secret_token(world->secret, old_token);
+	assert_true(log_in(world, 20, old_token));
+	assert_int_equal(secret_create(SLICE("fedcba9876543210"), &next, NULL), 0);
+	secret_token(next, new_token);
+	secret_replace(world->secret, next);
+	node_fixture_turn(&world->fixture);
+	assert_int_equal(world->fixture.last_closed, 20);
+	assert_false(log_in(world, 21, old_token));
+	assert_true(log_in(world, 22, new_token));
+}
+
+static int set(struct world *world, const char *name, const char *value)
+{
+	Clusterd__Wire__Request *request = request_of(world, BODY(SET_SETTING));
+	request->set_setting->name = (char *)(uintptr_t)name;
+	request->set_setting->value = (char *)(uintptr_t)value;
+	return write_locally(world, request);
+}
+
+/* Rows beyond the newest `kept` count as expired, which gives their number. */
+static uint64_t audit_rows(struct world *world)
+{
+	uint64_t kept = 0;
+	while (catalog_audit_has_expired(world->fixture.catalog, 0, kept) == 1)
+		kept++;
+	return kept;
+}
+
+static void the_audit_table_is_bounded(void **state)
+{
+	struct world *world = *state;
+	assert_int_equal(audit_rows(world), 4);
+	assert_int_equal(set(world, "audit_count", "0"), ERR_INVALID);
+	assert_int_equal(set(world, "audit_count", "3"), 0);
+	node_fixture_pass(&world->fixture, 20000);
+	assert_int_equal(audit_rows(world), 3);
+	assert_int_equal(set(world, "audit_retention", "15s"), 0);
+	node_fixture_pass(&world->fixture, 6000);
+	assert_int_equal(audit_rows(world), 1);
+	node_fixture_pass(&world->fixture, 20000);
+	assert_int_equal(audit_rows(world), 0);
+	node_fixture_compare(&world->fixture);
+}
+
+static void invalid_tokens_are_refused(void **state)
+{
+	struct world *world = *state;
+	const char *const names[] = {
+		"cluster", "local",       "two words",
+		"-x",      "caf\xc3\xa9", "12345678901234567890123456789012345678901234567890123456789012345"};
+	char name[16];
+	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+		assert_int_equal(create_token(world, names[i], "read", 0), ERR_INVALID);
+	assert_int_equal(create_token(world, "a", "task", 0), ERR_INVALID);
+	assert_int_equal(create_token(world, "a", "", 0), ERR_INVALID);
+	assert_int_equal(create_token(world, "a", "read", UINT64_MAX), ERR_INVALID);
+	/* Without turns in between, so that the node does not load the list a thousand times. */
+	for (int i = 4; i < TOKENS_MAX; i++) {
+		Clusterd__Wire__Request *request = request_of(world, BODY(CREATE_TOKEN));
+		snprintf(name, sizeof name, "t%014d", i);
+		request->create_token->name = name;
+		request->create_token->role = (char *)(uintptr_t) "read";
+		request->create_token->ttl_ms = 30000;
+		request->create_token->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, (uint8_t *)name};
+		request->create_token->key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, (uint8_t[TOKEN_KEY_SIZE]){0}};
+		request->session = world->session;
+		request->sequence = ++world->sequence;
+		node_fixture_ask(&world->fixture, LOCAL, request, SLICE(""));
+	}
+	node_fixture_settle(&world->fixture);
+	assert_int_equal(create_token(world, "a", "read", 0), ERR_LIMIT);
+	node_fixture_pass(&world->fixture, 31000);
+	assert_int_equal(create_token(world, "a", "read", 0), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(every_request_with_every_credential),
+		TEST(administrative_requests_are_audited),
+		TEST(some_requests_need_less),
+		TEST(a_task_acts_only_for_its_allocation),
+		TEST(only_some_roles_serve_processes),
+		TEST(a_session_belongs_to_its_token),
+		TEST(tokens_end_with_their_connections),
+		TEST(cluster_tokens_follow_the_secret),
+		TEST(the_audit_table_is_bounded),
+		TEST(invalid_tokens_are_refused),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
