@@ -1,5 +1,5 @@
-# Scrapes three clusterd nodes. Copy the file `token` from any node's data directory next to this file, and replace the
-# targets with the nodes' HTTP addresses. For nodes with --tls-cert, add `scheme: https`.
+# Scrapes three clusterd nodes. Run `clusterctl token create prometheus --role read >token` next to this file, and
+# replace the targets with the nodes' HTTP addresses. For nodes with --tls-cert, add `scheme: https`.
 global:
   scrape_interval: 15s
 

@@ -170,7 +170,9 @@ static void reply_unauthorized(struct exchange *exchange, const char *detail)
 
 enum request_permission route_permission(const struct route *route)
 {
-	return route->request != 0 ? request_type_find(route->request)->permission : route->permission;
+	return route->permission != PERMISSION_NONE || route->request == 0
+	               ? route->permission
+	               : request_type_find(route->request)->permission;
 }
 
 /* The node checks each native request again. This check comes first, so that a refused request does no work. */

@@ -50,7 +50,7 @@ struct route {
 	const struct parameter *parameters;
 	const char *body;                   /* a shape or media type, if the handler reads the body itself */
 	const char *response;               /* a shape or media type; NULL: an empty object */
-	enum request_permission permission; /* of a route that has no request and is not public */
+	enum request_permission permission; /* if it has no request, or needs more than that does */
 	bool is_public;                     /* it needs no token */
 	bool any_host;                      /* it reveals and changes nothing, so Host and Origin are not checked */
 };

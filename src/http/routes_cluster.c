@@ -216,7 +216,7 @@ const struct route cluster_routes[] = {
 	{"GET", "/v1/health", "getHealth", "200 if the node is ready, otherwise 503", get_health,
 	 .response = "{ready:boolean}", .is_public = true, .any_host = true},
 	{"GET", "/v1/cluster/info", "getClusterInfo", "Show this node's role, the leader and the other live members", get_info,
-	 .request = BODY(STATUS),
+	 .request = BODY(STATUS), .permission = PERMISSION_READ,
 	 .response = "{id:integer,name:string,cluster_id:string,state:string,term:integer,primaries:[string],secondaries:[string]}"},
 	{"GET", "/v1/status", "getStatus", "Show this node's state and counters", handle_native, .request = BODY(STATUS),
 	 .response = "{node:string,state:string,ready:boolean,role:string,leader:string,cluster:string,problem:string,term:integer}"},

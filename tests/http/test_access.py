@@ -20,6 +20,11 @@ workflow Twice(n: Number) -> Number { Double(n) }
 process Size(f: File) -> Number { retries = 0 }
 workflow Measure(f: File) -> Number { Size(f) }
 """
+SIZER = """
+import json, os, sys
+for call in map(json.loads, sys.stdin):
+    print(json.dumps({"call": call["call"], "output": os.path.getsize(call["input"]["f"])}), flush=True)
+"""
 ROLES = ("read", "work", "write", "admin")
 ADMINISTRATIVE = r"(POST|PUT|DELETE) /v1/(members|cluster|settings|tokens|secrets)\b.*|GET /v1/snapshot"
 POLL = {"worker": "w", "processes": ["Double"], "concurrency": 1}
@@ -34,7 +39,7 @@ def status(node: Node, token: str, path: str = "/v1/status") -> int:
 
 
 def intended_roles(route: str) -> set[str]:
-    if route in ("GET /openapi.json", "GET /v1/files/{sha256}"):
+    if route in ("GET /openapi.json", "GET /v1/status", "GET /v1/files/{sha256}"):
         return set(ROLES)
     if route in ("POST /v1/workers/poll", "POST /v1/files"):
         return {"work", "write", "admin"}
@@ -121,8 +126,7 @@ class Access(NodeTest):
         until(lambda: "left" in [member["state"] for member in self.leader.get("/v1/members")["items"]])
 
     def test_a_worker_needs_only_the_role_work(self) -> None:
-        script = "import json, os, sys\nfor line in sys.stdin: print(os.path.getsize(json.loads(line)['f']), flush=True)"
-        serve = ("worker", "run", "-p", "Size", "--slots", "1", "--", "python3", "-c", script)
+        serve = ("worker", "run", "-p", "Size", "--slots", "1", "--", "python3", "-c", SIZER)
         text, code = self.ctl(self.agent, self.create("not-a-worker", "read"), *serve)
         self.assertEqual(code, 1)
         self.assertIn("serving processes needs work, write or admin", text)
@@ -138,7 +142,9 @@ class Access(NodeTest):
         login = self.log_in(self.agent, token)
         streams, polls, followers = [], [], []
         for node in (self.leader, self.follower, self.agent):
-            streams.append(node.send("GET", "/v1/events", None, bearer(login)).getresponse())
+            connection = node.send("GET", "/v1/events", None, bearer(login))
+            self.addCleanup(connection.close)
+            streams.append(connection.getresponse())
             polls.append(node.send("GET", "/v1/watch?key=never&wait=5m", None, bearer(token)))
             polls.append(node.send("POST", "/v1/workers/poll", {**POLL, "wait": "60s"}, bearer(token)))
             followers.append(self.spawn(node, token, "status", "--follow"))
@@ -204,7 +210,7 @@ class Access(NodeTest):
             "setting set retention 4321h",
             "setting set retention never",
             f"process register {job}",
-            f"job run {job} --detach",
+            f"job run {job}",
             "job scale web 0",
             "job stop web",
             "kv put key hunter2",

@@ -153,7 +153,7 @@ static bool is_allowed(uint64_t connection, const struct request_type *type)
 			return !is_administrative && type->permission != PERMISSION_WRITE;
 		return is_listed(SESSIONS "create_login_code subscribe unsubscribe ", type->name);
 	case WORK:
-		return is_listed(SESSIONS "find_file read_program upload_program ", type->name);
+		return is_listed(SESSIONS "status find_file read_program upload_program ", type->name);
 	case WRITE: /* An empty call_service is not for the node's own service. */
 		return (!is_administrative && !is_for_nodes) || is_listed(" call_service ", type->name);
 	case TASK: /* await_job is answered with "busy", since the node has no such allocation. */
