@@ -27,7 +27,7 @@ for call in map(json.loads, sys.stdin):
 """
 ROLES = ("read", "work", "write", "admin")
 ADMINISTRATIVE = r"(POST|PUT|DELETE) /v1/(members|cluster|settings|tokens|secrets)\b.*|GET /v1/snapshot"
-POLL = {"worker": "w", "processes": ["Double"], "concurrency": 1}
+POLL = {"worker": "w", "processes": ["Idle"], "concurrency": 1}
 
 
 def bearer(token: str) -> dict[str, str]:
@@ -214,7 +214,7 @@ class Access(NodeTest):
             "job scale web 0",
             "job stop web",
             "kv put key hunter2",
-            "workflow start -p Twice 1",
+            "workflow start Twice 1",
             "node eligibility agent --disable",
             "node eligibility agent --enable",
             "member remove nobody",

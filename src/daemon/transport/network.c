@@ -33,7 +33,6 @@ struct network {
 	struct secret_source *secret_source;
 	const struct secret *secret;
 	char token[SECRET_TOKEN_SIZE];
-	char other_token[SECRET_TOKEN_SIZE];
 	char *listening;       /* HOST:PORT */
 	char *address;         /* as others reach it */
 	struct buffer out;
@@ -81,7 +80,6 @@ static int write_files(const struct network *network, struct error *error)
 static void derive_tokens(struct network *network)
 {
 	secret_token(network->secret, network->token);
-	secret_other_token(network->secret, network->other_token);
 }
 
 static void secret_changed(void *context)
@@ -326,7 +324,6 @@ void network_close(struct network *network)
 	resolver_destroy(network->resolver);
 	secret_source_close(network->secret_source);
 	explicit_bzero(network->token, sizeof network->token);
-	explicit_bzero(network->other_token, sizeof network->other_token);
 	buffer_finish(&network->out);
 	mem_free(network->listening);
 	mem_free(network->address);
@@ -336,16 +333,6 @@ void network_close(struct network *network)
 const struct secret *network_secret(const struct network *network)
 {
 	return network->secret;
-}
-
-const char *network_token(const struct network *network)
-{
-	return network->token;
-}
-
-const char *network_other_token(const struct network *network)
-{
-	return network->other_token;
 }
 
 struct service *network_service(const struct network *network)

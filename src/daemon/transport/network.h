@@ -36,8 +36,6 @@ struct peers *network_peers(const struct network *network);
 struct datagrams *network_datagrams(const struct network *network);
 const char *network_address(const struct network *network); /* HOST:PORT, as others reach this node */
 const struct secret *network_secret(const struct network *network);
-const char *network_token(const struct network *network);   /* what clients authenticate with */
-const char *network_other_token(const struct network *network);
 /* Atomically replaces a one-line file in the data directory, or removes it if `line` is NULL. */
 int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error);
 /* Reads the secret file now; otherwise a change is noticed within a second. */

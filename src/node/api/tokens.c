@@ -170,7 +170,7 @@ void tokens_refresh(struct node *node)
 	struct token_list list = {0};
 	if (node->secret == NULL || node->failed)
 		return;
-	if (tokens->outdated && !node->agent && !node->installing) {
+	if (tokens->outdated && !node->agent && !node->installing && !catalog_committing(node->catalog)) {
 		uint64_t applied = machine_applied_index(node->machine);
 		tokens->outdated = false;
 		if (applied >= tokens->index && read_catalog(node, &list))
@@ -363,7 +363,7 @@ void tokens_turn(struct node *node, msec now)
 		forget_recipients(tokens);
 	}
 	tokens_refresh(node);
-	if (now < tokens->look_at)
+	if (now < tokens->look_at || catalog_committing(node->catalog)) /* Reading the catalog would block. */
 		return;
 	bool waits = distributes(node) && send_lists(node, now);
 	if (tokens->respond_by != MSEC_NEVER && (!waits || now >= tokens->respond_by))
@@ -374,6 +374,8 @@ void tokens_turn(struct node *node, msec now)
 msec tokens_deadline(const struct node *node)
 {
 	msec look_at = node->api->tokens->look_at;
+	if (catalog_committing(node->catalog))
+		return MSEC_NEVER;
 	return look_at != 0 ? look_at : node->host->clock.now(node->context);
 }
 
