@@ -225,6 +225,7 @@ class Access(NodeTest):
             text, code = self.ctl(self.agent, token, *words.split())
             self.assertEqual(code, 1 if words.endswith(("never", "nobody")) else 0, (words, text))
         until(lambda: self.audit("auditee")[-1][0] == "leader transfer")
+        self.agent.ok("PUT", "/v1/secrets/db", b"hunter2", bearer(token))
         expected = [
             ("setting set", "retention"),
             ("register", "web"),
@@ -236,6 +237,7 @@ class Access(NodeTest):
             ("token create", "child"),
             ("token revoke", "child"),
             ("leader transfer", self.follower.name),
+            ("secret put", "db"),
         ]
         self.assertEqual(self.audit("auditee"), expected)
         self.assertIn(("token create", "auditee"), self.audit("local"))

@@ -121,10 +121,7 @@ int run_token_list(struct context *context, const struct arguments *arguments)
 	int code = ask(context, &request, &reply);
 	if (code != 0)
 		return code;
-	if (context->form == OUTPUT_TABLE)
-		output_objects(context->form, reply.payload, stdout);
-	else
-		output_array(context->form, reply.payload, stdout);
+	output_objects_report(context->form, reply.payload, stdout);
 	reply_finish(&reply);
 	return EXIT_DONE;
 }

@@ -421,7 +421,7 @@ void output_record(enum output_form form, const struct reply *reply, FILE *file)
 	table_finish(&table);
 }
 
-void output_objects(enum output_form form, struct slice array, FILE *file)
+static void print_objects(enum output_form form, struct slice array, bool readable, FILE *file)
 {
 	Clusterd__Wire__Rows rows = CLUSTERD__WIRE__ROWS__INIT;
 	struct json_iterator objects;
@@ -449,7 +449,10 @@ void output_objects(enum output_form form, struct slice array, FILE *file)
 		buffer_append_string(&cells, comma[0] == ',' && comma[1] == '\0' ? "]" : first ? "[]" : ",[]");
 	}
 	buffer_append_char(&cells, ']');
-	if (form == OUTPUT_TABLE)
+	Clusterd__Wire__Response response = {.rows = &rows};
+	if (form == OUTPUT_TABLE && readable)
+		output_report(form, &(struct reply){.response = &response, .payload = buffer_slice(&cells)}, file);
+	else if (form == OUTPUT_TABLE)
 		rows_as_table(&rows, buffer_slice(&cells), &begun, file);
 	else
 		rows_as_json(&rows, buffer_slice(&cells), form == OUTPUT_JSONL, false, false, file);
@@ -457,6 +460,16 @@ void output_objects(enum output_form form, struct slice array, FILE *file)
 		mem_free(rows.columns[i]);
 	mem_free(rows.columns);
 	buffer_finish(&cells);
+}
+
+void output_objects(enum output_form form, struct slice array, FILE *file)
+{
+	print_objects(form, array, false, file);
+}
+
+void output_objects_report(enum output_form form, struct slice array, FILE *file)
+{
+	print_objects(form, array, true, file);
 }
 
 void output_object(enum output_form form, struct slice object, FILE *file)

@@ -31,6 +31,7 @@ void output_record(enum output_form form, const struct reply *reply, FILE *file)
 void output_object(enum output_form form, struct slice object, FILE *file);
 /* A JSON array of objects that have the same members: as rows with these columns. */
 void output_objects(enum output_form form, struct slice array, FILE *file);
+void output_objects_report(enum output_form form, struct slice array, FILE *file); /* a table is as for output_report */
 /* A JSON value on a line of its own. */
 void output_json(struct slice value, FILE *file);
 /* A JSON array like that; as JSON lines, each element. Not for tables. */
