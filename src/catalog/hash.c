@@ -24,6 +24,8 @@ static const char *const tables[] = {
 	"SELECT * FROM secret ORDER BY name",
 	"SELECT * FROM session ORDER BY id",
 	"SELECT * FROM idempotency_key ORDER BY id",
+	"SELECT * FROM token ORDER BY name",
+	"SELECT * FROM audit ORDER BY id",
 	"SELECT * FROM node ORDER BY id",
 	"SELECT * FROM kv ORDER BY key",
 	"SELECT * FROM kv_change ORDER BY seq",

@@ -308,6 +308,24 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  text TEXT"
 	") STRICT;"
 
+	/* Named tokens, and the audit table. */
+	"CREATE TABLE token ("
+	"  name TEXT NOT NULL PRIMARY KEY,"
+	"  role TEXT NOT NULL,"
+	"  created_ms INTEGER NOT NULL,"
+	"  expires_ms INTEGER,"
+	"  identity BLOB NOT NULL,"
+	"  envelope BLOB NOT NULL" /* the token's key, encrypted under the cluster secret */
+	") STRICT, WITHOUT ROWID;"
+
+	"CREATE TABLE audit ("
+	"  id INTEGER PRIMARY KEY,"
+	"  time_ms INTEGER NOT NULL,"
+	"  token TEXT NOT NULL,"
+	"  action TEXT NOT NULL,"
+	"  object TEXT NOT NULL"
+	") STRICT;"
+
 	/* Jobs. Rows of rollout and job_port exist only while their job is active. */
 	"CREATE TABLE rollout ("
 	"  job INTEGER PRIMARY KEY,"

@@ -141,6 +141,16 @@ static const char *const texts[STATEMENT_COUNT] = {
 					 " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id <= (SELECT min(id) + 1 FROM idempotency_key)"
 					 " AND (created_ms < ?1 OR id <= (SELECT max(id) FROM idempotency_key) - ?2)",
+	[STATEMENT_TOKENS] = "SELECT name, role, created_ms, expires_ms, identity, envelope FROM token ORDER BY name",
+	[STATEMENT_TOKEN_INSERT] = "INSERT INTO token (name, role, created_ms, expires_ms, identity, envelope)"
+				   " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_TOKEN_DELETE] = "DELETE FROM token WHERE name = ?1",
+	[STATEMENT_TOKENS_EXPIRE] = "DELETE FROM token WHERE expires_ms <= ?1",
+	[STATEMENT_AUDIT_INSERT] = "INSERT INTO audit (time_ms, token, action, object) VALUES (?1, ?2, ?3, ?4)",
+	[STATEMENT_AUDIT_HAS_EXPIRED] = "SELECT 1 FROM audit WHERE id = (SELECT min(id) FROM audit)"
+					" AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
+	[STATEMENT_AUDIT_EXPIRE] = "DELETE FROM audit WHERE id < (SELECT min(id) + 1000 FROM audit)"
+				   " AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
 	[STATEMENT_NODE_PUT] = "INSERT INTO node (" NODE_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)"
 			       " ON CONFLICT (id) DO UPDATE SET name = ?2, role = ?3, address = ?4, datacenter = ?5, state = ?6,"
 			       " generation = ?7, tags = ?8, cpu = ?9, memory = ?10, port_low = ?11, port_high = ?12",

@@ -30,6 +30,7 @@ enum command_kind {
 	COMMAND_SIGNAL,
 	COMMAND_CONTROL,       /* pause, resume or terminate an instance */
 	COMMAND_SET_SETTING,
+	COMMAND_TOKEN,         /* creates or revokes a named token; since version 3 */
 	COMMAND_EXPIRE,
 	COMMAND_PUT_SECRET,    /* these three since version 3 */
 	COMMAND_DELETE_SECRET,
@@ -189,6 +190,16 @@ struct command_allocation {
 /* How the data of a topic is spoken. */
 enum topic_kind { TOPIC_ANY, TOPIC_STREAM, TOPIC_COLLECTION, TOPIC_SERVICE, TOPIC_KEEPER, TOPIC_KIND_END };
 
+#define TOKENS_MAX 1000
+#define AUDIT_TEXT_MAX 1024 /* bytes of each member below */
+
+/* A row for the audit table, since version 3. An empty action: none. */
+struct command_audit {
+	struct slice token;
+	struct slice action;
+	struct slice object;
+};
+
 struct command {
 	enum command_kind kind;
 	uint32_t machine_version;
@@ -198,7 +209,15 @@ struct command {
 	uint64_t answered_below;
 	struct slice idempotency_key; /* empty: none; see state/idempotency.h */
 	struct slice fingerprint;
+	struct command_audit audit;
 	union {
+		struct {
+			struct slice name;
+			struct slice role; /* empty: revoke it */
+			msec ttl;          /* 0: it never expires */
+			struct slice identity;
+			struct slice envelope;
+		} token;
 		struct {
 			msec ttl;           /* 0: it lives as long as a connection it is used on, and for the setting session_ttl */
 			struct slice proof; /* SESSION_PROOF_SIZE; empty: it has no secret, and owns nothing */

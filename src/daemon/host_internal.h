@@ -84,7 +84,8 @@ void host_close(struct host *host);
 /* host_http.c */
 int host_open_http(struct host *host, uint64_t node_id, struct error *error);
 void host_close_http(struct host *host);
-void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream);
+void host_create_login_code(struct host *host, uint64_t connection, uint32_t stream, const Clusterd__Wire__Caller *caller);
+void host_credential_ended(void *context);
 
 /* host_extensions.c */
 void host_open_extensions(struct host *host, const struct node_config *node);

@@ -275,7 +275,7 @@ static void host_local(void *context, uint64_t connection, uint32_t stream, cons
 			host_refuse_busy(host, connection, stream);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE:
-		host_create_login_code(host, connection, stream);
+		host_create_login_code(host, connection, stream, request->caller);
 		break;
 	case CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE:
 		extensions_request(host->extensions, connection, stream, request->call_service, payload);
@@ -411,6 +411,7 @@ const struct node_host host_wishes = {
 	.clients.send = host_send,
 	.clients.query = host_query,
 	.clients.save_snapshot = host_save_snapshot,
+	.clients.credential_ended = host_credential_ended,
 	.clients.local = host_local,
 	.clients.close = host_close_client,
 	.clients.closed = host_closed,

@@ -150,6 +150,17 @@ void connection_abort(struct http_connection *connection)
 		connection_free(connection);
 }
 
+void listener_check_tokens(struct http *http)
+{
+	struct http_connection *next;
+	/* A response moves its connection to the end of the list, where it is visited again without an exchange. */
+	for (struct http_connection *at = TAILQ_FIRST(&http->listener->connections); at != NULL; at = next) {
+		next = TAILQ_NEXT(at, link);
+		if (at->exchange != NULL && at->exchange->authenticated)
+			auth_check_still_valid(at->exchange);
+	}
+}
+
 static void discard(evutil_socket_t descriptor, short what, void *context)
 {
 	(void)what;

@@ -167,7 +167,7 @@ static void get_metrics(struct exchange *exchange)
 /* clang-format off */
 const struct route metrics_routes[] = {
 	{"GET", "/metrics", "getMetrics", "Read this node's metrics in the Prometheus text format", get_metrics,
-	 .request = BODY(STATUS), .response = "text/plain"},
+	 .request = BODY(STATUS), .permission = PERMISSION_READ, .response = "text/plain"},
 	{.method = NULL},
 };
 /* clang-format on */

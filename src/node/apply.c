@@ -166,6 +166,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	arena_reset(&node->arena);
 	if (code == 0 && (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE))
 		node_tell(node, WAIT_CONFIGURATION, index);
+	if (code == 0 && command.kind == COMMAND_TOKEN)
+		tokens_changed(node);
 	if (code == 0 && command.kind == COMMAND_COMPARE)
 		node->apply->compare_due = index;
 	return code;

@@ -178,6 +178,7 @@ void node_on_member_dead(struct node *node, uint64_t member, const char *name)
 void node_on_members_changed(struct node *node)
 {
 	followers_members_changed(node);
+	tokens_members_changed(node);
 }
 
 void node_on_tags_changed(struct node *node)

@@ -145,7 +145,7 @@ struct node_host {
 		void (*closed)(void *context, uint64_t connection);
 		/* Nor that to this request. NULL: it is answered nevertheless. */
 		void (*cancelled)(void *context, uint64_t connection, uint32_t stream);
-		/* The connection's credential has ended: tell the client why and close it; node_connection_closed follows later. May be NULL. */
+		/* The connection's credential has ended: say why and close it; node_connection_closed follows. May be NULL. */
 		void (*close)(void *context, uint64_t connection, const struct error *reason);
 		/* Some credential has ended, for hosts that serve several on one connection. May be NULL. */
 		void (*credential_ended)(void *context);
@@ -286,6 +286,9 @@ void node_seeds(struct node *node, const char *const *seeds, size_t count);
 /* Credentials. A result is valid until the next call into the node; NULL: the token is unknown, revoked or expired. */
 const struct credential *node_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 const struct credential *node_credential_of_token(struct node *node, struct slice token);
+const struct credential *node_cluster_credential(struct node *node); /* that of DIR/token */
+/* An agent that has just started does not know the named tokens yet. An unknown token should be told to try again. */
+bool node_credentials_pending(const struct node *node);
 /* The client has proved that it has the key of this identity. Call it before the connection's first frame: a connection without it
  * is trusted like the Unix socket. False: the credential has ended meanwhile; the connection has no rights and should be closed. */
 bool node_connection_authenticated(struct node *node, uint64_t connection, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
@@ -296,6 +299,9 @@ void node_remove_task_credential(struct node *node, const unsigned char identity
 /* From connections. Messages and payloads are borrowed. */
 void node_request(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                   struct slice payload);
+/* For a connection that carries the requests of many clients, in one session of its own. */
+void node_request_as(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], uint64_t connection, uint32_t stream,
+                     const Clusterd__Wire__Request *request, struct slice payload);
 void node_request_cancelled(struct node *node, uint64_t connection, uint32_t stream);
 void node_connection_closed(struct node *node, uint64_t connection);
 /* What the host has to answer (query, save_snapshot): to the connection, or to the node that has forwarded the request. */

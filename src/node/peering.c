@@ -14,6 +14,7 @@ void node_peer_up(struct node *node, uint64_t member)
 		return;
 	tls_policy_send(node, member);
 	forward_peer_up(node, member);
+	tokens_peer_changed(node, member);
 	runner_peer_up(node, member);
 	sites_peer_up(node, member);
 	placing_peer_up(node, member);
@@ -25,6 +26,7 @@ void node_peer_down(struct node *node, uint64_t member)
 	if (node->failed)
 		return;
 	forward_peer_down(node, member);
+	tokens_peer_changed(node, member);
 	sites_peer_down(node, member);
 	placing_peer_down(node, member);
 	cluster_doubt(node, member);
@@ -50,6 +52,9 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 		break;
 	case FRAME_PRESENCE:
 		presence_heard(node, (const Clusterd__Wire__Presence *)message);
+		break;
+	case FRAME_TOKENS:
+		tokens_message(node, member, (const Clusterd__Wire__Tokens *)message);
 		break;
 	case FRAME_SURVEY:
 	case FRAME_PLACES:

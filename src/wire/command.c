@@ -1,6 +1,7 @@
 #include "wire/command.h"
 
 #include "proto/log.pb-c.h"
+#include "wire/command_access.h"
 #include "wire/command_jobs.h"
 #include "wire/command_keys.h"
 #include "wire/command_secrets.h"
@@ -198,6 +199,9 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		entry->set_setting->name = to_bytes(command->set_setting.name);
 		entry->set_setting->value = to_bytes(command->set_setting.value);
 		break;
+	case COMMAND_TOKEN:
+		entry->token = command_token_encode(command, arena);
+		break;
 	case COMMAND_EXPIRE:
 		clusterd__log__expire__init(entry->expire = arena_alloc(arena, sizeof *entry->expire));
 		break;
@@ -220,6 +224,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_SIGNAL] = CLUSTERD__LOG__ENTRY__COMMAND_SIGNAL,
 	[COMMAND_CONTROL] = CLUSTERD__LOG__ENTRY__COMMAND_CONTROL,
 	[COMMAND_SET_SETTING] = CLUSTERD__LOG__ENTRY__COMMAND_SET_SETTING,
+	[COMMAND_TOKEN] = CLUSTERD__LOG__ENTRY__COMMAND_TOKEN,
 	[COMMAND_EXPIRE] = CLUSTERD__LOG__ENTRY__COMMAND_EXPIRE,
 	[COMMAND_PUT_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_PUT_SECRET,
 	[COMMAND_DELETE_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_DELETE_SECRET,
@@ -261,6 +266,8 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	encoder.entry.answered_below = command->answered_below;
 	encoder.entry.idempotency_key = to_bytes(command->idempotency_key);
 	encoder.entry.fingerprint = to_bytes(command->fingerprint);
+	if (command->audit.action.size != 0)
+		encoder.entry.audit = command_audit_encode(&command->audit, scratch);
 	encoder.entry.command_case = cases[command->kind];
 	switch (command->kind) {
 	case COMMAND_REGISTER:
@@ -484,6 +491,8 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		command->set_setting.name = to_slice(entry->set_setting->name);
 		command->set_setting.value = to_slice(entry->set_setting->value);
 		return 0;
+	case CLUSTERD__LOG__ENTRY__COMMAND_TOKEN:
+		return command_token_decode(entry->token, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_EXPIRE:
 		command->kind = COMMAND_EXPIRE;
 		return 0;
@@ -537,6 +546,8 @@ int command_decode(struct slice body, struct arena *arena, struct command *ret_c
 		.fingerprint = to_slice(entry->fingerprint),
 	};
 	int code = decode_body(entry, arena, &command, error);
+	if (code == 0 && entry->audit != NULL)
+		code = command_audit_decode(entry->audit, &command.audit, error);
 	if (code == 0)
 		*ret_command = command;
 	return code;

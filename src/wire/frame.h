@@ -54,6 +54,7 @@ enum frame_type {
 	FRAME_TASK_REPORTS,  /* TaskReports: what became of it */
 	FRAME_RPC,           /* no message; payload: see extension/channel.h. Only for members that know it */
 	FRAME_TLS_POLICY,    /* TlsPolicy. Only for members that know it */
+	FRAME_TOKENS,        /* Tokens: the list of named tokens, or its confirmation. Only for members that know it */
 	FRAME_TYPE_END,
 };
 

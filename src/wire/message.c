@@ -391,6 +391,8 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 		return &clusterd__wire__tasks__descriptor;
 	case FRAME_TASK_REPORTS:
 		return &clusterd__wire__task_reports__descriptor;
+	case FRAME_TOKENS:
+		return &clusterd__wire__tokens__descriptor;
 	case FRAME_CANCEL:
 	case FRAME_EXCHANGE:
 	case FRAME_FORWARD_CANCEL:

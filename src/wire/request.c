@@ -41,9 +41,9 @@ static bool members_blocks(const Clusterd__Wire__Request *request)
 /* clang-format off */
 static const struct request_type types[] = {
 	/* Sessions */
-	[BODY(OPEN_SESSION)]     = {"open_session",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_READ},
-	[BODY(CLOSE_SESSION)]    = {"close_session",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_READ},
-	[BODY(KEEP_SESSION)]     = {"keep_session",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_READ},
+	[BODY(OPEN_SESSION)]     = {"open_session",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ANY},
+	[BODY(CLOSE_SESSION)]    = {"close_session",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ANY},
+	[BODY(KEEP_SESSION)]     = {"keep_session",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ANY},
 
 	/* Workflows */
 	[BODY(REGISTER)]         = {"register",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
@@ -81,9 +81,9 @@ static const struct request_type types[] = {
 	[BODY(REVOKE_LEASE)]     = {"revoke_lease",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 
 	/* The cluster */
-	[BODY(STATUS)]           = {"status",         REQUEST_READ,    ROUTE_THIS_NODE,  status_blocks,  PERMISSION_READ},
+	[BODY(STATUS)]           = {"status",         REQUEST_READ,    ROUTE_THIS_NODE,  status_blocks,  PERMISSION_READ_OR_WORK},
 	[BODY(MEMBERS)]          = {"members",        REQUEST_READ,    ROUTE_THIS_NODE,  members_blocks, PERMISSION_READ},
-	[BODY(CREATE_LOGIN_CODE)] = {"create_login_code", REQUEST_CONTROL, ROUTE_THIS_NODE, never,       PERMISSION_ADMIN},
+	[BODY(CREATE_LOGIN_CODE)] = {"create_login_code", REQUEST_CONTROL, ROUTE_THIS_NODE, never,       PERMISSION_READ},
 	[BODY(LIST_SECRET_KEYS)] = {"list_secret_keys", REQUEST_READ,  ROUTE_THIS_NODE,  never,          PERMISSION_READ},
 	[BODY(LEAVE)]            = {"leave",          REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
 	[BODY(REMOVE)]           = {"remove",         REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
@@ -91,6 +91,12 @@ static const struct request_type types[] = {
 	[BODY(TRANSFER)]         = {"transfer",       REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(SET_ELIGIBLE)]     = {"set_eligible",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(DRAIN_NODE)]       = {"drain_node",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+
+	/* Tokens and the audit table */
+	[BODY(CREATE_TOKEN)]     = {"create_token",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(REVOKE_TOKEN)]     = {"revoke_token",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(LIST_TOKENS)]      = {"list_tokens",    REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
+	[BODY(RECORD_AUDIT)]     = {"record_audit",   REQUEST_CONTROL, ROUTE_LEADER,     never,          PERMISSION_NODE},
 
 	/* Jobs */
 	[BODY(DISPATCH_JOB)]     = {"dispatch_job",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
@@ -104,22 +110,22 @@ static const struct request_type types[] = {
 	/* Tasks and programs on one node */
 	[BODY(READ_OUTPUT)]      = {"read_output",    REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
 	[BODY(READ_LOGS)]        = {"read_logs",      REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
-	[BODY(FIND_FILE)]        = {"find_file",      REQUEST_READ,    ROUTE_THIS_NODE,  never,          PERMISSION_READ},
+	[BODY(FIND_FILE)]        = {"find_file",      REQUEST_READ,    ROUTE_THIS_NODE,  never,          PERMISSION_READ_OR_WORK},
 	[BODY(BEGIN_EXEC)]       = {"begin_exec",     REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(CONTINUE_EXEC)]    = {"continue_exec",  REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(CALL_SERVICE)]     = {"call_service",   REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
-	[BODY(UPLOAD_PROGRAM)]   = {"upload_program", REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_WRITE},
+	[BODY(UPLOAD_PROGRAM)]   = {"upload_program", REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_WORK},
 	[BODY(KEEP_PROGRAM)]     = {"keep_program",   REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_WRITE},
-	[BODY(READ_PROGRAM)]     = {"read_program",   REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
+	[BODY(READ_PROGRAM)]     = {"read_program",   REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ_OR_WORK},
 
 	/* Topics */
 	[BODY(PUBLISH)]          = {"publish",        REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(UNPUBLISH)]        = {"unpublish",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
-	[BODY(SUBSCRIBE)]        = {"subscribe",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
-	[BODY(UNSUBSCRIBE)]      = {"unsubscribe",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(SUBSCRIBE)]        = {"subscribe",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_READ},
+	[BODY(UNSUBSCRIBE)]      = {"unsubscribe",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(LOOKUP_TOPIC)]     = {"lookup_topic",   REQUEST_READ,    ROUTE_CONSISTENT, lookup_blocks,  PERMISSION_READ},
 	[BODY(GET_PUBLICATION_KEYS)] = {"get_publication_keys", REQUEST_READ, ROUTE_THIS_NODE, never,    PERMISSION_WRITE},
-	[BODY(GET_STREAM_TICKET)] = {"get_stream_ticket", REQUEST_READ, ROUTE_THIS_NODE, never,          PERMISSION_WRITE},
+	[BODY(GET_STREAM_TICKET)] = {"get_stream_ticket", REQUEST_READ, ROUTE_THIS_NODE, never,          PERMISSION_READ},
 	[BODY(GET_SERVICE_TICKET)] = {"get_service_ticket", REQUEST_READ, ROUTE_THIS_NODE, never,        PERMISSION_WRITE},
 	[BODY(WATCH_TOPIC)]      = {"watch_topic",    REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
 };
@@ -132,21 +138,50 @@ const struct request_type *request_type_find(uint32_t number)
 
 const struct request_type *request_type_of(const Clusterd__Wire__Request *request)
 {
-	static const struct request_type unknown = {"unknown", REQUEST_READ, ROUTE_THIS_NODE, never, PERMISSION_READ};
+	static const struct request_type unknown = {"unknown", REQUEST_READ, ROUTE_THIS_NODE, never, PERMISSION_ANY};
 	const struct request_type *type = request_type_find(request->body_case);
 	return type != NULL ? type : &unknown;
 }
 
-uint64_t request_named_node(const Clusterd__Wire__Request *request)
+static enum request_permission service_permission(const Clusterd__Wire__CallService *call)
+{
+	static const char *const reports[] = {"extensions", "services", "clock", "stats"};
+	if (strcmp(call->service, "clusterd") != 0)
+		return PERMISSION_WRITE;
+	for (size_t i = 0; i < sizeof reports / sizeof reports[0]; i++) {
+		if (strcmp(call->method, reports[i]) == 0)
+			return PERMISSION_READ;
+	}
+	return PERMISSION_ADMIN;
+}
+
+enum request_permission request_permission(const Clusterd__Wire__Request *request)
+{
+	if (request->body_case == BODY(CALL_SERVICE))
+		return service_permission(request->call_service);
+	/* A worker needs the signature of its process, but not the source. */
+	if (request->body_case == BODY(INSPECT) &&
+	    request->inspect->what_case == CLUSTERD__WIRE__INSPECT__WHAT_PROCESS && request->inspect->process->files)
+		return PERMISSION_READ_OR_WORK;
+	return request_type_of(request)->permission;
+}
+
+const void *request_body_field(const Clusterd__Wire__Request *request, const char *name,
+                               const ProtobufCFieldDescriptor **ret_field)
 {
 	const ProtobufCFieldDescriptor *body = protobuf_c_message_descriptor_get_field(
 		&clusterd__wire__request__descriptor, request->body_case);
-	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field_by_name(body->descriptor,
-	                                                                                        "node");
 	const char *message;
-	uint64_t node;
-	assert(field != NULL && field->type == PROTOBUF_C_TYPE_UINT64);
+	*ret_field = protobuf_c_message_descriptor_get_field_by_name(body->descriptor, name);
+	assert(*ret_field != NULL);
 	memcpy(&message, (const char *)request + body->offset, sizeof message);
-	memcpy(&node, message + field->offset, sizeof node);
-	return node;
+	return message + (*ret_field)->offset;
+}
+
+uint64_t request_named_node(const Clusterd__Wire__Request *request)
+{
+	const ProtobufCFieldDescriptor *field;
+	const uint64_t *node = request_body_field(request, "node", &field);
+	assert(field->type == PROTOBUF_C_TYPE_UINT64);
+	return *node;
 }

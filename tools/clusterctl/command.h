@@ -71,6 +71,7 @@ struct command_topic {
 	size_t count;
 };
 
+#include "commands_access.h"
 #include "commands_catalog.h"
 #include "commands_cluster.h"
 #include "commands_extensions.h"

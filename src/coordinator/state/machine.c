@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/access.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/secrets.h"
 #include "catalog/replay.h"
@@ -31,92 +32,52 @@ static const struct machine_settings default_settings = {
 	.drift = 500,
 	.retention_count = 1000000,
 	.lost_after = 20000,
+	.audit_retention = 365 * 24 * 3600 * 1000ll,
+	.audit_count = 100000,
 };
 
 struct setting_rule {
 	const char *name;
+	size_t offset, size; /* of its member in struct machine_settings */
 	long long low;
 	long long high;
 	bool is_duration; /* in milliseconds */
 };
 
-/* In the order of `setting_put`. */
+#define SETTING(name) #name, offsetof(struct machine_settings, name), sizeof default_settings.name
+
 static const struct setting_rule setting_rules[] = {
-	{"retention", 1000, 10ll * 365 * 24 * 3600 * 1000, true},
-	{"each_window", 1, 10000, false},
-	{"reductions_max", 100, 10000000, false},
-	{"value_max", 1024, 8 << 20, false},
-	{"session_ttl", 1000, 24 * 3600 * 1000, true},
-	{"instances_cached", 100, 10000000, false},
-	{"changes_kept", 100, 10000000, false},
-	{"change_bytes_kept", 1 << 20, 16ll << 30, false},
-	{"topic_entries", 10, 2000000, false},
-	{"session_entries", 10, 200000, false},
-	{"voters", 1, 9, false},
-	{"compare_every", 1000, 10ll * 365 * 24 * 3600 * 1000, true},
-	{"drift", 10, 24 * 3600 * 1000, true},
-	{"retention_count", 1, 1000000000, false},
-	{"lost_after", 0, 24 * 3600 * 1000, true},
-	{"require_tls", 0, 1, false}, /* a range up to 1 is true or false */
-	{"allow_plaintext_peers", 0, 1, false},
+	{SETTING(retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true},
+	{SETTING(each_window), 1, 10000, false},
+	{SETTING(reductions_max), 100, 10000000, false},
+	{SETTING(value_max), 1024, 8 << 20, false},
+	{SETTING(session_ttl), 1000, 24 * 3600 * 1000, true},
+	{SETTING(instances_cached), 100, 10000000, false},
+	{SETTING(changes_kept), 100, 10000000, false},
+	{SETTING(change_bytes_kept), 1 << 20, 16ll << 30, false},
+	{SETTING(topic_entries), 10, 2000000, false},
+	{SETTING(session_entries), 10, 200000, false},
+	{SETTING(voters), 1, 9, false},
+	{SETTING(compare_every), 1000, 10ll * 365 * 24 * 3600 * 1000, true},
+	{SETTING(drift), 10, 24 * 3600 * 1000, true},
+	{SETTING(retention_count), 1, 1000000000, false},
+	{SETTING(audit_retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true},
+	{SETTING(audit_count), 1, 10000000, false},
+	{SETTING(lost_after), 0, 24 * 3600 * 1000, true},
+	{SETTING(require_tls), 0, 1, false}, /* a range up to 1 is true or false */
+	{SETTING(allow_plaintext_peers), 0, 1, false},
 };
 #define SETTINGS_BEFORE_VERSION_3 14
 
-static void setting_put(struct machine_settings *settings, size_t which, long long value)
+static void setting_put(struct machine_settings *settings, const struct setting_rule *rule, long long value)
 {
-	switch (which) {
-	case 0:
-		settings->retention = value;
-		break;
-	case 1:
-		settings->each_window = (uint32_t)value;
-		break;
-	case 2:
-		settings->reductions_max = (uint32_t)value;
-		break;
-	case 3:
-		settings->value_max = (uint32_t)value;
-		break;
-	case 4:
-		settings->session_ttl = value;
-		break;
-	case 5:
-		settings->instances_cached = (uint32_t)value;
-		break;
-	case 6:
-		settings->changes_kept = (uint64_t)value;
-		break;
-	case 7:
-		settings->change_bytes_kept = (uint64_t)value;
-		break;
-	case 8:
-		settings->topic_entries = (uint32_t)value;
-		break;
-	case 9:
-		settings->session_entries = (uint32_t)value;
-		break;
-	case 10:
-		settings->voters = (uint32_t)value;
-		break;
-	case 11:
-		settings->compare_every = value;
-		break;
-	case 12:
-		settings->drift = value;
-		break;
-	case 13:
-		settings->retention_count = (uint64_t)value;
-		break;
-	case 14:
-		settings->lost_after = value;
-		break;
-	case 15:
-		settings->require_tls = value;
-		break;
-	default:
-		settings->allow_plaintext_peers = value;
-		break;
-	}
+	void *member = (char *)settings + rule->offset;
+	if (rule->size == sizeof(bool))
+		*(bool *)member = value != 0;
+	else if (rule->size == sizeof(uint32_t))
+		*(uint32_t *)member = (uint32_t)value;
+	else
+		*(uint64_t *)member = (uint64_t)value;
 }
 
 /* A number, or a duration ("7d"), which counts in milliseconds. */
@@ -162,7 +123,7 @@ static int setting_apply(struct machine *machine, struct slice name, struct slic
 			return error_set(error, ERR_INVALID, "setting %s must be between %lld and %lld%s, not \"%.*s\"", rule->name,
 			                 rule->low, rule->high, rule->is_duration ? " milliseconds, or a duration such as 30d" : "",
 			                 SLICE_ARGS(value));
-		setting_put(&machine->settings, i, number);
+		setting_put(&machine->settings, rule, number);
 		return 0;
 	}
 	return error_set(error, ERR_NOT_FOUND, "there is no setting \"%.*s\"", SLICE_ARGS(name));
@@ -509,6 +470,8 @@ int machine_has_expired(struct machine *machine, msec now)
 	int found = catalog_finished_before(machine->catalog, before);
 	if (found == 0)
 		found = catalog_has_old_history(machine->catalog, before);
+	if (found == 0)
+		found = audit_has_expired(machine, now);
 	return found != 0 ? found : catalog_jobs_finished_before(machine->catalog, before);
 }
 
@@ -525,7 +488,7 @@ static int apply_expire(struct machine *machine)
 		code = jobs_flush(machine);
 	if (code == 0)
 		code = catalog_jobs_expire(machine->catalog, machine->now - machine->settings.retention, EXPIRE_AT_ONCE);
-	return code > 0 ? 0 : code;
+	return code >= 0 ? audit_expire(machine) : code;
 }
 
 static int execute_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
@@ -585,6 +548,9 @@ static int execute_alone(struct machine *machine, const struct command *command,
 		break;
 	case COMMAND_SET_SETTING:
 		code = apply_setting(machine, command, ret_answer);
+		break;
+	case COMMAND_TOKEN:
+		code = apply_token(machine, command, ret_answer);
 		break;
 	case COMMAND_CLOSE_SESSION:
 		code = apply_close(machine, command);
@@ -649,7 +615,8 @@ static int execute(struct machine *machine, const struct command *command, struc
 	if (known == 1)
 		return 0;
 	int code = execute_alone(machine, command, ret_answer, error);
-	if (code == 0 && (code = idempotency_record(machine, command, ret_answer)) != 0)
+	if (code == 0 && ((code = idempotency_record(machine, command, ret_answer)) != 0 ||
+	                  (code = audit_record(machine, command, ret_answer)) != 0))
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	return code == 0 ? job_calls_settle(machine, error) : code;
 }

@@ -39,6 +39,8 @@ struct machine_settings {
 	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
 	bool require_tls;        /* require_tls: of clients; since version 3 */
 	bool allow_plaintext_peers; /* allow_plaintext_peers: also once all members support TLS; since version 3 */
+	msec audit_retention;    /* audit_retention: default 365 d; since version 3 */
+	uint64_t audit_count;    /* audit_count: rows of the audit table that are kept; default 100,000; since version 3 */
 };
 
 enum call_state { CALL_READY, CALL_RUNNING, CALL_BACKOFF, CALL_DONE, CALL_FAILED, CALL_CANCELLED };

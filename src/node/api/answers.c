@@ -1,4 +1,4 @@
-#include "node/api/request.h"
+#include "node/api/access.h"
 
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
@@ -29,7 +29,7 @@ static void respond_to_peer(struct node *node, uint64_t member, uint32_t stream,
 void node_respond(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
                   struct slice payload)
 {
-	if (node->failed)
+	if (node->failed || connection == OWN_CONNECTION)
 		return;
 	if (node->api->after_commit && !node_settled(node))
 		commit_hold_response(node, connection, stream, response, payload);
@@ -152,6 +152,10 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 	if (answer->code != 0) {
 		respond_error(node, waiter->connection, waiter->stream, answer->code,
 		              answer->text != NULL ? text_slice(answer->text) : SLICE(""));
+		return;
+	}
+	if (waiter->more == ANSWER_TOKENS) {
+		tokens_await_members(node, waiter);
 		return;
 	}
 	if (waiter->more == ANSWER_WRITTEN || waiter->more == ANSWER_LEASE) {

@@ -62,6 +62,12 @@ void jobs_changed(struct node *node, const struct effect *effect); /* whoever wa
 void topics_changed(struct node *node, const struct effect *effect); /* whoever waits for the topic is to look at it */
 void topics_sweep(struct node *node);                                /* what has lost its session or its topic goes */
 
+/* tokens.c */
+void tokens_changed(struct node *node); /* in the catalog */
+void tokens_members_changed(struct node *node);
+void tokens_peer_changed(struct node *node, uint64_t member); /* its connection has opened or closed */
+void tokens_message(struct node *node, uint64_t member, const Clusterd__Wire__Tokens *message);
+
 /* watches.c */
 void watches_changed(struct node *node, const struct effect *effect); /* whoever watches the key is to be answered */
 void watches_answer(struct node *node);

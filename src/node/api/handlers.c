@@ -14,7 +14,7 @@ static const struct request_handler handlers[] = {
 	[BODY(KEEP_SESSION)] = {.handle = request_keep_session, .via = request_keep_session_arrived},
 
 	/* Workflows */
-	[BODY(REGISTER)] = {.handle = request_register, .form = ANSWER_REGISTERED},
+	[BODY(REGISTER)] = {.handle = request_register, .form = ANSWER_REGISTERED, .audit = {"register", NULL}},
 	[BODY(START)] = {.handle = request_start},
 	[BODY(WAIT)] = {.handle = request_wait_instance},
 	[BODY(CANCEL)] = {.handle = request_cancel, .frees_space = true},
@@ -26,15 +26,19 @@ static const struct request_handler handlers[] = {
 	[BODY(INSPECT)] = {.handle = request_inspect},
 
 	/* The catalog */
-	[BODY(SET_SETTING)] = {.handle = request_set_setting, .frees_space = true},
+	[BODY(SET_SETTING)] = {.handle = request_set_setting, .frees_space = true, .audit = {"setting set", "name"}},
 	[BODY(QUERY)] = {.handle = request_query},
-	[BODY(SAVE_SNAPSHOT)] = {.handle = request_save_snapshot},
+	[BODY(SAVE_SNAPSHOT)] = {.handle = request_save_snapshot, .audit = {"snapshot save", NULL}},
 	[BODY(CATALOG_LIST)] = {.handle = request_catalog_list},
 	[BODY(CATALOG_WATCH)] = {.handle = request_catalog_watch},
 
 	/* Secrets */
-	[BODY(PUT_SECRET)] = {.handle = request_put_secret, .intercept = request_seal_secret},
-	[BODY(DELETE_SECRET)] = {.handle = request_delete_secret, .frees_space = true},
+	[BODY(PUT_SECRET)] = {.handle = request_put_secret,
+                              .intercept = request_seal_secret,
+                              .audit = {"secret put", "name"}},
+	[BODY(DELETE_SECRET)] = {.handle = request_delete_secret,
+                                 .frees_space = true,
+                                 .audit = {"secret delete", "name"}},
 	[BODY(LIST_SECRETS)] = {.handle = request_list_secrets},
 
 	/* Keys and leases */
@@ -53,18 +57,29 @@ static const struct request_handler handlers[] = {
 	[BODY(LIST_SECRET_KEYS)] = {.handle = request_list_secret_keys},
 	[BODY(MEMBERS)] = {.handle = request_members, .intercept = request_members_forwarded},
 	[BODY(CREATE_LOGIN_CODE)] = {.handle = request_local},
-	[BODY(LEAVE)] = {.handle = request_leave},
-	[BODY(REMOVE)] = {.handle = request_remove},
-	[BODY(PROMOTE)] = {.handle = request_promote},
-	[BODY(TRANSFER)] = {.handle = request_transfer},
-	[BODY(SET_ELIGIBLE)] = {.handle = request_set_eligible},
-	[BODY(DRAIN_NODE)] = {.handle = request_drain_node},
+	[BODY(LEAVE)] = {.handle = request_leave, .audit = {"member leave", NULL}},
+	[BODY(REMOVE)] = {.handle = request_remove, .audit = {"member remove", "member"}},
+	[BODY(PROMOTE)] = {.handle = request_promote, .audit = {"member promote", "member"}},
+	[BODY(TRANSFER)] = {.handle = request_transfer, .audit = {"leader transfer", "member"}},
+	[BODY(SET_ELIGIBLE)] = {.handle = request_set_eligible, .audit = {"node disable", "member"}},
+	[BODY(DRAIN_NODE)] = {.handle = request_drain_node, .audit = {"node drain", "member"}},
+
+	/* Tokens and the audit table */
+	[BODY(CREATE_TOKEN)] = {.handle = request_create_token,
+                                .form = ANSWER_TOKENS,
+                                .audit = {"token create", "name"}},
+	[BODY(REVOKE_TOKEN)] = {.handle = request_revoke_token,
+                                .form = ANSWER_TOKENS,
+                                .frees_space = true,
+                                .audit = {"token revoke", "name"}},
+	[BODY(LIST_TOKENS)] = {.handle = request_list_tokens},
+	[BODY(RECORD_AUDIT)] = {.handle = request_record_audit},
 
 	/* Jobs */
 	[BODY(DISPATCH_JOB)] = {.handle = request_dispatch_job},
-	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true},
-	[BODY(SCALE_JOB)] = {.handle = request_scale_job},
-	[BODY(ROLLOUT_JOB)] = {.handle = request_rollout_job},
+	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true, .audit = {"job stop", "job"}},
+	[BODY(SCALE_JOB)] = {.handle = request_scale_job, .audit = {"job scale", "job"}},
+	[BODY(ROLLOUT_JOB)] = {.handle = request_rollout_job, .audit = {"job rollout", "job"}},
 	[BODY(AWAIT_JOB)] = {.handle = request_await_job},
 	[BODY(EXPLAIN_JOB)] = {.handle = request_explain_job},
 	[BODY(TASK_READY)] = {.handle = request_task_ready},
@@ -73,9 +88,9 @@ static const struct request_handler handlers[] = {
 	[BODY(READ_OUTPUT)] = {.handle = request_local},
 	[BODY(READ_LOGS)] = {.handle = request_local},
 	[BODY(FIND_FILE)] = {.handle = request_local},
-	[BODY(BEGIN_EXEC)] = {.handle = request_local},
+	[BODY(BEGIN_EXEC)] = {.handle = request_local, .audit = {"allocation exec", "allocation"}},
 	[BODY(CONTINUE_EXEC)] = {.handle = request_local},
-	[BODY(CALL_SERVICE)] = {.handle = request_local},
+	[BODY(CALL_SERVICE)] = {.handle = request_local, .audit = {"extension load", NULL}},
 	[BODY(UPLOAD_PROGRAM)] = {.handle = request_local},
 	[BODY(KEEP_PROGRAM)] = {.handle = request_local},
 	[BODY(READ_PROGRAM)] = {.handle = request_local},

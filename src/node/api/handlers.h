@@ -16,12 +16,21 @@ struct request_handler {
 	enum answer_form form;
 	/* It is admitted even when the disk is full, because it frees space or is needed by a request that does. */
 	bool frees_space;
+	/* With an action, the request is written to the audit table. `object` is the field of its body that names what it
+	 * acts on, never one with a value; NULL: the node that serves it. */
+	struct {
+		const char *action;
+		const char *object;
+	} audit;
 };
 
 /* By the number of the type's field in Request.body; NULL: there is no such type. */
 const struct request_handler *request_handler_find(uint32_t number);
 /* Never NULL: the handler of an unknown type refuses the request. */
 const struct request_handler *request_handler_of(const Clusterd__Wire__Request *message);
+
+/* audit.c */
+void request_record_audit(const struct request *request);
 
 /* leases.c */
 void request_grant_lease(const struct request *request);
@@ -107,6 +116,11 @@ void request_unsubscribe(const struct request *request);
 bool request_catalog_topic(const struct request *request);
 void request_lookup_topic(const struct request *request);
 void request_watch_topic(const struct request *request);
+
+/* tokens.c */
+void request_create_token(const struct request *request);
+void request_revoke_token(const struct request *request);
+void request_list_tokens(const struct request *request);
 
 /* watches.c */
 void request_watch_keys(const struct request *request);

@@ -32,8 +32,10 @@ struct request {
 
 /* What the answer of a command is made into; `more` of who waits for it. */
 enum answer_form { ANSWER_PLAIN, ANSWER_AWAITED /* the end of what was started */, ANSWER_WRITTEN, ANSWER_LEASE,
-                   ANSWER_PUBLISHED, ANSWER_SUBSCRIBED, ANSWER_REGISTERED };
+                   ANSWER_PUBLISHED, ANSWER_SUBSCRIBED, ANSWER_REGISTERED, ANSWER_TOKENS };
 
+/* requests.c: handles a request again from the start, with the caller that it already has. */
+void request_resume(const struct request *request);
 /* requests.c: this node is the one that the request's route leads to. */
 void request_serve(const struct request *request);
 void request_to_leader(const struct request *request); /* here, when that is this node */

@@ -1,3 +1,4 @@
+#include "node/api/access.h"
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
@@ -168,5 +169,5 @@ void request_read(const struct request *request)
 		session_touch(request->node, session, request->connection);
 	}
 	if (request_catalog_free(request))
-		request_handler_of(request->message)->handle(request);
+		audit_handle(request);
 }

@@ -96,6 +96,7 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 	if (what->files) {
 		struct json_writer json = {.out = out};
 		json_begin_object(&json, NULL);
+		json_write_slice(&json, "signature", definition->signature);
 		json_write_raw(&json, "arguments", definition->argument_files);
 		json_write_raw(&json, "result", definition->result_files);
 		json_end_object(&json);

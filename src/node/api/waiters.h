@@ -31,6 +31,7 @@ enum wait_kind {
 	WAIT_CHANGE,   /* of (1: the members, 0: this node): until there is something new to say */
 	WAIT_LEFT,     /* until this node leaves */
 	WAIT_DISPLACED, /* of (member, 0): until its vote, which another has been given, is taken */
+	WAIT_TOKENS,   /* of (0, 0): until the live members have confirmed the list of tokens */
 	WAIT_KIND_COUNT,
 };
 
