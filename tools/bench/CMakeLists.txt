@@ -26,7 +26,7 @@ add_executable(clusterd-failover failover.c input.c line.c process.c)
 target_include_directories(clusterd-failover PRIVATE ${CMAKE_SOURCE_DIR}/tools)
 target_link_libraries(clusterd-failover PRIVATE clusterd_wire clusterd_net clusterd_base)
 
-# For etcd.sh; only where libnghttp2-dev is.
+# For compare; only where libnghttp2-dev is.
 pkg_check_modules(NGHTTP2 QUIET IMPORTED_TARGET libnghttp2)
 if(NGHTTP2_FOUND)
   add_executable(etcd-puts etcd_puts.c process.c)
