@@ -19,5 +19,16 @@ ok "the package installs"
 start_cluster
 cp "$tests"/*.js "$tests"/*.flow .
 node --test sdk.test.js || fail "node --test"
+
+guide=$root/docs/guides/typescript.md
+awk '/^```/ { file = sub(/.* file=/, "") ? $0 : ""; next } file != "" { print > file }' "$guide"
+quietly "$root/node_modules/.bin/tsc" --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 \
+	--typeRoots "$root/node_modules/@types" --types node greeter.ts main.ts
+quietly of a process register greet.flow
+node greeter.js &
+greeter=$!
+has "the guide's programs print what it says" "$(cat "$guide")" "\`main.ts\` prints \`$(timeout 60 node main.js)\`"
+kill $greeter && wait $greeter
+
 run_example node mjs
 finish
