@@ -5,6 +5,7 @@ list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(GNUInstallDirs)
 include(clusterd)
 include(extensions)
+include(lto)
 
 add_subdirectory(proto)
 foreach(directory base lang cron workflow election membership catalog store wire net process client discovery coordinator node

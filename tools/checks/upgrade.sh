@@ -3,18 +3,7 @@
 # The release is built from the git history, unless CLUSTERD_RELEASED_BUILD names an existing build directory of it.
 . "$(dirname "$0")/../build_lib.sh"
 
-old=${CLUSTERD_RELEASED_BUILD:-}
-if [ -z "$old" ]; then
-	release=$(sed -n 's/^release //p' tools/lint-exempt)
-	tree=$PWD/build/released-$release
-	old=$tree/build
-	git cat-file -e "$release" || { echo "commit $release is missing; fetch the history or set CLUSTERD_RELEASED_BUILD" >&2 && exit 1; }
-	echo "Building the release"
-	mkdir -p "$tree"
-	git archive "$release" | tar -x -C "$tree"
-	quietly build/released.log cmake -S "$tree" -B "$old" -G Ninja -DCLUSTERD_TESTS=OFF
-	quietly build/released.log cmake --build "$old" -j "$jobs" --target clusterd clusterctl
-fi
+old=$(tools/released-build)
 build dev clusterd clusterctl compat_refusals extension_probe
 bash tests/compat/upgrade.sh "$PWD/build/dev" "$old"
 bash tests/compat/snapshots.sh "$PWD/build/dev" "$old"
