@@ -4,12 +4,29 @@
 
 #include "base/utf8.h"
 
+#include <string.h>
+
+#define PREFETCH_DISTANCE 8
+
+/* utf8_is_text, eight bytes at a time for as long as they are ASCII other than NUL. */
+static bool is_text(struct slice value)
+{
+	const uint64_t ones = UINT64_C(0x0101010101010101);
+	uint64_t word;
+	for (; value.size >= sizeof word; value.data += sizeof word, value.size -= sizeof word) {
+		memcpy(&word, value.data, sizeof word);
+		if (((word | (word - ones)) & ones << 7) != 0)
+			break;
+	}
+	return utf8_is_text(value);
+}
+
 /* Readable values are stored as text, so that SQL tools show them. Others are blobs. */
 static void bind_value(sqlite3_stmt *statement, int index, struct slice value)
 {
 	if (value.data == NULL)
 		sqlite3_bind_null(statement, index);
-	else if (utf8_is_text(value))
+	else if (is_text(value))
 		bind_text(statement, index, value);
 	else
 		bind_bytes(statement, index, value);
@@ -132,11 +149,26 @@ static int delete_changes(struct catalog *catalog, uint64_t before)
 	return statement_run(catalog, statement);
 }
 
+/* Key order is not the order in memory, so each key would otherwise cost several cache misses. */
+static void prefetch(const struct key_buffer *buffer, size_t position)
+{
+	size_t near = position + PREFETCH_DISTANCE / 2;
+	if (position + PREFETCH_DISTANCE >= buffer->key_count)
+		return;
+	__builtin_prefetch(buffer->keys[position + PREFETCH_DISTANCE].key);
+	__builtin_prefetch(&buffer->keys[position + PREFETCH_DISTANCE].key->deleted);
+	const struct catalog_key *row = &buffer->keys[near].key->row;
+	__builtin_prefetch(row->key.data);
+	for (size_t at = 0; at < row->value.size && at < 256; at += 64)
+		__builtin_prefetch(row->value.data + at);
+}
+
 int keys_flush(struct catalog *catalog, struct key_buffer *buffer)
 {
 	int result = 0;
 	for (size_t i = key_buffer_seek(buffer, SLICE("")); i < buffer->key_count && result == 0; i++) {
 		struct buffered_key *key = buffer->keys[i].key;
+		prefetch(buffer, i);
 		result = write_key(catalog, key);
 		if (result == 0)
 			result = end_stored_lease(catalog, key);

@@ -138,7 +138,6 @@ static void host_commit(void *context)
 
 static void host_commit_wait(void *context)
 {
-	log_write(LOG_DEBUG, "catalog", "the event loop waits for a commit");
 	disk_commit_wait(((struct host *)context)->disk);
 }
 

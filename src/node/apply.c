@@ -131,7 +131,8 @@ static int admit(struct node *node, uint64_t term, const struct command *command
 {
 	struct apply *apply = node->apply;
 	bool in_memory = machine_applies_in_memory(node->machine, term, command);
-	apply->blocked = !in_memory && sqlite_unavailable(node);
+	/* A watch that a put wakes reads from SQLite. */
+	apply->blocked = sqlite_unavailable(node) && (!in_memory || watches_wait_for(node, command->put.key));
 	int code = apply->blocked ? ERR_BUSY : open_transaction(node, error);
 	if (code != 0 || in_memory)
 		return code;
@@ -344,10 +345,7 @@ static bool may_apply(const struct node *node)
 {
 	if (node->commit_wanted || transaction_full(node))
 		return false;
-	if (!sqlite_unavailable(node))
-		return true;
-	/* A put may wake a watch, which reads from SQLite. */
-	return !node->apply->blocked && catalog_keeps_lock(node->catalog) && waiters_count_watches(node->waiters) == 0;
+	return !sqlite_unavailable(node) || (!node->apply->blocked && catalog_keeps_lock(node->catalog));
 }
 
 void apply_read(struct node *node, const struct wal_record *records, size_t count)

@@ -118,7 +118,6 @@ static void on_timer(void *context)
 		loop_timer_set(keeper->timer, now + keeper->period);
 		return;
 	}
-	node_request_commit(keeper->node);
 	struct search *search = mem_zero(sizeof *search);
 	search->job.run = search_run;
 	search->job.done = search_done;

@@ -9,6 +9,7 @@
 
 #define CHECKPOINT_WAL_BYTES (64u << 20) /* growth of the catalog's WAL from one checkpoint to the next, … */
 #define CHECKPOINT_LOG_BYTES (32u << 20) /* … or of the log: behind a checkpoint it can let go of what the catalog has */
+#define WAL_HOLD_BYTES (96u << 20)       /* above this, commits would outrun a checkpoint that runs beside them */
 #define WAL_WARNING_BYTES (256u << 20)
 #define WAL_BUSY_BYTES (1024u << 20)
 #define DISK_RETURN_BYTES (8u << 20) /* to give room back takes some first */
@@ -56,6 +57,13 @@ static void start_second_checkpoint(struct upkeep *upkeep)
 	disk_checkpoint(upkeep->disk);
 }
 
+static void hold(struct upkeep *upkeep, bool holding)
+{
+	upkeep->holding = upkeep->second_due = holding;
+	node_hold(upkeep->node, holding);
+	start_second_checkpoint(upkeep);
+}
+
 /* The catalog's WAL grows with each transaction. A first checkpoint moves it into the file while transactions go on; SQLite begins
  * the WAL anew with the next transaction after everything was moved, so a second one, over the little that has come
  * meanwhile, is made while none begins. */
@@ -73,21 +81,16 @@ void upkeep_turn(struct upkeep *upkeep)
 		return;
 	upkeep->wal_from = wal;
 	upkeep->log_from = log;
-	disk_checkpoint(upkeep->disk);
-}
-
-static void hold(struct upkeep *upkeep, bool holding)
-{
-	upkeep->holding = holding;
-	node_hold(upkeep->node, holding);
+	if (wal > WAL_HOLD_BYTES)
+		hold(upkeep, true);
+	else
+		disk_checkpoint(upkeep->disk);
 }
 
 void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 {
 	if (!upkeep->holding) {
 		hold(upkeep, true);
-		upkeep->second_due = true;
-		start_second_checkpoint(upkeep);
 		return;
 	}
 	upkeep->held_back = !complete;

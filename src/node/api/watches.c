@@ -188,6 +188,28 @@ void watches_changed(struct node *node, const struct effect *effect)
 	wake(node, WAIT_KEY, hash, key.size, effect->seq);
 }
 
+static void note_found(void *found, struct waiter *waiter)
+{
+	(void)waiter;
+	*(bool *)found = true;
+}
+
+bool watches_wait_for(struct node *node, struct slice key)
+{
+	uint64_t hash = HASH_BASIS;
+	bool found = false;
+	if (waiters_count_watches(node->waiters) == 0)
+		return false;
+	for (size_t i = 0; i <= key.size; i++) {
+		if (waiters_any_prefix(node->waiters, i))
+			waiters_each(node->waiters, WAIT_PREFIX, hash, i, note_found, &found);
+		if (i < key.size)
+			hash = hash_add(hash, key.data[i]);
+	}
+	waiters_each(node->waiters, WAIT_KEY, hash, key.size, note_found, &found);
+	return found;
+}
+
 void watches_changed_all(struct node *node)
 {
 	struct api *api = node->api;

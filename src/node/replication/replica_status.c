@@ -21,6 +21,7 @@ void replica_status_backlog(const struct node *node, struct buffer *out)
 	status_number(out, "apply_lag", raft_commit_index(node->raft) - machine_applied_index(node->machine));
 	status_number(out, "log_queue", raft_last_index(node->raft) - machine_applied_index(node->machine));
 	status_number(out, "catalog_wal_bytes", catalog_wal_size(node->catalog));
+	status_number(out, "catalog_commit_waits", catalog_commit_waits(node->catalog));
 }
 
 void replica_status_raft(const struct node *node, struct buffer *out)

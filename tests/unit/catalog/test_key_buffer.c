@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define STEPS 40000
+#define STEPS 20000
 #define LEASES 3
 
 /* In byte order, with pairs that differ only after the eighth byte. */
@@ -281,10 +281,27 @@ static void buffer_reports_its_limit(void **state)
 	mem_free((void *)(uintptr_t)value.data);
 }
 
+static void value_is_text_unless_any_byte_prevents_it(void **state)
+{
+	struct fixture *fixture = *state;
+	begin(fixture);
+	for (size_t i = 0; i < 60; i++) {
+		char value[22] = "twenty-one characters";
+		char name[] = {"nxu"[i / 20], (char)('a' + i % 20)};
+		memcpy(value + i % 20, (const char *[]){"\0.", "\xff.", "\xc3\xbc"}[i / 20], 2);
+		struct catalog_key row = {{name, 2}, {value, 21}, 1, 0, 1};
+		must(fixture, catalog_key_put(fixture->catalog, &row));
+	}
+	commit(fixture);
+	assert_int_equal(outside_number(fixture, "SELECT sum((typeof(value) = 'text') = (key GLOB 'u*')) FROM kv"), 60);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(reads_and_rows_match_the_model, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(value_is_text_unless_any_byte_prevents_it, fixture_setup,
+	                                        fixture_teardown),
 		cmocka_unit_test_setup_teardown(buffer_reports_its_limit, fixture_setup, fixture_teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -156,6 +156,17 @@ static void second_checkpoint_waits_for_the_commit(void **state)
 	world.wal = 0;
 }
 
+static void no_commit_runs_beside_the_checkpoint_of_a_long_wal(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.wal = 130 * MIB;
+	upkeep_turn(&upkeep);
+	assert_true(world.held && world.checkpointing);
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 0);
+}
+
 static void what_a_reader_made_too_long_is_taken_up_when_it_has_ended(void **state)
 {
 	struct upkeep upkeep = {0};
@@ -244,6 +255,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(second_checkpoint_waits_for_the_commit),
+		cmocka_unit_test(no_commit_runs_beside_the_checkpoint_of_a_long_wal),
 		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
 		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
 		cmocka_unit_test(free_pages_are_returned_once_they_are_a_large_share),
