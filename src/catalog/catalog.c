@@ -368,10 +368,16 @@ void catalog_commit_finish(struct catalog *catalog)
 
 int catalog_commit_wait(struct catalog *catalog)
 {
+	catalog->commit_waits += catalog->lent;
 	if (catalog->lent)
 		catalog->wait(catalog->wait_context);
 	catalog_commit_finish(catalog);
 	return catalog->failed;
+}
+
+uint64_t catalog_commit_waits(const struct catalog *catalog)
+{
+	return catalog->commit_waits;
 }
 
 void catalog_unlock(struct catalog *catalog)

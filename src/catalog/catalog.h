@@ -45,6 +45,7 @@ void catalog_commit_run(struct catalog *catalog);
 void catalog_commit_finish(struct catalog *catalog);
 /* Waits for that commit if it is unfinished. Returns its result. */
 int catalog_commit_wait(struct catalog *catalog);
+uint64_t catalog_commit_waits(const struct catalog *catalog); /* how often it has waited */
 bool catalog_committing(const struct catalog *catalog);
 /* Such a commit keeps the write lock, so that the next transaction cannot fail to start. That transaction starts in
  * memory only; SQLite's starts with catalog_resume, or with the first write that is not buffered. If no transaction

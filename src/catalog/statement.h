@@ -195,6 +195,7 @@ struct catalog {
 	struct key_buffer committed_keys;
 	void (*wait)(void *context);
 	void *wait_context;
+	uint64_t commit_waits;
 	bool keeps_lock;     /* the write lock is held between SQLite's transactions */
 	bool begin_deferred; /* a transaction has started, but SQLite's has not */
 };

@@ -340,8 +340,7 @@ void node_apply(struct node *node);
 
 /* Commits all that was applied, blocking the caller. For a node that stops or replaces its catalog. */
 void node_settle(struct node *node);
-/* The same without blocking: it is done when node_committed_index has reached the present node_applied_index. */
-void node_request_commit(struct node *node);
+/* Other connections to the catalog see the entries up to this one. It follows node_applied_index within about a second. */
 uint64_t node_committed_index(const struct node *node);
 
 /* While it holds, the node commits SQLite's open transaction and starts no other (catalog_writing). */
