@@ -19,6 +19,7 @@ void ticket_publication_key(const struct secret *secret, size_t index, const str
                             unsigned char ret_key[TICKET_KEY_SIZE])
 {
 	struct buffer context = BUFFER_EMPTY;
+	buffer_append_u64(&context, target->allocation);
 	buffer_append(&context, target->topic, strlen(target->topic) + 1);
 	buffer_append_string(&context, target->address);
 	secret_derive(secret, index, target->service ? "service key" : "stream key", buffer_slice(&context), ret_key,

@@ -27,6 +27,7 @@ struct ticket_target {
 	bool service;
 	const char *topic;   /* with its part, as in "t.3" */
 	const char *address; /* as published */
+	uint64_t allocation; /* as published; it keeps a task from getting the keys of other publishers */
 };
 
 void ticket_publication_key(const struct secret *secret, size_t index, const struct ticket_target *target,

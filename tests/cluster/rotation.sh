@@ -44,7 +44,7 @@ of a token create loader --role write >"$work/named.token" || fail "cannot creat
 printf hunter2hunter2 | of a secret put db >/dev/null || fail "cannot store a secret"
 cat >"$work/length.flow" <<'END'
 process Length() -> Number {
-    command = ["sh", "-c", "echo ${#PASSWORD}"]
+    exec = ["sh", "-c", "echo ${#PASSWORD}"]
     secrets = {PASSWORD: "db"}
 }
 workflow Measure() -> Number { Length() }

@@ -8,7 +8,7 @@ released=${CLUSTERD_RELEASED_BUILD:+$CLUSTERD_RELEASED_BUILD/tools/clusterctl/cl
 
 start_node
 address=$(head -n 1 "$data/endpoint")
-for name in one two; do ctl token create $name --role write >"$work/$name" || fail "cannot create a token"; done
+ctl token create one --role write >"$work/one" || fail "cannot create a token"
 ctl token create reader --role read >"$work/reader" || fail "cannot create a token"
 cp "$data/token" "$work/admin"
 
@@ -35,10 +35,10 @@ client one topic publish prices --advertise 127.0.0.2 --subscribers 2 <"$work/li
 relay prices
 client socket topic subscribe prices >"$work/first" 2>"$work/first.log" &
 first=$!
-(client two topic subscribe prices >"$work/second" 2>"$work/second.log") || fail "$(cat "$work/second.log")"
+(client reader topic subscribe prices >"$work/second" 2>"$work/second.log") || fail "$(cat "$work/second.log")"
 wait $first || fail "$(cat "$work/first.log")"
 cmp "$work/lines" "$work/first" || fail "the subscriber without a token missed messages"
-cmp "$work/lines" "$work/second" || fail "the subscriber with another token missed messages"
+cmp "$work/lines" "$work/second" || fail "the subscriber with a read token missed messages"
 hides prices 2000000
 
 client socket service announce mirror --advertise 127.0.0.2 -- cat 2>"$work/service.log" &

@@ -177,7 +177,7 @@ static bool read_partition(const char *word, struct clusterd_publisher_options *
 	return false;
 }
 
-static uint64_t own_allocation(void)
+uint64_t own_allocation(void)
 {
 	const char *word = getenv("CLUSTERD_ALLOCATION");
 	return word != NULL ? strtoull(word, NULL, 10) : 0;

@@ -240,7 +240,7 @@ static bool found(void *context, const struct clusterd_topic *topic, uint32_t pa
 	return true;
 }
 
-static bool placed(void *context, uint32_t part, const char *address)
+static bool placed(void *context, uint32_t part, const char *address, uint64_t allocation)
 {
 	struct clusterd_binding *binding = context;
 	bool moved = binding->address != NULL && strcmp(binding->address, address) != 0;
@@ -248,6 +248,7 @@ static bool placed(void *context, uint32_t part, const char *address)
 	(void)part;
 	mem_free(binding->address);
 	binding->address = mem_string(address);
+	binding->visitor.allocation = allocation;
 	if (moved) {
 		visit_cancel(binding->visit);
 		binding->visit = NULL;

@@ -332,7 +332,7 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 	door->tls_config = door->config;
 	door->tls_config.secret = NULL;
 	struct stream_auth_options auth = {
-		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door)},
+		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door), options->allocation},
 		.listed = options->listed,
 		.loopback = door->loopback,
 		.tls_required = end_weak,

@@ -26,6 +26,7 @@ struct door_options {
 	const char *listen;    /* HOST:PORT; NULL: DOOR_LISTEN_DEFAULT */
 	const char *advertise; /* HOST or HOST:PORT, as others reach it; NULL: as it listens */
 	bool listed;           /* in the cluster, so that nodes issue tickets for it */
+	uint64_t allocation;   /* as listed */
 	uint64_t life;         /* 0: drawn */
 	door_guest *guest;
 	void *context;

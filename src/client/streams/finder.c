@@ -68,7 +68,7 @@ static bool place(struct finder *finder, const struct clusterd_reply *reply, con
 		clusterd_reply_publication(reply, i, &publication);
 		if (finder->is_part && publication.part != finder->part)
 			continue;
-		if (!finder->handler->placed(finder->context, publication.part, publication.address))
+		if (!finder->handler->placed(finder->context, publication.part, publication.address, publication.allocation))
 			return false;
 		if (finder->kind == CLUSTERD_TOPIC_KEEPER)
 			break; /* the first one is to be used */

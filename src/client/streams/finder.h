@@ -10,7 +10,7 @@ struct finder_handler {
 	/* It is there, divided so; called once, before any place. `part`: of "t.3" the 3, else 0. false: nothing more is to be told. */
 	bool (*found)(void *context, const struct clusterd_topic *topic, uint32_t part);
 	/* A part is published there. false: nothing more is to be told. */
-	bool (*placed)(void *context, uint32_t part, const char *address);
+	bool (*placed)(void *context, uint32_t part, const char *address, uint64_t allocation);
 	/* For good. The last call. */
 	void (*failed)(void *context, const struct error *error);
 };

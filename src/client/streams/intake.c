@@ -258,8 +258,9 @@ static void connect_soon(struct intake *intake)
 	intake->pause = intake->pause == 0 ? PAUSE_MIN_MS : msec_earlier(2 * intake->pause, PAUSE_MAX_MS);
 }
 
-void intake_place(struct intake *intake, const char *address)
+void intake_place(struct intake *intake, const char *address, uint64_t allocation)
 {
+	intake->visitor.allocation = allocation;
 	if (intake->address == NULL || strcmp(intake->address, address) != 0) {
 		mem_free(intake->address);
 		intake->address = mem_string(address);

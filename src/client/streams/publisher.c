@@ -346,6 +346,7 @@ static int open_door(struct clusterd_publisher *publisher, const struct clusterd
 		.listen = options->listen,
 		.advertise = options->advertise,
 		.listed = !options->unlisted,
+		.allocation = options->allocation,
 		.life = options->life,
 		.guest = take_guest,
 		.context = publisher,

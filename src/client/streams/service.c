@@ -222,6 +222,7 @@ static int open_door(struct clusterd_service *service, const struct clusterd_ser
 		.listen = options->listen,
 		.advertise = options->advertise,
 		.listed = !options->unlisted,
+		.allocation = options->allocation,
 		.guest = take_guest,
 		.context = service,
 	};

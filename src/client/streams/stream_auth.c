@@ -70,6 +70,7 @@ static void refresh(void *context)
 	Clusterd__Wire__GetPublicationKeys body = CLUSTERD__WIRE__GET_PUBLICATION_KEYS__INIT;
 	body.topic = auth->topic;
 	body.address = auth->address;
+	body.allocation = auth->options.target.allocation;
 	body.service = auth->options.target.service;
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_PUBLICATION_KEYS;
 	message.get_publication_keys = &body;

@@ -77,12 +77,12 @@ static bool found(void *context, const struct clusterd_topic *topic, uint32_t pa
 	return true;
 }
 
-static bool placed(void *context, uint32_t part, const char *address)
+static bool placed(void *context, uint32_t part, const char *address, uint64_t allocation)
 {
 	struct clusterd_subscriber *subscriber = context;
 	for (size_t i = 0; i < subscriber->intake_count; i++) {
 		if (subscriber->intakes[i].part == part)
-			intake_place(&subscriber->intakes[i], address);
+			intake_place(&subscriber->intakes[i], address, allocation);
 	}
 	return true;
 }
@@ -156,7 +156,7 @@ int clusterd_subscriber_create(struct clusterd_client *client, const struct clus
 	if (known.address != NULL) {
 		struct clusterd_topic alone = {.name = subscriber->options.topic};
 		found(subscriber, &alone, 0);
-		placed(subscriber, 0, known.address);
+		placed(subscriber, 0, known.address, 0);
 	} else {
 		find(subscriber);
 	}

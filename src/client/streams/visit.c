@@ -280,6 +280,7 @@ static int ask_for_ticket(struct visit *visit, struct error *error)
 		return code;
 	body.topic = (char *)(uintptr_t)visit->config.topic;
 	body.address = visit->address;
+	body.allocation = visit->visitor->allocation;
 	body.seed = (ProtobufCBinaryData){sizeof seed, seed};
 	if (visit->config.kind == CLUSTERD__STREAM__KIND__KIND_SERVICE) {
 		message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_SERVICE_TICKET;

@@ -15,6 +15,7 @@ struct visit;
 struct visitor {
 	struct clusterd_client *client;
 	bool listed; /* the address is from the cluster, so a node is asked for a ticket */
+	uint64_t allocation; /* of that publication */
 	bool has_ticket;
 	bool require_tls;
 	struct ticket ticket;

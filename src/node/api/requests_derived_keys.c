@@ -32,7 +32,7 @@ void request_get_publication_keys(const struct request *request)
 {
 	struct node *node = request->node;
 	const Clusterd__Wire__GetPublicationKeys *asked = request->message->get_publication_keys;
-	const struct ticket_target target = {asked->service != 0, asked->topic, asked->address};
+	const struct ticket_target target = {asked->service != 0, asked->topic, asked->address, asked->allocation};
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__PublicationKeys body = CLUSTERD__WIRE__PUBLICATION_KEYS__INIT;
 	unsigned char keys[SECRET_KEYS_MAX][TICKET_KEY_SIZE];
@@ -56,7 +56,7 @@ void request_get_publication_keys(const struct request *request)
 static void get_ticket(const struct request *request, const Clusterd__Wire__GetTicket *asked, bool service)
 {
 	struct node *node = request->node;
-	const struct ticket_target target = {service, asked->topic, asked->address};
+	const struct ticket_target target = {service, asked->topic, asked->address, asked->allocation};
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Ticket body = CLUSTERD__WIRE__TICKET__INIT;
 	struct ticket ticket;

@@ -107,9 +107,10 @@ static bool found(void *context, const struct clusterd_topic *what, uint32_t par
 	return true;
 }
 
-static bool placed(void *context, uint32_t part, const char *address)
+static bool placed(void *context, uint32_t part, const char *address, uint64_t allocation)
 {
 	(void)context;
+	(void)allocation;
 	(void)part;
 	snprintf(placed_at, sizeof placed_at, "%s", address);
 	return true;

@@ -257,13 +257,13 @@ static void next_call_finds_a_service_that_was_restarted_elsewhere(void **state)
 	bind_it(0, false);
 	answered_count = finders = 0;
 	call("a");
-	told->placed(told_context, 0, clusterd_service_address(service));
+	told->placed(told_context, 0, clusterd_service_address(service), 0);
 	until(answered_count == 1);
 	clusterd_service_destroy(service);
 	announce(NULL);
 	call("b");
 	until(finders == 2); /* nobody is where it was */
-	told->placed(told_context, 0, clusterd_service_address(service));
+	told->placed(told_context, 0, clusterd_service_address(service), 0);
 	until(answered_count == 2);
 	assert_string_equal(answers, "a b ");
 }
@@ -313,14 +313,14 @@ static void who_calls_follows_the_service_to_another_place(void **state)
 	keeps = true;
 	answered_count = 0;
 	call("a");
-	told->placed(told_context, 0, clusterd_service_address(first));
+	told->placed(told_context, 0, clusterd_service_address(first), 0);
 	until(kept_count == 1);
 	announce(NULL);
-	told->placed(told_context, 0, clusterd_service_address(first));
+	told->placed(told_context, 0, clusterd_service_address(first), 0);
 	for (int i = 0; i < 50; i++)
 		clusterd_client_poll(calling, 0);
 	assert_int_equal(answered_count, 0);
-	told->placed(told_context, 0, clusterd_service_address(service));
+	told->placed(told_context, 0, clusterd_service_address(service), 0);
 	until(answered_count == 1);
 	assert_int_equal(failed, CLUSTERD_ERR_CLOSED);
 	keeps = false;
@@ -383,13 +383,13 @@ static void who_waits_does_not_mind_others(void **state)
 	bind_it(0, true);
 	answered_count = 0;
 	call("a");
-	told->placed(told_context, 0, clusterd_service_address(other));
+	told->placed(told_context, 0, clusterd_service_address(other), 0);
 	for (int i = 0; i < 200; i++) {
 		clusterd_client_poll(serving, 0);
 		clusterd_client_poll(calling, 1);
 	}
 	assert_int_equal(answered_count, 0);
-	told->placed(told_context, 0, clusterd_service_address(service));
+	told->placed(told_context, 0, clusterd_service_address(service), 0);
 	until(answered_count == 1);
 	assert_string_equal(answers, "a ");
 	clusterd_service_destroy(other);

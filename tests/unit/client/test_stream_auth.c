@@ -218,8 +218,11 @@ static void require_tls_shuts_out_plain_and_anonymous_callers(void **state)
 
 static void tickets_differ_by_seed_and_by_target(void **state)
 {
-	const struct ticket_target targets[] = {
-		{true, "s", "h:1"}, {false, "s", "h:1"}, {true, "t", "h:1"}, {true, "s", "h:2"}};
+	const struct ticket_target targets[] = {{true, "s", "h:1", 0},
+	                                        {false, "s", "h:1", 0},
+	                                        {true, "t", "h:1", 0},
+	                                        {true, "s", "h:2", 0},
+	                                        {true, "s", "h:1", 1}};
 	struct secret *secret = NULL;
 	struct ticket first;
 	struct ticket other;
