@@ -87,6 +87,8 @@ static int is_own_allocation(const struct request *request, uint64_t allocation)
 		return message->read_output->allocation == allocation;
 	case BODY(PUBLISH):
 		return message->publish->allocation == allocation;
+	case BODY(GET_PUBLICATION_KEYS):
+		return message->get_publication_keys->allocation == allocation;
 	case BODY(UNPUBLISH): /* A publication belongs to its session. */
 		return 1;
 	case BODY(AWAIT_JOB):

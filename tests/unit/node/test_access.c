@@ -264,7 +264,7 @@ static void some_requests_need_less(void **state)
 static void a_task_acts_only_for_its_allocation(void **state)
 {
 	struct world *world = *state;
-	const uint32_t types[] = {BODY(TASK_READY), BODY(READ_OUTPUT), BODY(PUBLISH)};
+	const uint32_t types[] = {BODY(TASK_READY), BODY(READ_OUTPUT), BODY(PUBLISH), BODY(GET_PUBLICATION_KEYS)};
 	for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
 		const ProtobufCFieldDescriptor *field;
 		Clusterd__Wire__Request *request = request_of(world, types[i]);
