@@ -8,6 +8,7 @@
 
 #define ROOT 0
 #define ESCAPE_MAX 12 /* a surrogate pair */
+#define TRIMMED_MIN 4 /* bytes of a value without the white space around it */
 
 struct state {
 	uint32_t child; /* the first one; ROOT: none */
@@ -89,9 +90,11 @@ static void add_pattern(struct mask *mask, struct slice pattern)
 		mask->longest = (uint32_t)pattern.size;
 }
 
-/* Programs indent lines, prefix them and change their endings. */
+/* Programs trim values, indent lines, prefix them and change their endings. */
 static void add_lines(struct mask *mask, struct slice value)
 {
+	if (json_trim(value).size >= TRIMMED_MIN)
+		add_pattern(mask, json_trim(value));
 	while (value.size > 0) {
 		const char *newline = memchr(value.data, '\n', value.size);
 		size_t size = newline != NULL ? (size_t)(newline - value.data) + 1 : value.size;

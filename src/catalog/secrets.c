@@ -14,13 +14,7 @@ static int named_statement(struct catalog *catalog, enum statement_id id, struct
 	return result;
 }
 
-static int run_and_count(struct catalog *catalog, sqlite3_stmt *statement)
-{
-	int result = statement_run(catalog, statement);
-	return result != 0 ? result : sqlite3_changes(catalog->database);
-}
-
-int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now, uint32_t limit)
+int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now)
 {
 	sqlite3_stmt *statement;
 	int result = named_statement(catalog, STATEMENT_SECRET_PUT, name, &statement);
@@ -28,28 +22,14 @@ int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice 
 		return result;
 	bind_number(statement, 2, (uint64_t)now);
 	bind_bytes(statement, 3, envelope);
-	bind_number(statement, 4, limit);
-	return run_and_count(catalog, statement);
+	return statement_run(catalog, statement);
 }
 
 int catalog_secret_delete(struct catalog *catalog, struct slice name)
 {
 	sqlite3_stmt *statement;
 	int result = named_statement(catalog, STATEMENT_SECRET_DELETE, name, &statement);
-	return result != 0 ? result : run_and_count(catalog, statement);
-}
-
-int catalog_secret_read(struct catalog *catalog, struct slice name, struct buffer *out)
-{
-	sqlite3_stmt *statement;
-	int result = named_statement(catalog, STATEMENT_SECRET_READ, name, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result == 1)
-		buffer_append_slice(out, column_bytes(statement, 0));
-	statement_end(statement);
-	return result;
+	return result != 0 ? result : statement_run(catalog, statement);
 }
 
 int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const struct catalog_secret *row),
@@ -104,5 +84,6 @@ int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct 
 		return result;
 	bind_bytes(statement, 2, previous);
 	bind_bytes(statement, 3, envelope);
-	return statement_run(catalog, statement);
+	result = statement_run(catalog, statement);
+	return result != 0 ? result : sqlite3_changes(catalog->database);
 }

@@ -12,12 +12,9 @@ struct catalog_secret {
 	struct slice envelope;
 };
 
-/* Creates or replaces a secret. Returns 1, or 0 if it is new and there are `limit` secrets already. */
-int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now, uint32_t limit);
-/* Returns 1, or 0 if there is no such secret. */
+/* Creates or replaces a secret. */
+int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now);
 int catalog_secret_delete(struct catalog *catalog, struct slice name);
-/* Appends the envelope. Returns 1, or 0 if there is no such secret. */
-int catalog_secret_read(struct catalog *catalog, struct slice name, struct buffer *out);
 /* Calls `each` for every secret, in the order of their names. */
 int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const struct catalog_secret *row),
                     void *context);
@@ -27,7 +24,7 @@ int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const s
  * buffers with it. Returns 1, or 0 if there is none. */
 int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t key_id, struct buffer *name,
                           struct buffer *envelope);
-/* Replaces the row's envelope if it starts with `previous`. */
+/* Replaces the row's envelope if it starts with `previous`. Returns 1 if it did, or 0. */
 int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct slice name, struct slice previous,
                              struct slice envelope);
 

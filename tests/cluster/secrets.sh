@@ -98,6 +98,19 @@ refused "a bad name" "invalid secret name" a/b < <(echo value)
 has "plain TCP" "$(echo value | "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/a/token" --plaintext \
 	secret put db 2>&1)" "never sent without TLS"
 has "deleting an unknown secret" "$(of a secret delete db 2>&1)" 'there is no secret "db"'
+typed() { # KEYS: types them once the prompt has appeared
+	rm -f "$work/screen"
+	{
+		until grep -qs "Value of secret" "$work/screen"; do sleep 0.02; done
+		printf '%b' "$1"
+		until grep -qs "^exit code" "$work/screen"; do sleep 0.02; done
+	} | script -qefc "$(printf '%q ' "$CLUSTERCTL" --data-dir "$work/a" secret put typed); echo exit code \$?" \
+		"$work/screen" | tr -d '\r'
+}
+same "a terminal does not show the value" "$(typed "$mark\n")" $'Value of secret typed: \nexit code 0'
+has "several pasted lines are refused" "$(typed "$mark\n$mark")" "only one line"
+of a secret delete typed || fail "the typed secret was not stored"
+
 invalid() { # DECLARATIONS MESSAGE
 	echo "$1" >"$work/invalid.flow"
 	has "$2" "$(of a process register "$work/invalid.flow" 2>&1 && echo accepted)" "$2"
@@ -177,6 +190,7 @@ id=$(of a workflow start Others)
 until_true "a deleted secret is missing" shows 'secret "key" does not exist' a workflow show "$id"
 put a key "$lines"
 of a workflow wait "$id" >/dev/null || fail "the workflow does not resume"
+same "changes are audited" "$(of a sql "SELECT count(*) AS n FROM audit WHERE object = 'key'" -o jsonl)" '{"n":3}'
 of a snapshot save "$work/backup.db" 2>/dev/null || fail "no backup"
 stopped() { [ "$(status_field w tasks)" = 0 ]; }
 until_true "all tasks have ended" stopped

@@ -67,6 +67,7 @@ struct machine {
 	struct running *idle_first, *idle_last;
 	struct session *sessions;
 	struct lease *leases;
+	struct stored_secret *secrets;
 	struct key_changes changes;
 	struct job *jobs;
 	struct job *jobs_by_name;

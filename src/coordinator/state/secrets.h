@@ -1,9 +1,16 @@
-/* Applies the commands that change users' secrets and stored envelopes. Private to the state machine. */
+/* Users' secrets in the state machine. */
 #ifndef CLUSTERD_COORDINATOR_STATE_SECRETS_H
 #define CLUSTERD_COORDINATOR_STATE_SECRETS_H
 
 #include "coordinator/state/machine.h"
 
+/* The envelope of a secret, valid until the next command; empty if there is no such secret. It is read from memory, so
+ * that dispatching never waits for a commit of the catalog. */
+struct slice machine_secret(const struct machine *machine, struct slice name);
+
+/* For machine.c. */
+int secrets_load(struct machine *machine, struct error *error);
+void secrets_release(struct machine *machine);
 /* Applies COMMAND_PUT_SECRET, COMMAND_DELETE_SECRET or COMMAND_REENCRYPT. Returns 0, or the catalog's error. */
 int apply_secrets(struct machine *machine, const struct command *command, struct answer *ret_answer);
 

@@ -9,7 +9,7 @@
 
 #define EXPLAINED_MAX 10000 /* calls in one response */
 
-static const char *explain_no_place(struct node *node, const struct call *call, struct buffer *message)
+static const char *explain_no_place(const struct node *node, const struct call *call, struct buffer *message)
 {
 	const struct definition *process = call->process;
 	const struct process_settings *settings = &process->settings;
@@ -29,7 +29,7 @@ static const char *explain_no_place(struct node *node, const struct call *call, 
 	return "no_node";
 }
 
-static const char *explain_dispatch(struct node *node, const struct call *call, struct buffer *message)
+static const char *explain_dispatch(const struct node *node, const struct call *call, struct buffer *message)
 {
 	const struct process_settings *settings = &call->process->settings;
 	enum dispatch_obstacle obstacle = dispatch_obstacle(node->calls->dispatch, node->host->clock.now(node->context),
@@ -72,7 +72,7 @@ static long long seconds_until(const struct node *node, msec time)
 }
 
 /* Returns the reason's code, or NULL if the call is running. */
-static const char *explain_call(struct node *node, const struct call *call, struct buffer *message)
+static const char *explain_call(const struct node *node, const struct call *call, struct buffer *message)
 {
 	if (call->kind == INSTANCE_CALL_SLEEP) {
 		buffer_format(message, "sleeping for another %lld s", seconds_until(node, call->due_ms));
@@ -99,7 +99,7 @@ static const char *explain_call(struct node *node, const struct call *call, stru
 	return "job";
 }
 
-void node_calls_explain(struct node *node, const struct running *running, struct buffer *out)
+void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	struct buffer message = BUFFER_EMPTY;

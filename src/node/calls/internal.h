@@ -70,7 +70,7 @@ bool key_ids_contain(const struct key_ids *keys, uint64_t id);
 void secrets_take_keys(struct node *node, struct site *site, const struct key_ids *keys); /* from its report */
 dispatch_secrets_check secrets_reach;                                                     /* its context is the node */
 /* As secrets_obstacle, for a call that no node has been given. */
-const char *secrets_explain_call(struct node *node, const struct call *call, struct buffer *why);
+const char *secrets_explain_call(const struct node *node, const struct call *call, struct buffer *why);
 
 /* calls.c */
 void node_calls_finish(struct node *node);

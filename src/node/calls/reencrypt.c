@@ -11,7 +11,7 @@
 #define BATCH_SIZE 32
 
 /* The name of each table is also the purpose of its envelopes. */
-static const char *const tables[] = {USER_SECRET_PURPOSE};
+static const char *const tables[] = {USER_SECRET_PURPOSE, "token"};
 
 #define TABLE_COUNT (sizeof tables / sizeof tables[0])
 
@@ -78,6 +78,6 @@ void reencrypt_turn(struct node *node)
 		buffer_clear(&pass->after);
 	}
 	if (pass->table < TABLE_COUNT && machine_applied_index(node->machine) >= pass->awaited &&
-	    all_nodes_have(node, secret_key_id(node->secret, 0)))
+	    !catalog_committing(node->catalog) && all_nodes_have(node, secret_key_id(node->secret, 0)))
 		propose_batch(node, pass);
 }

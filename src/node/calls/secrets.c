@@ -1,6 +1,6 @@
 /* The leader's part in delivering secrets. Every node reports the ids of its keys, so the leader can tell which nodes
  * can decrypt a secret without decrypting it. It sends envelopes only along with the work that needs them. */
-#include "catalog/secrets.h"
+#include "coordinator/state/secrets.h"
 #include "node/calls/internal.h"
 #include "wire/user_secret.h"
 #include "workflow/job.h"
@@ -22,41 +22,21 @@ bool key_ids_contain(const struct key_ids *keys, uint64_t id)
 	return false;
 }
 
-/* The envelope stays empty if there is no such secret. */
-static void read_envelope(struct node *node, struct slice name, struct buffer *envelope)
+void secrets_bundle(const struct node *node, struct secret_uses uses, struct buffer *bundle)
 {
-	struct error error;
-	buffer_clear(envelope);
-	int code = node->failed ? 0 : catalog_secret_read(node->catalog, name, envelope);
-	if (code >= 0)
-		return;
-	error_set(&error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
-	node_fail(node, &error);
-}
-
-void secrets_bundle(struct node *node, struct secret_uses uses, struct buffer *bundle)
-{
-	struct buffer envelope = BUFFER_EMPTY;
-	for (uint32_t i = 0; i < uses.count; i++) {
-		read_envelope(node, uses.items[i].name, &envelope);
-		bundle_add(bundle, uses.items[i], buffer_slice(&envelope));
-	}
-	buffer_finish(&envelope);
+	for (uint32_t i = 0; i < uses.count; i++)
+		bundle_add(bundle, uses.items[i], machine_secret(node->machine, uses.items[i].name));
 }
 
 /* Returns the code of the reason why a node with these keys cannot get the secrets, or NULL. `why` may be NULL. */
-static const char *find_obstacle(struct node *node, struct secret_uses uses, const struct key_ids *keys,
+static const char *find_obstacle(const struct node *node, struct secret_uses uses, const struct key_ids *keys,
                                  const char *node_name, struct buffer *why)
 {
-	struct buffer envelope = BUFFER_EMPTY;
-	const char *reason = NULL;
-	for (uint32_t i = 0; i < uses.count && reason == NULL; i++) {
+	for (uint32_t i = 0; i < uses.count; i++) {
 		struct slice name = uses.items[i].name;
-		read_envelope(node, name, &envelope);
-		uint64_t key = envelope_key_id(buffer_slice(&envelope));
-		if (key_ids_contain(keys, key))
+		struct slice envelope = machine_secret(node->machine, name);
+		if (key_ids_contain(keys, envelope_key_id(envelope)))
 			continue;
-		reason = envelope.size == 0 ? "secret_missing" : "secret_unreadable";
 		if (why != NULL && envelope.size == 0)
 			buffer_format(why, "secret \"%.*s\" does not exist; create it with clusterctl secret put %.*s",
 			              SLICE_ARGS(name), SLICE_ARGS(name));
@@ -64,18 +44,18 @@ static const char *find_obstacle(struct node *node, struct secret_uses uses, con
 			buffer_format(why,
 			              "node %s cannot decrypt secret \"%.*s\"; add cluster secret %016" PRIx64
 			              " to its secret file, or put the secret again",
-			              node_name, SLICE_ARGS(name), key);
+			              node_name, SLICE_ARGS(name), envelope_key_id(envelope));
+		return envelope.size == 0 ? "secret_missing" : "secret_unreadable";
 	}
-	buffer_finish(&envelope);
-	return reason;
+	return NULL;
 }
 
-const char *secrets_obstacle(struct node *node, struct secret_uses uses, uint64_t member, struct buffer *why)
+const char *secrets_obstacle(const struct node *node, struct secret_uses uses, uint64_t member, struct buffer *why)
 {
 	if (uses.count == 0)
 		return NULL;
 	const struct site *site = member != node->id ? site_of(node, member) : NULL;
-	if (site != NULL && site->keys.count > 0)
+	if (site != NULL && site->keys.count > 0 && site->name != NULL)
 		return find_obstacle(node, uses, &site->keys, site->name, why);
 	const struct key_ids keys = secrets_own_keys(node);
 	return find_obstacle(node, uses, &keys, node->name, why);
@@ -87,15 +67,14 @@ bool secrets_reach(void *context, const struct place *place, const struct defini
 	return find_obstacle(context, process->settings.secrets, &site->keys, site->name, NULL) == NULL;
 }
 
-const char *secrets_explain_call(struct node *node, const struct call *call, struct buffer *why)
+const char *secrets_explain_call(const struct node *node, const struct call *call, struct buffer *why)
 {
 	const struct definition *process = call->process;
-	const struct job_settings *job = process->settings.job != NULL ? process->settings.job->job : NULL;
-	if (job != NULL)
-		return secrets_obstacle(node, job->secrets, node->id, why);
 	const struct site *site;
+	if (process->settings.job != NULL)
+		return secrets_obstacle(node, process->settings.job->job->secrets, node->id, why);
 	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
-		if (process->settings.secrets.count > 0 && site->reported && dispatch_site_suits(&site->on, process))
+		if (site->reported && dispatch_site_suits(&site->on, process))
 			return secrets_obstacle(node, process->settings.secrets, site->member, why);
 	}
 	return secrets_obstacle(node, process->settings.secrets, node->id, why);

@@ -3,7 +3,7 @@
  * only its own node lacks the key, is ignored by that node, and the leader orders it again when something changes. */
 #include "node/jobs/placing_internal.h"
 
-bool job_lacks_secrets(struct node *node, const struct job *job)
+bool job_lacks_secrets(const struct node *node, const struct job *job)
 {
 	return secrets_obstacle(node, job_placed_definition(job)->job->secrets, node->id, NULL) != NULL;
 }
@@ -28,8 +28,8 @@ void placing_secrets_changed(struct node *node)
 	}
 }
 
-void task_order_add_secrets(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
-                            struct arena *arena)
+void task_order_add_secrets(const struct node *node, const struct allocation *allocation,
+                            Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
 	struct buffer bundle = BUFFER_EMPTY;
 	if (!may_wait_for_secrets(allocation))
@@ -39,7 +39,7 @@ void task_order_add_secrets(struct node *node, const struct allocation *allocati
 	buffer_finish(&bundle);
 }
 
-const char *job_explain_secrets(struct node *node, const struct job *job, struct buffer *why)
+const char *job_explain_secrets(const struct node *node, const struct job *job, struct buffer *why)
 {
 	const struct definition *placed = job_placed_definition(job);
 	bool needed = job->state != JOB_STOPPING && scheduler_waiting(node->placing->scheduler, job->id) > 0;

@@ -35,7 +35,7 @@ msec placing_deadline(const struct node *node);
 int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,
                struct buffer *out, struct error *error);
 /* Prints, as JSON, why tasks of a job are waiting. */
-void plan_explain(struct node *node, uint64_t id, struct buffer *out);
+void plan_explain(const struct node *node, uint64_t id, struct buffer *out);
 
 /* task_order.c */
 /* Whether a node can be told to run one of so many tasks, as far as the settings say: 0; ERR_LIMIT. */

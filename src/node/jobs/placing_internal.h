@@ -183,11 +183,11 @@ bool group_is_placed(const struct job *job);
 void stop_if_unwanted(struct placing *placing, const struct allocation *allocation);
 
 /* job_secrets.c */
-bool job_lacks_secrets(struct node *node, const struct job *job); /* no new task of it may be placed */
-void task_order_add_secrets(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
+bool job_lacks_secrets(const struct node *node, const struct job *job); /* no new task of it may be placed */
+void task_order_add_secrets(const struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
                             struct arena *arena);
 /* As secrets_obstacle, if tasks of the job are waiting for a secret. */
-const char *job_explain_secrets(struct node *node, const struct job *job, struct buffer *why);
+const char *job_explain_secrets(const struct node *node, const struct job *job, struct buffer *why);
 
 /* job_zones.c */
 /* What the host knows of a zone; good as long as the node. "UTC" is always known. ERR_NOT_FOUND: it is not. */

@@ -162,7 +162,7 @@ int plan_print(const struct node *node, const struct registration *registration,
 	return code;
 }
 
-void plan_explain(struct node *node, uint64_t id, struct buffer *out)
+void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 {
 	struct buffer why = BUFFER_EMPTY;
 	const struct scheduler *scheduler = node->placing->scheduler;

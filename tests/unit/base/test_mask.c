@@ -56,6 +56,7 @@ static void lines_are_masked_separately(void **state)
 {
 	(void)state;
 	const char *value = "first line\n  second line\nend";
+	check(" short\n", "", "<short>", "<***>");
 	check(value, "", "<first line\n  second line\nend>", "<***>");
 	check(value, "", "\"first line\\n  second line\\nend\"", "\"***\"");
 	check(value, "", "> first line\r\n> second line\r\n> end\r\n", "> ***\r\n> ***\r\n> end\r\n");

@@ -7,6 +7,8 @@
 
 #include "machine_fixture.h"
 
+#include "coordinator/state/secrets.h"
+
 #include <stdio.h>
 
 #define ROWS "SELECT name, version, CAST(envelope AS TEXT) FROM secret"
@@ -32,11 +34,14 @@ static void reencryption_never_undoes_a_change(void **state)
 	changes(fixture, COMMAND_PUT_SECRET, "db", "", "old key, value 2");
 	changes(fixture, COMMAND_REENCRYPT, "db", "old key, value 1", "new key, value 1");
 	assert_tells(fixture, ROWS, "db|2|old key, value 2");
+	assert_true(slice_is(machine_secret(fixture->machine, SLICE("db")), "old key, value 2"));
 	changes(fixture, COMMAND_REENCRYPT, "db", "old key, value 2", "new key, value 2");
 	assert_tells(fixture, ROWS, "db|2|new key, value 2");
+	assert_true(slice_is(machine_secret(fixture->machine, SLICE("db")), "new key, value 2"));
 	assert_int_equal(changes(fixture, COMMAND_DELETE_SECRET, "db", "", ""), 0);
 	changes(fixture, COMMAND_REENCRYPT, "db", "new key, value 2", "third key, value 2");
 	assert_tells(fixture, "SELECT count(*) FROM secret", "0");
+	assert_int_equal(machine_secret(fixture->machine, SLICE("db")).size, 0);
 }
 
 static void a_full_table_takes_only_replacements(void **state)

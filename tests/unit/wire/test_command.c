@@ -144,6 +144,16 @@ static void assignments_signals_settings_and_nodes_come_back(void **state)
 	decoded = there_and_back(&command, &arena);
 	assert_true(slice_is(decoded.set_setting.value, "7d"));
 
+	command = command_of(COMMAND_REENCRYPT);
+	command.secret.table = SLICE("token");
+	command.secret.name = SLICE("db");
+	command.secret.previous = SLICE("\1old key nonce 16 bytes of tag....");
+	command.secret.envelope = SLICE("\1new key nonce 16 bytes of tag....value");
+	decoded = there_and_back(&command, &arena);
+	assert_true(slice_is(decoded.secret.table, "token") && slice_is(decoded.secret.name, "db"));
+	assert_true(slice_equal(decoded.secret.previous, command.secret.previous));
+	assert_true(slice_equal(decoded.secret.envelope, command.secret.envelope));
+
 	command = command_of(COMMAND_CLOSE_SESSION);
 	command.close_session.sessions = sessions;
 	command.close_session.count = 2;
