@@ -393,7 +393,8 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"CREATE VIEW encrypted_value AS" /* An envelope has the id of its key in little-endian order. */
 	" SELECT kind, name, lower(substr(id, 15, 2) || substr(id, 13, 2) || substr(id, 11, 2) || substr(id, 9, 2) ||"
 	"  substr(id, 7, 2) || substr(id, 5, 2) || substr(id, 3, 2) || substr(id, 1, 2)) AS key_id"
-	" FROM (SELECT 'secret' AS kind, name, hex(substr(envelope, 2, 8)) AS id FROM secret);"
+	" FROM (SELECT 'secret' AS kind, name, hex(substr(envelope, 2, 8)) AS id FROM secret"
+	"  UNION ALL SELECT 'token', name, hex(substr(envelope, 2, 8)) FROM token);"
 
 	/* Checkpoints of instances. */
 	"CREATE TABLE pi_checkpoint ("

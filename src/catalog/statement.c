@@ -120,11 +120,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_RATE_EXPIRE] = "DELETE FROM rate_window WHERE process = ?1 AND time_ms IN (SELECT time_ms FROM rate_window"
 				  " WHERE process = ?1 AND time_ms <= ?2 ORDER BY time_ms LIMIT 2)",
 	[STATEMENT_RATE_STARTS] = "SELECT time_ms, starts FROM rate_window WHERE process = ?1 AND time_ms > ?2 ORDER BY time_ms",
-	[STATEMENT_SECRET_PUT] = "INSERT INTO secret (name, version, created_ms, updated_ms, envelope) SELECT ?1, 1, ?2, ?2, ?3"
-				 " WHERE (SELECT count(*) FROM secret WHERE name <> ?1) < ?4"
+	[STATEMENT_SECRET_PUT] = "INSERT INTO secret (name, version, created_ms, updated_ms, envelope) VALUES (?1, 1, ?2, ?2, ?3)"
 				 " ON CONFLICT (name) DO UPDATE SET version = version + 1, updated_ms = ?2, envelope = ?3",
 	[STATEMENT_SECRET_DELETE] = "DELETE FROM secret WHERE name = ?1",
-	[STATEMENT_SECRET_READ] = "SELECT envelope FROM secret WHERE name = ?1",
 	[STATEMENT_SECRETS] = "SELECT name, version, created_ms, updated_ms, envelope FROM secret ORDER BY name",
 	[STATEMENT_SECRET_ENVELOPE_NEXT] = "SELECT name, envelope FROM secret WHERE name > ?1 AND substr(envelope, 2, 8) <> ?2"
 					  " ORDER BY name LIMIT 1",

@@ -32,6 +32,12 @@ same "but none with overridden settings" \
 	"$(run 'workflow B() -> [Text] { each n in range(4) { Early(n) with {timeout = 1m} } }')" "$only_new"
 same "and none that was registered after new syntax" "$(run "$later")" "$only_new"
 until_true "it still runs the earlier ones" uses_agent "$early"
+echo value | of new secret put db
+same "it gets no step or task that has secrets" "$(run "job j { exec = [\"sh\", \"-c\", \"echo \$CLUSTERD_NODE\"]
+  secrets = {DB: \"db\"}  placement = random }
+process AsJob() -> Text { job = j  stdout = text }
+process Secret() -> Text { $where  secrets = {DB: \"db\"} }
+workflow D() -> [Text] { [AsJob(), AsJob(), AsJob(), Secret()] }")" "$only_new"
 
 of new setting set allow_plaintext_peers false
 same "plain text stays allowed while the old agent is a member" "$(status_field new plaintext_peers_allowed)" true

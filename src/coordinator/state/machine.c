@@ -228,6 +228,8 @@ int machine_create(struct catalog *catalog, struct machine **ret_machine, struct
 	if (code == 0)
 		code = leases_load(machine, error);
 	if (code == 0)
+		code = secrets_load(machine, error);
+	if (code == 0)
 		code = jobs_load(machine, error);
 	if (code == 0)
 		code = topics_load(machine, error);
@@ -258,6 +260,7 @@ void machine_destroy(struct machine *machine)
 	}
 	sessions_release(machine);
 	leases_release(machine);
+	secrets_release(machine);
 	jobs_release(machine);
 	topics_release(machine);
 	registry_destroy(machine->registry);
@@ -523,6 +526,25 @@ static int execute_job(struct machine *machine, const struct command *command, s
 	}
 }
 
+static int execute_key(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	switch (command->kind) {
+	case COMMAND_PUT:
+		return apply_put(machine, command, ret_answer);
+	case COMMAND_DELETE_KEY:
+		return apply_delete_key(machine, command, ret_answer);
+	case COMMAND_TRANSACT:
+		return apply_transact(machine, command, ret_answer);
+	case COMMAND_GRANT_LEASE:
+		return apply_grant_lease(machine, command, ret_answer);
+	case COMMAND_END_LEASES:
+		return apply_end_leases(machine, command, ret_answer);
+	default:
+		assert(false);
+		return ERR_INVALID;
+	}
+}
+
 static int execute_alone(struct machine *machine, const struct command *command, struct answer *ret_answer,
                          struct error *error)
 {
@@ -565,19 +587,24 @@ static int execute_alone(struct machine *machine, const struct command *command,
 		code = apply_configuration(machine, command);
 		break;
 	case COMMAND_PUT:
-		code = apply_put(machine, command, ret_answer);
-		break;
 	case COMMAND_DELETE_KEY:
-		code = apply_delete_key(machine, command, ret_answer);
-		break;
 	case COMMAND_TRANSACT:
-		code = apply_transact(machine, command, ret_answer);
-		break;
 	case COMMAND_GRANT_LEASE:
-		code = apply_grant_lease(machine, command, ret_answer);
-		break;
 	case COMMAND_END_LEASES:
-		code = apply_end_leases(machine, command, ret_answer);
+		code = execute_key(machine, command, ret_answer);
+		break;
+	case COMMAND_RUN_JOBS:
+	case COMMAND_DISPATCH_JOB:
+	case COMMAND_STOP_JOB:
+	case COMMAND_SCALE_JOB:
+	case COMMAND_PLACE:
+	case COMMAND_ALLOCATIONS:
+	case COMMAND_STOP_ALLOCATIONS:
+	case COMMAND_ELIGIBLE:
+	case COMMAND_DRAIN:
+	case COMMAND_JOB_DUE:
+	case COMMAND_ROLLOUT:
+		code = execute_job(machine, command, ret_answer);
 		break;
 	case COMMAND_PUT_SECRET:
 	case COMMAND_DELETE_SECRET:
@@ -596,9 +623,6 @@ static int execute_alone(struct machine *machine, const struct command *command,
 		break;
 	case COMMAND_NOOP:
 	case COMMAND_OPEN_SESSION:
-		break;
-	default:
-		code = execute_job(machine, command, ret_answer);
 		break;
 	}
 	if (code != 0)

@@ -55,7 +55,7 @@ msec calls_deadline(const struct node *node, msec now);
 
 /* explain.c */
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
-void node_calls_explain(struct node *node, const struct running *running, struct buffer *out);
+void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out);
 
 /* file_gate.c */
 /* Something that waits until files are on a majority of the voters. */
@@ -90,10 +90,10 @@ void runner_tags_changed(struct node *node);
 
 /* secrets.c, on the leader */
 /* Appends the bundle (wire/user_secret.h) for a call or task. */
-void secrets_bundle(struct node *node, struct secret_uses uses, struct buffer *bundle);
+void secrets_bundle(const struct node *node, struct secret_uses uses, struct buffer *bundle);
 /* Returns NULL if the member can get these secrets. Otherwise returns the code of the reason, and appends its message to
  * `why` unless that is NULL. */
-const char *secrets_obstacle(struct node *node, struct secret_uses uses, uint64_t member, struct buffer *why);
+const char *secrets_obstacle(const struct node *node, struct secret_uses uses, uint64_t member, struct buffer *why);
 void secrets_changed(struct node *node);
 bool secrets_turn(struct node *node); /* true: a secret, or the keys of a node, changed since the last turn */
 
