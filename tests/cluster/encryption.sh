@@ -37,11 +37,22 @@ recorded() { # TEXT...: prints those that are in the traffic
 visible=("$(cat "$work/a/token")" a-private-{key,value,argument,result} "workflow Repeat")
 
 use_cluster
+via a token create named --role write >"$work/named" || fail "cannot create a token"
+"$CLUSTERCTL" --address "$(relay_of b)" --token-file "$work/named" kv get a-private-key >/dev/null ||
+	fail "the named token is refused"
+echo a-private-password | via b secret put db >/dev/null || fail "cannot store a secret"
+cat >"$work/secret.flow" <<'END'
+process Length(n: Number) -> Text { exec = ["sh", "-c", "echo ${#VALUE}"]  secrets = {VALUE: "db"}  stdout = text }
+workflow Lengths() -> [Text] { each n in range(3) { Length(n) } }
+END
+same "steps get the secret" "$(via c run "$work/secret.flow")" '["18","18","18"]'
+cluster=$(of a status -o json | grep -oE '"cluster":"[0-9a-f]{32}' | cut -d '"' -f 4)
+hidden=("$(cat "$secret")" "$(cat "$work/named")" a-private-password a-private-tag "$cluster")
 [ -s "$work/traffic/a.udp" ] || fail "no gossip datagram was recorded"
-same "nothing is readable in the traffic" "$(recorded "${visible[@]}" "$(cat "$secret")")" ""
+same "nothing is readable in the traffic" "$(recorded "${visible[@]}" "${hidden[@]}")" ""
 same "no client has used plain text" "$(status_field a last_plaintext_client)" null
 use_cluster --plaintext
-same "with --plaintext, the search finds everything" "$(recorded "${visible[@]}")" "$(printf '%s\n' "${visible[@]}")"
+same "with --plaintext, the search finds what clients send" "$(recorded "${visible[@]}")" "$(printf '%s\n' "${visible[@]}")"
 
 # A recorded connection is of no use a second time.
 via client kv put once 1 >/dev/null

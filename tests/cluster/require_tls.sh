@@ -43,11 +43,14 @@ for pid in "${watchers[@]}"; do
 done
 has "the client says why" "$(cat "$work/b.watch")" "this cluster requires TLS"
 
+of a token create reader --role read >"$work/reader"
 kill_member a
 kill_member b
 restart b --role agent --join "$(address_of a)"
 until_true "the agent restarts without a server" is_up b
-has "and still requires TLS of clients" "$(tcp b --plaintext status)" "this cluster requires TLS"
+as_reader() { "$CLUSTERCTL" --address "$(address_of b)" --token-file "$work/reader" status 2>&1; }
+has "a token that it cannot know yet is not called wrong" "$(as_reader)" "cannot connect to a node"
+has "it still requires TLS of clients" "$(tcp b --plaintext status)" "this cluster requires TLS"
 same "and of nodes" "$(status_field b plaintext_peers_allowed)" false
 restart a
 until_true "the server restarts" is_up a
@@ -55,4 +58,6 @@ has "and still requires TLS" "$(tcp a --plaintext status)" "this cluster require
 
 of a setting set require_tls false
 until_true "the setting can be turned off again" accepts_plain b
+knows_reader() { as_reader >/dev/null; }
+until_true "the agent accepts the token now" knows_reader
 finish

@@ -78,6 +78,10 @@ static enum connection_refusal check_client(struct admission *admission, const c
 	const struct credential *credential = rules->node != NULL
 	                                              ? node_credential_of_token(rules->node, slice_of(token))
 	                                              : NULL;
+	if (credential == NULL && token[0] != '\0' && rules->node != NULL && node_credentials_pending(rules->node)) {
+		error_set(error, ERR_BUSY, "this node has just started and does not know the tokens yet; try again");
+		return REFUSAL_TOKEN;
+	}
 	if (credential == NULL)
 		return refuse_token(token[0] != '\0', error);
 	memcpy(admission->identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
@@ -89,6 +93,13 @@ enum connection_refusal admission_check_hello(void *context, const Clusterd__Wir
 	if (hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER)
 		return check_peer(context, error);
 	return check_client(context, hello->token, error);
+}
+
+bool admission_is_premature(const struct admission *admission)
+{
+	struct node *node = admission->rules->node;
+	return tls_identity(admission->tls).size == TOKEN_IDENTITY_SIZE && node != NULL &&
+	       node_credentials_pending(node);
 }
 
 enum connection_refusal admission_explain(const struct admission *admission, struct error *error)

@@ -28,6 +28,8 @@ enum connection_refusal admission_check_hello(void *context, const Clusterd__Wir
 
 /* Classifies a failed TLS handshake, and rewrites `error` to name the credential that was wrong. */
 enum connection_refusal admission_explain(const struct admission *admission, struct error *error);
+/* Whether the TLS identity may be that of a named token that this agent has not heard of yet. */
+bool admission_is_premature(const struct admission *admission);
 /* The error for a plain-text client while TLS is required. */
 void admission_tls_required(struct error *ret_error);
 

@@ -378,6 +378,8 @@ static void start_handshake(struct client *client)
 	if (stream_tls_failure(client->stream) == 0 && stream_queued(client->stream) == 0) {
 		count_failure(client, REFUSAL_MALFORMED, "the first TLS record does not contain a whole ClientHello");
 		client_destroy(client);
+	} else if (stream_tls_failure(client->stream) == ERR_DENIED && admission_is_premature(&client->admission)) {
+		client_destroy(client); /* without the alert, so that the client tries again */
 	}
 }
 
