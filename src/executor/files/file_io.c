@@ -20,14 +20,6 @@ static bool is_inside(const char *directory, const char *resolved)
 	return strncmp(resolved, root, length) == 0 && (resolved[length] == '/' || resolved[length] == '\0');
 }
 
-/* A step that runs as another user could make a hard link to a file that only the daemon may read. */
-static bool is_steps_own(const char *directory, const struct stat *file)
-{
-	struct stat status;
-	return stat(directory, &status) == 0 &&
-	       (status.st_uid == geteuid() || status.st_uid == file->st_uid || (file->st_mode & S_IROTH) != 0);
-}
-
 /* `found` is an O_PATH descriptor. All checks use it, because a step that still runs can change what `path` leads to. */
 static int open_found(const char *directory, const char *other, const char *path, int found, struct opened_file *ret_file,
                       struct error *error)
@@ -40,8 +32,6 @@ static int open_found(const char *directory, const char *other, const char *path
 		return error_set(error, ERR_DENIED, "%.200s leads outside the working directory", path);
 	if (fstat(found, &status) != 0 || !S_ISREG(status.st_mode))
 		return error_set(error, ERR_INVALID, "%.200s is not a regular file", path);
-	if (!is_steps_own(directory, &status))
-		return error_set(error, ERR_DENIED, "%.200s belongs to another user", path);
 	int descriptor = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (descriptor < 0)
 		return error_set(error, ERR_NOT_FOUND, "cannot open %.200s: %s", path, strerror(errno));
@@ -53,11 +43,11 @@ int file_open_inside(const char *directory, const char *other, const char *path,
                      struct error *error)
 {
 	char joined[PATH_MAX];
+	char resolved[PATH_MAX];
 	if (path[0] == '\0')
 		return error_set(error, ERR_INVALID, "the path is empty");
 	if (snprintf(joined, sizeof joined, "%s/%s", path[0] == '/' ? "" : directory, path) >= (int)sizeof joined)
 		return error_set(error, ERR_INVALID, "the path %.100s... is too long", path);
-	char resolved[PATH_MAX];
 	int found = realpath(joined, resolved) != NULL ? open(resolved, O_PATH | O_CLOEXEC) : -1;
 	if (found < 0)
 		return error_set(error, ERR_NOT_FOUND, "cannot find %.200s: %s", path, strerror(errno));

@@ -157,7 +157,8 @@ static int make_directories(char *path)
 }
 
 /* The account cannot enter the data directory, but programs use the absolute path of their working directory. In a
- * private mount namespace, the closed directory is therefore replaced by one that leads only there. */
+ * private mount namespace, the closed directory is therefore replaced by one that leads only there. The working
+ * directory becomes a mount, so the command also cannot link a foreign file into it for the daemon to read. */
 static void open_way_to_directory(struct isolated *isolated)
 {
 	char *barrier = arena_string(&isolated->arena, slice_of(isolated->directory));

@@ -119,7 +119,6 @@ void isolation_init_main(int argc, char **argv)
 	if (init_drop_privileges(&init.account) != 0)
 		fail("drop privileges");
 	prctl(PR_SET_NAME, "clusterd-init");
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	for (int i = INIT_STDIN; i <= INIT_STDERR; i++)
 		dup2(descriptors[i], i);

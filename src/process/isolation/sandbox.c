@@ -95,7 +95,6 @@ static void open_descriptors(struct monitor *monitor)
 	int channel[2];
 	sigset_t signals;
 	sigfillset(&signals);
-	sigdelset(&signals, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &signals, NULL);
 	monitor->signals = signalfd(-1, &signals, SFD_CLOEXEC);
 	if (monitor->signals < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) != 0 ||
@@ -219,21 +218,34 @@ static void await_start(const struct monitor *monitor)
 	close(monitor->isolated->report);
 }
 
-/* Returns the command's wait status. If init was killed, so was the command. */
+/* Returns false once the child has exited. */
+static bool take_signal(const struct monitor *monitor)
+{
+	struct signalfd_siginfo info;
+	siginfo_t child = {0};
+	if (read(monitor->signals, &info, sizeof info) <= 0)
+		return true;
+	if (info.ssi_signo != SIGCHLD)
+		send(monitor->channel, &(int){(int)info.ssi_signo}, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
+	return waitid(P_PID, (id_t)monitor->child, &child, WEXITED | WNOHANG | WNOWAIT) == 0 && child.si_pid == 0;
+}
+
+/* Returns the command's wait status. If bwrap or init was killed, the command counts as killed too. Closing the channel
+ * ends an init that has outlived bwrap, which may not signal a process of another user. */
 static int await_end(const struct monitor *monitor)
 {
 	struct pollfd ready[] = {{.fd = monitor->channel, .events = POLLIN},
 	                         {.fd = monitor->signals, .events = POLLIN}};
-	struct signalfd_siginfo info;
 	int status;
 	while (ready[0].revents == 0) {
-		if (poll(ready, 2, -1) > 0 && ready[1].revents != 0 && read(monitor->signals, &info, sizeof info) > 0)
-			send(monitor->channel, &(int){(int)info.ssi_signo}, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
+		if (poll(ready, 2, -1) > 0 && ready[1].revents != 0 && !take_signal(monitor))
+			break;
 	}
 	/* If init exits with a signal unread, the first call fails with ECONNRESET although the status is there. */
-	ssize_t size = recv(monitor->channel, &status, sizeof status, 0);
+	ssize_t size = recv(monitor->channel, &status, sizeof status, MSG_DONTWAIT);
 	if (size < 0)
-		size = recv(monitor->channel, &status, sizeof status, 0);
+		size = recv(monitor->channel, &status, sizeof status, MSG_DONTWAIT);
+	close(monitor->channel);
 	return size == (ssize_t)sizeof status ? status : W_EXITCODE(0, SIGKILL);
 }
 

@@ -1,0 +1,32 @@
+#!/bin/bash
+# What isolation adds to the start of a step.
+#   sandbox.sh CLUSTERD CLUSTERCTL [STEPS [RUNS]]
+#
+# One node runs `true` STEPS times, one step after the other: without isolation, in a sandbox and, under root, as
+# another user. It prints the elapsed time and the CPU time of the child processes for each step. The best run counts.
+# shellcheck disable=SC2034,SC2154 # variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2
+steps=${3:-200} runs=${4:-3}
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../../tests/cluster/node.sh"
+now_us() { echo $(($(date +%s%N) / 1000)); }
+children_us() { awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($16 + $17) * 1e6 / hz }' "/proc/$node/stat"; }
+
+start_node --exec-slots 1
+settings=('sandbox = false' 'sandbox = true')
+[ "$(id -u)" != 0 ] || settings+=('user = "nobody"')
+for _ in $(seq "$runs"); do
+	for setting in "${settings[@]}"; do
+		echo "process Step(n: Number) -> () { exec = [\"true\"] retries = 0 $setting }
+			workflow Main() -> [()] { each n in range($steps) { Step(n) } }" >"$work/bench.flow"
+		start=$(now_us) used=$(children_us)
+		ctl run "$work/bench.flow" >/dev/null || fail "the steps with $setting have failed"
+		echo "$setting:$(($(now_us) - start)):$(($(children_us) - used))" >>"$work/runs"
+	done
+done
+for setting in "${settings[@]}"; do
+	awk -F: -v setting="$setting" -v steps="$steps" '
+		$1 == setting { if (!time || $2 < time) time = $2; if (!cpu || $3 < cpu) cpu = $3 }
+		END { printf "%-16s %5.1f ms, %5.1f ms of CPU\n", setting, time / steps / 1000, cpu / steps / 1000 }' "$work/runs"
+done
+stop_node
