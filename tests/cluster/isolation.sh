@@ -200,11 +200,19 @@ has "the token cannot read keys" "$(beside "$allocation" 'clusterctl kv get key'
 has "or speak for another allocation" \
 	"$(beside "$allocation" "clusterctl allocation ready $neighbor")" "limited to its own allocation"
 
-cp -p keys/secret keys/next && mv keys/next keys/secret
-same "a secret that is replaced by a rename stays hidden" "$(beside "$allocation" "$probe")" "readme end"
+ctl token create reader --role read | ctl secret put reader >/dev/null || fail "cannot store a named token"
+same "a token from a secret takes precedence" \
+	"$(task 'sandbox = true secrets = {CLUSTERD_TOKEN: "reader"}' 'clusterctl kv get key')" value
+
+rotate() { ctl cluster-secret "$1" keys/secret "$2" >/dev/null 2>&1; }
+old=$(ctl cluster-secret status -o json | sed 's/.*"uses":"\([^"]*\)".*/\1/')
+new=$(ctl cluster-secret add keys/secret)
+until_true "the node uses a new secret" rotate use "$new"
+until_true "and drops the old one" rotate remove "$old"
+same "a secret file that was replaced stays hidden" "$(beside "$allocation" "$probe")" "readme end"
 kill_node
 start_node
-until_true "the task and its token survive a restart" succeeds_beside "$allocation" 'clusterctl allocation ready'
+until_true "the task and its token survive a rotation and a restart" succeeds_beside "$allocation" 'clusterctl allocation ready'
 same "and exec still runs in the sandbox" "$(beside "$allocation" "test -e /tmp/up && { $probe; }")" "readme end"
 with_token() { "$CLUSTERCTL" --address "$address" --token-file token --timeout 5s allocation ready "$allocation"; }
 with_token || fail "the token does not work outside the sandbox"
