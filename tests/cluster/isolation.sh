@@ -166,10 +166,10 @@ test -s "$data/token" || fail "cleaning up has followed the link"
 printf '#!/bin/sh\nchmod u+w "$0" 2>/dev/null && echo changed || echo intact\n' >program
 chmod +x program
 step 'sandbox = true' "exec sleep 178.$$" >/dev/null &
-has_step() { grep -qsa "^sleep.178.$$" /proc/[0-9]*/cmdline; }
-until_true "a sandboxed step runs" has_step
+has_sleeper() { grep -qsa "^sleep.178.$$" /proc/[0-9]*/cmdline; }
+until_true "a sandboxed step runs" has_sleeper
 ctl workflow cancel "$(value "SELECT max(id) AS id FROM pi_instance")" >/dev/null
-until_true "and ends when it is cancelled" eval '! has_step'
+until_true "and ends when it is cancelled" eval '! has_sleeper'
 wait $!
 
 stop_node
@@ -259,6 +259,13 @@ until_true "an older task without a sandbox takes no exec" eval 'beside "$neighb
 ctl job stop "$neighbor_job" >/dev/null
 allocation=$neighbor
 until_true "it stops" allocation_is state stopped
+
+start_job stray 'type = service' "exec sleep 178.$$"
+until_true "a sandboxed task runs" has_sleeper
+kill_node
+rm -rf "$data"
+start_node
+until_true "and is killed when its data directory has been removed" eval '! has_sleeper'
 
 # --- Without a working bwrap, nothing runs
 stop_node

@@ -87,7 +87,7 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 	}
 }
 
-/* Puts the token in the place of the socket. A token from the job's secrets takes precedence. */
+/* Puts the token in the place of the socket. A token that the job sets itself takes precedence. */
 static const char *const *with_token(const char *const *env, const char *token, struct arena *arena)
 {
 	size_t count = 0;
