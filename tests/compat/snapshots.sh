@@ -36,7 +36,7 @@ index=$(status_field a applied_index)
 stop_member c
 of a kv put phase 1 >/dev/null
 outrun a "$index"
-restart c --log-tail 0
+CLUSTERD_PLAINTEXT=1 restart c --log-tail 0 # for the repair below
 until_true "the upgraded server starts" is_up c
 same "a new server installs an old leader's snapshot" "$(of c kv get phase)" 1
 [ "$(schema_of c)" -gt "$(schema_of a)" ] || fail "the snapshot was not migrated"

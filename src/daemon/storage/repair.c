@@ -8,7 +8,6 @@
 #include "catalog/query.h"
 #include "client/client.h"
 #include "coordinator/state/machine.h"
-#include "daemon/transport/policy_files.h"
 #include "wire/secret.h"
 
 #include <errno.h>
@@ -151,8 +150,7 @@ static int save_snapshot(struct clusterd_client *client, const char *path, struc
 }
 
 /* The read is local because the others may have no quorum without this server. Any applied state is committed. */
-static int download_from(const struct config *config, const char *address, bool plaintext, const char *path,
-                         struct error *error)
+static int download_from(const struct config *config, const char *address, const char *path, struct error *error)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
 	struct clusterd_client *client = NULL;
@@ -167,7 +165,6 @@ static int download_from(const struct config *config, const char *address, bool 
 	explicit_bzero(token, sizeof token);
 	if (code != 0)
 		return error_set(error, code, "%s", failure.text);
-	client->base.plaintext = plaintext; /* whatever the environment says */
 	code = clusterd_client_connect(client, CONNECT_MS, &failure);
 	code = code != 0 ? error_set(error, code, "%s", failure.text) : save_snapshot(client, path, error);
 	clusterd_client_destroy(client);
@@ -219,11 +216,7 @@ static int repair_from(const struct config *config, struct data_dir *data, const
 	char *directory = mem_format("%s/snapshot", config->data_dir); /* emptied at every start */
 	char *copy = mem_format("%s/repair.db", directory);
 	mkdir(directory, 0700);
-	int code = download_from(config, address, false, copy, error);
-	if (code == ERR_VERSION && !policy_files_load(config->data_dir).peers) {
-		log_write(LOG_WARNING, "catalog", "%s does not support TLS; downloading its snapshot in plain text", address);
-		code = download_from(config, address, true, copy, error);
-	}
+	int code = download_from(config, address, copy, error);
 	if (code == 0)
 		code = check_snapshot(data, copy, &facts, error);
 	if (code == 0)
