@@ -101,9 +101,25 @@ same "a sandbox has no privileges, extra descriptors or variables" \
 	"$(step 'sandbox = true' "{ $surroundings
 } | xargs")" "$inside 0000000000000000 1 0 1 2 3 4 $inside resolves 0 minimal"
 same "each sandbox has its own /tmp" "$(step 'sandbox = true' 'test -e /tmp/x || printf private')" private
-has "the command gets its environment" \
-	"$(step "sandbox = true env = {LD_DEBUG: \"files\", LD_DEBUG_OUTPUT: \"$work/out/debug\"}" :)" libc.so
-same "which does not affect programs outside" "$(find out -name 'debug*')" ""
+
+# glibc's libpcprofile.so creates the file PCPROFILE_OUTPUT when it is loaded. Only the command itself may load it.
+printf libpcprofile.so | ctl secret put library >/dev/null
+preload() { # env|secrets FILE
+	local output="PCPROFILE_OUTPUT: \"$work/out/$2\""
+	[ "$1" = env ] && echo "env = {LD_PRELOAD: \"libpcprofile.so\", $output}" && return
+	echo "secrets = {LD_PRELOAD: \"library\"} env = {$output}"
+}
+for way in env secrets; do
+	for runner in step task; do
+		$runner "sandbox = true $(preload $way outside)" : >/dev/null
+		[ ! -e out/outside ] || fail "LD_PRELOAD in the $way of a $runner acts outside the sandbox"
+		$runner "writable = \"$work/out\" $(preload $way "$way-$runner")" : >/dev/null
+		same "LD_PRELOAD in the $way of a $runner acts only inside" "$(stat -c %U "out/$way-$runner")" "$inside"
+		[ "$mode" = root ] || continue
+		$runner "user = \"daemon\" $(preload $way "user-$way-$runner")" : >/dev/null
+		same "and only after the switch of users" "$(stat -c %U "out/user-$way-$runner")" daemon
+	done
+done
 
 # --- Declared paths
 same "a writable path is writable, and a read-only one is not" \
@@ -235,10 +251,12 @@ if [ "$mode" = root ]; then
 	has "a sandbox is never root's" "$(step 'user = "root" sandbox = true' :)" "a sandbox cannot run as root"
 	mkdir -p closed/open && chmod 700 closed
 	has "a declared path gives no new permission" "$(step "read_only = \"$work/closed/open\"" :)" "Permission denied"
-	start_job mine 'type = service user = "daemon" stop_grace = 0s
+	start_job mine "$(preload secrets beside)"' type = service user = "daemon" stop_grace = 0s
 		health = {interval: 100ms, exec: ["sh", "-c", "test $(id -un) = daemon"]}' 'exec sleep 180'
 	until_true "a health check runs as the task's user" allocation_is healthy 1
+	rm out/beside
 	same "so does allocation exec" "$(beside "$allocation" "$identity")" "$expected"
+	same "and LD_PRELOAD acts on neither before the switch" "$(stat -c %U out/beside)" daemon
 	ctl job stop "$job" >/dev/null
 	until_true "the task stops" allocation_is state stopped
 else
