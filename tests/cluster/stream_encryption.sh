@@ -6,6 +6,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/node.sh"
 released=${CLUSTERD_RELEASED_BUILD:+$CLUSTERD_RELEASED_BUILD/tools/clusterctl/clusterctl}
 
+PATH=$(dirname "$CLUSTERCTL"):$PATH # A sandbox shows the clusterctl on the daemon's PATH.
 start_node
 address=$(head -n 1 "$data/endpoint")
 ctl token create one --role write >"$work/one" || fail "cannot create a token"
@@ -48,6 +49,21 @@ hides mirror 500
 (client reader topic lookup mirror >/dev/null) || fail "a read token cannot look a topic up"
 (client reader service call mirror 1 >/dev/null 2>"$work/refused") && fail "a read token called a service"
 has "a read token cannot call it" "$(cat "$work/refused")" "write"
+
+if bwrap --unshare-user --unshare-pid --ro-bind / / --proc /proc true 2>/dev/null; then
+	cat >"$work/boxed.flow" <<'END'
+job boxed {
+	type = service
+	exec = ["clusterctl", "service", "announce", "boxed", "--", "cat"]
+	sandbox = true
+}
+END
+	ctl job run "$work/boxed.flow" >/dev/null || fail "cannot run the job"
+	same "a sandboxed task serves callers with its own credential" "$(client one service call boxed 3 --wait)" 3
+	ctl job stop boxed >/dev/null || fail "cannot stop the job"
+else
+	echo "skipped: bubblewrap is not available"
+fi
 
 if [ -n "$released" ]; then
 	program=$released client admin service announce elderly -- cat 2>"$work/old.log" &

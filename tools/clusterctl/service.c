@@ -187,9 +187,8 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	options.schema = arguments->flags[0];
 	options.listen = arguments->flags[1];
 	options.advertise = arguments->flags[2];
-	/* A sandboxed task may announce only for its allocation, which another cluster would not know. */
-	const char *own_node = getenv("CLUSTERD_SOCKET");
-	options.allocation = own_node != NULL && strcmp(own_node, context->address) == 0 ? own_allocation() : 0;
+	/* An isolated task, which has no socket, may announce only for its own allocation. */
+	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? own_allocation() : 0;
 	options.called = called;
 	options.told = told;
 	options.context = &server;
