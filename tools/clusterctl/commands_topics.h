@@ -2,6 +2,8 @@
 #ifndef CLUSTERCTL_COMMANDS_TOPICS_H
 #define CLUSTERCTL_COMMANDS_TOPICS_H
 
+#include <stdint.h>
+
 struct arguments;
 struct context;
 
