@@ -9,6 +9,7 @@
 #include "node/calls/internal.h"
 #include "unit/support/node_fixture.h"
 #include "wire/message.h"
+#include "wire/secret.h"
 
 #include <assert.h>
 
@@ -608,10 +609,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	told->next_sequence = 1;
 	told->compare = size % 4 == 0;
 	node_fixture_init(&told->fixture);
+	struct secret *secret = NULL;
+	if (size % 8 == 1) { /* only a node with a secret has tokens */
+		secret_create(SLICE("0123456789abcdef"), &secret, NULL);
+		told->fixture.secret = secret;
+		node_fixture_restart(&told->fixture, true);
+		node_fixture_settle(&told->fixture);
+	}
 	prepare(told);
 	take_steps(told, &input);
 	conclude(told);
 	node_fixture_finish(&told->fixture);
+	secret_destroy(secret);
 	arena_finish(&told->arena);
 	mem_free(told);
 	return 0;

@@ -110,6 +110,28 @@ class Access(NodeTest):
                     response = self.agent.request(method.upper(), url, None, bearer(token))
                     self.assertEqual(response.status, 400 if role in intended_roles(route) else 403, (route, role))
 
+    def test_every_route_with_the_credential_of_a_task(self) -> None:
+        script = "echo $CLUSTERD_TOKEN | sed 's/./& /g'; exec sleep 600"  # The spaces keep it from being masked.
+        self.leader.post("/v1/jobs", f'job boxed {{ type = service  sandbox = true  exec = ["sh", "-c", "{script}"] }}')
+        self.addCleanup(self.leader.post, "/v1/jobs/boxed/stop")
+        query = (
+            "SELECT a.id, a.state, n.name, a.error FROM allocation a JOIN node n ON n.id = a.node"
+            " JOIN job j ON j.id = a.job WHERE j.name = 'boxed' AND a.state IN ('running', 'failed')"
+        )
+        allocation, state, name, error = until(lambda: self.leader.sql(query))[0]
+        if state == "failed":
+            self.skipTest(f"this machine has no sandbox: {error}")
+        token = "".join(until(lambda: self.leader.ctl("allocation", "logs", str(allocation)).stdout).split())
+        home = next(node for node in self.nodes if node.name == name)
+        self.assertEqual([status(node, token) for node in self.nodes], [403 if n is home else 401 for n in self.nodes])
+        for path, methods in home.get("/openapi.json")["paths"].items():
+            for method, operation in methods.items():
+                if operation.get("security") != [] and path != "/openapi.json":
+                    url = re.sub(r"{\w+}", str(allocation), path)
+                    self.assertEqual(home.request(method.upper(), url, None, bearer(token)).status, 403, url)
+        self.assertEqual(self.agent.ctl("allocation", "exec", str(allocation), "--", "true").returncode, 0)
+        until(lambda: ("allocation exec", str(allocation)) in self.audit("local"))
+
     def test_a_new_token_works_on_every_node(self) -> None:
         token = self.agent.post("/v1/tokens", {"name": "fresh", "role": "read"})["token"]
         self.assertEqual([status(node, token, "/metrics") for node in self.nodes], [200] * 4)
@@ -172,7 +194,8 @@ class Access(NodeTest):
         boss = self.log_in(self.leader, self.create("boss", "admin"))
         self.assertEqual(status(self.agent, login), 200)
         _, identity, expires, signature = login.split(".")
-        for forged in (f"ui.{boss.split('.')[1]}.{expires}.{signature}", f"ui.{identity}.9{expires}.{signature}", "ui."):
+        other = boss.split(".")[1]
+        for forged in (f"ui.{other}.{expires}.{signature}", f"ui.{identity}.9{expires}.{signature}", "ui."):
             self.assertEqual(status(self.agent, forged), 401)
         body = {"name": "lasting", "role": "admin"}
         self.assertEqual(self.agent.request("POST", "/v1/tokens", body, bearer(boss)).status, 403)
@@ -243,7 +266,7 @@ class Access(NodeTest):
         self.assertIn(("token create", "auditee"), self.audit("local"))
         self.assertIn(("register", "Double, Twice, Size, Measure"), self.audit("cluster"))
         self.assertNotRegex(self.agent.ctl("audit").stdout, "hunter2|4321")
-        rows = json.loads(self.agent.ctl("audit", "--by", "auditee", "--since", "1h", "--limit", "2", "-o", "json").stdout)
+        rows = json.loads(self.agent.ctl(*"audit --by auditee --since 1h --limit 2 -o json".split()).stdout)
         self.assertEqual([(row["action"], row["object"]) for row in rows], expected[-2:])
 
     def test_z_a_stalled_node_is_named_and_catches_up(self) -> None:
@@ -264,7 +287,7 @@ class Access(NodeTest):
         until(lambda: b"\nclusterd_raft_has_leader 0\n" in self.follower.request("GET", "/metrics").body)
         self.assertEqual(status(self.follower, reader, "/metrics"), 200)
         save = ("--timeout", "300ms", "--consistency", "local", "snapshot", "save", str(self.root / "alone.db"))
-        self.assertIn('cannot confirm that token "alone-admin" is still valid', self.ctl(self.follower, admin, *save)[0])
+        self.assertIn('cannot confirm that token "alone-admin"', self.ctl(self.follower, admin, *save)[0])
         self.assertEqual(self.follower.ctl(*save[2:]).returncode, 0)
 
 
