@@ -35,6 +35,7 @@ static const ProtobufCMessageDescriptor *const types[] = {
 	&clusterd__wire__presence__descriptor,
 	&clusterd__wire__form__descriptor,
 	&clusterd__wire__places__descriptor,
+	&clusterd__wire__tokens__descriptor,
 };
 
 static ProtobufCMessage *decode(const ProtobufCMessageDescriptor *type, struct slice bytes, struct arena *arena)

@@ -7,7 +7,7 @@ import { createServer, connect } from "node:net";
 import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, TimeoutError, UnavailableError, WorkflowError } from "clusterd";
+import { Client, TimeoutError, UnavailableError, Worker, WorkflowError } from "clusterd";
 
 const client = new Client();
 const steps = readFileSync("steps.flow", "utf8");
@@ -107,6 +107,15 @@ test("a write whose response is lost takes effect once", async (t) => {
   assert.equal(await count(), before + 1);
   await assert.rejects(new Client({ urls: lossy, retryForMs: 50 }).get("key"), UnavailableError);
   await assert.rejects(new Client({ token: "wrong" }).get("key"), { status: 401 });
+});
+
+test("a permission error is not retried", async () => {
+  const body = JSON.stringify({ name: "typescript", role: "read" });
+  const { token } = await client.transport.write({ method: "POST", path: "/v1/tokens", body });
+  const reader = new Client({ token });
+  await assert.rejects(reader.put("key", "value"), { status: 403, message: /token "typescript" has the role read/ });
+  const worker = new Worker({ client: reader }).process("Never", () => null);
+  await assert.rejects(worker.serve(), { code: "forbidden", message: /needs work, write or admin/ });
 });
 
 test("graceful shutdown finishes running calls", async () => {

@@ -109,6 +109,18 @@ def test_failover_and_refusals():
     assert error.value.status == 401
 
 
+def test_a_permission_error_is_not_retried(client):
+    token = client.transport.write("POST", "/v1/tokens", b'{"name":"python","role":"read"}')["token"]
+    reader = clusterd.Client(token=token)
+    with pytest.raises(clusterd.APIError, match='token "python" has the role read') as error:
+        reader.put("key", b"value")
+    assert (error.value.status, error.value.code) == (403, "forbidden")
+    worker = clusterd.Worker(reader)
+    worker.process("Never")(lambda: None)
+    with pytest.raises(clusterd.APIError, match="needs work, write or admin"):
+        worker.run()
+
+
 def test_graceful_shutdown_finishes_running_calls(client):
     client.register(STEPS)
     with start_worker() as worker:

@@ -154,6 +154,13 @@ static void assignments_signals_settings_and_nodes_come_back(void **state)
 	assert_true(slice_equal(decoded.secret.previous, command.secret.previous));
 	assert_true(slice_equal(decoded.secret.envelope, command.secret.envelope));
 
+	command = command_of(COMMAND_TOKEN);
+	command.token.name = SLICE("ci");
+	command.audit = (struct command_audit){SLICE("local"), SLICE("token revoke"), SLICE("ci")};
+	decoded = there_and_back(&command, &arena);
+	assert_true(slice_is(decoded.token.name, "ci") && decoded.token.role.size == 0);
+	assert_true(slice_is(decoded.audit.token, "local") && slice_is(decoded.audit.action, "token revoke"));
+
 	command = command_of(COMMAND_CLOSE_SESSION);
 	command.close_session.sessions = sessions;
 	command.close_session.count = 2;

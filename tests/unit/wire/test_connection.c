@@ -362,21 +362,21 @@ static void role_decides_which_frames_may_come(void **state)
 	/* hello, welcome, request, response, cancel, goodbye, offer, assignment, abandon, result, taken, heartbeat, proof; from raft on:
 	 * exchange is the second of them */
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, true, letters);
-	assert_string_equal(letters, "nnynygnnnnnnn" "nnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnynygnnnnnnn" "nnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, true, letters);
-	assert_string_equal(letters, "nnynygynnynyn" "nnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnynygynnynyn" "nnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, true, letters);
-	assert_string_equal(letters, "nnnnngnyyyyyn" "ynyyyyyyyyyyyyyy");
+	assert_string_equal(letters, "nnnnngnyyyyyn" "ynyyyyyyyyyyyyyyy");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, true, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_CLIENT, false, false, letters);
-	assert_string_equal(letters, "nnnyngnnnnnnn" "nnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnyngnnnnnnn" "nnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_WORKER, false, false, letters);
-	assert_string_equal(letters, "nnnyngnyynynn" "nnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnyngnyynynn" "nnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, false, false, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nnnnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn" "nnnnnnnnnnnnnnnnn");
 	accepted_types(CLUSTERD__WIRE__ROLE__ROLE_PEER, true, false, letters);
-	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnn");
+	assert_string_equal(letters, "nnnnngnnnnnnn" "nynnnnnnnnnnnnnnn");
 }
 
 static void frame_that_the_role_forbids_is_named(void **state)
