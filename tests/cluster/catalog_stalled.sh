@@ -67,6 +67,7 @@ workflow show $instance
 job list
 member list
 secret list
+token list
 END
 touch "$work/go"
 # Several election timeouts must pass.

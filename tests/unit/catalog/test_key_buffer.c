@@ -288,7 +288,9 @@ static void value_is_text_unless_any_byte_prevents_it(void **state)
 	for (size_t i = 0; i < 60; i++) {
 		char value[22] = "twenty-one characters";
 		char name[] = {"nxu"[i / 20], (char)('a' + i % 20)};
-		memcpy(value + i % 20, (const char *[]){"\0.", "\xff.", "\xc3\xbc"}[i / 20], 2);
+		const char *bytes = (const char *[]){"\0.", "\xff.", "\xc3\xbc"}[i / 20];
+		value[i % 20] = bytes[0];
+		value[i % 20 + 1] = bytes[1];
 		struct catalog_key row = {{name, 2}, {value, 21}, 1, 0, 1};
 		must(fixture, catalog_key_put(fixture->catalog, &row));
 	}
