@@ -6,7 +6,7 @@ add_executable(chaos-load
   ${CMAKE_SOURCE_DIR}/tools/bench/line.c
   ${CMAKE_SOURCE_DIR}/tools/bench/process.c)
 target_include_directories(chaos-load PRIVATE ${CMAKE_SOURCE_DIR}/tools)
-target_link_libraries(chaos-load PRIVATE clusterd_wire clusterd_net clusterd_base)
+target_link_libraries(chaos-load PRIVATE clusterd_client clusterd_wire clusterd_net clusterd_base)
 
 # Where no namespaces may be made, with fewer classes of faults. For ten minutes: chaos.sh … 3 600.
 function(clusterd_chaos_test name nodes seconds)

@@ -24,7 +24,7 @@ add_dependencies(clusterd-bench clusterd)
 # For failover.sh.
 add_executable(clusterd-failover failover.c input.c line.c process.c)
 target_include_directories(clusterd-failover PRIVATE ${CMAKE_SOURCE_DIR}/tools)
-target_link_libraries(clusterd-failover PRIVATE clusterd_wire clusterd_net clusterd_base)
+target_link_libraries(clusterd-failover PRIVATE clusterd_client clusterd_wire clusterd_net clusterd_base)
 
 # For compare; only where libnghttp2-dev is.
 pkg_check_modules(NGHTTP2 QUIET IMPORTED_TARGET libnghttp2)
@@ -36,12 +36,12 @@ endif()
 # For membership.sh.
 add_executable(clusterd-members members.c input.c line.c process.c)
 target_include_directories(clusterd-members PRIVATE ${CMAKE_SOURCE_DIR}/tools)
-target_link_libraries(clusterd-members PRIVATE clusterd_wire clusterd_net clusterd_base)
+target_link_libraries(clusterd-members PRIVATE clusterd_client clusterd_wire clusterd_net clusterd_base)
 
 # For tasks.sh.
 add_executable(clusterd-asks asks.c line.c process.c)
 target_include_directories(clusterd-asks PRIVATE ${CMAKE_SOURCE_DIR}/tools)
-target_link_libraries(clusterd-asks PRIVATE clusterd_wire clusterd_net clusterd_base)
+target_link_libraries(clusterd-asks PRIVATE clusterd_client clusterd_wire clusterd_net clusterd_base)
 
 # For rpc.sh.
 add_executable(clusterd-rpc-baseline rpc_baseline.c)
