@@ -94,6 +94,7 @@ until_true "three nodes again" agree a b c
 # Calls outlive the nodes that gave them, are not begun again, and what came of them counts.
 of a process register "$here/flows/tour.flow" >/dev/null
 mkfifo "$work/answers"
+[ "$leader" = a ] || of a leader transfer a >/dev/null || fail "cannot make a the leader" # workers move to the leader
 "$away" "$nodes" <"$work/answers" >"$work/away" 2>&1 &
 slow=$!
 exec 4>"$work/answers"
@@ -117,7 +118,8 @@ same "all was taken" "$(tail -n 1 "$work/away")" "all 2 taken"
 # Nor does another worker get them when the node stands still: theirs finds out by itself in time.
 agree a b c
 for still in a b c; do [ "$still" = "$leader" ] || break; done
-"$away" "$(address_of "$still"),$(address_of "$leader")" <"$work/answers" >"$work/away" 2>&1 &
+follower=$(others_of "$still" | tr ' ' '\n' | grep -vx "$leader") # with the leader's address, the worker would move there
+"$away" "$(address_of "$still"),$(address_of "$follower")" <"$work/answers" >"$work/away" 2>&1 &
 slow=$!
 exec 4>"$work/answers"
 until_true "a slow worker serves again" lines_in "$work/away" 1 '^serving'

@@ -127,6 +127,7 @@ class Transport:
         self.node = self._nodes[0]
         self.leader: Node | None = None  # The node that led at the last check, unless it has failed since.
         self._token = token
+        self._follows = len(self._nodes) > 1
         self._used = False
         self._follower: threading.Thread | None = None
         self._lock = threading.Lock()
@@ -146,7 +147,7 @@ class Transport:
     def _note_use(self) -> None:
         with self._lock:
             self._used = True
-            if len(self._nodes) > 1 and not (self._follower and self._follower.is_alive()):
+            if self._follows and not (self._follower and self._follower.is_alive()):
                 self._follower = threading.Thread(target=self._follow, name="clusterd-leader", daemon=True)
                 self._follower.start()
 
@@ -155,7 +156,7 @@ class Transport:
         while True:
             time.sleep(CHECK_SECONDS)
             with self._lock:
-                if not self._used and not any(node.busy for node in self._nodes):
+                if not (self._follows and (self._used or any(node.busy for node in self._nodes))):
                     self._follower = None
                     return
                 self._used = False
@@ -172,7 +173,11 @@ class Transport:
         try:
             with self._attempt(node, "GET", "/v1/status", None, None, CHECK_SECONDS) as response:
                 return bool(read_json(response)["state"] == "primary")
-        except (APIError, ValueError, LookupError, TypeError):
+        except APIError as error:
+            if error.status == 403:  # This token may not read the status.
+                self._follows = False
+            return False
+        except (ValueError, LookupError, TypeError):
             return False
         except FAILURES:
             return None

@@ -100,6 +100,7 @@ export class Transport {
   /** The node that led at the last check, unless it has failed since. */
   leader?: Node;
   #used = false;
+  #denied = false; // This token may not read the status.
   #check?: NodeJS.Timeout;
   readonly #nodes: Node[];
   readonly #authorization: string;
@@ -130,7 +131,8 @@ export class Transport {
   /** Checks run in the background while the client is in use, so that no request waits for one. */
   #scheduleCheck(): void {
     const check = setTimeout(async () => {
-      const active = this.#used || this.#nodes.some((node) => Object.keys(node.agent.sockets).length > 0);
+      const busy = this.#nodes.some((node) => Object.keys(node.agent.sockets).length > 0);
+      const active = !this.#denied && (this.#used || busy);
       this.#used = false;
       if (active) await this.#followLeader(() => this.#check === check);
       if (this.#check !== check) return;
@@ -156,6 +158,7 @@ export class Transport {
   async #leads(node: Node): Promise<boolean | undefined> {
     try {
       const response = await this.#send(node, { method: "GET", path: "/v1/status", timeoutMs: CHECK_MS });
+      if (response.statusCode === 403) this.#denied = true;
       return (await readJson<{ state?: string }>(response)).state === "primary";
     } catch (error) {
       return error instanceof NetworkError ? undefined : false;
@@ -165,7 +168,7 @@ export class Transport {
   /** Makes one attempt, and returns a successful response. */
   async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
     this.#used = true;
-    if (this.#nodes.length > 1 && !this.#check) this.#scheduleCheck();
+    if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
     const response = await this.#send(node, request, signal);
     if (response.statusCode === 200) return response;
     const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
