@@ -136,13 +136,14 @@ test("client and worker follow the leader", async (t) => {
   const addresses = [urls[1], `127.0.0.1:${silent.address().port}`, urls[0], urls[2]].join();
   const moving = new Client({ urls: addresses });
   await client.register(steps);
-  const worker = startWorker({ ...process.env, CLUSTERD_URL: addresses });
+  const worker = startWorker({ ...process.env, CLUSTERD_URL: addresses, RETURNED_FILE: "returned" });
   t.after(() => (worker.kill("SIGKILL"), moving.close(), silent.close()));
   const blocked = await moving.start("RunBlock", { marker: resolve("moved") });
   await until(() => existsSync("moved"));
   const calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'";
+  let node;
   for (const url of [urls[2], urls[0]]) {
-    const { node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" });
+    ({ node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" }));
     const body = JSON.stringify({ member: node });
     await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
     await until(async () => {
@@ -152,6 +153,10 @@ test("client and worker follow the leader", async (t) => {
       return moving.transport.node.url.origin === url && call.node === node;
     });
   }
+  worker.kill("SIGUSR2");
+  await until(() => existsSync("returned"));
+  await until(async () => (await moving.sql(calls, blocked))[0].node === node);
+  assert.equal(readFileSync("moved", "utf8"), "started");
   await moving.cancel(blocked);
   await until(() => readFileSync("moved", "utf8") === "cancelled");
   worker.kill("SIGTERM");

@@ -3,9 +3,18 @@ import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { NonRetryableError, Worker } from "clusterd";
+import { Client, NonRetryableError, Worker } from "clusterd";
 
-await new Worker({ concurrency: 8 })
+// Breaks the connections to the leader, and creates a file when the client has found the leader again.
+const client = process.env.RETURNED_FILE ? new Client() : undefined;
+process.on("SIGUSR2", async () => {
+  client.transport.node.agent.destroy();
+  while (client.transport.leader) await sleep(5);
+  while (!client.transport.leader) await sleep(5);
+  await writeFile(process.env.RETURNED_FILE, "");
+});
+
+await new Worker({ client, concurrency: 8 })
   .process("Double", ({ n }) => {
     process.stdout.write('{"call": "printed by the function"');
     return 2 * n;

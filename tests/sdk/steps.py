@@ -1,11 +1,29 @@
 """The worker program of the tests. It serves steps.flow."""
 
 import asyncio
+import os
+import signal
+import threading
+import time
 from pathlib import Path
 
 import clusterd
 
-worker = clusterd.Worker(concurrency=8)
+client = clusterd.Client() if "RETURNED_FILE" in os.environ else None
+worker = clusterd.Worker(client, concurrency=8)
+
+
+def break_connections():
+    """Creates a file when the client has found the leader again."""
+    while client.transport.leader:
+        client.transport.node.interrupt()
+        time.sleep(0.05)
+    while not client.transport.leader:
+        time.sleep(0.005)
+    Path(os.environ["RETURNED_FILE"]).touch()
+
+
+signal.signal(signal.SIGUSR2, lambda *_: threading.Thread(target=break_connections, daemon=True).start())
 
 
 @worker.process

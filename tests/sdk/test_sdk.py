@@ -134,6 +134,7 @@ def test_graceful_shutdown_finishes_running_calls(client):
 def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
     urls = {clusterd.Client(url).transport.request("GET", "/v1/status")["node"]: url for url in URLS}
     client.register(STEPS)
+    monkeypatch.setenv("RETURNED_FILE", str(tmp_path / "returned"))
     with socket.create_server(("127.0.0.1", 0)) as silent:
         monkeypatch.setenv("CLUSTERD_URL", ",".join([URLS[1], "127.0.0.1:%d" % silent.getsockname()[1], *URLS[::2]]))
         with clusterd.Client() as moving, start_worker() as worker:
@@ -150,6 +151,10 @@ def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
                 for name in reversed(list(urls)[::2]):
                     client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
                     until(lambda: is_at(name))
+                worker.send_signal(signal.SIGUSR2)
+                until((tmp_path / "returned").exists)
+                until(lambda: moving.sql(calls, blocked) == [{"node": name, "attempts": 1}])
+                assert (tmp_path / "marker").read_text() == "started"
                 moving.cancel(blocked)
                 until(lambda: (tmp_path / "marker").read_text() == "cancelled")
             finally:

@@ -3,7 +3,8 @@
 One poll is always open. When there is something to report, a second poll is sent, and the node responds to the first.
 A result is kept until the node has committed it, and is sent again after a failure.
 
-To move to the leader, the worker first polls its old node with a concurrency of 0 until no call can be on its way.
+To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
+polls its old node with a concurrency of 0 until no call can be on its way.
 """
 
 from __future__ import annotations
@@ -39,7 +40,8 @@ class Poller:
         self._runner = Runner(functions, concurrency, client, self._finished)
         self._transport = client.transport
         self._node = self._transport.node
-        self._moving = False
+        self._target: Node | None = None  # Where it is moving.
+        self._preparation: asyncio.Future[Any] | None = None
         self._offer = {"worker": uuid.uuid4().hex, "processes": list(functions), "concurrency": concurrency}
         self._held: dict[str, _Held] = {}
         self._polls: dict[asyncio.Future[Any], tuple[Node, list[str], bool]] = {}
@@ -74,12 +76,26 @@ class Poller:
         finally:
             self._runner.cancel_all()
             self._forget_polls()
-            await asyncio.wait([self._leave()])
+            await asyncio.wait([self._leave(self._node)])
 
-    def _leave(self) -> asyncio.Future[Any]:
-        leave = self._post(self._node, encode({**self._offer, "concurrency": 0, "leave": True}), 2.0)
+    def _leave(self, node: Node) -> asyncio.Future[Any]:
+        leave = self._post(node, encode({**self._offer, "concurrency": 0, "leave": True}), 2.0)
         leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
         return leave
+
+    def _prepare_move(self, leader: Node) -> None:
+        def prepared(leave: asyncio.Future[Any]) -> None:
+            if leave is not self._preparation or leave.cancelled():
+                return
+            self._preparation = None
+            if leave.exception():
+                self._transport.fail_over(leader)
+            else:
+                self._target, self._offer_changed = leader, True
+                self._wake.set()
+
+        self._preparation = self._leave(leader)
+        self._preparation.add_done_callback(prepared)
 
     def _post(self, node: Node, body: bytes, timeout: float) -> asyncio.Future[Any]:
         def attempt() -> Any:
@@ -106,8 +122,9 @@ class Poller:
         """Returns the seconds until a heartbeat is due."""
         if len(self._polls) >= 2:
             return WAIT_SECONDS
-        if not self._moving and self._transport.leader not in (None, self._node):
-            self._moving = self._offer_changed = True
+        leader = self._transport.leader
+        if leader and leader is not self._node and not self._target and not self._preparation:
+            self._prepare_move(leader)
         now = time.monotonic()
         batch = self._next_batch()
         if batch or self._offer_changed or not self._polls or any(h.heartbeat_at <= now for h in self._held.values()):
@@ -120,13 +137,13 @@ class Poller:
             self._held[call_id].heartbeat_at = now + self._held[call_id].heartbeat_every
         for call_id in batch:
             self._held[call_id].sent = True
-        wait = duration(0 if self._moving or self._next_batch() else WAIT_SECONDS)
-        offer = dict(self._offer, concurrency=0) if self._moving else self._offer
+        wait = duration(0 if self._target or self._next_batch() else WAIT_SECONDS)
+        offer = dict(self._offer, concurrency=0) if self._target else self._offer
         head = encode({**offer, "wait": wait, "held": list(self._held), "heartbeats": heartbeats})
         results = b",".join(self._held[call_id].result or b"" for call_id in batch)
         poll = self._post(self._node, head[:-1] + b',"results":[' + results + b"]}", TIMEOUT_SECONDS)
         poll.add_done_callback(lambda _: self._wake.set())
-        self._polls[poll] = self._node, batch, self._moving and not self._polls
+        self._polls[poll] = self._node, batch, bool(self._target) and not self._polls
         self._offer_changed = False
 
     def _forget_polls(self) -> None:
@@ -166,11 +183,10 @@ class Poller:
             self._finish_move()
 
     def _finish_move(self) -> None:
-        self._moving = False
-        leader = self._transport.leader
-        if leader and leader is not self._node:
-            self._leave()
-            self._node = leader
+        target, self._target = self._target, None
+        if target and target is self._transport.leader:
+            self._leave(self._node)
+            self._node = target
             self._send_results_again()
 
     async def _recover(self, node: Node, error: Exception) -> None:
@@ -179,7 +195,7 @@ class Poller:
         if not (isinstance(error, APIError) and error.status == 429):
             self._transport.fail_over(node)
             self._forget_polls()
-            self._node, self._moving = self._transport.node, False
+            self._node, self._target, self._preparation = self._transport.node, None, None
         self._send_results_again()
         await asyncio.sleep(backoff(self._failures))
         self._failures += 1

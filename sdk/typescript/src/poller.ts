@@ -3,7 +3,8 @@
 // One poll is always open. When there is something to report, a second poll is sent, and the node responds to the
 // first. A result is kept until the node has committed it, and is sent again after a failure.
 //
-// To move to the leader, the worker first polls its old node with a concurrency of 0 until no call can be on its way.
+// To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
+// polls its old node with a concurrency of 0 until no call can be on its way.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { failure, Runner, type Assignment, type CallId, type Handler } from "./calls.js";
@@ -46,7 +47,8 @@ export class Poller {
   readonly #heartbeats = new Set<CallId>();
   #polls = newController(); // Aborts the open polls.
   #node: Node;
-  #moving = false;
+  #target?: Node; // Where it is moving.
+  #preparing = false;
   #open = 0;
   #scheduled = false;
   #backoff?: NodeJS.Timeout;
@@ -72,14 +74,27 @@ export class Poller {
       this.#finish = undefined;
       clearTimeout(this.#backoff);
       for (const call of this.#held.keys()) this.#forget(call);
-      await this.#leave();
+      await this.#leave(this.#node);
       this.#polls.abort();
     }
   }
 
-  async #leave(): Promise<void> {
+  /** Returns false if the node did not confirm. It then notices the silence. */
+  async #leave(node: Node): Promise<boolean> {
     const leave = encode({ ...this.#offer, concurrency: 0, leave: true });
-    await this.#post(this.#node, leave, 2000).catch(() => {}); // Otherwise the node notices the silence.
+    return (await this.#post(node, leave, 2000).catch(() => undefined)) !== undefined;
+  }
+
+  async #prepareMove(leader: Node): Promise<void> {
+    const { signal } = this.#polls;
+    this.#preparing = true;
+    const left = await this.#leave(leader);
+    this.#preparing = false;
+    if (signal.aborted) return;
+    if (!left) return this.#transport.failOver(leader);
+    this.#target = leader;
+    this.#offerChanged = true;
+    this.#schedule();
   }
 
   /** The first call lets running calls finish. The second abandons them. */
@@ -115,7 +130,8 @@ export class Poller {
       this.#scheduled = false;
       if (this.#stops > 1 || (this.#stops === 1 && this.#held.size === 0)) return this.#finish?.();
       const { leader } = this.#transport;
-      if (!this.#moving && leader && leader !== this.#node) this.#moving = this.#offerChanged = true;
+      const settled = this.#finish && !this.#target && !this.#preparing;
+      if (settled && leader && leader !== this.#node) void this.#prepareMove(leader);
       const needed = this.#open === 0 || this.#unsent.size > 0 || this.#heartbeats.size > 0 || this.#offerChanged;
       if (needed && this.#finish && this.#open < 2 && !this.#backoff) void this.#poll();
     });
@@ -143,12 +159,12 @@ export class Poller {
   async #poll(): Promise<void> {
     const { signal } = this.#polls;
     const node = this.#node;
-    const mayBeLast = this.#moving && this.#open === 0;
+    const mayBeLast = this.#target && this.#open === 0;
     const batch = this.#takeBatch();
-    const wait = duration(this.#moving || this.#unsent.size > 0 ? 0 : WAIT_MS);
+    const wait = duration(this.#target || this.#unsent.size > 0 ? 0 : WAIT_MS);
     const head = JSON.stringify({
       ...this.#offer,
-      concurrency: this.#moving ? 0 : this.#offer.concurrency,
+      concurrency: this.#target ? 0 : this.#offer.concurrency,
       wait,
       held: [...this.#held.keys()],
       heartbeats: [...this.#heartbeats],
@@ -173,11 +189,11 @@ export class Poller {
   }
 
   #finishMove(): void {
-    const { leader } = this.#transport;
-    this.#moving = false;
-    if (!leader || leader === this.#node) return;
-    void this.#leave();
-    this.#node = leader;
+    const target = this.#target;
+    this.#target = undefined;
+    if (!target || target !== this.#transport.leader) return;
+    void this.#leave(this.#node);
+    this.#node = target;
     this.#sendResultsAgain();
   }
 
@@ -206,7 +222,7 @@ export class Poller {
       this.#polls.abort();
       this.#polls = newController();
       this.#node = this.#transport.node;
-      this.#moving = false;
+      this.#target = undefined;
     }
     this.#sendResultsAgain();
     this.#backoff ??= setTimeout(() => ((this.#backoff = undefined), this.#schedule()), backoff(this.#failures++));
