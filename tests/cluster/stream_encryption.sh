@@ -1,13 +1,14 @@
 #!/bin/bash
-# Streams and services between clients with different tokens, through a relay that must find no payload. With
-# CLUSTERD_RELEASED_BUILD, also with the clusterctl of the first release on either side.
+# Streams and services between clients with different tokens, through a relay that must find no payload, and
+# their end when a token ends. With CLUSTERD_RELEASED_BUILD, also with the clusterctl of the first release on either side.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/node.sh"
 released=${CLUSTERD_RELEASED_BUILD:+$CLUSTERD_RELEASED_BUILD/tools/clusterctl/clusterctl}
 
 PATH=$(dirname "$CLUSTERCTL"):$PATH # A sandbox shows the clusterctl on the daemon's PATH.
-start_node
+(umask 077 && head -c 32 /dev/urandom | base64 >"$work/secret")
+start_node --secret-file "$work/secret"
 address=$(head -n 1 "$data/endpoint")
 ctl token create one --role write >"$work/one" || fail "cannot create a token"
 ctl token create reader --role read >"$work/reader" || fail "cannot create a token"
@@ -87,4 +88,43 @@ if [ -n "$released" ]; then
 fi
 ctl setting set require_tls true >/dev/null
 same "tickets work with require_tls" "$(client socket service call mirror 2)" 2
+
+# Subscribers whose tokens end are stopped first, so that only the publisher can close their connections.
+declare -A pid_of
+follow() { # TOKEN
+	client "$1" topic subscribe news --wait >"$work/$1.news" 2>"$work/$1.log" &
+	pid_of[$1]=$!
+}
+connections_are() { # NUMBER: established ones, at the publisher's port
+	[ "$(grep -cE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$port") [0-9A-F:]+ 01 " /proc/net/tcp)" = "$1" ]
+}
+ctl token create revoked --role read >"$work/revoked" || fail "cannot create a token"
+mkfifo "$work/news"
+exec 4<>"$work/news"
+client one topic publish news --subscribers 4 <"$work/news" 2>"$work/news.log" &
+port=$(ctl topic lookup news --wait | grep -o '127\.0\.0\.1:[0-9]*' | cut -d : -f 2)
+ctl token create recent --role read >"$work/recent" || fail "cannot create a token"
+for token in revoked admin recent socket; do follow $token; done
+echo before >&4
+for token in "${!pid_of[@]}"; do until_true "$token subscribes" grep -q before "$work/$token.news"; done
+logs=$(cat "$work/recent.log" "$work/socket.log")
+connections_are 4 || fail "the test cannot see the publisher's connections"
+kill -STOP "${pid_of[revoked]}" "${pid_of[admin]}"
+
+ctl token revoke revoked >/dev/null || fail "cannot revoke the token"
+until_true "the publisher disconnects a revoked token" connections_are 3
+
+old_key=$(ctl cluster-secret status -o json | sed 's/.*"uses":"\([^"]*\)".*/\1/')
+new_key=$(ctl cluster-secret add "$work/secret") || fail "cannot add a secret"
+rotate() { kill -HUP "$node" && ctl cluster-secret "$1" "$work/secret" "$2" >/dev/null 2>&1; }
+until_true "the new secret is used" rotate use "$new_key"
+until_true "the old secret is removed" rotate remove "$old_key"
+kill -HUP "$node"
+until_true "the publisher disconnects the token of the removed secret" connections_are 2
+echo after >&4
+for token in recent socket; do until_true "$token still receives messages" grep -q after "$work/$token.news"; done
+same "and they have reported no disconnection" "$(cat "$work/recent.log" "$work/socket.log")" "$logs"
+
+ctl token revoke one >/dev/null || fail "cannot revoke the token"
+until_true "a publisher whose token is revoked has no subscribers" connections_are 0
 finish

@@ -28,10 +28,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	size_t highest = 0;
 	struct slice message;
 	uint64_t number = 0;
-	msec expiry = 0;
+	struct ticket_claims claims;
 	if (secret == NULL)
 		prepare();
-	ticket_parse((struct slice){(const char *)data, size}, &number, &expiry);
+	ticket_parse((struct slice){(const char *)data, size}, &claims);
 	struct sealer *receiver = sealer_create(secret, 2, ADDRESS);
 	enum seal_refusal refusal = sealer_open(receiver, (struct slice){(const char *)data, size}, &message, &number);
 	assert(refusal != SEAL_INTACT);

@@ -61,8 +61,8 @@ void channel_destroy(struct channel *channel)
 	channel->ready = NULL;
 	tls_destroy(channel->tls);
 	outbox_finish(&channel->plain);
-	if (channel->is_weak)
-		LIST_REMOVE(channel, weak);
+	if (channel->is_admitted)
+		LIST_REMOVE(channel, admitted);
 	link_base_bury(channel->base, &channel->pollee);
 }
 

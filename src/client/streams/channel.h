@@ -25,8 +25,8 @@ struct channel {
 	uint64_t acked;
 	struct tls *tls;          /* NULL: plain text */
 	struct outbox plain;      /* with TLS: taken by channel_write, and not encrypted yet */
-	LIST_ENTRY(channel) weak; /* in a door's list of the connections that require_tls ends */
-	bool is_weak;
+	LIST_ENTRY(channel) admitted; /* in a door's list, so that it can end connections that lose their right */
+	bool is_admitted;
 };
 
 /* Takes the descriptor, which does not block. */

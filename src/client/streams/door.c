@@ -32,7 +32,7 @@ struct door {
 	struct greeting_config config;     /* for plain connections, which prove the token in the greeting */
 	struct greeting_config tls_config;
 	struct stream_auth *auth;
-	LIST_HEAD(, channel) weak;
+	LIST_HEAD(, channel) admitted;
 	bool loopback;
 	struct channel *channel;
 	struct secret *secret;
@@ -72,28 +72,28 @@ static void is_late(void *context)
 	send_off(stranger);
 }
 
-static bool is_weak(const struct stranger *stranger)
+static int check_access(const struct door *door, const struct channel *channel, struct error *error)
 {
-	const struct tls *tls = stranger->channel->tls;
-	return stream_auth_is_weak(stranger->door->auth, tls != NULL ? tls_identity(tls) : SLICE(""));
+	return stream_auth_check(door->auth, channel->tls != NULL ? tls_identity(channel->tls) : SLICE(""), error);
 }
 
 /* Their owners read the end, and close them. */
-static void end_weak(void *context)
+static void end_unauthorized(void *context)
 {
 	const struct door *door = context;
 	const struct channel *channel;
-	LIST_FOREACH (channel, &door->weak, weak)
-		shutdown(channel->descriptor, SHUT_RDWR);
+	LIST_FOREACH (channel, &door->admitted, admitted) {
+		if (check_access(door, channel, NULL) != 0)
+			shutdown(channel->descriptor, SHUT_RDWR);
+	}
 }
 
 static void let_in(struct stranger *stranger)
 {
 	struct door *door = stranger->door;
 	struct channel *channel = stranger->channel;
-	channel->is_weak = is_weak(stranger);
-	if (channel->is_weak)
-		LIST_INSERT_HEAD(&door->weak, channel, weak);
+	channel->is_admitted = true;
+	LIST_INSERT_HEAD(&door->admitted, channel, admitted);
 	struct buffer rest = stranger->input;
 	struct greeting greeting = stranger->greeting;
 	struct error error = {0};
@@ -138,7 +138,7 @@ static int take_input(struct stranger *stranger, struct error *error)
 	int code = !stranger->detected && stranger->input.size >= DETECT_SIZE ? detect(stranger, error) : 0;
 	if (code != 0 || !stranger->detected || stranger->input.size == 0)
 		return code;
-	if (is_weak(stranger) && stream_auth_check_weak(stranger->door->auth, error) != 0) {
+	if (check_access(stranger->door, stranger->channel, error) != 0) {
 		refusal_append(&stranger->out, error);
 		return error->code;
 	}
@@ -335,7 +335,7 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door), options->allocation},
 		.listed = options->listed,
 		.loopback = door->loopback,
-		.tls_required = end_weak,
+		.refreshed = end_unauthorized,
 		.context = door,
 	};
 	door->auth = stream_auth_create(client, &auth);
@@ -350,8 +350,8 @@ void door_close(struct door *door)
 		return;
 	while ((stranger = TAILQ_FIRST(&door->strangers)) != NULL)
 		send_off(stranger);
-	for (struct channel *channel = LIST_FIRST(&door->weak); channel != NULL; channel = LIST_NEXT(channel, weak))
-		channel->is_weak = false;
+	for (struct channel *channel = LIST_FIRST(&door->admitted); channel != NULL; channel = LIST_NEXT(channel, admitted))
+		channel->is_admitted = false;
 	stream_auth_destroy(door->auth);
 	timers_set(&door->base->timers, &door->pause, MSEC_NEVER);
 	channel_destroy(door->channel);

@@ -1,13 +1,15 @@
 /* The keys of a listed publication are fetched from the node at an interval, so that they follow a rotation of the
- * cluster secret. While no node answers, the last keys and the last known time stay in force. */
+ * cluster secret. The list of valid tokens comes with them. While no node answers, the last keys, the last list and the
+ * last known time stay in force. */
 #include "client/streams/stream_auth.h"
 
 #include "base/memory.h"
 #include "wire/cipher.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#define EARLY_REFRESH_MS 100 /* after an unknown key; it bounds the requests that strangers can cause */
+#define EARLY_REFRESH_MS 100 /* after an unknown key or holder; it bounds the requests that strangers can cause */
 
 struct stream_auth {
 	struct clusterd_client *client;
@@ -18,6 +20,10 @@ struct stream_auth {
 	uint64_t key_ids[SECRET_KEYS_MAX];
 	unsigned char keys[SECRET_KEYS_MAX][TICKET_KEY_SIZE];
 	size_t key_count;
+	uint64_t *holders; /* sorted; NULL until a node has sent them */
+	size_t holder_count;
+	uint64_t holders_hash;
+	bool denied; /* the node refuses the publisher's own token */
 	msec node_time;
 	bool require_tls;
 	struct clusterd_request *request;
@@ -46,8 +52,14 @@ static void take_keys(struct stream_auth *auth, const struct clusterd_reply *rep
 	auth->key_count = count;
 	auth->node_time = keys->now_ms;
 	auth->require_tls = keys->require_tls != 0;
-	if (auth->require_tls)
-		auth->options.tls_required(auth->options.context);
+	auth->denied = false;
+	if (keys->n_holders == 0)
+		return;
+	mem_free(auth->holders);
+	auth->holders = mem_array(keys->n_holders, sizeof *auth->holders);
+	memcpy(auth->holders, keys->holders, keys->n_holders * sizeof *auth->holders);
+	auth->holder_count = keys->n_holders;
+	auth->holders_hash = keys->holders_hash;
 }
 
 static void answered(void *context, struct clusterd_reply *reply, const struct error *error)
@@ -60,7 +72,8 @@ static void answered(void *context, struct clusterd_reply *reply, const struct e
 	if (error == NULL)
 		take_keys(auth, reply);
 	else if (error->code == ERR_DENIED)
-		auth->key_count = 0; /* The keys may be those of a secret that was removed. */
+		auth->denied = true;
+	auth->options.refreshed(auth->options.context);
 }
 
 static void refresh(void *context)
@@ -72,6 +85,7 @@ static void refresh(void *context)
 	body.address = auth->address;
 	body.allocation = auth->options.target.allocation;
 	body.service = auth->options.target.service;
+	body.holders_hash = auth->holders_hash;
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_PUBLICATION_KEYS;
 	message.get_publication_keys = &body;
 	auth->request = request_begin(auth->client, &message, SLICE(""), CLUSTERD_NO_TIMEOUT, answered, auth);
@@ -99,6 +113,7 @@ void stream_auth_destroy(struct stream_auth *auth)
 	clusterd_request_cancel(auth->request);
 	mem_free(auth->topic);
 	mem_free(auth->address);
+	mem_free(auth->holders);
 	explicit_bzero(auth, sizeof *auth);
 	mem_free(auth);
 }
@@ -108,12 +123,12 @@ static bool has_token(const struct stream_auth *auth)
 	return auth->client->base.token[0] != '\0';
 }
 
-bool stream_auth_is_weak(const struct stream_auth *auth, struct slice identity)
+static bool is_weak(const struct stream_auth *auth, struct slice identity)
 {
 	return identity.size == 0 || (identity.size == TOKEN_IDENTITY_SIZE && !has_token(auth));
 }
 
-int stream_auth_check_weak(const struct stream_auth *auth, struct error *error)
+static int check_weak(const struct stream_auth *auth, struct error *error)
 {
 	if (auth->require_tls)
 		return error_set(error, ERR_DENIED,
@@ -129,20 +144,35 @@ int stream_auth_check_weak(const struct stream_auth *auth, struct error *error)
 	return 0;
 }
 
+static bool is_valid_holder(const struct stream_auth *auth, uint64_t holder)
+{
+	return holder == TICKET_HOLDER_LOCAL || auth->holders == NULL ||
+	       bsearch(&holder, auth->holders, auth->holder_count, sizeof holder, ticket_compare_holders) != NULL;
+}
+
+int stream_auth_check(const struct stream_auth *auth, struct slice identity, struct error *error)
+{
+	struct ticket_claims claims;
+	if (auth->denied)
+		return error_set(error, ERR_CLOSED, "the token of the publisher of %s is no longer valid", auth->topic);
+	if (ticket_parse(identity, &claims) && !is_valid_holder(auth, claims.holder))
+		return error_set(error, ERR_CLOSED, "the token of this ticket for %s is no longer valid", auth->topic);
+	return is_weak(auth, identity) ? check_weak(auth, error) : 0;
+}
+
 bool stream_auth_find_key(void *context, struct slice identity, unsigned char ret_key[TICKET_KEY_SIZE])
 {
 	struct stream_auth *auth = context;
 	const struct token_key *own = &auth->token_key;
-	uint64_t key_id = 0;
-	msec expiry = 0;
+	struct ticket_claims claims;
 	if (slice_equal(identity, (struct slice){(const char *)own->identity, sizeof own->identity})) {
 		memcpy(ret_key, own->key, sizeof own->key);
 		return true;
 	}
-	if (!auth->options.listed || !ticket_parse(identity, &key_id, &expiry) || expiry < auth->node_time)
+	if (!auth->options.listed || !ticket_parse(identity, &claims) || claims.expiry < auth->node_time)
 		return false;
 	for (size_t i = 0; i < auth->key_count; i++) {
-		if (auth->key_ids[i] == key_id) {
+		if (auth->key_ids[i] == claims.key_id && is_valid_holder(auth, claims.holder)) {
 			ticket_key(auth->keys[i], identity, ret_key);
 			return true;
 		}

@@ -5,7 +5,10 @@
  *   - The plain protocol of the first release, with a proof of that token, until the setting require_tls.
  *
  * If the publisher has no token, the last two authenticate nobody. They are then open only on a loopback address, and
- * only until require_tls. */
+ * only until require_tls.
+ *
+ * A ticket is valid only while the node accepts the token that it was issued to. All three ways are closed while the
+ * node refuses the publisher's own token. */
 #ifndef CLUSTERD_CLIENT_STREAMS_STREAM_AUTH_H
 #define CLUSTERD_CLIENT_STREAMS_STREAM_AUTH_H
 
@@ -21,7 +24,7 @@ struct stream_auth_options {
 	struct ticket_target target; /* copied */
 	bool listed;                 /* otherwise no node is ever asked */
 	bool loopback;
-	void (*tls_required)(void *context); /* connections that stream_auth_is_weak must end now */
+	void (*refreshed)(void *context); /* open connections that fail stream_auth_check must end now */
 	void *context;
 };
 
@@ -30,10 +33,9 @@ void stream_auth_destroy(struct stream_auth *auth); /* NULL is fine */
 
 /* A tls_find_key whose context is the stream_auth. */
 bool stream_auth_find_key(void *context, struct slice identity, unsigned char ret_key[TICKET_KEY_SIZE]);
-/* Whether a connection with this TLS identity, or a plain one if that is empty, is shut out by require_tls. */
-bool stream_auth_is_weak(const struct stream_auth *auth, struct slice identity);
-/* ERR_DENIED: such connections are not accepted. */
-int stream_auth_check_weak(const struct stream_auth *auth, struct error *error);
+/* Whether a connection with this TLS identity, or a plain one if that is empty, may be open now. ERR_DENIED, or
+ * ERR_CLOSED if the client should try again. */
+int stream_auth_check(const struct stream_auth *auth, struct slice identity, struct error *error);
 
 /* The identity and key that clients with the same token, or both without one, use between them. */
 void stream_auth_token_key(const char *token, struct token_key *ret_key);

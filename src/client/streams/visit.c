@@ -12,6 +12,7 @@
 #define READ_SIZE 4096
 #define RENEWAL_WAIT_MS 1000 /* for a ticket, if there is an earlier one */
 #define OUTAGE_WAIT_MS 100   /* for a ticket, if the connection to the node is lost */
+#define RETRY_MS 200         /* for the publisher to ask its node about a key or token that is new to it */
 
 enum way { WAY_TICKET, WAY_TOKEN, WAY_PLAIN };
 
@@ -23,6 +24,7 @@ struct visit {
 	enum way way;
 	struct clusterd_request *request;
 	struct error no_ticket; /* why the node gave none */
+	bool retried;
 	char *address;
 	struct address choices[ADDRESS_CHOICES];
 	size_t choice_count;
@@ -69,6 +71,7 @@ static void end(struct visit *visit, const struct error *error)
 /* --- greeting ------------------------------------------------------------------------------------------------------ */
 
 static void start(struct visit *visit, enum way way);
+static void give_time(struct visit *visit, msec time);
 
 static bool has_token(const struct visit *visit)
 {
@@ -110,6 +113,11 @@ static void handshake_failed(struct visit *visit, struct error *error)
 		error_set(error, ERR_INVALID, "the remote side does not use the clusterd stream protocol");
 	if (error->code == ERR_DENIED && visit->way == WAY_TICKET && may_use_token(visit)) {
 		start(visit, WAY_TOKEN);
+	} else if (error->code == ERR_DENIED && visit->visitor->listed && visit->no_ticket.code == 0 && !visit->retried) {
+		visit->retried = true;
+		channel_destroy(visit->channel);
+		visit->channel = NULL;
+		give_time(visit, RETRY_MS);
 	} else if (error->code == ERR_DENIED) {
 		end_unauthenticated(visit);
 	} else if (error->code == ERR_VERSION && visit->base->plaintext) {

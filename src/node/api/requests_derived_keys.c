@@ -2,6 +2,9 @@
  * connections of streams and services (wire/ticket.h). They need neither the catalog nor a leader. */
 #include "node/api/handlers.h"
 
+#include "base/memory.h"
+#include "node/api/access.h"
+#include "node/api/credentials.h"
 #include "wire/ticket.h"
 
 #define TOPIC_MAX 255
@@ -28,6 +31,19 @@ static bool check_target(const struct request *request, const struct ticket_targ
 	return false;
 }
 
+/* Holders are already hash values, so their sum is enough to notice a change. The caller frees body->holders. */
+static void add_holders(struct node *node, uint64_t known_hash, Clusterd__Wire__PublicationKeys *body)
+{
+	size_t count;
+	tokens_refresh(node);
+	if (!tokens_known(node))
+		return;
+	body->holders = credentials_holders(node, &count);
+	for (size_t i = 0; i < count; i++)
+		body->holders_hash += body->holders[i];
+	body->n_holders = body->holders_hash != known_hash ? count : 0;
+}
+
 void request_get_publication_keys(const struct request *request)
 {
 	struct node *node = request->node;
@@ -45,12 +61,14 @@ void request_get_publication_keys(const struct request *request)
 		ids[i] = secret_key_id(node->secret, i);
 		ticket_publication_key(node->secret, i, &target, keys[i]);
 	}
+	add_holders(node, asked->holders_hash, &body);
 	body.now_ms = node_wall(node);
 	body.require_tls = node_requires_tls(node);
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS;
 	response.publication_keys = &body;
 	node_respond(node, request->connection, request->stream, &response,
 	             (struct slice){(const char *)keys, body.n_key_ids * TICKET_KEY_SIZE});
+	mem_free(body.holders);
 }
 
 static void get_ticket(const struct request *request, const Clusterd__Wire__GetTicket *asked, bool service)
@@ -59,6 +77,7 @@ static void get_ticket(const struct request *request, const Clusterd__Wire__GetT
 	const struct ticket_target target = {service, asked->topic, asked->address, asked->allocation};
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Ticket body = CLUSTERD__WIRE__TICKET__INIT;
+	const struct credential *credential = NULL;
 	struct ticket ticket;
 	if (!check_target(request, &target))
 		return;
@@ -67,7 +86,12 @@ static void get_ticket(const struct request *request, const Clusterd__Wire__GetT
 		               TICKET_SEED_SIZE, asked->seed.len);
 		return;
 	}
-	ticket_issue(node->secret, &target, (struct slice){(const char *)asked->seed.data, asked->seed.len},
+	if (credentials_of_connection(node, request->connection, &credential) && credential == NULL) {
+		request_refuse(request, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+		return;
+	}
+	uint64_t holder = credential != NULL ? ticket_holder(&credential->key) : TICKET_HOLDER_LOCAL;
+	ticket_issue(node->secret, &target, holder, (struct slice){(const char *)asked->seed.data, asked->seed.len},
 	             node_wall(node), &ticket);
 	body.require_tls = node_requires_tls(node);
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_TICKET;

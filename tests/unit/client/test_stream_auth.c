@@ -35,6 +35,9 @@ static struct caller callers[8];
 static size_t caller_count;
 static bool require_tls;
 static uint64_t key_id;
+static uint64_t holders[] = {3, 5};
+static size_t holder_count;
+static uint64_t holder; /* of the next ticket */
 static int answers;
 
 static void take(struct fake *fake, uint32_t stream, const Clusterd__Wire__Request *request)
@@ -46,6 +49,8 @@ static void take(struct fake *fake, uint32_t stream, const Clusterd__Wire__Reque
 	assert_true(request->get_publication_keys->service);
 	keys.key_ids = &key_id;
 	keys.n_key_ids = 1;
+	keys.holders = holders;
+	keys.n_holders = holder_count;
 	keys.now_ms = NOW;
 	keys.require_tls = require_tls;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS;
@@ -118,7 +123,7 @@ static int connect_with(struct tls *take_tls)
 /* The key is that of a ticket which expires at `keyed_expiry`. */
 static struct tls *ticket(uint64_t id, uint64_t expiry, uint64_t keyed_expiry)
 {
-	uint64_t words[TICKET_IDENTITY_SIZE / 8] = {htole64(id), htole64(keyed_expiry)};
+	uint64_t words[TICKET_IDENTITY_SIZE / 8] = {htole64(id), htole64(keyed_expiry), 0, 0, htole64(holder)};
 	struct slice identity = {(const char *)words, sizeof words};
 	unsigned char key[TICKET_KEY_SIZE];
 	ticket_key((const unsigned char *)KEY, identity, key);
@@ -154,6 +159,8 @@ static int set_up(void **state)
 	(void)state;
 	require_tls = false;
 	key_id = KEY_ID;
+	holder_count = 2;
+	holder = holders[0];
 	fake_start(&node, ANSWERS);
 	node.take = take;
 	client_options.addresses = node.address;
@@ -202,6 +209,26 @@ static void rotation_changes_the_keys_and_keeps_the_connections(void **state)
 	assert_int_equal(callers[0].error.code, 0);
 }
 
+static void a_ticket_ends_with_its_token(void **state)
+{
+	(void)state;
+	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
+	holder = TICKET_HOLDER_LOCAL;
+	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
+	holder = holders[1];
+	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
+	holder_count = 1;
+	assert_int_equal(connect_with(ticket(KEY_ID + 2, NOW, NOW)), ERR_DENIED); /* causes an early refresh */
+	until(callers[2].error.code != 0 && clusterd_service_callers(service) == 2);
+	holder_count = 0; /* a response without a list changes nothing */
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), ERR_DENIED);
+		await_keys();
+	}
+	assert_int_equal(callers[0].error.code, 0);
+	assert_int_equal(callers[1].error.code, 0);
+}
+
 static void require_tls_shuts_out_plain_and_anonymous_callers(void **state)
 {
 	(void)state;
@@ -228,9 +255,9 @@ static void tickets_differ_by_seed_and_by_target(void **state)
 	struct ticket other;
 	(void)state;
 	assert_int_equal(secret_create(SLICE("sixteen bytes or more"), &secret, NULL), 0);
-	ticket_issue(secret, &targets[0], SLICE("seed"), NOW, &first);
+	ticket_issue(secret, &targets[0], holder, SLICE("seed"), NOW, &first);
 	for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
-		ticket_issue(secret, &targets[i], i == 0 ? SLICE("another seed") : SLICE("seed"), NOW, &other);
+		ticket_issue(secret, &targets[i], holder, i == 0 ? SLICE("another seed") : SLICE("seed"), NOW, &other);
 		assert_memory_not_equal(first.key, other.key, sizeof first.key);
 	}
 	secret_destroy(secret);
@@ -243,6 +270,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(only_a_valid_ticket_is_accepted),
 		TEST(rotation_changes_the_keys_and_keeps_the_connections),
+		TEST(a_ticket_ends_with_its_token),
 		TEST(require_tls_shuts_out_plain_and_anonymous_callers),
 		cmocka_unit_test(tickets_differ_by_seed_and_by_target),
 	};
