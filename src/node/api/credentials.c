@@ -6,8 +6,10 @@
 #include "base/memory.h"
 #include "node/api/access.h"
 #include "wire/secret.h"
+#include "wire/ticket.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define CLOCK_CHECK_MS 1000 /* the wall clock can jump, so a timer alone could miss an expiry */
 
@@ -230,6 +232,20 @@ bool credentials_of_connection(const struct node *node, uint64_t connection, con
 	if (binding != NULL)
 		*ret_credential = binding->entry != NULL ? &binding->entry->credential : NULL;
 	return binding != NULL;
+}
+
+uint64_t *credentials_holders(struct node *node, size_t *ret_count)
+{
+	const struct credentials *table = node->api->credentials;
+	follow_secret(node);
+	uint64_t *holders = mem_array(HASH_COUNT(table->entries) + 1, sizeof *holders);
+	*ret_count = 0;
+	for (const struct entry *entry = table->entries; entry != NULL; entry = entry->hh.next) {
+		if (entry->credential.kind != CREDENTIAL_TASK)
+			holders[(*ret_count)++] = ticket_holder(&entry->credential.key);
+	}
+	qsort(holders, *ret_count, sizeof *holders, ticket_compare_holders);
+	return holders;
 }
 
 void credentials_connection_closed(struct node *node, uint64_t connection)

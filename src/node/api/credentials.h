@@ -10,6 +10,8 @@ void credentials_destroy(struct credentials *table);
 void credentials_replace(struct node *node, enum credential_kind kind, const struct credential *list, size_t count);
 /* Returns false if the connection has not authenticated with a token. The credential is NULL if it has ended. */
 bool credentials_of_connection(const struct node *node, uint64_t connection, const struct credential **ret_credential);
+/* The sorted ticket_holder of every cluster token and named token. The caller frees the array. */
+uint64_t *credentials_holders(struct node *node, size_t *ret_count);
 void credentials_connection_closed(struct node *node, uint64_t connection);
 /* Follows changes of the cluster secret, and ends the credentials that have expired. */
 void credentials_turn(struct node *node);

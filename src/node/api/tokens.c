@@ -180,6 +180,11 @@ void tokens_refresh(struct node *node)
 		update_credentials(node);
 }
 
+bool tokens_known(const struct node *node)
+{
+	return node->api->tokens->index != 0;
+}
+
 bool node_credentials_pending(const struct node *node)
 {
 	const struct tokens *tokens = node->api->tokens;
