@@ -182,10 +182,8 @@ int catalog_finished_count(struct catalog *catalog, uint64_t *ret_count);
 int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t instance, msec time, struct slice kind,
                            uint32_t ref, struct slice detail);
 /* Within a transaction, new instances, calls and events wait in memory (pending.h), so a duplicate is reported by a later
- * call and ends the handle. Call these between commands. */
-bool catalog_rows_wait(const struct catalog *catalog); /* enough for catalog_write_rows to be worthwhile */
-int catalog_write_rows(struct catalog *catalog);       /* writes a small batch; for a node that has nothing else to do */
-int catalog_limit_rows(struct catalog *catalog);       /* writes a large batch if too many rows wait */
+ * call and ends the handle. This writes those of finished instances if there are enough. Call it between commands. */
+int catalog_limit_rows(struct catalog *catalog);
 /* 1: the instance has ended because it went beyond its limits, as its history says; 0: not so; or an ERR_. */
 int catalog_ended_by_limits(struct catalog *catalog, uint64_t instance);
 

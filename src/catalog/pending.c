@@ -11,10 +11,9 @@
 #include <stddef.h>
 #include <sys/queue.h>
 
-#define IDLE_BYTES (32U << 10)  /* the batch that an idle node writes: about eight short workflows */
-#define BUSY_BYTES (512U << 10) /* the batch that a node writes although it has other work */
-#define TOTAL_BYTES (3U << 20)  /* above this, running instances are written too */
-#define GROUP_BYTES 2048        /* counted for each instance in addition to its rows, for its arena */
+#define BATCH_BYTES (256U << 10) /* of finished instances; smaller batches cost more CPU time */
+#define TOTAL_BYTES (3U << 20)   /* above this, running instances are written too */
+#define GROUP_BYTES 2048         /* counted for each instance in addition to its rows, for its arena */
 
 /* --- the columns, in the order of the INSERT statements ----------------------------------------------------------- */
 
@@ -214,10 +213,9 @@ static void take_group(struct pending *pending, struct group *group)
 	group_move(group, &pending->batch);
 }
 
-/* Fills the batch up to `bytes` with the oldest groups of a queue. */
-static void take_groups(struct pending *pending, struct queue *queue, size_t bytes)
+static void take_groups(struct pending *pending, struct queue *queue)
 {
-	while (pending->batch.bytes < bytes && !TAILQ_EMPTY(&queue->groups))
+	while (!TAILQ_EMPTY(&queue->groups))
 		take_group(pending, TAILQ_FIRST(&queue->groups));
 }
 
@@ -249,11 +247,12 @@ static int write_batch(struct catalog *catalog)
 	return result;
 }
 
-static int write_groups(struct catalog *catalog, size_t ready_bytes, size_t running_bytes)
+static int write_groups(struct catalog *catalog, bool also_running)
 {
 	struct pending *pending = catalog->pending;
-	take_groups(pending, &pending->ready, ready_bytes);
-	take_groups(pending, &pending->running, running_bytes);
+	take_groups(pending, &pending->ready);
+	if (also_running)
+		take_groups(pending, &pending->running);
 	int result = write_batch(catalog);
 	if (result != 0)
 		catalog->failed = result;
@@ -262,27 +261,17 @@ static int write_groups(struct catalog *catalog, size_t ready_bytes, size_t runn
 
 int pending_write_all(struct catalog *catalog)
 {
-	return catalog->pending->groups != NULL ? write_groups(catalog, SIZE_MAX, SIZE_MAX) : 0;
+	return catalog->pending->groups != NULL ? write_groups(catalog, true) : 0;
 }
 
 int pending_write_finished(struct catalog *catalog)
 {
-	return catalog->pending->ready.bytes != 0 ? write_groups(catalog, SIZE_MAX, 0) : 0;
-}
-
-bool catalog_rows_wait(const struct catalog *catalog)
-{
-	return catalog->pending->ready.bytes >= IDLE_BYTES;
-}
-
-int catalog_write_rows(struct catalog *catalog)
-{
-	return write_groups(catalog, IDLE_BYTES, 0);
+	return catalog->pending->ready.bytes != 0 ? write_groups(catalog, false) : 0;
 }
 
 int catalog_limit_rows(struct catalog *catalog)
 {
-	return catalog->pending->ready.bytes >= BUSY_BYTES ? pending_write_finished(catalog) : 0;
+	return catalog->pending->ready.bytes >= BATCH_BYTES ? pending_write_finished(catalog) : 0;
 }
 
 /* --- adding and changing ------------------------------------------------------------------------------------------ */
@@ -511,8 +500,8 @@ struct pending *pending_create(sqlite3 *database)
 
 void pending_destroy(struct pending *pending)
 {
-	take_groups(pending, &pending->ready, SIZE_MAX);
-	take_groups(pending, &pending->running, SIZE_MAX);
+	take_groups(pending, &pending->ready);
+	take_groups(pending, &pending->running);
 	clear_batch(pending);
 	pending_trim(pending);
 	mem_free(pending);

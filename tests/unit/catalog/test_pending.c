@@ -220,8 +220,6 @@ static void random_changes_give_the_rows_of_single_statements(void **state)
 			compare_instance(&run);
 		else if (i < 4000)
 			use_tables(&run);
-		else if (i < 7000)
-			must(run.fixture, catalog_write_rows(run.fixture->catalog));
 		else if (i < 10000)
 			must(run.fixture, catalog_limit_rows(run.fixture->catalog));
 	}
