@@ -385,25 +385,9 @@ static bool applies(const struct node *node)
 	return apply->again && !waits && may_apply(node) && !node->installing && !node->failed;
 }
 
-static bool rows_wait(const struct node *node)
-{
-	return !node->failed && !sqlite_unavailable(node) && catalog_rows_wait(node->catalog);
-}
-
-/* Inserting rows when there is nothing to apply uses the time in which the node waits for its disk, peers and workers. */
-static void write_rows(struct node *node)
-{
-	struct error error;
-	int code = catalog_write_rows(node->catalog);
-	if (code != 0) {
-		error_set(&error, code, "cannot write the catalog: %s", catalog_error(node->catalog));
-		node_fail(node, &error);
-	}
-}
-
 bool node_applies(const struct node *node)
 {
-	return applies(node) || rows_wait(node) || commit_due(node);
+	return applies(node) || commit_due(node);
 }
 
 void node_apply(struct node *node)
@@ -412,8 +396,6 @@ void node_apply(struct node *node)
 		start_commit(node);
 	if (applies(node))
 		apply_committed(node);
-	else if (rows_wait(node))
-		write_rows(node);
 }
 
 void node_hold(struct node *node, bool hold)
