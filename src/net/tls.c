@@ -147,6 +147,13 @@ static bool configure(SSL_CTX *context)
 	       SSL_CTX_set_max_early_data(context, 0) == 1 && SSL_CTX_set_recv_max_early_data(context, 0) == 1;
 }
 
+static void destroy_shared(void)
+{
+	SSL_CTX_free(shared_context);
+	BIO_meth_free(shared_method);
+	shared_context = NULL;
+}
+
 static void create_shared(void)
 {
 	shared_method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "clusterd");
@@ -160,6 +167,7 @@ static void create_shared(void)
 		shared_context = context;
 	else
 		SSL_CTX_free(context);
+	OPENSSL_atexit(destroy_shared);
 }
 
 static struct tls *create(void)

@@ -14,7 +14,7 @@ for example in echo leader members publisher subscriber watch worker workflow; d
 	$cc -std=gnu11 -Wall -Wextra -Wpedantic -Werror "$source/$example.c" -o "$work/shared/$example" \
 		"${cflags[@]}" "${libs[@]}" || fail "$example.c cannot be compiled"
 	$cc -std=gnu11 "$source/$example.c" -o "$work/static/$example" "${cflags[@]}" \
-		"$work/root$libdir/libclusterd.a" -lprotobuf-c -lxxhash -lcrypto || fail "$example.c cannot be linked statically"
+		"$work/root$libdir/libclusterd.a" -lprotobuf-c -lxxhash -lssl -lcrypto || fail "$example.c cannot be linked statically"
 done
 unset PKG_CONFIG_PATH
 ok "the examples are compiled"

@@ -87,8 +87,8 @@ void machine_fixture_reload(struct machine_fixture *fixture)
 static void print_effect(struct machine_fixture *fixture, const struct effect *effect)
 {
 	static const char *const words[] = {"answer",   "ready", "withdrawn", "closed", "abandoned", "pause", "finished",
-	                                    "grown",    "applied", "session",    "timers", "registered", "changed", "granted", "ending",
-	                                    "ended",    "job",   "placed",    "told",   "over",      "refused",  "node"};
+	                                    "grown",    "applied", "session",    "timers", "registered", "secrets", "changed",
+	                                    "granted", "ending", "ended", "job", "placed",    "told",   "over",      "refused",  "node"};
 	struct buffer *out = &fixture->effects;
 	switch (effect->kind) {
 	case EFFECT_ANSWER:
