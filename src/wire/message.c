@@ -1,7 +1,6 @@
 #include "wire/message.h"
 
 #include "proto/wire.pb-c.h"
-#include "wire/protobuf.h"
 
 #include <assert.h>
 #include <stdint.h>
@@ -14,7 +13,6 @@ struct scan {
 	struct error *error;
 	size_t element_count;
 	bool known_only;
-	bool has_unknown;
 };
 
 enum { FIELDS_MAX = 256 }; /* of one type: as many as `seen` has bits */
@@ -42,13 +40,9 @@ static int bad_field(const struct scan *scan, const ProtobufCMessageDescriptor *
 }
 
 /* Steps over a varint. false: it does not end within `end`, or is longer than ten bytes. */
-static inline bool varint(const struct scan *scan, size_t *at, size_t end, uint64_t *ret_value)
+static bool varint(const struct scan *scan, size_t *at, size_t end, uint64_t *ret_value)
 {
 	uint64_t value = 0;
-	if (*at < end && (scan->bytes.data[*at] & 0x80) == 0) {
-		*ret_value = (unsigned char)scan->bytes.data[(*at)++];
-		return true;
-	}
 	for (unsigned shift = 0; shift < 70 && *at < end; shift += 7) {
 		unsigned char byte = (unsigned char)scan->bytes.data[(*at)++];
 		if (shift < 64)
@@ -90,6 +84,13 @@ static bool is_string(struct slice text)
 	return true;
 }
 
+static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type, uint64_t tag)
+{
+	if (tag - 1 < type->n_fields && type->fields[tag - 1].id == tag) /* most types count their fields from 1 */
+		return &type->fields[tag - 1];
+	return tag <= UINT32_MAX >> 3 ? protobuf_c_message_descriptor_get_field(type, (unsigned)tag) : NULL;
+}
+
 /* Reads tag and length, moves `at` behind the field. */
 static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor *type, size_t *at, size_t end,
                       struct found *found)
@@ -101,7 +102,7 @@ static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor 
 		return malformed(scan, type, found->at, "invalid field tag");
 	found->tag = key >> 3;
 	found->wire_type = (unsigned)(key & 7);
-	found->field = protobuf_field(type, (uint32_t)found->tag);
+	found->field = find_field(type, found->tag);
 	found->begin = *at;
 	switch (found->wire_type) {
 	case PROTOBUF_C_WIRE_TYPE_VARINT:
@@ -139,10 +140,30 @@ static int count_elements(struct scan *scan, const ProtobufCMessageDescriptor *t
 	return 0;
 }
 
+static unsigned wire_type_of(ProtobufCType type)
+{
+	switch (type) {
+	case PROTOBUF_C_TYPE_STRING:
+	case PROTOBUF_C_TYPE_BYTES:
+	case PROTOBUF_C_TYPE_MESSAGE:
+		return PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
+	case PROTOBUF_C_TYPE_FIXED32:
+	case PROTOBUF_C_TYPE_SFIXED32:
+	case PROTOBUF_C_TYPE_FLOAT:
+		return PROTOBUF_C_WIRE_TYPE_32BIT;
+	case PROTOBUF_C_TYPE_FIXED64:
+	case PROTOBUF_C_TYPE_SFIXED64:
+	case PROTOBUF_C_TYPE_DOUBLE:
+		return PROTOBUF_C_WIRE_TYPE_64BIT;
+	default:
+		return PROTOBUF_C_WIRE_TYPE_VARINT;
+	}
+}
+
 /* Numbers of a repeated field behind one another. */
 static int scan_packed(struct scan *scan, const ProtobufCMessageDescriptor *type, const struct found *found)
 {
-	unsigned wire_type = protobuf_wire_type(found->field->type);
+	unsigned wire_type = wire_type_of(found->field->type);
 	size_t size = found->end - found->begin;
 	size_t width = wire_type == PROTOBUF_C_WIRE_TYPE_32BIT ? 4 : 8;
 	size_t count = 0;
@@ -186,7 +207,6 @@ static int scan_unknown(struct scan *scan, const ProtobufCMessageDescriptor *typ
 	if (scan->known_only)
 		return error_set(scan->error, ERR_VERSION, "%s at byte %zu: field %llu is unknown to this version",
 		                 type->short_name, found->at, (unsigned long long)found->tag);
-	scan->has_unknown = true;
 	return count_elements(scan, type, 1);
 }
 
@@ -197,7 +217,7 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 {
 	const ProtobufCFieldDescriptor *field = found->field;
 	bool repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
-	unsigned wire_type = protobuf_wire_type(field->type);
+	unsigned wire_type = wire_type_of(field->type);
 	if (repeated && found->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && wire_type != found->wire_type)
 		return scan_packed(scan, type, found);
 	if (found->wire_type != wire_type)
@@ -261,10 +281,8 @@ static int unpack(struct scan *scan, const ProtobufCMessageDescriptor *descripto
 	ProtobufCAllocator allocator = {.alloc = allocate, .free = release, .allocator_data = arena};
 	if (limit == 0 || limit > arena->used + room)
 		arena->limit = arena->used + room;
-	/* protobuf-c keeps unknown fields, so that the message can be forwarded with them. */
-	ProtobufCMessage *message = scan->has_unknown
-	                                    ? protobuf_c_message_unpack(descriptor, &allocator, bytes.size, (const uint8_t *)bytes.data)
-	                                    : protobuf_decode(descriptor, bytes, arena);
+	ProtobufCMessage *message =
+		protobuf_c_message_unpack(descriptor, &allocator, bytes.size, (const uint8_t *)bytes.data);
 	arena->limit = limit;
 	if (message == NULL)
 		return error_set(scan->error, ERR_LIMIT, "%s of %zu bytes needs too much memory to decode (limit %zu)",
@@ -295,7 +313,12 @@ int message_unpack_known(const ProtobufCMessageDescriptor *descriptor, struct sl
 
 void message_append(struct buffer *out, const ProtobufCMessage *message)
 {
-	protobuf_encode(out, message);
+	size_t size = protobuf_c_message_get_packed_size(message);
+	if (size == 0)
+		return;
+	size_t packed = protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, size));
+	assert(packed == size);
+	out->size += packed;
 }
 
 bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct slice payload)
@@ -307,20 +330,19 @@ bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct 
 int message_frame_parts(struct buffer *out, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
                         const struct slice *payload, size_t payload_count)
 {
-	size_t at = frame_reserve(out);
-	size_t start = out->size;
-	if (message != NULL)
-		protobuf_encode(out, message);
-	bool fits = out->size - start <= FRAME_MESSAGE_MAX;
-	size_t room = frame_size_max(type) - (out->size - start);
-	for (size_t i = 0; i < payload_count && fits; i++) {
-		fits = payload[i].size <= room;
+	size_t size = message != NULL ? protobuf_c_message_get_packed_size(message) : 0;
+	if (size > FRAME_MESSAGE_MAX)
+		return ERR_LIMIT;
+	size_t room = frame_size_max(type) - size;
+	for (size_t i = 0; i < payload_count; i++) {
+		if (payload[i].size > room)
+			return ERR_LIMIT;
 		room -= payload[i].size;
 	}
-	if (!fits) {
-		out->size = at;
-		return ERR_LIMIT;
-	}
+	buffer_reserve(out, FRAME_HEADER_SIZE + size);
+	size_t at = frame_reserve(out);
+	if (size != 0)
+		out->size += protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, size));
 	frame_seal_parts(out, at, type, stream, payload, payload_count);
 	return 0;
 }

@@ -55,19 +55,6 @@ static ProtobufCMessage *decode(const ProtobufCMessageDescriptor *type, struct s
 	return message;
 }
 
-/* protobuf-c must make the same of the input. */
-static void compare_with_library(const ProtobufCMessageDescriptor *type, struct slice bytes, struct slice encoded)
-{
-	struct buffer packed = BUFFER_EMPTY;
-	ProtobufCMessage *message = protobuf_c_message_unpack(type, NULL, bytes.size, (const uint8_t *)bytes.data);
-	assert(message != NULL);
-	char *room = buffer_reserve(&packed, protobuf_c_message_get_packed_size(message));
-	packed.size = protobuf_c_message_pack(message, (uint8_t *)room);
-	assert(slice_equal(buffer_slice(&packed), encoded));
-	protobuf_c_message_free_unpacked(message, NULL);
-	buffer_finish(&packed);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	if (size == 0)
@@ -83,7 +70,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		int code = message_unpack_known(type, bytes, &arena, &known, NULL);
 		assert(code == 0 || code == ERR_VERSION);
 		message_append(&first, message);
-		compare_with_library(type, bytes, buffer_slice(&first));
 		ProtobufCMessage *again = decode(type, buffer_slice(&first), &arena);
 		assert(again != NULL);
 		message_append(&second, again);
