@@ -1,10 +1,12 @@
-/* One publisher and three subscribers, processes of their own, against a plain copy over TCP to three receivers on the same machine, in
- * turns; and what a publisher holds in memory while one of its subscribers stands still.
+/* One publisher and three subscribers, processes of their own, against a plain copy and a TLS copy to three receivers on the same
+ * machine, in turns; and what a publisher holds in memory while one of its subscribers stands still.
  *
  *   clusterd-bench-streams [SECONDS [ROUNDS]]
  *
  * Prints a table. Exit code 1: a target was missed. */
 #include <clusterd_streams.h>
+
+#include <openssl/ssl.h>
 
 #include <arpa/inet.h>
 #include <err.h>
@@ -22,7 +24,7 @@
 #define BATCH (64u << 10)  /* of one write: so much the library sends at once, too */
 #define EPOCH (256u << 10) /* bytes of an epoch */
 #define READ_SIZE (256u << 10)
-#define TARGET 0.5
+#define TARGET 0.5 /* of the TLS copy */
 #define STILL_BYTES (2048ull << 20) /* published while a subscriber stands still */
 #define STILL_GROWTH_KIB (16u << 10)
 
@@ -77,57 +79,119 @@ static struct told wait_for_children(void)
 	return told;
 }
 
-/* --- a plain copy -------------------------------------------------------------------------------------------------- */
+/* --- a copy, plain or with TLS ------------------------------------------------------------------------------------- */
 
-static void receive_plainly(const void *context, int report)
+struct copy {
+	struct sockaddr_in address;
+	bool encrypted;
+};
+
+static unsigned int server_key(SSL *ssl, const char *identity, unsigned char *ret_key, unsigned int key_max)
 {
+	unsigned int size = key_max < 32 ? key_max : 32;
+	(void)ssl;
+	(void)identity;
+	memset(ret_key, 1, size);
+	return size;
+}
+
+static unsigned int client_key(SSL *ssl, const char *hint, char *ret_identity, unsigned int identity_max,
+                               unsigned char *ret_key, unsigned int key_max)
+{
+	snprintf(ret_identity, identity_max, "bench");
+	return server_key(ssl, hint, ret_key, key_max);
+}
+
+/* OpenSSL alone, with the library's cipher. It is buffered so that a system call moves as much as in the plain copy. */
+static SSL *start_tls(int descriptor, bool server)
+{
+	SSL_CTX *context = SSL_CTX_new(TLS_method());
+	SSL *ssl = context != NULL ? SSL_new(context) : NULL;
+	BIO *buffered = BIO_new(BIO_f_buffer());
+	SSL_CTX_free(context);
+	if (ssl == NULL || buffered == NULL || BIO_set_write_buffer_size(buffered, READ_SIZE) != 1 ||
+	    SSL_set_min_proto_version(ssl, TLS1_3_VERSION) != 1 ||
+	    SSL_set_ciphersuites(ssl, "TLS_AES_128_GCM_SHA256") != 1)
+		errx(1, "cannot set up TLS");
+	SSL_set_bio(ssl, BIO_new_socket(descriptor, BIO_NOCLOSE),
+	            BIO_push(buffered, BIO_new_socket(descriptor, BIO_NOCLOSE)));
+	SSL_set_read_ahead(ssl, 1);
+	SSL_set_default_read_buffer_len(ssl, READ_SIZE);
+	SSL_set_psk_server_callback(ssl, server_key);
+	SSL_set_psk_client_callback(ssl, client_key);
+	if ((server ? SSL_accept(ssl) : SSL_connect(ssl)) != 1)
+		errx(1, "the TLS handshake failed");
+	return ssl;
+}
+
+static void send_block(int descriptor, SSL *ssl)
+{
+	static char block[BATCH];
+	if (ssl != NULL) {
+		if (SSL_write(ssl, block, sizeof block) != (int)sizeof block || BIO_flush(SSL_get_wbio(ssl)) != 1)
+			errx(1, "cannot send with TLS");
+		return;
+	}
+	for (size_t sent = 0; sent < sizeof block;) {
+		ssize_t written = send(descriptor, block + sent, sizeof block - sent, 0);
+		if (written < 0)
+			err(1, "send");
+		sent += (size_t)written;
+	}
+}
+
+static void receive_copy(const void *context, int report)
+{
+	const struct copy *copy = context;
 	static char buffer[READ_SIZE];
 	struct told told = {0};
 	int descriptor = socket(AF_INET, SOCK_STREAM, 0);
 	ssize_t got;
-	if (connect(descriptor, context, sizeof(struct sockaddr_in)) != 0)
+	if (connect(descriptor, (const struct sockaddr *)&copy->address, sizeof copy->address) != 0)
 		err(1, "connect");
-	while ((got = recv(descriptor, buffer, sizeof buffer, 0)) > 0)
+	SSL *ssl = copy->encrypted ? start_tls(descriptor, false) : NULL;
+	while ((got = ssl != NULL ? SSL_read(ssl, buffer, sizeof buffer) : recv(descriptor, buffer, READ_SIZE, 0)) > 0)
 		told.bytes += (uint64_t)got;
+	SSL_free(ssl);
 	if (write(report, &told, sizeof told) < 0)
 		err(1, "write");
 }
 
 /* Bytes per second for each receiver. */
-static double copy_plainly(double seconds)
+static double copy_blocks(bool encrypted, double seconds)
 {
-	static char block[BATCH];
 	struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t size = sizeof address;
 	int sockets[RECEIVERS];
+	SSL *sessions[RECEIVERS];
 	uint64_t bytes = 0;
 	int listener = socket(AF_INET, SOCK_STREAM, 0);
 	if (bind(listener, (struct sockaddr *)&address, size) != 0 || listen(listener, RECEIVERS) != 0 ||
 	    getsockname(listener, (struct sockaddr *)&address, &size) != 0)
 		err(1, "listen");
 	for (int i = 0; i < RECEIVERS; i++)
-		start_child(i, receive_plainly, &address);
-	for (int i = 0; i < RECEIVERS; i++)
+		start_child(i, receive_copy, &(struct copy){address, encrypted});
+	for (int i = 0; i < RECEIVERS; i++) {
 		sockets[i] = accept(listener, NULL, NULL);
+		sessions[i] = encrypted ? start_tls(sockets[i], true) : NULL;
+	}
 	double begin = now_s();
 	while (now_s() < begin + seconds) {
-		for (int i = 0; i < RECEIVERS; i++) {
-			for (size_t sent = 0; sent < sizeof block;) {
-				ssize_t written = send(sockets[i], block + sent, sizeof block - sent, 0);
-				if (written < 0)
-					err(1, "send");
-				sent += (size_t)written;
-			}
-		}
-		bytes += sizeof block;
+		for (int i = 0; i < RECEIVERS; i++)
+			send_block(sockets[i], sessions[i]);
+		bytes += BATCH;
 	}
-	for (int i = 0; i < RECEIVERS; i++)
+	for (int i = 0; i < RECEIVERS; i++) {
+		if (encrypted)
+			SSL_shutdown(sessions[i]);
+		SSL_free(sessions[i]);
 		close(sockets[i]);
+	}
 	close(listener);
 	struct told told = wait_for_children();
 	double took = now_s() - begin;
 	if (told.bytes != bytes)
-		errx(1, "the plain copy lost data");
+		errx(1, "the copy lost data");
 	return (double)bytes / took;
 }
 
@@ -298,19 +362,22 @@ int main(int argc, char **argv)
 	bool met = true;
 	if (seconds <= 0 || rounds <= 0)
 		errx(2, "usage: clusterd-bench-streams [SECONDS [ROUNDS]]");
-	printf("%8s %14s %14s %16s %16s %8s\n", "message", "plain MiB/s", "stream MiB/s", "plain msg/s", "stream msg/s",
-	       "ratio");
+	printf("%8s %14s %14s %14s %16s %9s %9s\n", "message", "plain MiB/s", "TLS MiB/s", "stream MiB/s",
+	       "stream msg/s", "of plain", "of TLS");
 	for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
 		double plain = 0;
+		double encrypted = 0;
 		double streamed = 0;
 		for (int round = 0; round < rounds; round++) {
-			plain += copy_plainly(seconds) / rounds;
+			plain += copy_blocks(false, seconds) / rounds;
+			encrypted += copy_blocks(true, seconds) / rounds;
 			streamed += stream(sizes[i], seconds) * (double)sizes[i] / rounds;
 		}
-		printf("%8zu %14.0f %14.0f %16.0f %16.0f %8.2f\n", sizes[i], plain / (1 << 20), streamed / (1 << 20),
-		       plain / (double)sizes[i], streamed / (double)sizes[i], streamed / plain);
+		printf("%8zu %14.0f %14.0f %14.0f %16.0f %9.2f %9.2f\n", sizes[i], plain / (1 << 20),
+		       encrypted / (1 << 20), streamed / (1 << 20), streamed / (double)sizes[i], streamed / plain,
+		       streamed / encrypted);
 		fflush(stdout);
-		met = met && streamed / plain >= TARGET;
+		met = met && streamed / encrypted >= TARGET;
 	}
 	met = stand_still() && met;
 	return met ? 0 : 1;

@@ -13,8 +13,7 @@
 #include <unistd.h>
 
 #define LOOK_MS 30000
-#define TLS_READ_SIZE (64u << 10)
-#define TLS_WRITE_SIZE (64u << 10) /* bounds the copy that a slow reader costs */
+#define TLS_WRITE_SIZE (128u << 10) /* bounds the copy that a slow reader costs */
 
 static void is_ready(struct pollee *pollee, uint32_t events)
 {
@@ -130,9 +129,9 @@ ssize_t channel_read(struct channel *channel, struct buffer *input, size_t size,
 		input->size += got > 0 ? (size_t)got : 0;
 		return got;
 	}
-	char bytes[TLS_READ_SIZE];
+	char *bytes = buffer_reserve(&channel->base->encrypted, size);
 	size_t before = input->size;
-	ssize_t got = receive(channel, bytes, size < sizeof bytes ? size : sizeof bytes, error);
+	ssize_t got = receive(channel, bytes, size, error);
 	if (got <= 0)
 		return got;
 	int code = decrypt(channel, (struct slice){bytes, (size_t)got}, input, error);
@@ -166,7 +165,7 @@ static ssize_t write_encrypted(struct channel *channel, const struct iovec *part
 		return code;
 	for (size_t i = 0; i < count && taken < TLS_WRITE_SIZE; i++) {
 		size_t size = parts[i].iov_len < TLS_WRITE_SIZE - taken ? parts[i].iov_len : TLS_WRITE_SIZE - taken;
-		outbox_append(&channel->plain, parts[i].iov_base, size);
+		tls_append(channel->tls, &channel->plain, (struct slice){parts[i].iov_base, size});
 		taken += size;
 	}
 	code = channel_drain(channel, &channel->plain, error);

@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 
+#define RESERVE_MAX (1u << 20)
+
 void epochs_init(struct epochs *epochs, size_t held_max)
 {
 	*epochs = (struct epochs){.held_max = held_max};
@@ -46,6 +48,9 @@ static struct epoch *epoch_of(struct epochs *epochs, const struct stream_frame *
 	struct epoch *added = mem_zero(sizeof *added);
 	added->time = frame->time;
 	added->type = frame->type;
+	/* Epochs tend to be of similar size, and growing the buffer step by step would copy the data again. */
+	if (epochs->count == 0 && epochs->last_size > frame->body.size)
+		buffer_reserve(&added->body, epochs->last_size < RESERVE_MAX ? epochs->last_size : RESERVE_MAX);
 	if (epoch != NULL)
 		TAILQ_INSERT_AFTER(&epochs->list, epoch, added, entry);
 	else
@@ -89,6 +94,7 @@ struct epoch *epochs_take(struct epochs *epochs, uint64_t frontier)
 	}
 	TAILQ_REMOVE(&epochs->list, first, entry);
 	epochs->held -= first->body.size;
+	epochs->last_size = first->body.size;
 	epochs->count--;
 	epochs->from = first->time + 1;
 	return first;

@@ -24,6 +24,7 @@ struct epochs {
 	size_t count;
 	size_t held;
 	size_t held_max;
+	size_t last_size; /* of the epoch that was taken last */
 };
 
 void epochs_init(struct epochs *epochs, size_t held_max);

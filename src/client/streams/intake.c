@@ -162,7 +162,7 @@ static void take_input(struct intake *intake)
 		struct slice rest = {intake->input.data + taken, intake->input.size - taken};
 		struct stream_frame frame;
 		size_t size;
-		got = stream_frame_parse(rest, STREAM_FRAME_MAX, &frame, &size, &error);
+		got = stream_frame_read(rest, STREAM_FRAME_MAX, intake->channel->tls == NULL, &frame, &size, &error);
 		if (got != 1)
 			break;
 		taken += size;

@@ -23,6 +23,7 @@ struct stream_auth {
 	uint64_t *holders; /* sorted; NULL until a node has sent them */
 	size_t holder_count;
 	uint64_t holders_hash;
+	uint64_t holders_index;
 	bool denied; /* the node refuses the publisher's own token */
 	msec node_time;
 	bool require_tls;
@@ -39,6 +40,22 @@ void stream_auth_token_key(const char *token, struct token_key *ret_key)
 	derive_key(material, "stream token key", SLICE(""), ret_key->key, sizeof ret_key->key);
 }
 
+/* The publisher may have moved to a node that is cut off and has an older list. If that node has a leader, its list is
+ * current even with a lower index, because the repair of a cluster can set the log back. */
+static void take_holders(struct stream_auth *auth, const Clusterd__Wire__PublicationKeys *keys)
+{
+	if (keys->holders_index == 0 || (keys->holders_index < auth->holders_index && !keys->has_leader))
+		return;
+	auth->holders_index = keys->holders_index;
+	if (keys->n_holders == 0)
+		return;
+	mem_free(auth->holders);
+	auth->holders = mem_array(keys->n_holders, sizeof *auth->holders);
+	memcpy(auth->holders, keys->holders, keys->n_holders * sizeof *auth->holders);
+	auth->holder_count = keys->n_holders;
+	auth->holders_hash = keys->holders_hash;
+}
+
 static void take_keys(struct stream_auth *auth, const struct clusterd_reply *reply)
 {
 	if (reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS)
@@ -53,13 +70,7 @@ static void take_keys(struct stream_auth *auth, const struct clusterd_reply *rep
 	auth->node_time = keys->now_ms;
 	auth->require_tls = keys->require_tls != 0;
 	auth->denied = false;
-	if (keys->n_holders == 0)
-		return;
-	mem_free(auth->holders);
-	auth->holders = mem_array(keys->n_holders, sizeof *auth->holders);
-	memcpy(auth->holders, keys->holders, keys->n_holders * sizeof *auth->holders);
-	auth->holder_count = keys->n_holders;
-	auth->holders_hash = keys->holders_hash;
+	take_holders(auth, keys);
 }
 
 static void answered(void *context, struct clusterd_reply *reply, const struct error *error)

@@ -40,8 +40,8 @@ void stream_frame_head(char ret_head[STREAM_HEADER_SIZE], enum stream_frame_type
 	put_u32(ret_head, checksum(ret_head, body));
 }
 
-int stream_frame_parse(struct slice input, size_t size_max, struct stream_frame *ret_frame, size_t *ret_size,
-                       struct error *error)
+int stream_frame_read(struct slice input, size_t size_max, bool verify, struct stream_frame *ret_frame, size_t *ret_size,
+                      struct error *error)
 {
 	*ret_size = STREAM_HEADER_SIZE;
 	if (input.size < STREAM_HEADER_SIZE)
@@ -56,10 +56,16 @@ int stream_frame_parse(struct slice input, size_t size_max, struct stream_frame 
 	if (input.size < *ret_size)
 		return 0;
 	struct slice body = {input.data + STREAM_HEADER_SIZE, size};
-	if (get_u32(input.data) != checksum(input.data, body))
+	if (verify && get_u32(input.data) != checksum(input.data, body))
 		return error_set(error, ERR_CORRUPT, "frame checksum mismatch");
 	*ret_frame = (struct stream_frame){(enum stream_frame_type)type, get_u64(input.data + 12), body};
 	return 1;
+}
+
+int stream_frame_parse(struct slice input, size_t size_max, struct stream_frame *ret_frame, size_t *ret_size,
+                       struct error *error)
+{
+	return stream_frame_read(input, size_max, true, ret_frame, ret_size, error);
 }
 
 static size_t part_head(enum stream_frame_type type)

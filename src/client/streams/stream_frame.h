@@ -52,6 +52,9 @@ void stream_frame_head(char ret_head[STREAM_HEADER_SIZE], enum stream_frame_type
  * `ret_size` is how many there must be at least; ERR_CORRUPT, ERR_LIMIT, ERR_INVALID. */
 int stream_frame_parse(struct slice input, size_t size_max, struct stream_frame *ret_frame, size_t *ret_size,
                        struct error *error);
+/* The same, but the checksum is checked only with `verify`. TLS has already authenticated what it has decrypted. */
+int stream_frame_read(struct slice input, size_t size_max, bool verify, struct stream_frame *ret_frame, size_t *ret_size,
+                      struct error *error);
 
 /* The parts of a body of STREAM_DATA: each one's size (4) and bytes; of STREAM_CHANGES and STREAM_STATE: size (4), count (8), bytes. */
 #define STREAM_MESSAGE_HEAD 4

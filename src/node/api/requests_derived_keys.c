@@ -36,7 +36,9 @@ static void add_holders(struct node *node, uint64_t known_hash, Clusterd__Wire__
 {
 	size_t count;
 	tokens_refresh(node);
-	if (!tokens_known(node))
+	body->holders_index = tokens_index(node);
+	body->has_leader = node_leader(node) != 0;
+	if (body->holders_index == 0)
 		return;
 	body->holders = credentials_holders(node, &count);
 	for (size_t i = 0; i < count; i++)

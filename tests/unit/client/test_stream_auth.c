@@ -37,6 +37,7 @@ static bool require_tls;
 static uint64_t key_id;
 static uint64_t holders[] = {3, 5};
 static size_t holder_count;
+static uint64_t holders_index;
 static uint64_t holder; /* of the next ticket */
 static int answers;
 
@@ -51,6 +52,7 @@ static void take(struct fake *fake, uint32_t stream, const Clusterd__Wire__Reque
 	keys.n_key_ids = 1;
 	keys.holders = holders;
 	keys.n_holders = holder_count;
+	keys.holders_index = holders_index;
 	keys.now_ms = NOW;
 	keys.require_tls = require_tls;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS;
@@ -160,6 +162,7 @@ static int set_up(void **state)
 	require_tls = false;
 	key_id = KEY_ID;
 	holder_count = 2;
+	holders_index = 10;
 	holder = holders[0];
 	fake_start(&node, ANSWERS);
 	node.take = take;
@@ -229,6 +232,19 @@ static void a_ticket_ends_with_its_token(void **state)
 	assert_int_equal(callers[1].error.code, 0);
 }
 
+static void an_older_list_disconnects_no_caller(void **state)
+{
+	(void)state;
+	holder = holders[1];
+	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
+	holder_count = 1;
+	holders_index--;
+	assert_int_equal(connect_with(ticket(KEY_ID + 2, NOW, NOW)), ERR_DENIED); /* causes an early refresh */
+	await_keys();
+	assert_int_equal(connect_with(ticket(KEY_ID, NOW, NOW)), 0);
+	assert_int_equal(callers[0].error.code, 0);
+}
+
 static void require_tls_shuts_out_plain_and_anonymous_callers(void **state)
 {
 	(void)state;
@@ -271,6 +287,7 @@ int main(void)
 		TEST(only_a_valid_ticket_is_accepted),
 		TEST(rotation_changes_the_keys_and_keeps_the_connections),
 		TEST(a_ticket_ends_with_its_token),
+		TEST(an_older_list_disconnects_no_caller),
 		TEST(require_tls_shuts_out_plain_and_anonymous_callers),
 		cmocka_unit_test(tickets_differ_by_seed_and_by_target),
 	};
