@@ -318,10 +318,8 @@ int tls_receive(struct tls *tls, struct slice received, struct buffer *plain, st
 
 /* --- sending ------------------------------------------------------------------------------------------------------ */
 
-static void encrypt_record(struct tls *tls, struct outbox *plain)
+static size_t encrypt_slice(struct tls *tls, struct slice record)
 {
-	char gathered[RECORD_SIZE];
-	struct slice record = outbox_front(plain, gathered, sizeof gathered);
 	size_t size = 0;
 	if (++tls->records == RECORDS_PER_KEY) {
 		tls->records = 0;
@@ -332,7 +330,28 @@ static void encrypt_record(struct tls *tls, struct outbox *plain)
 		tls->failed = true;
 		ERR_clear_error();
 	}
-	outbox_consume(plain, size);
+	return size;
+}
+
+static void encrypt_record(struct tls *tls, struct outbox *plain)
+{
+	char gathered[RECORD_SIZE];
+	outbox_consume(plain, encrypt_slice(tls, outbox_front(plain, gathered, sizeof gathered)));
+}
+
+void tls_append(struct tls *tls, struct outbox *plain, struct slice bytes)
+{
+	while (tls->established && !tls->failed && plain->size + bytes.size >= RECORD_SIZE) {
+		size_t size = plain->size < RECORD_SIZE ? RECORD_SIZE - plain->size : 0;
+		if (plain->size == 0) {
+			encrypt_slice(tls, (struct slice){bytes.data, size});
+		} else {
+			outbox_append(plain, bytes.data, size);
+			encrypt_record(tls, plain);
+		}
+		bytes = (struct slice){bytes.data + size, bytes.size - size};
+	}
+	outbox_append(plain, bytes.data, bytes.size);
 }
 
 static bool can_encrypt(const struct tls *tls, const struct outbox *plain)

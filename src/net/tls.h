@@ -47,6 +47,9 @@ int tls_receive(struct tls *tls, struct slice received, struct buffer *plain, st
 /* Encrypts a bounded part of `plain` in records that are as large as possible, and returns the bytes to write. If `tls`
  * is NULL, the connection is not encrypted and this returns `plain`. */
 struct outbox *tls_output(struct tls *tls, struct outbox *plain);
+/* Like outbox_append to `plain`, but encrypts whole records immediately, which saves copying them. The caller must
+ * limit how much it appends while output is queued. */
+void tls_append(struct tls *tls, struct outbox *plain, struct slice bytes);
 /* Whether tls_output would return any bytes. `tls` may be NULL. */
 bool tls_has_output(const struct tls *tls, const struct outbox *plain);
 /* The number of encrypted bytes that are not written yet. `tls` may be NULL. */

@@ -51,6 +51,6 @@ target_link_libraries(clusterd-rpc-baseline PRIVATE clusterd_flags PkgConfig::LI
 add_executable(clusterd-bench-scheduler scheduler.c)
 target_link_libraries(clusterd-bench-scheduler PRIVATE clusterd_coordinator clusterd_base)
 
-# Streams against a plain copy; what others may use of the library, and nothing else.
+# Streams against a plain copy and a TLS copy; what others may use of the library, and nothing else.
 add_executable(clusterd-bench-streams streams.c)
-target_link_libraries(clusterd-bench-streams PRIVATE clusterd_flags libclusterd)
+target_link_libraries(clusterd-bench-streams PRIVATE clusterd_flags libclusterd PkgConfig::SSL)

@@ -30,7 +30,7 @@ struct tokens *tokens_create(void);
 void tokens_destroy(struct tokens *tokens);
 /* Brings the table of credentials up to date with the catalog and the cluster secret. */
 void tokens_refresh(struct node *node);
-bool tokens_known(const struct node *node); /* false until it has a list from its catalog or the leader */
+uint64_t tokens_index(const struct node *node); /* the log index of its list; 0 until it has one */
 /* Responds to a committed change when every live node has it. */
 void tokens_await_members(struct node *node, const struct waiter *waiter);
 void tokens_turn(struct node *node, msec now);

@@ -180,9 +180,9 @@ void tokens_refresh(struct node *node)
 		update_credentials(node);
 }
 
-bool tokens_known(const struct node *node)
+uint64_t tokens_index(const struct node *node)
 {
-	return node->api->tokens->index != 0;
+	return node->api->tokens->index;
 }
 
 bool node_credentials_pending(const struct node *node)
