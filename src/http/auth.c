@@ -1,10 +1,9 @@
 /* Decides who may make a request. Host and Origin keep other web sites out, including by DNS rebinding. The bearer
- * token is one of the node's credentials, or a login token that a browser got for a single-use code. A login token is
- * the identity of the credential that asked for the code and an expiry time, signed with that credential's key. So every
- * node can verify it without storing anything, and it has the role of that credential and ends with it. */
+ * token is one of the node's credentials, or a login token that a browser got for a single-use code. A login has the
+ * role of the credential that asked for the code, and ends with it. */
 #include "http/internal.h"
 #include "net/address.h"
-#include "wire/cipher.h"
+#include "wire/login_token.h"
 #include "wire/request.h"
 #include "wire/secret.h"
 
@@ -17,8 +16,6 @@
 #define CODE_BYTES 16
 #define CODE_MS 60000
 #define LOGIN_MS (12 * 3600 * 1000LL)
-#define LOGIN_PREFIX "ui."
-#define LOGIN_TOKEN_SIZE 128
 
 struct login_code {
 	char text[2 * CODE_BYTES + 1];
@@ -118,34 +115,16 @@ bool auth_check_origin(struct exchange *exchange)
 
 /* --- tokens ------------------------------------------------------------------------------------------------------- */
 
-static void make_login_token(const struct credential *credential, msec expires, char token[LOGIN_TOKEN_SIZE])
-{
-	char identity[2 * TOKEN_IDENTITY_SIZE + 1];
-	unsigned char proof[SECRET_PROOF_SIZE];
-	write_hex(identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
-	int size = snprintf(token, LOGIN_TOKEN_SIZE, LOGIN_PREFIX "%s.%" PRId64 ".", identity, expires);
-	derive_key((struct slice){(const char *)credential->key.key, TOKEN_KEY_SIZE}, "browser login", slice_of(token),
-	           proof, sizeof proof);
-	write_hex(token + size, proof, sizeof proof);
-}
-
-/* `shown` starts with LOGIN_PREFIX. Only the text that make_login_token gives is accepted, so parsing can be lenient. */
 static const struct credential *find_login(struct exchange *exchange, const char *shown)
 {
-	const char *at = shown + strlen(LOGIN_PREFIX);
 	unsigned char identity[TOKEN_IDENTITY_SIZE];
-	char expected[LOGIN_TOKEN_SIZE];
-	if (strlen(at) <= 2 * sizeof identity)
+	if (!login_token_identity(shown, identity))
 		return NULL;
-	for (size_t i = 0; i < sizeof identity; i++, at += 2)
-		identity[i] = (unsigned char)strtoul((char[]){at[0], at[1], '\0'}, NULL, 16);
 	const struct credential *credential = node_credential(exchange->http->node, identity);
 	if (credential == NULL)
 		return NULL;
-	exchange->login_expires = strtoll(at + 1, NULL, 10);
-	make_login_token(credential, exchange->login_expires, expected);
-	bool valid = is_same_secret(shown, expected) && exchange->login_expires > loop_wall(exchange->http->loop);
-	return valid ? credential : NULL;
+	exchange->login_expires = login_token_verify(&credential->key, shown);
+	return exchange->login_expires > loop_wall(exchange->http->loop) ? credential : NULL;
 }
 
 /* Deriving an identity costs as much as a small request, so the last valid token is remembered. */
@@ -205,7 +184,7 @@ bool auth_check_token(struct exchange *exchange)
 	}
 	const char *token = header + strlen("Bearer");
 	token += strspn(token, " ");
-	bool is_login = starts_with(token, LOGIN_PREFIX);
+	bool is_login = starts_with(token, LOGIN_TOKEN_PREFIX);
 	const struct credential *credential = is_login ? find_login(exchange, token)
 	                                               : find_token(exchange->http, token);
 	if (credential == NULL) {
@@ -285,7 +264,7 @@ static void log_in(struct exchange *exchange)
 	}
 	if (credential->expires != 0)
 		expires = msec_earlier(expires, credential->expires);
-	make_login_token(credential, expires, token);
+	login_token_make(&credential->key, expires, token);
 	json_begin_object(&exchange->json, NULL);
 	json_write_string(&exchange->json, "token", token);
 	json_write_string(&exchange->json, "role", token_role_name(credential->role));

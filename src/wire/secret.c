@@ -236,11 +236,6 @@ void secret_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE]
 	make_token(secret->keys[0].hmac, ret_token);
 }
 
-void secret_other_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE])
-{
-	make_token(secret->keys[0].other != NULL ? secret->keys[0].other : secret->keys[0].hmac, ret_token);
-}
-
 size_t secret_tokens(const struct secret *secret, char ret_tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE])
 {
 	size_t count = 0;

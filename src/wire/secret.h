@@ -44,8 +44,6 @@ void secret_prove(const struct secret *secret, const char *label, struct slice b
 bool secret_is_proof(const struct secret *secret, const char *label, struct slice bytes, const void *proof, size_t size);
 /* What clients show over TCP: HMAC-SHA256 of "client token" in hex. */
 void secret_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE]);
-/* The token of the same secret with the byte order mark added or removed. */
-void secret_other_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE]);
 /* Every client token that the keys give, with and without the mark. Number 0 is secret_token. Returns their number. */
 size_t secret_tokens(const struct secret *secret, char ret_tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE]);
 
