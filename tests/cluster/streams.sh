@@ -114,7 +114,9 @@ held_with() { # POLICY
 	talk topic subscribe "held-$1" --wait >"$work/moves" 2>"$work/moves.log" &
 	moves=$!
 }
-small() { [ "$2" -lt 65536 ] || fail "$1: the publisher has grown to $2 KiB"; ok "$1: at most $2 KiB of memory"; }
+memory_max=65536
+! grep -q -a __asan_init "$CLUSTERCTL" || memory_max=98304 # for the sanitizer's own memory
+small() { [ "$2" -lt $memory_max ] || fail "$1: the publisher has grown to $2 KiB"; ok "$1: at most $2 KiB of memory"; }
 for policy in drop disconnect; do
 	held_with $policy
 	most=0
