@@ -57,8 +57,9 @@ void dispatch_check_secrets(struct dispatch *dispatch, dispatch_secrets_check *c
 
 bool place_accepts(const struct dispatch *dispatch, const struct place *place, const struct definition *process)
 {
-	return place_serves(place, process) && (process->settings.secrets.count == 0 || dispatch->secrets_check == NULL ||
-	                                        dispatch->secrets_check(dispatch->secrets_context, place, process));
+	return place_serves(place, process) &&
+	       (process->settings.secrets.count == 0 || dispatch->secrets_check == NULL ||
+	        dispatch->secrets_check(dispatch->secrets_context, place, process));
 }
 
 static bool site_fails(const struct place_site *site)

@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "base/word_hash.h"
 
-
 struct fair_level {
 	int32_t priority;
 	TAILQ_HEAD(, fair_owner) owners;

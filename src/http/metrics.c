@@ -147,7 +147,8 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_histogram(out, "clusterd_raft_fsync_duration_seconds",
 	                "The time to write and sync a batch of log entries.", http->options.sync_times);
 	write_histogram(out, "clusterd_raft_apply_duration_seconds",
-	                "The time to apply a batch of entries, or to start a commit of the catalog.", http->options.apply_times);
+	                "The time to apply a batch of entries, or to start a commit of the catalog.",
+	                http->options.apply_times);
 	write_histogram(out, "clusterd_loop_stall_duration_seconds",
 	                "How long the event loop was busy without a break.", loop_stalls(http->loop));
 	write_counters(out, "clusterd_http_responses_total", "HTTP responses sent.", "status", classes,

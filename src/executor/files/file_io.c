@@ -21,14 +21,15 @@ static bool is_inside(const char *directory, const char *resolved)
 }
 
 /* `found` is an O_PATH descriptor. All checks use it, because a step that still runs can change what `path` leads to. */
-static int open_found(const char *directory, const char *other, const char *path, int found, struct opened_file *ret_file,
-                      struct error *error)
+static int open_found(const char *directory, const char *other, const char *path, int found,
+                      struct opened_file *ret_file, struct error *error)
 {
 	char name[32];
 	char resolved[PATH_MAX] = "";
 	struct stat status;
 	snprintf(name, sizeof name, "/proc/self/fd/%d", found);
-	if (readlink(name, resolved, sizeof resolved - 1) < 0 || (!is_inside(directory, resolved) && !is_inside(other, resolved)))
+	if (readlink(name, resolved, sizeof resolved - 1) < 0 ||
+	    (!is_inside(directory, resolved) && !is_inside(other, resolved)))
 		return error_set(error, ERR_DENIED, "%.200s leads outside the working directory", path);
 	if (fstat(found, &status) != 0 || !S_ISREG(status.st_mode))
 		return error_set(error, ERR_INVALID, "%.200s is not a regular file", path);

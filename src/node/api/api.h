@@ -70,7 +70,7 @@ void tokens_message(struct node *node, uint64_t member, const Clusterd__Wire__To
 
 /* watches.c */
 void watches_changed(struct node *node, const struct effect *effect); /* whoever watches the key is to be answered */
-bool watches_wait_for(struct node *node, struct slice key); /* a change of the key would wake a watch */
+bool watches_wait_for(struct node *node, struct slice key);           /* a change of the key would wake a watch */
 void watches_answer(struct node *node);
 
 #endif
