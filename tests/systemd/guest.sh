@@ -51,6 +51,8 @@ run together 'memory = "128MiB"' "$(hogs 4); wait"
 check "the kernel kills processes that exceed the limit together" "failed out of memory" outcome together
 run boxed 'sandbox = true' 'test ! -e /var/lib/clusterd/token'
 check "the unit's hardening allows a sandbox" "completed" outcome boxed
+run boxed_hogs 'sandbox = true memory = "128MiB"' "$(hogs 4); wait"
+check "the memory limit applies inside a sandbox" "failed out of memory" outcome boxed_hogs
 
 settings='memory = "128MiB" processes = 50 cpu = 0.2'
 run grows "$settings" "$(on_signal "$(hogs 4)")"
