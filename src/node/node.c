@@ -232,9 +232,12 @@ static void lead(struct node *node)
 	if (node->failed)
 		return; /* the catalog could not be read: nothing more is begun */
 	node_calls_expire(node);
-	node_calls_pump(node);
-	placing_turn(node);
-	calls_propose(node);
+	if (!node->failed)
+		node_calls_pump(node);
+	if (!node->failed)
+		placing_turn(node);
+	if (!node->failed)
+		calls_propose(node);
 }
 
 void node_turn(struct node *node)

@@ -484,7 +484,8 @@ void placing_turn(struct node *node)
 	updates_turn(node); /* what still waits has no room */
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
 		tenant_serve(node, tenant);
-	propose_changes(node);
+	if (!node->failed)
+		propose_changes(node);
 }
 
 msec placing_deadline(const struct node *node)

@@ -55,6 +55,8 @@ void stop_if_unwanted(struct placing *placing, const struct allocation *allocati
 
 void tenant_send(struct node *node, const struct tenant *tenant, Clusterd__Wire__Tasks *message)
 {
+	if (node->failed) /* Reading the call of an order has failed, so the order is incomplete. */
+		return;
 	message->term = raft_term(node->raft);
 	message->list = tenant->list;
 	if (tenant->member == node->id)
