@@ -57,7 +57,7 @@ void account_give_pipes(const struct isolated *isolated);
 /* Between these calls, files are opened with the account's permissions. */
 void account_borrow(const struct isolated *isolated);
 void account_return(const struct isolated *isolated);
-/* Switches for good. Returns 0, or -1 with errno set. */
+/* Switches permanently. Returns 0, or -1 with errno set. */
 int account_become(const struct account *account);
 /* Runs the command as the account, without a sandbox. */
 _Noreturn void account_execute(struct isolated *isolated);
