@@ -134,12 +134,15 @@ static void put_hashes(struct gossip *gossip, struct gossip_message *message, ui
 	message->hashes = hashes;
 }
 
-/* Whoever is asked hears first who asks. */
-static void put_self(struct gossip *gossip, struct gossip_message *message)
+/* A request starts with the sender's own record. If `recipient` (or NO_SLOT) is suspected, the suspicion follows, so
+ * that the reply can refute it. */
+static void put_self(struct gossip *gossip, struct gossip_message *message, uint16_t recipient)
 {
 	struct packing packing;
 	packing_begin(&packing, gossip, message, GOSSIP_PIECE_SIZE);
 	packing_add(&packing, gossip->self, true, 0, 0);
+	if (recipient != NO_SLOT && record_of(gossip, recipient)->state == GOSSIP_SUSPECT)
+		packing_add(&packing, recipient, false, 0, gossip->id);
 	packing_end(&packing);
 }
 
@@ -167,7 +170,7 @@ void exchange_ask(struct gossip *gossip, uint16_t slot, msec ends_at)
 	message->wants = want;
 	message->want_count = 1;
 	put_hashes(gossip, message, 1, 1);
-	put_self(gossip, message);
+	put_self(gossip, message, slot);
 	outbox_exchange(gossip, flight->address, message);
 }
 
@@ -183,7 +186,7 @@ void exchange_begin(struct gossip *gossip, const char *address, bool all)
 	message->sequence = flight->sequence;
 	if (!all)
 		put_hashes(gossip, message, bucket_count(gossip), 0);
-	put_self(gossip, message);
+	put_self(gossip, message, NO_SLOT);
 	outbox_exchange(gossip, address, message);
 }
 

@@ -102,10 +102,13 @@ static void fail_probe(struct gossip *gossip, struct probe *probe)
 		return;
 	}
 	gossip->counts.probes_failed++;
-	if (record_of(gossip, slot)->state == GOSSIP_ALIVE)
-		suspect(gossip, slot, gossip->id);
-	else
+	if (record_of(gossip, slot)->state != GOSSIP_ALIVE) {
 		confirm(gossip, slot, gossip->id);
+		return;
+	}
+	suspect(gossip, slot, gossip->id);
+	/* If UDP is blocked, the member learns of the suspicion in no other way. */
+	exchange_ask(gossip, slot, gossip->now + scaled(gossip, gossip->settings.probe_ms));
 }
 
 static void probes_due(struct gossip *gossip)

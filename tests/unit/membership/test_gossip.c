@@ -439,6 +439,27 @@ static void members_that_streams_reach_are_alive(void **state)
 	assert_int_equal(statistics.deaf, 0);
 }
 
+/* Without UDP, only TCP can tell a suspect about the suspicion so that it can refute it. */
+static void a_late_answer_over_tcp_does_not_fail_a_member(void **state)
+{
+	(void)state;
+	fixture_cluster(&fixture, 3);
+	fixture.streams_only = true;
+	fixture_run(&fixture, 5000);
+	fixture.cut[2][1] = true;
+	for (int ms = 0; ms < 1000 && fixture_state(&fixture, 1, 2) == GOSSIP_ALIVE; ms++)
+		fixture_run(&fixture, 1);
+	assert_int_equal(fixture_state(&fixture, 1, 2), GOSSIP_SUSPECT);
+	assert_int_equal(gossip_counts(fixture.nodes[2].gossip)->refuted, 1);
+	fixture.cut[2][1] = false;
+	fixture_run(&fixture, 20000);
+	for (uint64_t id = 1; id <= 3; id++) {
+		assert_int_equal(fixture.nodes[id].kinds[GOSSIP_HAS_FAILED], 0);
+		for (uint64_t other = 1; other <= 3; other++)
+			assert_int_equal(fixture_state(&fixture, id, other), GOSSIP_ALIVE);
+	}
+}
+
 /* --- looking ------------------------------------------------------------------------------------------------------- */
 
 static void members_are_gone_through_in_ascending_order(void **state)
@@ -582,6 +603,7 @@ int main(void)
 		TEST(a_partition_heals_though_all_have_failed_for_the_other_side),
 		TEST(a_node_that_hung_for_a_while_refutes_that_it_failed),
 		TEST(members_that_streams_reach_are_alive),
+		TEST(a_late_answer_over_tcp_does_not_fail_a_member),
 		TEST(members_are_gone_through_in_ascending_order),
 		TEST(statistics_match_the_list),
 		TEST(nonsense_is_not_a_configuration),
