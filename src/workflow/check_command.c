@@ -1,5 +1,7 @@
 #include "workflow/check_settings.h"
 
+#include "base/path.h"
+
 /* Words. */
 
 static bool take_param(const struct setting_context *context, const struct syntax_value *value,
@@ -85,14 +87,8 @@ const char *check_path_fault(struct slice path)
 		return "is longer than 1024 bytes";
 	if (path.data[0] == '/')
 		return "is not relative to the .flow file";
-	for (size_t begin = 0, end = 0; end <= path.size; end++) {
-		if (end < path.size && path.data[end] != '/')
-			continue;
-		struct slice part = {path.data + begin, end - begin};
-		if (part.size == 0 || slice_is(part, ".") || slice_is(part, ".."))
-			return "has an empty part, `.` or `..` in it";
-		begin = end + 1;
-	}
+	if (!path_stays_inside(path))
+		return "has an empty part, `.` or `..` in it";
 	return NULL;
 }
 

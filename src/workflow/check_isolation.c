@@ -2,6 +2,8 @@
  * node that runs the work. */
 #include "workflow/check_settings.h"
 
+#include "base/path.h"
+
 #define USER_SIZE_MAX 256
 
 bool isolation_user_is_valid(struct slice name)
@@ -16,19 +18,9 @@ bool isolation_user_is_valid(struct slice name)
 
 bool isolation_path_is_valid(struct slice path)
 {
-	size_t start = 1;
-	if (path.size < 2 || path.size > SETTING_PATH_SIZE_MAX || path.data[0] != '/' ||
-	    memchr(path.data, '\0', path.size) != NULL)
-		return false;
-	for (size_t i = 1; i <= path.size; i++) {
-		if (i < path.size && path.data[i] != '/')
-			continue;
-		struct slice part = {path.data + start, i - start};
-		if (part.size == 0 || slice_is(part, ".") || slice_is(part, ".."))
-			return false;
-		start = i + 1;
-	}
-	return true;
+	return path.size > 0 && path.size <= SETTING_PATH_SIZE_MAX && path.data[0] == '/' &&
+	       memchr(path.data, '\0', path.size) == NULL &&
+	       path_stays_inside((struct slice){path.data + 1, path.size - 1});
 }
 
 static struct slice *copy_paths(const struct slice *paths, uint32_t count, struct arena *arena)

@@ -1,6 +1,7 @@
 #include "executor/calls/attachments.h"
 
 #include "base/memory.h"
+#include "base/path.h"
 #include "executor/files/file_io.h"
 #include "process/launch.h"
 
@@ -155,23 +156,6 @@ static int open_kept(struct attachments *attachments, struct slice hash, struct 
 
 /* ---- Placing ---- */
 
-/* A plain relative path: no empty part, no "." or "..". */
-static bool is_plain_path(struct slice path)
-{
-	size_t start = 0;
-	if (path.size == 0 || path.size >= PATH_MAX || memchr(path.data, '\0', path.size) != NULL)
-		return false;
-	for (size_t i = 0; i <= path.size; i++) {
-		if (i < path.size && path.data[i] != '/')
-			continue;
-		struct slice part = {path.data + start, i - start};
-		if (part.size == 0 || slice_is(part, ".") || slice_is(part, ".."))
-			return false;
-		start = i + 1;
-	}
-	return true;
-}
-
 /* Shares the blocks where the file system can (a change of either then copies), else copies the bytes. */
 static int copy(int from, int to, uint64_t size)
 {
@@ -195,7 +179,8 @@ static int place(struct attachments *attachments, const struct process_file *fil
 	char path[PATH_MAX];
 	struct attachment *attachment = NULL;
 	int kept = -1;
-	if (!is_plain_path(file->path))
+	if (!path_stays_inside(file->path) || file->path.size >= PATH_MAX ||
+	    memchr(file->path.data, '\0', file->path.size) != NULL)
 		return error_set(error, ERR_INVALID, "an attachment's path must be a normalized relative path: %.*s",
 		                 SLICE_ARGS(file->path));
 	snprintf(path, sizeof path, "%.*s", SLICE_ARGS(file->path));
