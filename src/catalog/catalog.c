@@ -20,7 +20,7 @@
 #define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin */
 #define WAL_HEADER_SIZE 32
 #define WAL_FRAME_HEADER_SIZE 24
-/* A WAL that has grown past this is cut back when it begins anew: more than it has with each checkpoint. */
+/* SQLite truncates a larger WAL to this size when it restarts it. A WAL normally stays smaller between checkpoints. */
 #define WAL_SIZE_KEPT 134217728
 
 #define STRING_(x) #x

@@ -1,5 +1,5 @@
-/* Who gets into a listed service. The fake node gives the service its key; the callers are driven by hand, so that they
- * can present what no node would issue. */
+/* Tests which callers a listed service accepts. The fake node gives the service its key. The callers are driven by
+ * hand, so that they can present tickets that no node would issue. */
 #include "fake_node.h"
 
 #include "client/clusterd_streams.h"
