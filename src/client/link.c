@@ -69,78 +69,6 @@ struct link {
 	struct error failure;
 };
 
-/* --- what links share ---------------------------------------------------------------------------------------------- */
-
-static int add_address(struct link_base *base, const char *text, size_t size, struct error *error)
-{
-	if (base->address_count == LINK_ADDRESSES_MAX)
-		return error_set(error, ERR_LIMIT, "too many addresses (limit %d)", LINK_ADDRESSES_MAX);
-	char *address = mem_format("%.*s", (int)size, text);
-	base->addresses[base->address_count++] = address;
-	return address_is_file(address) ? 0 : address_check(address, error);
-}
-
-int link_base_init(struct link_base *base, const char *addresses, const char *name, const char *token, msec silence,
-                   struct error *error)
-{
-	int code = 0;
-	*base = (struct link_base){.epoll = -1, .silence = silence};
-	TAILQ_INIT(&base->links);
-	TAILQ_INIT(&base->graves);
-	base->name = mem_string(name);
-	base->token = mem_string(token);
-	base->plaintext = login_wants_plaintext();
-	if (strlen(name) > CONNECTION_NAME_MAX)
-		return error_set(error, ERR_LIMIT, "the program name is longer than %d bytes",
-		                 CONNECTION_NAME_MAX);
-	if (strchr(addresses, ',') == NULL || access(addresses, F_OK) == 0) {
-		code = add_address(base, addresses, strlen(addresses), error);
-	} else {
-		for (const char *at = addresses; code == 0 && *at != '\0'; at += *at == ',') {
-			size_t size = strcspn(at, ",");
-			if (size != 0)
-				code = add_address(base, at, size, error);
-			at += size;
-		}
-		if (code == 0 && base->address_count == 0)
-			code = error_set(error, ERR_INVALID, "\"%s\" contains no address", addresses);
-	}
-	if (code != 0)
-		return code;
-	base->epoll = epoll_create1(EPOLL_CLOEXEC);
-	if (base->epoll < 0)
-		return error_set(error, ERR_IO, "cannot create an epoll descriptor: %s", strerror(errno));
-	return 0;
-}
-
-static void free_buried(struct link_base *base)
-{
-	struct pollee *pollee;
-	while ((pollee = TAILQ_FIRST(&base->graves)) != NULL) {
-		TAILQ_REMOVE(&base->graves, pollee, grave);
-		mem_free(pollee);
-	}
-}
-
-void link_base_bury(struct link_base *base, struct pollee *take_pollee)
-{
-	TAILQ_INSERT_TAIL(&base->graves, take_pollee, grave);
-}
-
-void link_base_finish(struct link_base *base)
-{
-	free_buried(base);
-	assert(TAILQ_EMPTY(&base->links));
-	timers_finish(&base->timers);
-	for (size_t i = 0; i < base->address_count; i++)
-		mem_free(base->addresses[i]);
-	mem_free(base->name);
-	mem_free(base->token);
-	buffer_finish(&base->encrypted);
-	if (base->epoll >= 0)
-		close(base->epoll);
-}
-
 /* --- the descriptor ------------------------------------------------------------------------------------------------ */
 
 static void watch(struct link *link, uint32_t events)
@@ -158,6 +86,11 @@ static void hang_up(struct link *link)
 		close(link->descriptor); /* which takes it from epoll */
 	link->descriptor = -1;
 	link->events = 0;
+	connection_destroy(link->connection);
+	link->connection = NULL;
+	tls_destroy(link->tls);
+	link->tls = NULL;
+	outbox_finish(&link->outbox);
 }
 
 static void disconnect(struct link *link)
@@ -168,12 +101,7 @@ static void disconnect(struct link *link)
 	if (link->directory >= 0)
 		close(link->directory);
 	link->directory = -1;
-	connection_destroy(link->connection);
-	link->connection = NULL;
-	tls_destroy(link->tls);
-	link->tls = NULL;
 	buffer_finish(&link->input);
-	outbox_finish(&link->outbox);
 	link->choice_count = link->choice = 0;
 	link->state = LINK_IDLE;
 	link->probed = link->mute = false;
@@ -247,8 +175,9 @@ static void meet_cluster(struct link_base *base, const char *cluster)
 static void try_choices(struct link *link, int last_errno);
 
 /* Other machines do not have the user's own secret, so its token is used only on loopback. */
-static void greet(struct link *link, struct buffer *out)
+static void prepare_hello(struct link *link)
 {
+	struct buffer hello = BUFFER_EMPTY;
 	char own[SECRET_TOKEN_SIZE];
 	link->shows_own = link->base->token[0] == '\0' && !address_is_file(link_address(link)) &&
 	                  address_is_loopback(&link->choices[link->choice - 1]);
@@ -263,14 +192,16 @@ static void greet(struct link *link, struct buffer *out)
 		link->tls = login_start_tls(link->config.token);
 		connection_set_encrypted(link->connection);
 	}
-	connection_begin(link->connection, out);
+	connection_begin(link->connection, &hello);
+	outbox_append(&link->outbox, hello.data, hello.size);
+	buffer_finish(&hello);
 	explicit_bzero(own, sizeof own);
 	link->config.token = link->base->token;
+	link->base->now = timers_now(); /* loading OpenSSL can be slow, so it happens before any deadline starts */
 }
 
 static void connected(struct link *link)
 {
-	struct buffer hello = BUFFER_EMPTY;
 	int on = 1;
 	int idle_s = 30;
 	if (!address_is_file(link_address(link))) {
@@ -280,9 +211,6 @@ static void connected(struct link *link)
 	}
 	timers_set(&link->base->timers, &link->timer, link->base->now + CONNECT_MS);
 	link->state = LINK_GREETS;
-	greet(link, &hello);
-	outbox_append(&link->outbox, hello.data, hello.size);
-	buffer_finish(&hello);
 	watch(link, EPOLLIN);
 }
 
@@ -310,6 +238,7 @@ static void try_choices(struct link *link, int last_errno)
 			last_errno = errno;
 			continue;
 		}
+		prepare_hello(link);
 		if (connect(link->descriptor, &address->any, address->size) == 0) {
 			connected(link);
 			return;
@@ -487,7 +416,11 @@ static void take_input(struct link *link)
 static void take_encrypted(struct link *link, struct slice received)
 {
 	struct error error = {0};
+	bool was_established = tls_is_established(link->tls);
 	int code = tls_receive(link->tls, received, &link->input, &error);
+	/* The time that this side spends on the key exchange must not count against the node. */
+	if (!was_established && tls_is_established(link->tls))
+		timers_set(&link->base->timers, &link->timer, timers_now() + CONNECT_MS);
 	take_input(link);
 	if (code == 0 || link->connection == NULL)
 		return;
@@ -571,7 +504,7 @@ void link_flush(struct link *link)
 void link_base_end_turn(struct link_base *base)
 {
 	struct link *link;
-	free_buried(base);
+	link_base_free_buried(base);
 	TAILQ_FOREACH (link, &base->links, entry)
 		link_flush(link);
 }

@@ -62,6 +62,7 @@ void link_base_finish(struct link_base *base); /* its links are destroyed */
 void link_base_end_turn(struct link_base *base);
 /* Frees it at the end of the turn: epoll may have told of it already. `take_pollee` is the begin of its memory. */
 void link_base_bury(struct link_base *base, struct pollee *take_pollee);
+void link_base_free_buried(struct link_base *base);
 bool link_base_is_idle(const struct link_base *base); /* nothing waits to be sent at once */
 
 struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, const struct link_handler *handler,
