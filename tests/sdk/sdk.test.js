@@ -201,7 +201,7 @@ for (const mode of ["worker", "pool"]) {
     });
 
     test("a bad result fails only its own call", async () => {
-      const good = await client.start("RunSlow", { ms: 300 });
+      const good = await client.start("RunSteady", { ms: 300 });
       const fails = (kind) => assert.rejects(client.run("RunBad", { kind }, { timeoutMs: 60000 }), WorkflowError);
       await Promise.all(["nan", "nul", "huge"].map(fails));
       assert.equal(await client.wait(good), `${good}/1`);

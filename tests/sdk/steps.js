@@ -27,6 +27,7 @@ await new Worker({ client, concurrency: 8 })
     throw new NonRetryableError("no \0 way \ud800");
   })
   .process("Slow", ({ ms }, call) => sleep(ms, `${call.instance}/${call.ref}`))
+  .process("Steady", ({ ms }, call) => sleep(ms, `${call.instance}/${call.ref}`))
   .process("Block", async ({ marker }, { signal }) => {
     const aborted = once(signal, "abort");
     await writeFile(marker, "started");

@@ -53,6 +53,11 @@ async def slow(ms):
 
 
 @worker.process
+async def steady(ms):
+    return await slow(ms)
+
+
+@worker.process
 def block(marker):
     Path(marker).write_text("started")
     if clusterd.current_call().cancelled.wait(30):

@@ -200,7 +200,7 @@ def test_cancellation_reaches_the_function(client, mode, tmp_path):
 
 
 def test_a_bad_result_fails_only_its_own_call(client, mode):
-    good = client.start("RunSlow", {"ms": 300})
+    good = client.start("RunSteady", {"ms": 300})
     for instance in [client.start("RunBad", {"kind": kind}) for kind in ("nan", "nul", "huge")]:
         with pytest.raises(clusterd.WorkflowError):
             client.wait(instance, timeout=60)
