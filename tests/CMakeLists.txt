@@ -1,4 +1,5 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
+set(own_network ${CMAKE_CURRENT_SOURCE_DIR}/own_network)
 
 # Every directory with a CMakeLists.txt holds tests. Those with the label `long` run in tools/check, not in tools/test.
 file(GLOB lists CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */CMakeLists.txt)

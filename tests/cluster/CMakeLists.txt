@@ -2,7 +2,7 @@
 # this file.
 function(clusterd_cluster_test name timeout)
   add_test(NAME cluster/${name}
-    COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
+    COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
   set_tests_properties(cluster/${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
 endfunction()
 
@@ -35,7 +35,7 @@ clusterd_cluster_test(lost_quorum 300)
 clusterd_cluster_test(old_copy 120)
 clusterd_cluster_test(crash 900 200)
 add_test(NAME cluster/crash_short
-  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> 20)
+  COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> 20)
 clusterd_cluster_test(streams 500 $<TARGET_FILE_DIR:example_publisher>)
 clusterd_cluster_test(forming 300)
 clusterd_cluster_test(members 300)

@@ -22,7 +22,7 @@ trap cleanup EXIT
 
 fail() {
 	echo "FAILED: $*" >&2
-	[ -f "$work/node.log" ] && tail -n 20 "$work/node.log" >&2
+	tail -v -n 20 "$work"/*.log 2>/dev/null | cut -c 1-300 >&2
 	exit 1
 }
 

@@ -8,7 +8,8 @@ foreach(program clusterd clusterctl)
 endforeach()
 foreach(page README.md ${pages})
   string(REGEX REPLACE "^(docs/)?(.*)\\.md$" "docs/\\2" name ${page})
-  add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh ${CMAKE_SOURCE_DIR}/${page} ${CMAKE_SOURCE_DIR} ${programs})
+  add_test(NAME ${name} COMMAND ${own_network} ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh
+    ${CMAKE_SOURCE_DIR}/${page} ${CMAKE_SOURCE_DIR} ${programs})
 endforeach()
 # Programs of this document are compiled: with the library as it is built here.
 set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIRONMENT

@@ -8,7 +8,7 @@ add_library(wall_shift MODULE wall_shift.c)
 set_target_properties(wall_shift PROPERTIES PREFIX "")
 
 foreach(name loading rpc membership)
-  add_test(NAME extension/${name} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd>
+  add_test(NAME extension/${name} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd>
     $<TARGET_FILE:clusterctl> ${CMAKE_CURRENT_BINARY_DIR} $<TARGET_FILE:mischief>)
   set_tests_properties(extension/${name} PROPERTIES TIMEOUT 200)
 endforeach()

@@ -5,7 +5,7 @@ foreach(script ${scripts})
   cmake_path(GET script STEM name)
   string(REPLACE "test_" "http/" name ${name})
   add_test(NAME ${name}
-    COMMAND ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
+    COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
             ${PYTHON3} -B ${script})
   set_tests_properties(${name} PROPERTIES TIMEOUT 200)
 endforeach()
