@@ -163,7 +163,11 @@ void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t s
 
 void peers_note_apart(struct peers *peers, const char *who, const char *reason)
 {
-	snprintf(peers->apart, sizeof peers->apart, "%s: %s", who, reason);
+	static const char repeated[] = "cannot connect to "; /* the status problem starts with these words too */
+	if (strncmp(reason, repeated, strlen(repeated)) == 0)
+		snprintf(peers->apart, sizeof peers->apart, "%s", reason + strlen(repeated));
+	else
+		snprintf(peers->apart, sizeof peers->apart, "%s: %s", who, reason);
 	peers->apart_at = loop_now(peers->loop);
 }
 

@@ -680,6 +680,9 @@ static void exchange_with_nobody_fails(void **state)
 	peers_exchange(a.peers, address, SLICE("ping"));
 	assert_string_equal(a.failed, ""); /* not from inside the call */
 	run_until(a_failed, expected);
+	char problem[128];
+	snprintf(problem, sizeof problem, "%s: Connection refused", address);
+	assert_string_equal(peers_apart(a.peers), problem);
 	instance_stop(&a);
 }
 
