@@ -1,6 +1,7 @@
 #include "wire/command.h"
 
 #include "proto/log.pb-c.h"
+#include "wire/bytes.h"
 #include "wire/command_access.h"
 #include "wire/command_jobs.h"
 #include "wire/command_keys.h"
@@ -11,16 +12,6 @@
 #include <assert.h>
 
 #define STAMP_FIELD 2 /* of Entry */
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-static struct slice to_slice(ProtobufCBinaryData data)
-{
-	return data.len != 0 ? (struct slice){(const char *)data.data, data.len} : SLICE("");
-}
 
 /* --- encoding ------------------------------------------------------------------------------------------------------ */
 

@@ -2,18 +2,9 @@
 #include "wire/command_access.h"
 
 #include "base/utf8.h"
+#include "wire/bytes.h"
 #include "wire/credential.h"
 #include "wire/envelope.h"
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-static struct slice to_slice(ProtobufCBinaryData data)
-{
-	return data.len != 0 ? (struct slice){(const char *)data.data, data.len} : SLICE("");
-}
 
 Clusterd__Log__Token *command_token_encode(const struct command *command, struct arena *arena)
 {

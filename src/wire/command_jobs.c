@@ -1,16 +1,8 @@
 #include "wire/command_jobs.h"
 
+#include "wire/bytes.h"
+
 #include <assert.h>
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-static struct slice to_slice(ProtobufCBinaryData data)
-{
-	return data.len != 0 ? (struct slice){(const char *)data.data, data.len} : SLICE("");
-}
 
 /* --- encoding ------------------------------------------------------------------------------------------------------ */
 

@@ -2,17 +2,8 @@
 #include "wire/command_secrets.h"
 
 #include "base/utf8.h"
+#include "wire/bytes.h"
 #include "wire/user_secret.h"
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-static struct slice to_slice(ProtobufCBinaryData data)
-{
-	return data.len != 0 ? (struct slice){(const char *)data.data, data.len} : SLICE("");
-}
 
 void command_secrets_encode(const struct command *command, struct arena *arena, Clusterd__Log__Entry *entry)
 {

@@ -2,19 +2,10 @@
 #include "wire/user_secret.h"
 
 #include "proto/wire.pb-c.h"
+#include "wire/bytes.h"
 #include "wire/message.h"
 
 #define PADDING 64 /* Values are padded with NUL bytes to a multiple of this size. */
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-static struct slice to_slice(ProtobufCBinaryData data)
-{
-	return data.len != 0 ? (struct slice){(const char *)data.data, data.len} : SLICE("");
-}
 
 int user_secret_check_name(struct slice name, struct error *error)
 {

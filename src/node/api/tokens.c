@@ -12,6 +12,7 @@
 #include "coordinator/state/access.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
+#include "wire/bytes.h"
 #include "wire/envelope.h"
 #include "wire/frame.h"
 
@@ -194,11 +195,6 @@ bool node_credentials_pending(const struct node *node)
 }
 
 /* --- between nodes ------------------------------------------------------------------------------------------------ */
-
-static struct slice to_slice(ProtobufCBinaryData bytes)
-{
-	return (struct slice){(const char *)bytes.data, bytes.len};
-}
 
 static void receive_list(struct node *node, uint64_t member, const Clusterd__Wire__Tokens *message)
 {

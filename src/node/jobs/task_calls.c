@@ -6,13 +6,9 @@
 #include "coordinator/state/jobs.h"
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
+#include "wire/bytes.h"
 
 #define ATTEMPT_MASK 0xFFFFU /* the low bits of an attempt's number count the attempts of its call */
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
 
 static void add_inputs(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {

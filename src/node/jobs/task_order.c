@@ -2,6 +2,7 @@
 
 #include "coordinator/state/jobs.h"
 #include "coordinator/assignment.h"
+#include "wire/bytes.h"
 #include "wire/digest.h"
 #include "workflow/check.h"
 #include "workflow/command_words.h"
@@ -12,16 +13,6 @@
 /* What a node is told to run of a job: all of it, since agents have no catalog. */
 
 #define ELEMENTS_MAX 65536u /* of each list of an order */
-
-static ProtobufCBinaryData to_bytes(struct slice slice)
-{
-	return (ProtobufCBinaryData){slice.size, (uint8_t *)(uintptr_t)slice.data};
-}
-
-static struct slice to_slice(ProtobufCBinaryData data)
-{
-	return data.len != 0 ? (struct slice){(const char *)data.data, data.len} : SLICE("");
-}
 
 /* --- packing -------------------------------------------------------------------------------------------------------- */
 
