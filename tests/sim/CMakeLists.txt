@@ -83,8 +83,6 @@ foreach(first RANGE 1 197 4)
     set_tests_properties(sim/cluster_${first} PROPERTIES LABELS long)
   endif()
 endforeach()
-# The catalog fails while the leader prepares the order for a task.
-add_test(NAME sim/failure_in_order COMMAND clusterd-sim --nodes 3 --seed 7000133)
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES

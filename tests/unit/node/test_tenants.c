@@ -156,6 +156,37 @@ static void tasks_behind_many_that_take_their_time_to_end_are_not_asked_for_with
 	assert_int_equal(machine_job(node->machine, world->job)->live, 800);
 }
 
+/* Completing an order may read the workflow call from the catalog, and the node stops if that fails. */
+static bool next_order_fails;
+__typeof__(task_order_complete) __real_task_order_complete, __wrap_task_order_complete;
+
+void __wrap_task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
+                                struct arena *arena)
+{
+	struct error error = {0};
+	if (!next_order_fails) {
+		__real_task_order_complete(node, allocation, order, arena);
+		return;
+	}
+	next_order_fails = false;
+	error_set(&error, ERR_IO, "cannot read the catalog");
+	node_fail(node, &error);
+}
+
+static void incomplete_order_is_not_sent_after_the_catalog_fails(void **state)
+{
+	struct placing_world *world = *state;
+	node_comes(world, ALICE, "alice", "{}");
+	run_job(world, "job one { exec = [\"x\"] cpu = 0.001 }");
+	assert_int_equal(orders_told(world, ALICE), 1);
+	world->fixture.may_fail = next_order_fails = true;
+	node_peer_down(world->fixture.node, ALICE);
+	node_peer_up(world->fixture.node, ALICE);
+	node_fixture_settle(&world->fixture);
+	assert_true(world->fixture.failed);
+	assert_int_equal(orders_told(world, ALICE), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)
 
 int main(void)
@@ -169,6 +200,7 @@ int main(void)
 		TEST(node_with_many_tasks_is_told_all_of_them_in_parts),
 		TEST(task_that_has_room_runs_while_many_before_it_wait_for_others_to_end),
 		TEST(tasks_behind_many_that_take_their_time_to_end_are_not_asked_for_without_end),
+		TEST(incomplete_order_is_not_sent_after_the_catalog_fails),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
