@@ -1,8 +1,8 @@
 #!/bin/bash
-# The Kafka extension, with kcat as the other client.   kafka.sh CLUSTERD CLUSTERCTL KAFKA_MOCK
+# The Kafka extension, with kcat as the other client.   kafka.sh CLUSTERD CLUSTERCTL KAFKA_MOCK KAFKA_LAG
 # CLUSTERD_TEST_KAFKA_BROKERS=HOST:PORT selects a real broker, which must create topics on demand and is never taken down.
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
-CLUSTERD=$1 CLUSTERCTL=$2 MOCK=${3:-}
+CLUSTERD=$1 CLUSTERCTL=$2 MOCK=${3:-} LAG=${4:-}
 if [ -z "$MOCK" ] || ! command -v kcat >/dev/null; then
 	echo "skipped: librdkafka or kcat is not installed"
 	exit 77
@@ -38,12 +38,7 @@ follow() { # TOPIC FORMAT OPTION...
 	kcat -q -b "$brokers" -E -u -o beginning -X reconnect.backoff.max.ms=500 -X fetch.wait.max.ms=100 \
 		-f "$2" "${@:3}" "$prefix.$1" >"$work/$1" 2>>"$work/kcat.log" &
 }
-uncommitted() { # TOPIC COUNT [GROUP]
-	local offsets
-	offsets=$(kafka -C -t "$prefix.$1" -p 0 -o stored -e -f '%o\n' -X "group.id=${3:-$prefix.bridge}" \
-		-X enable.auto.commit=false -X auto.offset.reset=earliest -X fetch.wait.max.ms=10) || return 1
-	[ "$(grep -c . <<<"$offsets")" = "$2" ]
-}
+uncommitted() { [ "$("$LAG" "$brokers" "${3:-$prefix.bridge}" "$prefix.$1")" = "$2" ]; } # TOPIC COUNT [GROUP]
 load() { of "$1" extension load kafka "brokers=$brokers" "prefix=$prefix" processes=Double,Length "${@:2}" >/dev/null; }
 metric() { of "$1" stats -o json | sed -n "s/.*\"extension_kafka_$2\":\([0-9]*\).*/\1/p"; }
 metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
@@ -192,11 +187,14 @@ until_true "the bridge catches up" caught_up
 
 # Without a quorum nothing takes effect, so no offset is committed
 
+until_true "all earlier offsets are committed" uncommitted Command 0
 read -r server other <<<"$(others_of "$first")"
 kill -STOP "${pid_of[$other]}"
 send Command '{"start":"Echo","arguments":{"text":"late"},"id":"late"}'
 sleep 1.5
 uncommitted Command 1 || fail "an offset is committed before its effect"
+until_true "the bridge stops when it cannot renew its lease" grep -q "this node does not run the bridge" "$work/w.log"
+uncommitted Command 1 || fail "an offset is committed when the bridge stops"
 kill -CONT "${pid_of[$other]}"
 until_true "the offset follows the effect" uncommitted Command 0
 until_true "which is not lost" ended late 'completed "late"'
