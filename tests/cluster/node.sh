@@ -16,6 +16,10 @@ cleanup() {
 		kill -9 "$pid" 2>/dev/null
 	done
 	wait 2>/dev/null
+	# Tasks outlive their node, but not their supervisor.
+	for pid in $(grep -lszxF -e --supervise-1 /proc/[0-9]*/cmdline | xargs -r grep -lsaF "$work/" | cut -d / -f 3); do
+		kill -9 "$pid" 2>/dev/null
+	done
 	rm -rf "$work"
 }
 trap cleanup EXIT
