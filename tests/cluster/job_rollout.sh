@@ -36,12 +36,19 @@ get() { # ADDRESS PORT: prints the body of a successful response
 	response=$({ exec 3<>"/dev/tcp/$1/$2" && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && cat <&3; } 2>/dev/null) &&
 		[[ $response == "HTTP/1.0 200"* ]] && echo "${response##*$'\n'}"
 }
-request() { # tries the SRV records in order, as a client does
-	local port target
+# Tries the SRV records in order, as a client does. On a busy machine a rollout can replace all tasks between the lookup
+# and the request, so the request is repeated if none of the records is listed any more.
+request() {
+	local port target records
+	records=$(resolve _http._tcp.web.service.clusterd SRV)
 	while read -r _ _ port target; do
-		get "$(resolve "$target" A)" "$port" && return
-	done < <(resolve _http._tcp.web.service.clusterd SRV)
-	echo "no answer"
+		[ -n "$target" ] && get "$(resolve "$target" A)" "$port" && return
+	done <<<"$records"
+	if [ -z "$records" ] || resolve _http._tcp.web.service.clusterd SRV | grep -qxF "$records"; then
+		echo "no answer"
+	else
+		request
+	fi
 }
 has_answered() { grep -qx "$1" "$work/answers"; }
 

@@ -35,6 +35,7 @@ quietly() { # WHAT COMMAND
 	for tries in 1 2 3; do
 		"$2" && ok "$1" && return
 		echo "# an election in between (try $tries)"
+		heal
 		until_true "all agree again" agree a b c
 	done
 	fail "$1: not in three tries"

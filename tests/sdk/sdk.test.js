@@ -141,9 +141,8 @@ test("client and worker follow the leader", async (t) => {
   const blocked = await moving.start("RunBlock", { marker: resolve("moved") });
   await until(() => existsSync("moved"));
   const calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'";
-  let node;
   for (const url of [urls[2], urls[0]]) {
-    ({ node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" }));
+    const { node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" });
     const body = JSON.stringify({ member: node });
     await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
     await until(async () => {
@@ -155,7 +154,8 @@ test("client and worker follow the leader", async (t) => {
   }
   worker.kill("SIGUSR2");
   await until(() => existsSync("returned"));
-  await until(async () => (await moving.sql(calls, blocked))[0].node === node);
+  const status = () => client.transport.request({ method: "GET", path: "/v1/status" });
+  await until(async () => (await moving.sql(calls, blocked))[0].node === (await status()).leader);
   assert.equal(readFileSync("moved", "utf8"), "started");
   await moving.cancel(blocked);
   await until(() => readFileSync("moved", "utf8") === "cancelled");

@@ -148,12 +148,15 @@ def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
                     rows = moving.sql(calls, blocked)
                     return moving.transport.node.url == urls[name] and rows == [{"node": name, "attempts": 1}]
 
+                def leader():
+                    return client.transport.request("GET", "/v1/status")["leader"]
+
                 for name in reversed(list(urls)[::2]):
                     client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
                     until(lambda: is_at(name))
                 worker.send_signal(signal.SIGUSR2)
                 until((tmp_path / "returned").exists)
-                until(lambda: moving.sql(calls, blocked) == [{"node": name, "attempts": 1}])
+                until(lambda: moving.sql(calls, blocked) == [{"node": leader(), "attempts": 1}])
                 assert (tmp_path / "marker").read_text() == "started"
                 moving.cancel(blocked)
                 until(lambda: (tmp_path / "marker").read_text() == "cancelled")
