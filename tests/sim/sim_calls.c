@@ -19,6 +19,7 @@ enum ending {
 struct sim_call {
 	struct call_id id;
 	struct text *process;
+	uint32_t version; /* each version has a pool of its own, and `with` derives a version */
 	struct text *args;
 	bool pool;
 	bool abandoned;
@@ -157,7 +158,8 @@ static void check_slots(struct server *server, const struct sim_call *call)
 	for (size_t i = 0; i < server->call_count; i++) {
 		const struct sim_call *other = server->calls[i];
 		running += !other->ended && !other->abandoned && other->pool == call->pool &&
-		           (!call->pool || slice_equal(text_slice(other->process), text_slice(call->process)));
+		           (!call->pool || (other->version == call->version &&
+		                            slice_equal(text_slice(other->process), text_slice(call->process))));
 	}
 	if (running > (call->pool ? SIM_POOL_CALLS : SIM_EXEC_SLOTS))
 		server_fail(server, "%u calls run at once where %d may", running, call->pool ? SIM_POOL_CALLS : SIM_EXEC_SLOTS);
@@ -181,6 +183,7 @@ void calls_start(struct server *server, struct call_id id, const struct definiti
 	calls_note_attempt(server->sim, id);
 	call->id = id;
 	call->process = text_create(process->name);
+	call->version = process->version;
 	call->args = text_create(text_slice(args));
 	call->pool = process->settings.pool_count > 0;
 	mem_grow(server->calls, server->call_capacity, server->call_count + 1);
