@@ -5,7 +5,7 @@
 #include "node/jobs/placing_internal.h"
 
 #define RECHECK_MS 1000 /* the setting may change */
-#define CONTINUE_MS 100 /* after a full command */
+#define CONTINUE_MS 100 /* after a full command, or while entries are being applied */
 
 static void note_absence(struct tenant *tenant, const struct node_use *use, msec now)
 {
@@ -28,6 +28,17 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 	return tenant->absent_since + (own ? settings->lost_after : machine_settings(node->machine)->lost_after);
 }
 
+/* A node's return may be in the log and not applied yet, so an absence counts only up to the time that this returns. */
+static msec applied_as_of(struct node *node, msec now)
+{
+	struct log_mark *mark = &node->placing->mark;
+	uint64_t applied = machine_applied_index(node->machine);
+	uint64_t last = raft_last_index(node->raft);
+	if (applied >= mark->index)
+		*mark = (struct log_mark){applied >= last ? now : mark->time, now, last};
+	return mark->applied_as_of;
+}
+
 static void check_node(struct node *node, const struct node_use *use, msec now)
 {
 	struct placing *placing = node->placing;
@@ -40,6 +51,8 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 		msec at = lost_at(node, tenant, allocation);
 		if (at > now) {
 			placing->losses_at = msec_earlier(placing->losses_at, msec_earlier(at, now + RECHECK_MS));
+		} else if (!allocation->definition->job->fence && at > applied_as_of(node, now)) {
+			placing->losses_at = msec_earlier(placing->losses_at, now + CONTINUE_MS);
 		} else if (placing->change_count >= PLACEMENTS_MAX) {
 			placing->losses_at = msec_earlier(placing->losses_at, now + CONTINUE_MS);
 			return;

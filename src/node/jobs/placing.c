@@ -36,6 +36,7 @@ static void clear(struct placing *placing)
 		tenant->absent = false;
 		tenant->asked = tenant->confirmed = tenant->granted = (struct fence_request){0};
 	}
+	placing->mark = (struct log_mark){0};
 	placing->fences_asked = false;
 	placing->fence_entry = placing->last_update = 0;
 	placing->change_count = placing->stopping.count = placing->placed = 0;

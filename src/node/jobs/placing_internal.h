@@ -111,6 +111,11 @@ struct placing {
 	msec groups_at;      /* when one of them may be late */
 	msec drains_at;      /* when to look at nodes that are drained */
 	msec losses_at;      /* when an allocation may be lost */
+	struct log_mark {
+		msec applied_as_of; /* every entry that was proposed before this time has been applied */
+		msec time;          /* the next such time, once `index` is applied */
+		uint64_t index;
+	} mark;
 	msec leading_since;
 	bool fences_asked;    /* a tenant has a request that is not confirmed */
 	uint64_t fence_entry; /* the stamp of the entry that confirms requests; 0: none is in progress */

@@ -49,6 +49,27 @@ static void job_overrides_the_cluster_setting(void **state)
 	assert_lost_after(*state, 3000);
 }
 
+static void return_that_is_not_yet_applied_counts(void **state)
+{
+	struct placing_world *world = *state;
+	struct command alive = {.kind = COMMAND_NODE};
+	alive.node.id = ALICE;
+	alive.node.name = SLICE("alice");
+	alive.node.role = SLICE("server");
+	alive.node.address = SLICE("127.0.0.1:1");
+	alive.node.datacenter = SLICE("");
+	alive.node.state = SLICE("alive");
+	alive.node.tags = SLICE("{}");
+	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 lost_after = 3s }");
+	node_dies(world, ALICE, "alice");
+	node_fixture_pass(&world->fixture, 2950);
+	node_propose(world->fixture.node, &alive, true);
+	world->fixture.now += 100;
+	node_fixture_turn(&world->fixture);
+	node_fixture_pass(&world->fixture, 1000);
+	assert_true(is_kept(world));
+}
+
 static void stopped_job_does_not_wait_for_its_failed_node(void **state)
 {
 	struct placing_world *world = *state;
@@ -133,6 +154,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(each_absence_counts_from_its_own_start),
 		TEST(job_overrides_the_cluster_setting),
+		TEST(return_that_is_not_yet_applied_counts),
 		TEST(stopped_job_does_not_wait_for_its_failed_node),
 		TEST(fenced_task_is_ordered_only_with_a_committed_lease),
 		TEST(fenced_task_is_lost_after_its_last_lease_although_its_node_is_alive),
