@@ -5,6 +5,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
 . "$(dirname "$0")/node.sh"
 : "${work:?}" "${data:?}" "${CLUSTERD:?}" "${CLUSTERCTL:?}"
+export patience=60 # each MiB that is returned takes two checkpoints
 
 smaller_than() { [ "$(stat -c %s "$1")" -lt $(($2 << 20)) ]; }
 

@@ -44,7 +44,9 @@ static void shrink(struct upkeep *upkeep)
 {
 	if (!upkeep->shrinking || upkeep->holding || disk_checkpointing(upkeep->disk) || catalog_committing(upkeep->catalog))
 		return;
-	upkeep->shrinking = !upkeep->held_back && find_space(upkeep).unused > SHRINK_TO_BYTES && node_return_pages(upkeep->node);
+	bool wanted = find_space(upkeep).unused > SHRINK_TO_BYTES;
+	upkeep->shrinking = wanted && !upkeep->held_back && node_return_pages(upkeep->node);
+	upkeep->shrink_paused = wanted && !upkeep->shrinking;
 	if (upkeep->shrinking || upkeep->held_back)
 		disk_checkpoint(upkeep->disk);
 }
@@ -124,7 +126,8 @@ static void return_room(struct upkeep *upkeep, int64_t room)
 {
 	struct catalog_space space = find_space(upkeep);
 	if (room < 0 || room >= ROOM_RESERVE_BYTES)
-		upkeep->shrinking |= space.unused >= SHRINK_FROM_BYTES && space.unused >= space.total / SHRINK_SHARE;
+		upkeep->shrinking |= upkeep->shrink_paused ||
+		                     (space.unused >= SHRINK_FROM_BYTES && space.unused >= space.total / SHRINK_SHARE);
 	if (room >= DISK_RETURN_BYTES && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
 	    node_return_pages(upkeep->node))
 		disk_checkpoint(upkeep->disk);

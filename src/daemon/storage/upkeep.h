@@ -15,6 +15,7 @@ struct upkeep {
 	bool wal_warned;
 	bool locked;                 /* another program has held the catalog's write lock for long; it is the refusal */
 	bool shrinking;              /* free pages are being returned, some before each checkpoint */
+	bool shrink_paused;          /* that was interrupted, for example by a reader */
 	bool held_back;              /* the last checkpoint was incomplete */
 	char refusal[160];           /* why nothing new is begun; empty: it is */
 };

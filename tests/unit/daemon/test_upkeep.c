@@ -231,6 +231,22 @@ static void free_pages_are_returned_once_they_are_a_large_share(void **state)
 	assert_int_equal(world.free_pages, MIB);
 }
 
+static void shrinking_continues_after_a_reader_has_interrupted_it(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.free_pages = 20 * MIB;
+	upkeep_room(&upkeep);
+	for (int i = 0; i < 3; i++)
+		turn(&upkeep, false);
+	assert_int_equal(world.free_pages, 19 * MIB); /* too small a share to start shrinking */
+	for (int i = 0; i < 30; i++) {
+		upkeep_room(&upkeep);
+		turn(&upkeep, true);
+	}
+	assert_int_equal(world.free_pages, MIB);
+}
+
 static void lasting_write_lock_is_reported_until_it_ends(void **state)
 {
 	struct upkeep upkeep = {0};
@@ -259,6 +275,7 @@ int main(void)
 		cmocka_unit_test(what_a_reader_made_too_long_is_taken_up_when_it_has_ended),
 		cmocka_unit_test(full_disk_gets_back_what_the_catalog_does_not_need),
 		cmocka_unit_test(free_pages_are_returned_once_they_are_a_large_share),
+		cmocka_unit_test(shrinking_continues_after_a_reader_has_interrupted_it),
 		cmocka_unit_test(lasting_write_lock_is_reported_until_it_ends),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
