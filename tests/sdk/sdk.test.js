@@ -129,6 +129,26 @@ test("graceful shutdown finishes running calls", async () => {
   assert.equal(await client.wait(instance, { timeoutMs: 30000 }), `${instance}/1`);
 });
 
+test("graceful shutdown serves a call that is on its way", async (t) => {
+  await client.register(steps);
+  const own = new Client();
+  t.after(() => own.close());
+  const worker = new Worker({ client: own }).process("Steady", () => "served");
+  const instance = await client.start("RunSteady", { ms: 0 });
+  const query = "SELECT 1 FROM pi_call WHERE instance = ?1 AND state = 'running'";
+  const open = own.transport.open;
+  own.transport.open = async (...args) => {
+    own.transport.open = open;
+    const response = await own.transport.open(...args);
+    await until(async () => (await client.sql(query, instance)).length > 0);
+    worker.stop();
+    await sleep(300);
+    return response;
+  };
+  await worker.serve();
+  assert.equal(await client.wait(instance, { timeoutMs: 30000 }), "served");
+});
+
 test("client and worker follow the leader", async (t) => {
   const urls = process.env.CLUSTERD_URL.split(",");
   const silent = createServer((socket) => socket.on("error", () => {}).unref());

@@ -131,6 +131,25 @@ def test_graceful_shutdown_finishes_running_calls(client):
     assert client.wait(instance, timeout=30) == f"{instance}/1"
 
 
+def test_graceful_shutdown_serves_a_call_that_is_on_its_way(client, monkeypatch):
+    client.register(STEPS)
+    worker = clusterd.Worker(clusterd.Client())
+    worker.process("Steady")(lambda ms: "served")
+    read_json = clusterd.poller.read_json
+
+    def stop_before_the_call_arrives(response):
+        body = read_json(response)
+        if body["calls"]:
+            worker.stop()
+            time.sleep(0.3)
+        return body
+
+    monkeypatch.setattr(clusterd.poller, "read_json", stop_before_the_call_arrives)
+    instance = client.start("RunSteady", {"ms": 0})
+    worker.run()
+    assert client.wait(instance, timeout=30) == "served"
+
+
 def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
     urls = {clusterd.Client(url).transport.request("GET", "/v1/status")["node"]: url for url in URLS}
     client.register(STEPS)

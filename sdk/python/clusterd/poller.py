@@ -4,7 +4,7 @@ One poll is always open. When there is something to report, a second poll is sen
 A result is kept until the node has committed it, and is sent again after a failure.
 
 To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
-polls its old node with a concurrency of 0 until no call can be on its way.
+polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
 """
 
 from __future__ import annotations
@@ -48,6 +48,7 @@ class Poller:
         self._wake = asyncio.Event()
         self._offer_changed = False
         self._stops = 0
+        self._drained = False  # It is stopping, and no call can be on its way.
         self._failures = 0
 
     def stop(self) -> None:
@@ -65,7 +66,7 @@ class Poller:
 
     async def serve(self) -> None:
         try:
-            while self._stops == 0 or (self._stops == 1 and self._held):
+            while self._stops == 0 or (self._stops == 1 and (self._held or not self._drained)):
                 self._wake.clear()
                 delay = self._send_if_needed()
                 timer = asyncio.get_running_loop().call_later(min(delay, CHECK_SECONDS), self._wake.set)
@@ -137,13 +138,14 @@ class Poller:
             self._held[call_id].heartbeat_at = now + self._held[call_id].heartbeat_every
         for call_id in batch:
             self._held[call_id].sent = True
-        wait = duration(0 if self._target or self._next_batch() else WAIT_SECONDS)
+        draining = bool(self._target) or (self._stops > 0 and not self._drained)
+        wait = duration(0 if draining or self._next_batch() else WAIT_SECONDS)
         offer = dict(self._offer, concurrency=0) if self._target else self._offer
         head = encode({**offer, "wait": wait, "held": list(self._held), "heartbeats": heartbeats})
         results = b",".join(self._held[call_id].result or b"" for call_id in batch)
         poll = self._post(self._node, head[:-1] + b',"results":[' + results + b"]}", TIMEOUT_SECONDS)
         poll.add_done_callback(lambda _: self._wake.set())
-        self._polls[poll] = self._node, batch, bool(self._target) and not self._polls
+        self._polls[poll] = self._node, batch, draining and not self._polls
         self._offer_changed = False
 
     def _forget_polls(self) -> None:
@@ -180,6 +182,7 @@ class Poller:
                 self._held[assignment["call"]] = _Held(every, time.monotonic() + every)
                 self._runner.start(assignment)
         if may_be_last and not self._polls and not response["calls"]:
+            self._drained = self._stops > 0
             self._finish_move()
 
     def _finish_move(self) -> None:
@@ -196,6 +199,7 @@ class Poller:
             self._transport.fail_over(node)
             self._forget_polls()
             self._node, self._target, self._preparation = self._transport.node, None, None
+        self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()
         await asyncio.sleep(backoff(self._failures))
         self._failures += 1

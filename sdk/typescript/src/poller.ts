@@ -4,7 +4,7 @@
 // first. A result is kept until the node has committed it, and is sent again after a failure.
 //
 // To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
-// polls its old node with a concurrency of 0 until no call can be on its way.
+// polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { failure, Runner, type Assignment, type CallId, type Handler } from "./calls.js";
@@ -54,6 +54,7 @@ export class Poller {
   #backoff?: NodeJS.Timeout;
   #offerChanged = false;
   #stops = 0;
+  #drained = false; // It is stopping, and no call can be on its way.
   #failures = 0;
   #finish?: (error?: unknown) => void;
 
@@ -128,7 +129,7 @@ export class Poller {
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
-      if (this.#stops > 1 || (this.#stops === 1 && this.#held.size === 0)) return this.#finish?.();
+      if (this.#stops > 1 || (this.#drained && this.#held.size === 0)) return this.#finish?.();
       const { leader } = this.#transport;
       const settled = this.#finish && !this.#target && !this.#preparing;
       if (settled && leader && leader !== this.#node) void this.#prepareMove(leader);
@@ -159,9 +160,10 @@ export class Poller {
   async #poll(): Promise<void> {
     const { signal } = this.#polls;
     const node = this.#node;
-    const mayBeLast = this.#target && this.#open === 0;
+    const draining = this.#target || (this.#stops > 0 && !this.#drained);
+    const mayBeLast = draining && this.#open === 0;
     const batch = this.#takeBatch();
-    const wait = duration(this.#target || this.#unsent.size > 0 ? 0 : WAIT_MS);
+    const wait = duration(draining || this.#unsent.size > 0 ? 0 : WAIT_MS);
     const head = JSON.stringify({
       ...this.#offer,
       concurrency: this.#target ? 0 : this.#offer.concurrency,
@@ -177,7 +179,10 @@ export class Poller {
       const response = await this.#post(node, `${head.slice(0, -1)},"results":[${results}]}`, TIMEOUT_MS);
       if (!this.#finish) return;
       this.#receive(response);
-      if (mayBeLast && this.#open === 1 && response.calls.length === 0) this.#finishMove();
+      if (mayBeLast && this.#open === 1 && response.calls.length === 0) {
+        this.#drained = this.#stops > 0;
+        this.#finishMove();
+      }
     } catch (error) {
       if (signal.aborted || !this.#finish) return;
       if (isTemporary(error)) this.#recover(node, error);
@@ -224,6 +229,7 @@ export class Poller {
       this.#node = this.#transport.node;
       this.#target = undefined;
     }
+    this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.
     this.#sendResultsAgain();
     this.#backoff ??= setTimeout(() => ((this.#backoff = undefined), this.#schedule()), backoff(this.#failures++));
   }
