@@ -161,11 +161,14 @@ test("client and worker follow the leader", async (t) => {
   const blocked = await moving.start("RunBlock", { marker: resolve("moved") });
   await until(() => existsSync("moved"));
   const calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'";
+  const status = () => client.transport.request({ method: "GET", path: "/v1/status" });
   for (const url of [urls[2], urls[0]]) {
     const { node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" });
     const body = JSON.stringify({ member: node });
-    await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
     await until(async () => {
+      // A busy node can lose the election that a transfer starts.
+      if ((await status()).leader !== node)
+        await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
       assert.deepEqual(await moving.run("Doubles", { ns: [1, 2, 3, 4, 5] }), [2, 4, 6, 8, 10]);
       const [call] = await moving.sql(calls, blocked);
       assert.equal(call.attempts, 1);
@@ -174,7 +177,6 @@ test("client and worker follow the leader", async (t) => {
   }
   worker.kill("SIGUSR2");
   await until(() => existsSync("returned"));
-  const status = () => client.transport.request({ method: "GET", path: "/v1/status" });
   await until(async () => (await moving.sql(calls, blocked))[0].node === (await status()).leader);
   assert.equal(readFileSync("moved", "utf8"), "started");
   await moving.cancel(blocked);

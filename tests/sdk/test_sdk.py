@@ -162,16 +162,17 @@ def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
                 until((tmp_path / "marker").exists)
                 calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'"
 
+                def leader():
+                    return client.transport.request("GET", "/v1/status")["leader"]
+
                 def is_at(name):
+                    if leader() != name:  # A busy node can lose the election that a transfer starts.
+                        client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
                     assert moving.run("Doubles", {"ns": list(range(20))}) == list(range(0, 40, 2))
                     rows = moving.sql(calls, blocked)
                     return moving.transport.node.url == urls[name] and rows == [{"node": name, "attempts": 1}]
 
-                def leader():
-                    return client.transport.request("GET", "/v1/status")["leader"]
-
                 for name in reversed(list(urls)[::2]):
-                    client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
                     until(lambda: is_at(name))
                 worker.send_signal(signal.SIGUSR2)
                 until((tmp_path / "returned").exists)
