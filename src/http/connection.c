@@ -88,14 +88,14 @@ static void set_received(struct http_connection *connection, size_t size, size_t
 	connection->overhead = overhead;
 }
 
-/* libevent would run the callbacks of all ready connections before the node gets to send anything. When it is told to
- * break off, it keeps the remaining ones for the next iteration. Returns true in that case. */
+/* libevent would run the callbacks of all ready connections before the node gets to send or read anything. When the
+ * loop yields, the remaining ones wait for the next turn. Returns true in that case. */
 static bool share_the_loop(struct http_listener *listener)
 {
 	bool is_over = http_slice_is_over(listener->http);
 	http_wake(listener->http);
 	if (is_over)
-		event_base_loopbreak(loop_base(listener->http->loop));
+		loop_yield(listener->http->loop);
 	return is_over;
 }
 

@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,10 +21,12 @@ struct turn_end {
 };
 
 TAILQ_HEAD(task_queue, loop_task);
+TAILQ_HEAD(watch_list, loop_watch);
 
 struct loop {
 	struct event_base *base;
 	struct task_queue tasks[LOOP_PHASES];
+	struct watch_list watches;
 	struct turn_end *turn_ends;
 	size_t turn_end_count;
 	size_t turn_end_capacity;
@@ -37,6 +40,7 @@ struct loop {
 	bool in_turn;
 	bool running;
 	bool stopping;
+	bool yielded;
 };
 
 struct loop_timer {
@@ -55,6 +59,8 @@ struct loop_watch {
 	void *context;
 	bool for_reading;
 	bool for_writing;
+	short found; /* the events that serve_watches has yet to deliver */
+	TAILQ_ENTRY(loop_watch) link;
 };
 
 struct loop_pause {
@@ -102,6 +108,7 @@ int loop_create(struct loop **ret_loop)
 	signal(SIGXFSZ, SIG_IGN); /* a file that may not grow any more, likewise */
 	struct loop *loop = mem_zero(sizeof *loop);
 	loop->base = base;
+	TAILQ_INIT(&loop->watches);
 	for (int i = 0; i < LOOP_PHASES; i++)
 		TAILQ_INIT(&loop->tasks[i]);
 	*ret_loop = loop;
@@ -244,6 +251,8 @@ static void run_pauses(struct loop *loop)
 	note_stall(loop, began_us);
 }
 
+static void serve_watches(struct loop *loop);
+
 void loop_run(struct loop *loop)
 {
 	assert(!loop->running);
@@ -254,6 +263,8 @@ void loop_run(struct loop *loop)
 			waiting = waiting || !TAILQ_EMPTY(&loop->tasks[i]);
 		int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY | (waiting ? EVLOOP_NONBLOCK : 0);
 		must(event_base_loop(loop->base, flags) >= 0, "wait");
+		if (loop->yielded)
+			serve_watches(loop);
 		if (waiting)
 			turn_begin(loop);
 		run_ready_tasks(loop);
@@ -268,6 +279,12 @@ void loop_run(struct loop *loop)
 void loop_stop(struct loop *loop)
 {
 	loop->stopping = true;
+}
+
+void loop_yield(struct loop *loop)
+{
+	loop->yielded = true;
+	event_base_loopbreak(loop->base);
 }
 
 struct buffer *loop_scratch(struct loop *loop)
@@ -356,6 +373,7 @@ struct loop_watch *loop_watch_create(struct loop *loop, int descriptor, loop_rea
 	watch->read = event_new(loop->base, descriptor, EV_READ | EV_PERSIST, watch_fired, watch);
 	watch->write = event_new(loop->base, descriptor, EV_WRITE | EV_PERSIST, watch_fired, watch);
 	must(watch->read != NULL && watch->write != NULL, "watch a descriptor");
+	TAILQ_INSERT_TAIL(&loop->watches, watch, link);
 	loop->object_count++;
 	return watch;
 }
@@ -379,9 +397,58 @@ void loop_watch_destroy(struct loop_watch *watch)
 	if (watch == NULL)
 		return;
 	watch->loop->object_count--;
+	TAILQ_REMOVE(&watch->loop->watches, watch, link);
 	event_free(watch->read);
 	event_free(watch->write);
 	mem_free(watch);
+}
+
+/* Moves the watches that are ready to the front of the list. */
+static void find_ready_watches(struct loop *loop)
+{
+	struct pollfd *polled = mem_array(loop->object_count + 1, sizeof *polled);
+	struct loop_watch *watch;
+	nfds_t count = 0;
+	TAILQ_FOREACH(watch, &loop->watches, link) {
+		short events = (short)((watch->for_reading ? POLLIN : 0) | (watch->for_writing ? POLLOUT : 0));
+		polled[count++] = (struct pollfd){events != 0 ? event_get_fd(watch->read) : -1, events, 0};
+	}
+	if (poll(polled, count, 0) <= 0)
+		count = 0;
+	watch = TAILQ_FIRST(&loop->watches);
+	for (nfds_t i = 0; i < count; i++) {
+		struct loop_watch *next = TAILQ_NEXT(watch, link);
+		watch->found = (short)(polled[i].revents & (POLLIN | POLLOUT));
+		if (watch->found != 0) {
+			TAILQ_REMOVE(&loop->watches, watch, link);
+			TAILQ_INSERT_HEAD(&loop->watches, watch, link);
+		}
+		watch = next;
+	}
+	mem_free(polled);
+}
+
+/* libevent runs callbacks in the order in which they became ready, so after loop_yield a watch could wait behind thousands of
+ * others. This serves the ready watches now. Switching the event off and on removes it from libevent's queue. */
+static void serve_watches(struct loop *loop)
+{
+	struct loop_watch *watch;
+	loop->yielded = false;
+	find_ready_watches(loop);
+	while ((watch = TAILQ_FIRST(&loop->watches)) != NULL && watch->found != 0) {
+		bool reads = (watch->found & POLLIN) != 0 && watch->for_reading;
+		bool writes = !reads && (watch->found & POLLOUT) != 0 && watch->for_writing;
+		watch->found = reads ? (short)(watch->found & POLLOUT) : 0;
+		if (watch->found == 0) {
+			TAILQ_REMOVE(&loop->watches, watch, link);
+			TAILQ_INSERT_TAIL(&loop->watches, watch, link);
+		}
+		if (!reads && !writes)
+			continue;
+		struct event *event = reads ? watch->read : watch->write;
+		must(event_del(event) == 0 && event_add(event, NULL) == 0, "watch a descriptor");
+		watch_fired(-1, reads ? EV_READ : EV_WRITE, watch);
+	}
 }
 
 /* --- pauses ------------------------------------------------------------------------------------------------------- */

@@ -32,5 +32,7 @@ struct buffer *loop_scratch(struct loop *loop);
 
 /* For what libevent itself does on the loop. Its callbacks belong to no turn: what they find out is told by a LOOP_READY task. */
 struct event_base *loop_base(struct loop *loop);
+/* For callbacks on loop_base: ends the turn early. Watches that are ready are served before the remaining callbacks. */
+void loop_yield(struct loop *loop);
 
 #endif

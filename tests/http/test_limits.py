@@ -127,6 +127,16 @@ class Limits(NodeTest):
         self.assertEqual(problem(refused[0]), (429, "busy"))
         self.assert_memory_grew_less(before, 120 * MIB)
 
+    def test_replies_of_followers_do_not_wait_behind_many_senders(self) -> None:
+        count = min(2000, resource.getrlimit(resource.RLIMIT_NOFILE)[1] // 8 - 8)
+        senders = [self.connect() for _ in range(count)]
+        until(lambda: self.metric("clusterd_http_connections") >= count)
+        for sender in senders:
+            sender.sendall(b"GET /v1/health HTTP/1.1\r\n" + b"a:\n" * 7000)
+        self.assertIn(problem(senders[-1])[0], (400, 429))
+        self.sockets.close()
+        until(lambda: self.metric("clusterd_http_connections") < 10)
+
     def test_clients_that_stall(self) -> None:
         silent = {"worker": "silent", "processes": ["Remote"], "concurrency": 1, "wait": "30s"}
         first = self.node.post("/v1/workflows/Ask/start")["id"]
