@@ -147,10 +147,12 @@ same "all that was written is there" "$(for name in a b c; do got b lossy/$name;
 failures() { cat "$work"/[abc].log | grep -c ':9189: failed$'; }
 failures_before=$(failures)
 [ "$failures_before" -gt 0 ] || fail "the logs do not show the failures of the earlier partitions"
-for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done
+block_udp() { for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done; }
+block_udp
 says_why() { of "$1" status -o json | grep -q "allow UDP traffic to"; }
 for name in a b c; do until_true "$name says that UDP is missing" says_why $name; done
 tcp_is_enough() {
+	block_udp # quietly heals the network between tries
 	agree a b c || return
 	settled=$(elections_of a)
 	same "and work is done all the same, once" "$(timeout=120s of a run "$here/../../examples/countdown/countdown.flow" 3)" '"lift-off"'
