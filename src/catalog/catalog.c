@@ -1,12 +1,12 @@
 #include "catalog/catalog.h"
 
 #include "base/memory.h"
-#include "catalog/guard.h"
-#include "catalog/pending.h"
+#include "catalog/file/guard.h"
+#include "catalog/tables/pending.h"
 #include "catalog/schema.h"
 #include "catalog/statement.h"
-#include "catalog/wal_again.h"
-#include "catalog/wal_writes.h"
+#include "catalog/file/wal_again.h"
+#include "catalog/file/wal_writes.h"
 
 #include <assert.h>
 #include <inttypes.h>

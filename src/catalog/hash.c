@@ -1,6 +1,6 @@
 /* A hash over what the catalog says, whatever its pages look like. */
 #include "catalog/catalog.h"
-#include "catalog/pending.h"
+#include "catalog/tables/pending.h"
 #include "catalog/statement.h"
 
 #include <assert.h>

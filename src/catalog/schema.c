@@ -387,7 +387,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  version INTEGER NOT NULL,"
 	"  created_ms INTEGER NOT NULL,"
 	"  updated_ms INTEGER NOT NULL,"
-	"  envelope BLOB NOT NULL" /* wire/user_secret.h */
+	"  envelope BLOB NOT NULL" /* wire/crypto/user_secret.h */
 	") STRICT;"
 
 	"CREATE VIEW encrypted_value AS" /* An envelope has the id of its key in little-endian order. */

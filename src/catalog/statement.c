@@ -1,8 +1,8 @@
 #include "catalog/statement.h"
 
 #include "base/memory.h"
-#include "catalog/guard.h"
-#include "catalog/pending.h"
+#include "catalog/file/guard.h"
+#include "catalog/tables/pending.h"
 
 #include <assert.h>
 #include <errno.h>

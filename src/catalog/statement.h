@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "catalog/catalog.h"
-#include "catalog/key_buffer.h"
+#include "catalog/tables/key_buffer.h"
 #include "base/error.h"
 #include "base/time.h"
 

@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "net/secret_file.h"
 #include "wire/connection.h"
-#include "wire/keyring.h"
-#include "wire/token.h"
+#include "wire/crypto/keyring.h"
+#include "wire/crypto/token.h"
 
 #include <stdlib.h>
 #include <strings.h>

@@ -3,7 +3,7 @@
 #define CLUSTERD_CLIENT_LOGIN_H
 
 #include "net/tls.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 /* Whether CLUSTERD_PLAINTEXT is 1, true, yes or on. */
 bool login_wants_plaintext(void);

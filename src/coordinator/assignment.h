@@ -22,7 +22,7 @@ struct allocation_call {
 	uint32_t attempt;
 	struct slice process;
 	struct slice result_path;  /* empty: the result is on stdout */
-	struct slice result_files; /* a shape of workflow/file_value.h */
+	struct slice result_files; /* a shape of workflow/types/file_value.h */
 };
 
 /* What the group has decided. Everything that the node needs is in it: agents have no catalog. Kept in the allocation's directory
@@ -40,7 +40,7 @@ struct allocation_order {
 	uint32_t argv_count;
 	const struct process_variable *env;
 	uint32_t env_count;
-	struct slice secrets; /* a bundle of wire/user_secret.h; empty: none */
+	struct slice secrets; /* a bundle of wire/crypto/user_secret.h; empty: none */
 	const struct process_file *files;
 	uint32_t file_count;
 	struct job_program program;

@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "workflow/arguments.h"
-#include "workflow/type_example.h"
+#include "workflow/types/type_example.h"
 
 #include <stdio.h>
 

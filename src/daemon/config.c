@@ -8,7 +8,7 @@
 #include "executor/tasks/allocations.h"
 #include "lang/parser.h"
 #include "discovery/discovery.h"
-#include "workflow/quantity.h"
+#include "workflow/types/quantity.h"
 #include "base/suggest.h"
 
 #include <ctype.h>

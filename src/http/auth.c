@@ -3,9 +3,9 @@
  * role of the credential that asked for the code, and ends with it. */
 #include "http/internal.h"
 #include "net/address.h"
-#include "wire/login_token.h"
+#include "wire/crypto/login_token.h"
 #include "wire/request.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Sends native requests to the node for HTTP requests, and delivers the responses. All writes share one session, which
  * is opened by the first of them, so a write that is repeated after a leader change takes effect once. */
 #include "http/internal.h"
-#include "wire/digest.h"
+#include "wire/crypto/digest.h"
 #include "wire/message.h"
 #include "wire/request.h"
 

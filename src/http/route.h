@@ -4,7 +4,7 @@
 #define CLUSTERD_HTTP_ROUTE_H
 
 #include "proto/wire.pb-c.h"
-#include "wire/credential.h"
+#include "wire/crypto/credential.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,8 +1,8 @@
 /* Uploads and downloads the contents of File values, in the chunks that the native requests take. evhttp buffers a
  * whole request, so a file larger than a request body is uploaded in several requests. */
 #include "http/internal.h"
-#include "wire/digest.h"
-#include "workflow/file_value.h"
+#include "wire/crypto/digest.h"
+#include "workflow/types/file_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>

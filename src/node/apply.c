@@ -11,7 +11,7 @@
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <assert.h>
 #include <inttypes.h>

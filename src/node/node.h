@@ -14,7 +14,7 @@
 #include "election/raft.h"
 #include "proto/wire.pb-c.h"
 #include "store/wal.h"
-#include "wire/credential.h"
+#include "wire/crypto/credential.h"
 
 struct node;
 struct timetable_zone;
@@ -153,7 +153,7 @@ struct node_host {
 
 	/* Calls on this machine. */
 	struct {
-		/* `secrets` is a bundle of wire/user_secret.h, or empty. */
+		/* `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 		void (*start)(void *context, struct call_id call, const struct definition *process, struct text *args,
 		              struct slice secrets);
 		void (*abandon)(void *context, struct call_id call);

@@ -1,7 +1,7 @@
 #include "wire/connection.h"
 
 #include "base/memory.h"
-#include "wire/introduction.h"
+#include "wire/crypto/introduction.h"
 #include "wire/message.h"
 
 #include <assert.h>

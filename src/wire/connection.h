@@ -18,7 +18,7 @@
 #include "base/error.h"
 #include "proto/wire.pb-c.h"
 #include "wire/frame.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #define PROTOCOL_MAGIC 0x64736c63u
 #define PROTOCOL_VERSION 1

@@ -1,6 +1,6 @@
 #include "wire/raft.h"
 
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <assert.h>
 

@@ -3,7 +3,7 @@
 #define CLUSTERD_WIRE_REQUEST_H
 
 #include "proto/wire.pb-c.h"
-#include "wire/credential.h"
+#include "wire/crypto/credential.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -2,8 +2,8 @@
 
 #include "base/buffer.h"
 #include "base/json.h"
-#include "workflow/file_value.h"
-#include "workflow/instance.h"
+#include "workflow/types/file_value.h"
+#include "workflow/engine/instance.h"
 
 #define WORD_VALUE_SIZE_MAX (8u << 20) /* the largest value_max: a node does not know the setting */
 

@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "base/utf8.h"
-#include "workflow/draft.h"
+#include "workflow/check/draft.h"
 #include "workflow/overrides.h"
 
 #include <assert.h>

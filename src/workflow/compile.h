@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_WORKFLOW_COMPILE_H
 #define CLUSTERD_WORKFLOW_COMPILE_H
 
-#include "workflow/check.h"
+#include "workflow/check/check.h"
 
 #define COMPILE_CONSTANT_SIZE_MAX (1u << 20) /* bytes of a constant with its defaults filled in */
 

@@ -6,7 +6,7 @@
 #include "workflow/isolation.h"
 #include "workflow/program.h"
 #include "workflow/secret_use.h"
-#include "workflow/type.h"
+#include "workflow/types/type.h"
 
 enum definition_kind { DEFINITION_PROCESS, DEFINITION_WORKFLOW, DEFINITION_JOB };
 

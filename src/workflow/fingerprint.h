@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_WORKFLOW_FINGERPRINT_H
 #define CLUSTERD_WORKFLOW_FINGERPRINT_H
 
-#include "workflow/check.h"
+#include "workflow/check/check.h"
 #include "workflow/graph.h"
 
 /* The graph of calls and variants among what is declared; callees have the smaller component numbers. */

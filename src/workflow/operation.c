@@ -5,8 +5,8 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "lang/parser.h"
-#include "workflow/file_value.h"
-#include "workflow/number.h"
+#include "workflow/types/file_value.h"
+#include "workflow/types/number.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "lang/parser.h"
-#include "workflow/check.h"
+#include "workflow/check/check.h"
 #include "workflow/compile.h"
 #include "workflow/fingerprint.h"
 #include "base/suggest.h"

@@ -9,7 +9,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2 LOAD=$3 CHECK=$4 nodes=${5:-3} seconds=${6:-40} seed=${7:-$RANDOM}
 classes=${*:8}
 [ $# -ge 7 ] || exec "$BASH" "$0" "$CLUSTERD" "$CLUSTERCTL" "$LOAD" "$CHECK" "$nodes" "$seconds" "$seed" # begun again below
-scripts=$(cd "$(dirname "$0")/../cluster" && pwd)
+scripts=$(cd "$(dirname "$0")/../cluster/lib" && pwd)
 # In namespaces of its own where that is allowed, else without.
 if [ -n "${CLUSTERD_NAMESPACES:-}" ] || "$BASH" "$scripts/namespaces_lib.sh"; then . "$scripts/namespaces_lib.sh"; fi
 placed=${CLUSTERD_NAMESPACES:-}

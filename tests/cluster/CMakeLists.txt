@@ -1,8 +1,9 @@
-# Tests of real processes: shell scripts that get the programs as arguments. A script NAME.sh needs no line here; see the end of
-# this file.
+# Tests of real processes: shell scripts that get the programs as arguments. A script TOPIC/NAME.sh is the test cluster/NAME and
+# needs no line here; see the end of this file.
 function(clusterd_cluster_test name timeout)
+  file(GLOB script ${CMAKE_SOURCE_DIR}/tests/cluster/*/${name}.sh)
   add_test(NAME cluster/${name}
-    COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
+    COMMAND ${own_network} bash ${script} $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
   set_tests_properties(cluster/${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
 endfunction()
 
@@ -35,7 +36,7 @@ clusterd_cluster_test(lost_quorum 300)
 clusterd_cluster_test(old_copy 120)
 clusterd_cluster_test(crash 900 200)
 add_test(NAME cluster/crash_short
-  COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/crash.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> 20)
+  COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/workflows/crash.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> 20)
 clusterd_cluster_test(streams 500 $<TARGET_FILE_DIR:example_publisher>)
 clusterd_cluster_test(forming 300)
 clusterd_cluster_test(members 300)
@@ -44,18 +45,18 @@ clusterd_cluster_test(emptied 200)
 clusterd_cluster_test(replaced 200)
 clusterd_cluster_test(forward 600)
 
-add_executable(far_away far_away.c)
+add_executable(far_away lib/far_away.c)
 target_link_libraries(far_away PRIVATE clusterd_flags)
 clusterd_cluster_test(printing 200 $<TARGET_FILE:far_away>)
 
-add_executable(mischief mischief.c mischief_peer.c)
+add_executable(mischief security/mischief.c security/mischief_peer.c)
 target_link_libraries(mischief PRIVATE clusterd_client clusterd_wire clusterd_net)
 clusterd_cluster_test(mischief 300 $<TARGET_FILE:mischief>)
 clusterd_cluster_test(strangers 120 $<TARGET_FILE:mischief>)
 
 # Programs that use libclusterd; and the same ones compiled as others do, against what is installed.
 foreach(program library_tour library_away)
-  add_executable(${program} ${program}.c)
+  add_executable(${program} data/${program}.c)
   target_link_libraries(${program} PRIVATE clusterd_example_flags libclusterd)
 endforeach()
 clusterd_cluster_test(library 300 $<TARGET_FILE_DIR:example_leader> $<TARGET_FILE:library_away>)
@@ -66,19 +67,19 @@ if(NOT CLUSTERD_SANITIZE)
 endif()
 clusterd_cluster_test(install 120 ${CMAKE_BINARY_DIR} ${CMAKE_COMMAND})
 
-add_executable(topic_client topic_client.c)
+add_executable(topic_client lib/topic_client.c)
 target_link_libraries(topic_client PRIVATE clusterd_client)
 clusterd_cluster_test(topics 400 $<TARGET_FILE:topic_client>)
 clusterd_cluster_test(topics_many 400 $<TARGET_FILE:topic_client>)
 clusterd_cluster_test(catalog 300 $<TARGET_FILE:topic_client>)
 
 # What stands for Kubernetes, and for a name server.
-add_library(fake_api STATIC fake_api.c)
-target_include_directories(fake_api INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
+add_library(fake_api STATIC lib/fake_api.c)
+target_include_directories(fake_api INTERFACE ${CMAKE_CURRENT_SOURCE_DIR}/lib)
 target_link_libraries(fake_api PUBLIC clusterd_flags PkgConfig::LIBEVENT PkgConfig::LIBEVENT_HTTPS)
-add_executable(fake_api_server fake_api_main.c)
+add_executable(fake_api_server lib/fake_api_main.c)
 target_link_libraries(fake_api_server PRIVATE fake_api)
-add_executable(fake_dns fake_dns.c)
+add_executable(fake_dns lib/fake_dns.c)
 target_link_libraries(fake_dns PRIVATE clusterd_flags PkgConfig::LIBEVENT PkgConfig::LIBEVENT_HTTPS)
 clusterd_cluster_test(discovery 300 $<TARGET_FILE:fake_api_server>)
 
@@ -95,13 +96,13 @@ endforeach()
 set_tests_properties(cluster/crash cluster/topics_many PROPERTIES LABELS long)
 
 # A test that needs a helper program, more arguments, another timeout or a label calls clusterd_cluster_test in its own NAME.cmake.
-file(GLOB fragments CONFIGURE_DEPENDS *.cmake)
+file(GLOB fragments CONFIGURE_DEPENDS */*.cmake)
 foreach(fragment ${fragments})
   include(${fragment})
 endforeach()
 
 # Every other script that starts with "#!" is a test, too. Files that are only sourced have no such line, or are named *_lib.sh.
-file(GLOB scripts CONFIGURE_DEPENDS *.sh)
+file(GLOB scripts CONFIGURE_DEPENDS */*.sh)
 foreach(script ${scripts})
   cmake_path(GET script STEM name)
   file(READ ${script} start LIMIT 2)

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/node.sh.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh.
 : "${work:?}" "${here:?}"
-compat=$here/../compat
+compat=$here/../../compat
 released=$compat/released
 
 # The steps of fixture.flow call compat-gate, so that the stored definitions contain no path. Without arguments it blocks until

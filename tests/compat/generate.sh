@@ -5,7 +5,7 @@
 # The longest possible retention is ten years; after that the node deletes the finished workflows, and this must be run again.
 source_dir=$(realpath "$1") build=$(realpath "$2")
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
-. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
 set -eo pipefail
 trap 'set +e; cleanup' EXIT

@@ -3,7 +3,7 @@
 # status keys, tables, views and columns. Additions are allowed.
 #   interfaces.sh CLUSTERD CLUSTERCTL LIBCLUSTERD CC
 CLUSTERD=$1 CLUSTERCTL=$2 library=$3 cc=$4
-. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
 
 all_remain() { # WHAT LIST COMMAND...

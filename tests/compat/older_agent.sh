@@ -6,7 +6,7 @@ CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl
 released=$2/src/daemon/clusterd
 for library in node nodes; do
 	# shellcheck source=/dev/null
-	. "$(dirname "$0")/../cluster/$library.sh"
+	. "$(dirname "$0")/../cluster/lib/$library.sh"
 done
 
 start new

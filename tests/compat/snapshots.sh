@@ -4,9 +4,9 @@
 new=$1/src/daemon/clusterd old=$2/src/daemon/clusterd
 CLUSTERD=$new CLUSTERCTL=$1/tools/clusterctl/clusterctl
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../cluster/nodes.sh"
+. "$(dirname "$0")/../cluster/lib/nodes.sh"
 : "${work:?}" "${secret:?}" "${CLUSTERD:?}" "${CLUSTERCTL:?}"
 
 read_file() { sqlite3 -readonly "$work/$1/catalog.db" "$2"; }

@@ -3,7 +3,7 @@
 # in progress in them finishes correctly.
 #   stored_data.sh CLUSTERD CLUSTERCTL
 CLUSTERD=$1 CLUSTERCTL=$2
-. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
 tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
 open_gate

@@ -5,9 +5,9 @@
 # Servers compare table hashes only with servers of the same schema version, so this script also compares the rows itself.
 new=$1 old=$2
 CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
-. "$(dirname "$0")/../cluster/node.sh"
-. "$(dirname "$0")/../cluster/nodes.sh"
-. "$(dirname "$0")/../cluster/job_words.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
+. "$(dirname "$0")/../cluster/lib/nodes.sh"
+. "$(dirname "$0")/../cluster/lib/job_words.sh"
 . "$(dirname "$0")/compat_lib.sh"
 patience=120
 all=$(nodes_from a)

@@ -1,8 +1,8 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with the other sourced files
 # For scripts that are run as SCRIPT CLUSTERD CLUSTERCTL DIRECTORY_OF_TEST_EXTENSIONS.
 CLUSTERD=$1 CLUSTERCTL=$2 libraries=$3
-. "$(dirname "${BASH_SOURCE[0]}")/../cluster/node.sh"
-# shellcheck source=../cluster/nodes.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../cluster/lib/node.sh"
+# shellcheck source=../cluster/lib/nodes.sh
 . "$here/nodes.sh"
 export CLUSTERD_EXTENSION_DIR=$libraries
 

@@ -1,7 +1,7 @@
 /* Well-formed programs drawn from the input: the same value whatever the order of terms and of results, and no way to
  * break the state. The second half of the input orders the results. */
 #include "base/memory.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 
 /* Each target is built from one file. */
 #include "../unit/support/program_builder.c"

@@ -1,6 +1,6 @@
 /* JSON text: json_check on anything; on what it accepts every function that walks, quotes or checks against a type. */
 #include "base/json.h"
-#include "workflow/type.h"
+#include "workflow/types/type.h"
 
 #include <assert.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* The contents of a secret file. Whatever is accepted must come back the same after it was written. */
-#include "wire/keyring.h"
+#include "wire/crypto/keyring.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* The bearer token of a browser. No input may pass as one, except the one that was made from the key. */
 #include "base/memory.h"
-#include "wire/login_token.h"
+#include "wire/crypto/login_token.h"
 
 #include <assert.h>
 

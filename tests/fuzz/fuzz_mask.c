@@ -2,7 +2,7 @@
  * must not depend on how the text is split, and must contain no value. The whole input is also read as a bundle. */
 #include "base/json.h"
 #include "base/mask.h"
-#include "wire/user_secret.h"
+#include "wire/crypto/user_secret.h"
 
 #include <assert.h>
 #include <stdint.h>

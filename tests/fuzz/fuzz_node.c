@@ -9,7 +9,7 @@
 #include "node/calls/internal.h"
 #include "unit/support/node_fixture.h"
 #include "wire/message.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #include <assert.h>
 

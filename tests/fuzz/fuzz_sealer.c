@@ -1,7 +1,7 @@
 /* Encrypted datagrams. The input is offered as a datagram and as a ticket's identity. Then each pair of bytes picks one of
  * some genuine datagrams and may alter it; a model says which of them the receiver must accept. */
-#include "wire/sealer.h"
-#include "wire/ticket.h"
+#include "wire/crypto/sealer.h"
+#include "wire/crypto/ticket.h"
 
 #include <assert.h>
 

@@ -2,7 +2,7 @@
  * gives. A recording cannot complete a handshake, so no input may yield a connection or plain text. */
 #include "net/tls.h"
 #include "wire/connection.h"
-#include "wire/peer_key.h"
+#include "wire/crypto/peer_key.h"
 
 #include <assert.h>
 

@@ -4,7 +4,7 @@
 #   minimal_system.sh PACKAGE
 package=$1
 [ -e /disposable ] || { echo "this is not a disposable system; run tools/check install" >&2 && exit 2; }
-. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
 export DEBIAN_FRONTEND=noninteractive
 log=$work/node.log
 
@@ -13,7 +13,7 @@ same "the system has neither systemd nor procps" "$(type -P systemctl systemd-sy
 same "the installation misses no command" "$(grep 'not found' "$log")" ""
 same "the secret belongs to the service" "$(stat -c '%U %a' /etc/clusterd/secret) $(id -gn clusterd)" "clusterd 600 clusterd"
 as_service() { setpriv --reuid clusterd --regid clusterd --clear-groups env -u TMPDIR -u XDG_CONFIG_HOME "$@"; }
-as_service bash "$here/../install/readme_workflow.sh" /usr/bin || fail "the README's workflow does not run"
+as_service bash "$here/../../install/readme_workflow.sh" /usr/bin || fail "the README's workflow does not run"
 ok "the README's workflow runs"
 
 # The commands of the unit, as systemd would run them.

@@ -37,7 +37,7 @@ function allows(name, what,    words, count, i, word) {
 		} else if (word ~ /\/>$/) {
 			if (index(what, substr(word, 1, length(word) - 1)) == 1)
 				return 1
-		} else if (word !~ /[<\/.]/ && index(what, word "/") == 1) {
+		} else if (word !~ /[<.]/ && index(what, word "/") == 1) {
 			return 1
 		}
 	}
@@ -60,11 +60,11 @@ function check(file, number, directory, line,    what, own) {
 		return
 	}
 	includes++
-	if (what ~ /(^|\/)\.\.?(\/|$)/ || what ~ /^\// || (what !~ /[<\/]/ && directory != "tools")) {
+	if (what ~ /(^|\/)\.\.?(\/|$)/ || what ~ /^\// || (what !~ /[<\/]/ && directory !~ /^tools/)) {
 		broken(file ":" number ": \"" what "\" is to be named from src: \"directory/file.h\"")
 		return
 	}
-	own = directory == "tools" ? what !~ /[<\/]/ : row_of(what) == directory
+	own = directory ~ /^tools/ ? what !~ /[<\/]/ : row_of(what) == directory
 	if (own || allows(directory, what) || allows(short_name(file), what))
 		return
 	broken(file ":" number ": " directory " may not include " (what ~ /^</ ? what : "\"" what "\""))

@@ -1,13 +1,13 @@
 #!/bin/bash
 # Runs tools/lint on a small project of its own, first without git and then with a history. Each linter must reject a bad new
 # file, exempt files must be skipped, and the list of exempt files must not grow or go stale.
-. "$(dirname "$0")/../cluster/node.sh"
+. "$(dirname "$0")/../cluster/lib/node.sh"
 hash clang-format clang-tidy shellcheck git || exit 77
 
 mkdir -p "$work"/tree/{tools,src,build/dev}
 cd "$work/tree" || exit 1
-cp "$here"/../../{.clang-format,.clang-tidy,.gitignore} .
-cp "$here/../../tools/lint" "$work/lint"
+cp "$here"/../../../{.clang-format,.clang-tidy,.gitignore} .
+cp "$here/../../../tools/lint" "$work/lint"
 ln -s "$work/lint" tools/lint
 printf '[{"directory": "%s", "file": "src/old.c", "command": "cc -c src/old.c"}]\n' "$PWD" >build/dev/compile_commands.json
 echo 'int  old( void ){return 0;}' >src/old.c

@@ -5,7 +5,7 @@
 
 #include "base/random.h"
 #include "call_log.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 #include "world.h"
 
 struct run {

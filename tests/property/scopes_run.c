@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "scopes.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 #include "workflow/registry.h"
 
 #include <assert.h>

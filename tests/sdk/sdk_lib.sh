@@ -5,9 +5,9 @@ CLUSTERD=$1 CLUSTERCTL=$2
 tests=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$tests/../.." && pwd)
 # shellcheck source=/dev/null
-. "$root/tests/cluster/node.sh"
+. "$root/tests/cluster/lib/node.sh"
 # shellcheck source=/dev/null
-. "$root/tests/cluster/nodes.sh"
+. "$root/tests/cluster/lib/nodes.sh"
 
 skip() {
 	[ -z "${CI:-}" ] || fail "$1"

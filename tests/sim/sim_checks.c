@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "node/node_internal.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <inttypes.h>
 

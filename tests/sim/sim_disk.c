@@ -2,9 +2,9 @@
 
 #include "base/arena.h"
 #include "base/memory.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "sim/lies.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #include "base/arena.h"
 #include "base/memory.h"
 #include "sim/sim_told.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <inttypes.h>
 #include <sqlite3.h>

@@ -1,6 +1,6 @@
 #include "sim/sim.h"
 
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 
 #include <inttypes.h>
 #include <sqlite3.h>

@@ -21,8 +21,8 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "program_builder.h"
-#include "workflow/instance.h"
-#include "workflow/sequencer.h"
+#include "workflow/engine/instance.h"
+#include "workflow/engine/sequencer.h"
 
 #include <assert.h>
 #include <stdio.h>

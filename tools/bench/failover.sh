@@ -7,7 +7,7 @@
 # kill: kill -9; stop: SIGSTOP; cut: nothing gets to it and nothing from it to others, the client included.
 build=${1:-build} rounds=${2:-50}
 here=$(cd "$(dirname "$0")" && pwd)
-tests=$here/../../tests/cluster
+tests=$here/../../tests/cluster/lib
 . "$tests/namespaces_lib.sh"
 shift $(($# < 2 ? $# : 2))
 kinds=${*:-kill stop cut}

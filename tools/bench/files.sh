@@ -11,9 +11,9 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 mib=${3:-1024} runs=${4:-3}
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../../tests/cluster/node.sh"
+. "$(dirname "$0")/../../tests/cluster/lib/node.sh"
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../../tests/cluster/nodes.sh"
+. "$(dirname "$0")/../../tests/cluster/lib/nodes.sh"
 trap 'exec 2>/dev/null; cleanup_nodes' EXIT
 now_ms() { echo $(($(date +%s%N) / 1000000)); }
 peak_kib() { awk '/^VmHWM/ { print $2 }' "/proc/${pid_of[$1]}/status"; }

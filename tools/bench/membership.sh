@@ -6,7 +6,7 @@
 #
 # With the last two, it fails when one round took longer.
 build=${1:-build} rounds=${2:-10} nodes=${3:-10} failed_most=${4:-} joined_most=${5:-}
-tests=$(cd "$(dirname "$0")/../../tests/cluster" && pwd)
+tests=$(cd "$(dirname "$0")/../../tests/cluster/lib" && pwd)
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
 . "$tests/node.sh"
 . "$tests/nodes.sh"

@@ -10,7 +10,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 few=${3:-10000} many=${4:-100000} runs=${5:-5}
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../../tests/cluster/node.sh"
+. "$(dirname "$0")/../../tests/cluster/lib/node.sh"
 now_ms() { echo $(($(date +%s%N) / 1000000)); }
 waits() { [ "$(sql "SELECT count(*) FROM pi_call WHERE instance = $id AND ref > $1 AND kind = 'signal'")" = 1 ]; }
 waits_after_a_pause() { sleep 1 && waits "$1"; }

@@ -8,7 +8,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 steps=${3:-200} runs=${4:-3}
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../../tests/cluster/node.sh"
+. "$(dirname "$0")/../../tests/cluster/lib/node.sh"
 now_us() { echo $(($(date +%s%N) / 1000)); }
 children_us() { awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($16 + $17) * 1e6 / hz }' "/proc/$node/stat"; }
 

@@ -5,7 +5,7 @@
 #
 # Exit code 1: the term changed.
 build=${1:-build} seconds=${2:-600} connections=${3:-64}
-tests=$(cd "$(dirname "$0")/../../tests/cluster" && pwd)
+tests=$(cd "$(dirname "$0")/../../tests/cluster/lib" && pwd)
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
 . "$tests/node.sh"
 . "$tests/nodes.sh"

@@ -10,8 +10,8 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 tasks=${3:-10000} nodes=${4:-5}
 asks=$(dirname "$CLUSTERCTL")/../bench/clusterd-asks
-. "$(dirname "$0")/../../tests/cluster/node.sh"
-. "$(dirname "$0")/../../tests/cluster/nodes.sh"
+. "$(dirname "$0")/../../tests/cluster/lib/node.sh"
+. "$(dirname "$0")/../../tests/cluster/lib/nodes.sh"
 trap 'exec 2>/dev/null; cleanup_nodes; cleanup' EXIT
 failed=0
 launch() {

@@ -31,7 +31,7 @@ else
 	quietly build/install.log debootstrap --variant=minbase bookworm "$system"
 fi
 mkdir "$system/disposable"
-cp -r --parents README.md tests/{install,docs,cluster/node.sh} "$system/disposable"
+cp -r --parents README.md tests/{install,docs,cluster/lib/node.sh} "$system/disposable"
 cp "$work/clusterd.deb" "$system/disposable"
 cp /etc/hosts /etc/resolv.conf "$system/etc"
 # The mount of /proc and all processes end with these namespaces.

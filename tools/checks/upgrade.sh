@@ -8,7 +8,7 @@ build dev clusterd clusterctl compat_refusals extension_probe
 bash tests/compat/upgrade.sh "$PWD/build/dev" "$old"
 bash tests/compat/snapshots.sh "$PWD/build/dev" "$old"
 for test in gossip_encryption stream_encryption; do
-	CLUSTERD_RELEASED_BUILD=$old bash tests/cluster/$test.sh "$PWD/build/dev/src/daemon/clusterd" \
+	CLUSTERD_RELEASED_BUILD=$old bash tests/cluster/*/$test.sh "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl"
 done
 bash tests/compat/older_agent.sh "$PWD/build/dev" "$old"

@@ -1,5 +1,6 @@
-file(GLOB sources CONFIGURE_DEPENDS *.c)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 add_executable(clusterctl ${sources})
+target_include_directories(clusterctl PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(clusterctl PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(clusterctl PRIVATE clusterd_client clusterd_coordinator clusterd_executor clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang)
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -71,17 +71,17 @@ struct command_topic {
 	size_t count;
 };
 
-#include "commands_access.h"
-#include "commands_catalog.h"
-#include "commands_cluster.h"
-#include "commands_extensions.h"
-#include "commands_jobs.h"
-#include "commands_keys.h"
-#include "commands_secrets.h"
+#include "cluster/commands_access.h"
+#include "data/commands_catalog.h"
+#include "cluster/commands_cluster.h"
+#include "cluster/commands_extensions.h"
+#include "jobs/commands_jobs.h"
+#include "data/commands_keys.h"
+#include "data/commands_secrets.h"
 #include "commands_shell.h"
-#include "commands_store.h"
-#include "commands_topics.h"
-#include "commands_workflows.h"
+#include "data/commands_store.h"
+#include "data/commands_topics.h"
+#include "workflows/commands_workflows.h"
 
 extern const struct command_topic *const command_topics[]; /* NULL-terminated */
 extern const struct flag global_flags[FLAGS_MAX + 1];

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "executor/files/file_io.h"
-#include "wire/digest.h"
+#include "wire/crypto/digest.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,7 +8,7 @@
 
 #include "base/buffer.h"
 #include "proto/stream.pb-c.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #define GREETING_NONCE_SIZE 32
 #define GREETING_TOPIC_MAX 255

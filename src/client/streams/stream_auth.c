@@ -4,7 +4,7 @@
 #include "client/streams/stream_auth.h"
 
 #include "base/memory.h"
-#include "wire/cipher.h"
+#include "wire/crypto/cipher.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Decides who may connect to a publisher or service. There are three ways in:
  *
- *   - TLS with a ticket from a node (wire/ticket.h), if the topic is listed in the cluster.
+ *   - TLS with a ticket from a node (wire/crypto/ticket.h), if the topic is listed in the cluster.
  *   - TLS with a key derived from the publisher's own token. This needs no node.
  *   - The plain protocol of the first release, with a proof of that token, until the setting require_tls.
  *
@@ -13,8 +13,8 @@
 #define CLUSTERD_CLIENT_STREAMS_STREAM_AUTH_H
 
 #include "client/client.h"
-#include "wire/ticket.h"
-#include "wire/token.h"
+#include "wire/crypto/ticket.h"
+#include "wire/crypto/token.h"
 
 #define STREAM_AUTH_REFRESH_MS 2000
 

@@ -5,7 +5,7 @@
 #include "client/client.h"
 #include "client/streams/channel.h"
 #include "client/streams/greeting.h"
-#include "wire/ticket.h"
+#include "wire/crypto/ticket.h"
 
 #define VISIT_MS 5000 /* to connect, and to greet */
 

@@ -2,7 +2,7 @@
  * tokens; node/api/tokens.c decrypts them. */
 #include "coordinator/state/access.h"
 
-#include "catalog/access.h"
+#include "catalog/tables/access.h"
 #include "coordinator/state/internal.h"
 
 struct token_search {

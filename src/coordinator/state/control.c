@@ -6,7 +6,7 @@
 #include "coordinator/state/control.h"
 
 #include "base/json_writer.h"
-#include "catalog/control.h"
+#include "catalog/tables/control.h"
 #include "workflow/operation.h"
 
 #include <inttypes.h>

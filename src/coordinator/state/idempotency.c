@@ -1,7 +1,7 @@
 /* Looks up and records idempotency keys, as part of applying a command. */
 #include "coordinator/state/idempotency.h"
 
-#include "catalog/idempotency.h"
+#include "catalog/tables/idempotency.h"
 #include "coordinator/state/internal.h"
 
 int idempotency_find(struct machine *machine, struct slice key, struct slice fingerprint, struct answer *ret_answer)

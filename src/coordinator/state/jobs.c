@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "catalog/job_rollouts.h"
+#include "catalog/tables/job_rollouts.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #include "coordinator/state/access.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/secrets.h"
-#include "catalog/replay.h"
+#include "catalog/tables/replay.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "catalog/catalog.h"
 #include "coordinator/command.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 #include "workflow/registry.h"
 
 #include <sys/queue.h>

@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "catalog/replay.h"
+#include "catalog/tables/replay.h"
 
 #include <assert.h>
 #include <inttypes.h>

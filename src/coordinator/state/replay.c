@@ -1,7 +1,7 @@
 /* Rebuilds the engine of an instance: from its last checkpoint, or from its start, the recorded outcomes of its calls are
  * posted in the steps in which they were posted before. Also takes the checkpoints. Whether one is due depends only on the
  * steps so far, so every server takes the same ones. */
-#include "catalog/replay.h"
+#include "catalog/tables/replay.h"
 #include "coordinator/state/internal.h"
 
 #include <assert.h>

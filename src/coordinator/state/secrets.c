@@ -3,7 +3,7 @@
 #include "coordinator/state/secrets.h"
 
 #include "base/memory.h"
-#include "catalog/secrets.h"
+#include "catalog/tables/secrets.h"
 #include "coordinator/state/internal.h"
 
 struct stored_secret {

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "catalog/file_references.h"
+#include "catalog/tables/file_references.h"
 #include "net/jobs.h"
 
 #define FIRST_MS 1000

@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "catalog/catalog.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "store/write_back.h"
 
 #include <assert.h>

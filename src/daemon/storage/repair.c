@@ -4,11 +4,11 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "catalog/query.h"
 #include "client/client.h"
 #include "coordinator/state/machine.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #include <errno.h>
 #include <fcntl.h>

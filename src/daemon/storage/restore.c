@@ -1,7 +1,7 @@
 #include "daemon/storage/restore.h"
 
 #include "base/memory.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "store/fs.h"
 #include "store/lock.h"
 #include "store/vote.h"

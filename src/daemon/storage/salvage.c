@@ -2,11 +2,11 @@
 
 #include "base/memory.h"
 #include "catalog/catalog.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "coordinator/state/machine.h"
 #include "daemon/storage/disk.h"
 #include "store/lock.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "coordinator/state/machine.h"
 #include "net/jobs.h"
 #include "store/room.h"

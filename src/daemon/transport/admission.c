@@ -2,7 +2,7 @@
  * never makes its holder a node. */
 #include "daemon/transport/admission.h"
 
-#include "wire/peer_key.h"
+#include "wire/crypto/peer_key.h"
 
 _Static_assert(PEER_KEY_SIZE == TLS_KEY_SIZE && TOKEN_KEY_SIZE == TLS_KEY_SIZE, "both are pre-shared keys");
 _Static_assert(PEER_IDENTITY_SIZE != TOKEN_IDENTITY_SIZE, "the size tells the identities apart");

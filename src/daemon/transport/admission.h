@@ -6,7 +6,7 @@
 #include "daemon/transport/peers.h"
 #include "net/tls.h"
 #include "node/node.h"
-#include "wire/token.h"
+#include "wire/crypto/token.h"
 
 /* What the connections of a port share. */
 struct admission_rules {

@@ -1,9 +1,9 @@
-/* Chooses how each gossip datagram is protected. It is encrypted (wire/sealer.h), except during an upgrade: a member
- * of the first release understands only an authenticated plain datagram (wire/seal.h). */
+/* Chooses how each gossip datagram is protected. It is encrypted (wire/crypto/sealer.h), except during an upgrade: a member
+ * of the first release understands only an authenticated plain datagram (wire/crypto/seal.h). */
 #ifndef CLUSTERD_DAEMON_TRANSPORT_DATAGRAMS_H
 #define CLUSTERD_DAEMON_TRANSPORT_DATAGRAMS_H
 
-#include "wire/sealer.h"
+#include "wire/crypto/sealer.h"
 
 struct datagrams;
 

@@ -3,7 +3,7 @@
 #include "daemon/transport/peers_internal.h"
 
 #include "net/tls.h"
-#include "wire/peer_key.h"
+#include "wire/crypto/peer_key.h"
 
 struct tls *peers_tls_client(const struct peers *peers)
 {

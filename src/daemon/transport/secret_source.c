@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "net/secret_file.h"
-#include "wire/keyring.h"
+#include "wire/crypto/keyring.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

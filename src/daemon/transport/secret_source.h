@@ -4,7 +4,7 @@
 
 #include "daemon/config.h"
 #include "net/loop.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 struct secret_source;
 

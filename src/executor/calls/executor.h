@@ -74,7 +74,7 @@ bool executor_serves(const struct definition *process);
 /* How many more calls it would start at once now. */
 uint32_t executor_room(const struct executor *executor, const struct definition *process);
 /* Starts a call; `args` is held. Errors come by `finished`, never from inside this call. The definition must live on.
- * `secrets` is a bundle of wire/user_secret.h, or empty. */
+ * `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
                     struct text *args, struct slice secrets);
 /* Makes the executor enforce the time limits of a call that was started. They count only while a child has the call.

@@ -4,7 +4,7 @@
 #define CLUSTERD_EXECUTOR_CALLS_SECRET_VALUES_H
 
 #include "base/mask.h"
-#include "wire/user_secret.h"
+#include "wire/crypto/user_secret.h"
 
 struct secret_values;
 

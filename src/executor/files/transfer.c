@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "workflow/check.h"
+#include "workflow/check/check.h"
 
 static char *keep(struct transfer *transfer, struct slice text)
 {

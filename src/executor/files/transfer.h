@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_EXECUTOR_FILES_TRANSFER_H
 #define CLUSTERD_EXECUTOR_FILES_TRANSFER_H
 
-#include "workflow/file_value.h"
+#include "workflow/types/file_value.h"
 
 #include <sys/types.h>
 

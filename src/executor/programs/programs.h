@@ -10,7 +10,7 @@
 #include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "proto/wire.pb-c.h"
-#include "wire/digest.h"
+#include "wire/crypto/digest.h"
 #include "workflow/job.h"
 
 struct programs;

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
-#include "wire/cipher.h"
+#include "wire/crypto/cipher.h"
 
 #include <assert.h>
 #include <errno.h>

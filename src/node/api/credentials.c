@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "node/api/access.h"
-#include "wire/secret.h"
-#include "wire/ticket.h"
+#include "wire/crypto/secret.h"
+#include "wire/crypto/ticket.h"
 
 #include <stdio.h>
 #include <stdlib.h>

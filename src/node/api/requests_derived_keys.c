@@ -1,11 +1,11 @@
 /* Requests that any node answers from its cluster secret: which keys the members have, and the keys for the direct
- * connections of streams and services (wire/ticket.h). They need neither the catalog nor a leader. */
+ * connections of streams and services (wire/crypto/ticket.h). They need neither the catalog nor a leader. */
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
 #include "node/api/access.h"
 #include "node/api/credentials.h"
-#include "wire/ticket.h"
+#include "wire/crypto/ticket.h"
 
 #define TOPIC_MAX 255
 #define ADDRESS_MAX 300

@@ -1,9 +1,9 @@
 /* The requests that put, delete and list users' secrets. No request returns a value. The node that receives a value
  * encrypts it immediately, so only an envelope is queued, forwarded or proposed. */
 #include "base/json_writer.h"
-#include "catalog/secrets.h"
+#include "catalog/tables/secrets.h"
 #include "node/api/handlers.h"
-#include "wire/user_secret.h"
+#include "wire/crypto/user_secret.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
 
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #include <inttypes.h>
 

@@ -8,12 +8,12 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "catalog/access.h"
+#include "catalog/tables/access.h"
 #include "coordinator/state/access.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
-#include "wire/envelope.h"
+#include "wire/crypto/envelope.h"
 #include "wire/frame.h"
 
 #define PURPOSE "token"

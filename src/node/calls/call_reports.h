@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "coordinator/dispatch.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 /* Leader to runner: run this. */
 struct call_order {
@@ -18,7 +18,7 @@ struct call_order {
 	uint64_t heartbeat_ms;
 	const struct definition *definition; /* NULL: to be found by name and version */
 	struct text *args;
-	struct slice secrets;    /* a bundle of wire/user_secret.h; empty: none */
+	struct slice secrets;    /* a bundle of wire/crypto/user_secret.h; empty: none */
 };
 
 /* Runner to leader: what became of it. */

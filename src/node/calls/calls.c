@@ -3,7 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/word_hash.h"
-#include "catalog/control.h"
+#include "catalog/tables/control.h"
 #include "coordinator/state/jobs.h"
 
 #include <assert.h>

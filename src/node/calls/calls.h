@@ -5,7 +5,7 @@
 #define CLUSTERD_NODE_CALLS_CALLS_H
 
 #include "node/node_internal.h"
-#include "workflow/file_value.h"
+#include "workflow/types/file_value.h"
 
 /* call_frames.c */
 /* A frame of another node that is about calls. */
@@ -89,7 +89,7 @@ void runner_capacity_changed(struct node *node);
 void runner_tags_changed(struct node *node);
 
 /* secrets.c, on the leader */
-/* Appends the bundle (wire/user_secret.h) for a call or task. */
+/* Appends the bundle (wire/crypto/user_secret.h) for a call or task. */
 void secrets_bundle(const struct node *node, struct secret_uses uses, struct buffer *bundle);
 /* Returns NULL if the member can get these secrets. Otherwise returns the code of the reason, and appends its message to
  * `why` unless that is NULL. */

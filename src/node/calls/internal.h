@@ -8,7 +8,7 @@
 #include "node/calls/runner.h"
 #include "node/calls/sites.h"
 #include "node/calls/supply.h"
-#include "workflow/sequencer.h"
+#include "workflow/engine/sequencer.h"
 
 /* A result that another node has sent and that is not yet committed: who is to be told. */
 struct report {

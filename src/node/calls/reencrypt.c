@@ -4,9 +4,9 @@
  * A batch is proposed only when all earlier entries have been applied, and only while every connected node has the new
  * key. Each command names the envelope that it replaces, so it cannot undo a concurrent change. A value that the leader
  * cannot decrypt is left alone. */
-#include "catalog/secrets.h"
+#include "catalog/tables/secrets.h"
 #include "node/calls/internal.h"
-#include "wire/user_secret.h"
+#include "wire/crypto/user_secret.h"
 
 #define BATCH_SIZE 32
 

@@ -1,7 +1,7 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
-#include "wire/user_secret.h"
+#include "wire/crypto/user_secret.h"
 #include "base/word_hash.h"
 
 #include <assert.h>

@@ -2,7 +2,7 @@
  * can decrypt a secret without decrypting it. It sends envelopes only along with the work that needs them. */
 #include "coordinator/state/secrets.h"
 #include "node/calls/internal.h"
-#include "wire/user_secret.h"
+#include "wire/crypto/user_secret.h"
 #include "workflow/job.h"
 
 struct key_ids secrets_own_keys(const struct node *node)

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "coordinator/state/jobs.h"
-#include "workflow/quantity.h"
+#include "workflow/types/quantity.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/json_writer.h"
-#include "wire/keyring.h"
+#include "wire/crypto/keyring.h"
 
 #define ENCRYPTION_VERSION 3 /* of the state machine; it came with encrypted connections */
 

@@ -3,8 +3,8 @@
 #include "coordinator/state/jobs.h"
 #include "coordinator/assignment.h"
 #include "wire/bytes.h"
-#include "wire/digest.h"
-#include "workflow/check.h"
+#include "wire/crypto/digest.h"
+#include "workflow/check/check.h"
 #include "workflow/command_words.h"
 
 #include <inttypes.h>

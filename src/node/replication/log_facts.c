@@ -1,7 +1,7 @@
 #include "node/node.h"
 
 #include "base/memory.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "node/replication/internal.h"
 
 #include "base/memory.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 #include "wire/raft.h"
 
 #include <assert.h>

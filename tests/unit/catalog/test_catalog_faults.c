@@ -9,7 +9,7 @@
 #include "faulty_vfs.h"
 
 #include "base/random.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 
 #include <stdio.h>
 #include <string.h>

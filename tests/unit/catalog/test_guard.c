@@ -1,5 +1,5 @@
 /* Which actions of other programs count as a change of the catalog, and that a changed row is never returned. */
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "catalog_fixture.h"
 
 #include "base/memory.h"

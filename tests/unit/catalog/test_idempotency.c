@@ -6,7 +6,7 @@
 
 /* cmocka needs the headers above. */
 #include "base/memory.h"
-#include "catalog/idempotency.h"
+#include "catalog/tables/idempotency.h"
 #include "catalog_fixture.h"
 
 #include <cmocka.h>

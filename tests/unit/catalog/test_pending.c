@@ -10,7 +10,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "catalog/control.h"
+#include "catalog/tables/control.h"
 
 struct run {
 	struct fixture *fixture;

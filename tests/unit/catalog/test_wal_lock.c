@@ -1,6 +1,6 @@
 /* SQLite's race between a checkpoint and a reset of the WAL, with the node on either side of it. The tests place the
  * second connection's transaction at the critical point of the first connection's checkpoint. */
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "catalog_fixture.h"
 
 #include "base/memory.h"

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "catalog/wal_writes.h"
+#include "catalog/file/wal_writes.h"
 #include "faulty_vfs.h"
 
 #include <sqlite3.h>

@@ -7,9 +7,9 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "catalog/copy.h"
+#include "catalog/file/copy.h"
 #include "daemon/storage/data_dir.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <dirent.h>
 #include <stdio.h>

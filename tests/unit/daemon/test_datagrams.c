@@ -1,6 +1,6 @@
 /* Encrypted gossip datagrams, and the plain ones of an upgrade. */
 #include "daemon/transport/datagrams.h"
-#include "wire/sealer.h"
+#include "wire/crypto/sealer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Tests of `import File`, of shapes, and of directories in the setting `files`. */
 #include "workflow/command_words.h"
-#include "workflow/file_value.h"
+#include "workflow/types/file_value.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

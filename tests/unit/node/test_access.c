@@ -7,12 +7,12 @@
 
 /* cmocka needs the headers above. */
 #include "base/memory.h"
-#include "catalog/access.h"
+#include "catalog/tables/access.h"
 #include "node/api/handlers.h"
 #include "unit/support/node_fixture.h"
 #include "wire/frame.h"
 #include "wire/request.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #include <cmocka.h>
 #include <stdio.h>

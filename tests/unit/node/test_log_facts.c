@@ -6,7 +6,7 @@
 
 #include "base/buffer.h"
 #include "node/node.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 #include <string.h>
 

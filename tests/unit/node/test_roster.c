@@ -9,7 +9,7 @@
 #include "node/cluster/cluster.h"
 #include "node/cluster/internal.h"
 #include "node/replication/internal.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 #include "membership/gossip.h"
 #include "wire/raft.h"
 

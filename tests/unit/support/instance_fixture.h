@@ -3,7 +3,7 @@
 #define CLUSTERD_TESTS_INSTANCE_FIXTURE_H
 
 #include "program_builder.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 
 struct fixture {
 	struct program_set *set;

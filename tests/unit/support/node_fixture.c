@@ -5,7 +5,7 @@
 #include "coordinator/state/machine.h"
 #include "node/node_internal.h"
 #include "node/replication/replication.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 #include "wire/frame.h"
 #include "wire/gossip.h"
 #include "wire/raft.h"

@@ -5,7 +5,7 @@
 
 #include "base/buffer.h"
 #include "base/random.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 
 /* Choices come from `data` as long as there is some, then from the random numbers. */
 struct draw {

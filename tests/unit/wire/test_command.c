@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "proto/log.pb-c.h"
-#include "wire/command.h"
+#include "wire/commands/command.h"
 #include "wire/message.h"
 
 /* Encodes, decodes; the decoded one lives in `arena`. */

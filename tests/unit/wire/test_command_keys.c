@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "wire/command.h"
+#include "wire/commands/command.h"
 
 /* Commands of keys and leases, as the log holds them. */
 

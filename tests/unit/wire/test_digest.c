@@ -1,4 +1,4 @@
-#include "wire/digest.h"
+#include "wire/crypto/digest.h"
 
 #include <stdarg.h>
 #include <stddef.h>

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "wire/cipher.h"
-#include "wire/envelope.h"
+#include "wire/crypto/cipher.h"
+#include "wire/crypto/envelope.h"
 
 #define OLD "the old cluster secret"
 #define NEW "the new cluster secret"

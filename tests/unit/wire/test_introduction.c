@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "wire/connection.h"
-#include "wire/introduction.h"
+#include "wire/crypto/introduction.h"
 #include "wire/message.h"
 
 /* Two nodes greet one another; the test is in between. */

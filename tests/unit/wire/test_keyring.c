@@ -1,5 +1,5 @@
 /* Secret files with one key and with several. */
-#include "wire/keyring.h"
+#include "wire/crypto/keyring.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/memory.h"
-#include "wire/seal.h"
+#include "wire/crypto/seal.h"
 
 static struct secret *one;
 static struct secret *other;

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/memory.h"
-#include "wire/secret.h"
+#include "wire/crypto/secret.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "registry_fixture.h"
-#include "workflow/instance.h"
+#include "workflow/engine/instance.h"
 
 static struct registry_fixture fixture;
 

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "instance_fixture.h"
 #include "program_random.h"
-#include "workflow/state.h"
+#include "workflow/engine/state.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* The isolation settings of processes and jobs. tests/cluster/isolation.sh tests what they do. */
+/* The isolation settings of processes and jobs. tests/cluster/security/isolation.sh tests what they do. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <setjmp.h>

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "workflow/quantity.h"
+#include "workflow/types/quantity.h"
 
 #include <stdbool.h>
 

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/random.h"
-#include "workflow/sequencer.h"
+#include "workflow/engine/sequencer.h"
 
 static int setup(void **state)
 {

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/json.h"
-#include "workflow/type.h"
+#include "workflow/types/type.h"
 
 #include <stdio.h>
 

@@ -1,0 +1,85 @@
+/* pi_call and pi_history: what an instance called, and what happened to it. Clustered by instance. */
+#include "catalog/catalog.h"
+#include "catalog/tables/pending.h"
+#include "catalog/statement.h"
+
+int catalog_call_put(struct catalog *catalog, const struct catalog_call *call)
+{
+	return pending_add_row(catalog, PENDING_CALL, call->instance, call);
+}
+
+int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_CALL_USED, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	bind_number(statement, 2, ref);
+	bind_number(statement, 3, attempt);
+	return statement_run(catalog, statement);
+}
+
+static struct catalog_call call_of(sqlite3_stmt *statement)
+{
+	return (struct catalog_call){
+		.instance = column_number(statement, 0),
+		.ref = (uint32_t)column_number(statement, 1),
+		.process = column_text(statement, 2),
+		.state = column_text(statement, 3),
+		.args = column_text(statement, 4),
+		.result = column_text(statement, 5),
+		.error = column_text(statement, 6),
+		.attempts = (uint32_t)column_number(statement, 7),
+		.node = column_text(statement, 8),
+		.called_ms = (msec)column_number(statement, 9),
+		.returned_ms = (msec)column_number(statement, 10),
+		.kind = column_text(statement, 11),
+		.version = (uint32_t)column_number(statement, 12),
+		.attempt = column_number(statement, 13),
+		.step = (uint32_t)column_number(statement, 14),
+		.started_ms = (msec)column_number(statement, 15),
+		.due_ms = (msec)column_number(statement, 16),
+		.lost = (uint32_t)column_number(statement, 17),
+	};
+}
+
+int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_order order,
+                  int (*each)(void *context, const struct catalog_call *call), void *context)
+{
+	sqlite3_stmt *statement;
+	enum statement_id id = (enum statement_id)(STATEMENT_CALLS_BY_REF + (int)order);
+	int result = statement_get(catalog, id, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	while ((result = statement_row(catalog, statement)) == 1) {
+		struct catalog_call call = call_of(statement);
+		result = each(context, &call);
+		if (result != 0)
+			break;
+	}
+	statement_end(statement);
+	return result;
+}
+
+int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t instance, msec time, struct slice kind,
+                           uint32_t ref, struct slice detail)
+{
+	struct pending_event event = {seq, instance, time, kind, ref, detail};
+	return pending_add_row(catalog, PENDING_HISTORY, instance, &event);
+}
+
+int catalog_ended_by_limits(struct catalog *catalog, uint64_t instance)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_ENDED_BY_LIMITS, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	result = statement_row(catalog, statement);
+	if (result == 1)
+		result = column_number(statement, 0) != 0;
+	statement_end(statement);
+	return result;
+}

@@ -1,0 +1,67 @@
+/* The table rate_window, and the paused state in pi_instance. Each insertion into rate_window deletes up to two expired
+ * rows, which bounds the table without a separate sweep. */
+#include "catalog/tables/control.h"
+
+#include "catalog/statement.h"
+
+int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paused)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_INSTANCE_PAUSE, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	bind_number(statement, 2, paused);
+	return statement_run(catalog, statement);
+}
+
+int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_JOB_ARGS, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, job);
+	result = statement_row(catalog, statement);
+	if (result == 1)
+		buffer_append_slice(out, column_text(statement, 0));
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
+static int rate_statement(struct catalog *catalog, enum statement_id id, struct slice process, msec time,
+                          sqlite3_stmt **ret_statement)
+{
+	int result = statement_get(catalog, id, ret_statement);
+	if (result != 0)
+		return result;
+	bind_name(*ret_statement, 1, process);
+	sqlite3_bind_int64(*ret_statement, 2, time);
+	return 0;
+}
+
+int catalog_rate_add(struct catalog *catalog, struct slice process, msec now, msec period)
+{
+	sqlite3_stmt *statement;
+	int result = rate_statement(catalog, STATEMENT_RATE_EXPIRE, process, now - period, &statement);
+	if (result == 0)
+		result = statement_run(catalog, statement);
+	if (result == 0)
+		result = rate_statement(catalog, STATEMENT_RATE_ADD, process, now, &statement);
+	return result != 0 ? result : statement_run(catalog, statement);
+}
+
+int catalog_rate_starts(struct catalog *catalog, struct slice process, msec after,
+                        void (*each)(void *context, msec time), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = rate_statement(catalog, STATEMENT_RATE_STARTS, process, after, &statement);
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1) {
+		for (uint64_t starts = column_number(statement, 1); starts > 0; starts--)
+			each(context, (msec)column_number(statement, 0));
+	}
+	statement_end(statement);
+	return result;
+}

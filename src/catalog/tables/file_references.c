@@ -1,0 +1,128 @@
+/* Finds the stored files that a catalog refers to. */
+#include "catalog/tables/file_references.h"
+
+#include "base/memory.h"
+#include "catalog/statement.h"
+
+#include <stdlib.h>
+
+#define HASH_DIGITS 64
+#define BUSY_TIMEOUT_MS 5000
+
+static const char uses_files_sql[] = "SELECT 1 FROM process WHERE signature GLOB '*File*' "
+				     "UNION ALL SELECT 1 FROM file WHERE hash GLOB '*:*' LIMIT 1";
+/* A new table is searched unless it is listed here, because missing a reference would lose a file. */
+static const char tables_sql[] =
+	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
+	"name NOT IN ('kv', 'kv_change', 'file', 'unit', 'pi_history', 'session', 'allocation')";
+
+struct search {
+	sqlite3 *database;
+	file_reference_found *found;
+	void *context;
+};
+
+static size_t count_hex(const char *at, const char *end)
+{
+	size_t count = 0;
+	while (at + count < end && count <= HASH_DIGITS &&
+	       ((at[count] >= '0' && at[count] <= '9') || (at[count] >= 'a' && at[count] <= 'f')))
+		count++;
+	return count;
+}
+
+/* Reads `"size":123,"` backwards from the word sha256. */
+static uint64_t size_before(const char *start, const char *word)
+{
+	static const char key[] = "\"size\":";
+	if (word - start < 3 || memcmp(word - 2, ",\"", 2) != 0)
+		return FILE_SIZE_UNKNOWN;
+	const char *digits = word - 2;
+	while (digits > start && digits[-1] >= '0' && digits[-1] <= '9')
+		digits--;
+	if (digits == word - 2 || (size_t)(digits - start) < sizeof key - 1 ||
+	    memcmp(digits - (sizeof key - 1), key, sizeof key - 1) != 0)
+		return FILE_SIZE_UNKNOWN;
+	return strtoull(digits, NULL, 10);
+}
+
+static void search_value(const struct search *search, const char *start, const char *end)
+{
+	const char *at = start;
+	const char *word;
+	while ((word = memmem(at, (size_t)(end - at), "sha256", 6)) != NULL) {
+		for (at = word + 6; at < end && *at != '\0' && strchr("\"\\: \t\r\n", *at) != NULL;)
+			at++;
+		if (count_hex(at, end) == HASH_DIGITS)
+			search->found(search->context, (struct slice){at, HASH_DIGITS}, size_before(start, word));
+	}
+}
+
+/* Calls `take` for each row. Returns a code of SQLite's. */
+static int each_row(const struct search *search, const char *sql, int (*take)(const struct search *, sqlite3_stmt *))
+{
+	sqlite3_stmt *statement = NULL;
+	int code = sqlite3_prepare_v2(search->database, sql, -1, &statement, NULL);
+	while (code == SQLITE_OK && (code = sqlite3_step(statement)) == SQLITE_ROW)
+		code = take(search, statement);
+	sqlite3_finalize(statement);
+	return code == SQLITE_DONE ? SQLITE_OK : code;
+}
+
+static int take_row(const struct search *search, sqlite3_stmt *row)
+{
+	for (int i = 0; i < sqlite3_column_count(row); i++) {
+		int type = sqlite3_column_type(row, i);
+		const char *value = type == SQLITE_TEXT || type == SQLITE_BLOB ? sqlite3_column_blob(row, i) : NULL;
+		if (value != NULL)
+			search_value(search, value, value + sqlite3_column_bytes(row, i));
+	}
+	return SQLITE_OK;
+}
+
+static int take_table(const struct search *search, sqlite3_stmt *row)
+{
+	char *sql = sqlite3_mprintf("SELECT * FROM \"%w\"", sqlite3_column_text(row, 0));
+	int code = sql != NULL ? each_row(search, sql, take_row) : SQLITE_NOMEM;
+	sqlite3_free(sql);
+	return code;
+}
+
+/* The hash of an attachment whose content is in the store is "SHA256:SIZE". */
+static int take_attachment(const struct search *search, sqlite3_stmt *row)
+{
+	const char *text = (const char *)sqlite3_column_text(row, 0);
+	if (count_hex(text, text + strlen(text)) == HASH_DIGITS && text[HASH_DIGITS] == ':')
+		search->found(search->context, (struct slice){text, HASH_DIGITS},
+		              strtoull(text + HASH_DIGITS + 1, NULL, 10));
+	return SQLITE_OK;
+}
+
+static int take_first(const struct search *search, sqlite3_stmt *row)
+{
+	(void)search;
+	(void)row;
+	return SQLITE_ROW;
+}
+
+int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error)
+{
+	struct search search = {.found = found, .context = context};
+	int result = sqlite_open_file(path, SQLITE_OPEN_READONLY, NULL, &search.database, error);
+	if (result != 0)
+		return result;
+	sqlite3_busy_timeout(search.database, BUSY_TIMEOUT_MS);
+	int code = sqlite3_exec(search.database, "PRAGMA cache_size = -256; BEGIN", NULL, NULL, NULL);
+	if (code == SQLITE_OK)
+		code = each_row(&search, uses_files_sql, take_first);
+	if (code == SQLITE_ROW) {
+		result = 1;
+		code = each_row(&search, "SELECT hash FROM file WHERE hash GLOB '*:*'", take_attachment);
+	}
+	if (code == SQLITE_OK && result == 1)
+		code = each_row(&search, tables_sql, take_table);
+	if (code != SQLITE_OK)
+		result = sqlite_read_failure(search.database, code, error, "read", path);
+	sqlite3_close(search.database);
+	return result;
+}

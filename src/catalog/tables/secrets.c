@@ -1,0 +1,89 @@
+/* Reads and writes the table `secret`, and replaces envelopes after a rotation. The catalog never sees a value. */
+#include "catalog/tables/secrets.h"
+
+#include "catalog/statement.h"
+
+#include <endian.h>
+
+static int named_statement(struct catalog *catalog, enum statement_id id, struct slice name,
+                           sqlite3_stmt **ret_statement)
+{
+	int result = statement_get(catalog, id, ret_statement);
+	if (result == 0)
+		bind_name(*ret_statement, 1, name);
+	return result;
+}
+
+int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now)
+{
+	sqlite3_stmt *statement;
+	int result = named_statement(catalog, STATEMENT_SECRET_PUT, name, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 2, (uint64_t)now);
+	bind_bytes(statement, 3, envelope);
+	return statement_run(catalog, statement);
+}
+
+int catalog_secret_delete(struct catalog *catalog, struct slice name)
+{
+	sqlite3_stmt *statement;
+	int result = named_statement(catalog, STATEMENT_SECRET_DELETE, name, &statement);
+	return result != 0 ? result : statement_run(catalog, statement);
+}
+
+int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const struct catalog_secret *row),
+                    void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_SECRETS, &statement);
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1) {
+		const struct catalog_secret row = {
+			.name = column_text(statement, 0),
+			.version = column_number(statement, 1),
+			.created_ms = (msec)column_number(statement, 2),
+			.updated_ms = (msec)column_number(statement, 3),
+			.envelope = column_bytes(statement, 4),
+		};
+		each(context, &row);
+	}
+	statement_end(statement);
+	return result;
+}
+
+int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t key_id, struct buffer *name,
+                          struct buffer *envelope)
+{
+	sqlite3_stmt *statement;
+	uint64_t stored_id = htole64(key_id);
+	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_NEXT : STATEMENT_SECRET_ENVELOPE_NEXT;
+	int result = named_statement(catalog, id, buffer_slice(name), &statement);
+	if (result != 0)
+		return result;
+	bind_bytes(statement, 2, (struct slice){(const char *)&stored_id, sizeof stored_id});
+	result = statement_row(catalog, statement);
+	if (result == 1) {
+		buffer_clear(name);
+		buffer_append_slice(name, column_text(statement, 0));
+		buffer_clear(envelope);
+		buffer_append_slice(envelope, column_bytes(statement, 1));
+	}
+	statement_end(statement);
+	return result;
+}
+
+int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct slice name, struct slice previous,
+                             struct slice envelope)
+{
+	sqlite3_stmt *statement;
+	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_SET : STATEMENT_SECRET_ENVELOPE_SET;
+	int result = named_statement(catalog, id, name, &statement);
+	if (result != 0)
+		return result;
+	bind_bytes(statement, 2, previous);
+	bind_bytes(statement, 3, envelope);
+	result = statement_run(catalog, statement);
+	return result != 0 ? result : sqlite3_changes(catalog->database);
+}

@@ -1,0 +1,60 @@
+/* Encodes and decodes the token command and the audit record that any log entry may carry. */
+#include "wire/commands/command_access.h"
+
+#include "base/utf8.h"
+#include "wire/bytes.h"
+#include "wire/crypto/credential.h"
+#include "wire/crypto/envelope.h"
+
+Clusterd__Log__Token *command_token_encode(const struct command *command, struct arena *arena)
+{
+	Clusterd__Log__Token *message = arena_alloc(arena, sizeof *message);
+	clusterd__log__token__init(message);
+	message->name = to_bytes(command->token.name);
+	message->role = to_bytes(command->token.role);
+	message->ttl_ms = (uint64_t)command->token.ttl;
+	message->identity = to_bytes(command->token.identity);
+	message->envelope = to_bytes(command->token.envelope);
+	return message;
+}
+
+int command_token_decode(const Clusterd__Log__Token *message, struct command *command, struct error *error)
+{
+	bool is_whole = token_role_parse(to_slice(message->role)) != TOKEN_ROLE_NONE &&
+	                message->identity.len == TOKEN_IDENTITY_SIZE &&
+	                message->envelope.len == TOKEN_KEY_SIZE + ENVELOPE_OVERHEAD;
+	if (token_name_check(to_slice(message->name), NULL) != 0 || message->ttl_ms > TOKEN_TTL_MAX ||
+	    (message->role.len != 0 && !is_whole))
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid token");
+	command->kind = COMMAND_TOKEN;
+	command->token.name = to_slice(message->name);
+	command->token.role = to_slice(message->role);
+	command->token.ttl = (msec)message->ttl_ms;
+	command->token.identity = to_slice(message->identity);
+	command->token.envelope = to_slice(message->envelope);
+	return 0;
+}
+
+Clusterd__Log__Audit *command_audit_encode(const struct command_audit *audit, struct arena *arena)
+{
+	Clusterd__Log__Audit *message = arena_alloc(arena, sizeof *message);
+	clusterd__log__audit__init(message);
+	message->token = to_bytes(audit->token);
+	message->action = to_bytes(audit->action);
+	message->object = to_bytes(audit->object);
+	return message;
+}
+
+static bool is_audit_text(ProtobufCBinaryData text)
+{
+	return text.len <= AUDIT_TEXT_MAX && utf8_is_text(to_slice(text));
+}
+
+int command_audit_decode(const Clusterd__Log__Audit *message, struct command_audit *ret_audit, struct error *error)
+{
+	if (!is_audit_text(message->token) || !is_audit_text(message->action) || !is_audit_text(message->object))
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid audit record");
+	*ret_audit = (struct command_audit){to_slice(message->token), to_slice(message->action),
+	                                    to_slice(message->object)};
+	return 0;
+}

@@ -1,0 +1,87 @@
+/* The names of roles, what each may do, and the form of named tokens. */
+#include "wire/crypto/credential.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ROLE(name) (1u << TOKEN_ROLE_##name)
+
+static const char *const role_names[] = {"none", "read", "work", "write", "admin", "task"};
+
+const char *token_role_name(enum token_role role)
+{
+	return role_names[(unsigned)role <= TOKEN_ROLE_TASK ? role : TOKEN_ROLE_NONE];
+}
+
+enum token_role token_role_parse(struct slice name)
+{
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_ADMIN; role++) {
+		if (slice_is(name, role_names[role]))
+			return role;
+	}
+	return TOKEN_ROLE_NONE;
+}
+
+bool token_role_allows(enum token_role role, enum request_permission permission)
+{
+	static const unsigned roles[] = {
+		[PERMISSION_ANY] = ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN) | ROLE(TASK),
+		[PERMISSION_READ_OR_WORK] = ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN),
+		[PERMISSION_READ] = ROLE(READ) | ROLE(WRITE) | ROLE(ADMIN),
+		[PERMISSION_WORK] = ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN),
+		[PERMISSION_WRITE] = ROLE(WRITE) | ROLE(ADMIN),
+		[PERMISSION_ADMIN] = ROLE(ADMIN),
+		[PERMISSION_NODE] = 0,
+	};
+	return (unsigned)role <= TOKEN_ROLE_TASK && (roles[permission] & 1u << role) != 0;
+}
+
+int token_role_check(const char *name, enum token_role role, enum request_permission permission, const char *what,
+                     struct error *error)
+{
+	static const char *const needed[] = {
+		[PERMISSION_ANY] = "read, work, write or admin",
+		[PERMISSION_READ_OR_WORK] = "read, work, write or admin",
+		[PERMISSION_READ] = "read, write or admin",
+		[PERMISSION_WORK] = "work, write or admin",
+		[PERMISSION_WRITE] = "write or admin",
+		[PERMISSION_ADMIN] = "admin",
+		[PERMISSION_NODE] = NULL,
+	};
+	if (token_role_allows(role, permission))
+		return 0;
+	if (needed[permission] == NULL)
+		return error_set(error, ERR_DENIED, "permission denied: %s is not available to clients", what);
+	if (role == TOKEN_ROLE_TASK)
+		return error_set(error, ERR_DENIED,
+		                 "permission denied: the credential of a task is limited to its own allocation; "
+		                 "for %s, give the task a token with the role %s",
+		                 what, needed[permission]);
+	return error_set(error, ERR_DENIED, "permission denied: token \"%s\" has the role %s, but %s needs %s", name,
+	                 token_role_name(role), what, needed[permission]);
+}
+
+int token_name_check(struct slice name, struct error *error)
+{
+	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.@-";
+	bool valid = name.size >= 1 && name.size <= TOKEN_NAME_MAX && name.data[0] != '-' && name.data[0] != '.';
+	for (size_t i = 0; i < name.size && valid; i++)
+		valid = memchr(allowed, name.data[i], sizeof allowed - 1) != NULL;
+	if (!valid)
+		return error_set(error, ERR_INVALID,
+		                 "a token name must be 1 to %d letters, digits or characters of \"_.@-\", and must not "
+		                 "start with \"-\" or \".\"",
+		                 TOKEN_NAME_MAX);
+	if (slice_is(name, CLUSTER_TOKEN_NAME) || slice_is(name, LOCAL_TOKEN_NAME))
+		return error_set(error, ERR_INVALID,
+		                 "the name \"%.*s\" is reserved: it stands for %s, which cannot be created or revoked",
+		                 SLICE_ARGS(name), slice_is(name, LOCAL_TOKEN_NAME) ? "the Unix socket" : "DIR/token");
+	return 0;
+}
+
+void token_format(const unsigned char random[TOKEN_RANDOM_SIZE], char ret_token[TOKEN_TEXT_SIZE])
+{
+	memcpy(ret_token, TOKEN_PREFIX, sizeof TOKEN_PREFIX);
+	for (size_t i = 0; i < TOKEN_RANDOM_SIZE; i++)
+		snprintf(ret_token + strlen(TOKEN_PREFIX) + 2 * i, 3, "%02x", random[i]);
+}

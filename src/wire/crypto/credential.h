@@ -1,0 +1,68 @@
+/* What a client has authenticated as, and what each role may do. The node keeps the table of credentials
+ * (node/api/credentials.c), and wire/request.c gives the permission that each request needs. */
+#ifndef CLUSTERD_WIRE_CREDENTIAL_H
+#define CLUSTERD_WIRE_CREDENTIAL_H
+
+#include "base/error.h"
+#include "base/time.h"
+#include "wire/crypto/token.h"
+
+#include <stdint.h>
+
+#define TOKEN_NAME_MAX 64
+#define TOKEN_PREFIX "cdt_" /* of named tokens, so that they can be recognized in a leak */
+#define TOKEN_RANDOM_SIZE 32
+#define TOKEN_TEXT_SIZE (sizeof TOKEN_PREFIX + (size_t)2 * TOKEN_RANDOM_SIZE)
+#define CLUSTER_TOKEN_NAME "cluster"
+#define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
+#define TOKEN_TTL_MAX (3650LL * 24 * 3600 * 1000)
+
+/* The numbers are sent between nodes. */
+enum token_role {
+	TOKEN_ROLE_NONE = 0,
+	TOKEN_ROLE_READ = 1,
+	TOKEN_ROLE_WORK = 2,
+	TOKEN_ROLE_WRITE = 3,
+	TOKEN_ROLE_ADMIN = 4,
+	TOKEN_ROLE_TASK = 5, /* of one sandboxed task or step; no named token has it */
+};
+
+/* What a request or an HTTP route requires. */
+enum request_permission {
+	PERMISSION_NONE,         /* no permission was chosen: it is refused to everyone, and a test fails */
+	PERMISSION_ANY,          /* every credential */
+	PERMISSION_READ_OR_WORK, /* read, work, write or admin */
+	PERMISSION_READ,         /* read, write or admin */
+	PERMISSION_WORK,         /* work, write or admin */
+	PERMISSION_WRITE,        /* write or admin */
+	PERMISSION_ADMIN,
+	PERMISSION_NODE, /* no client, only another node */
+};
+
+/* These numbers are sent between nodes, too. */
+enum credential_kind {
+	CREDENTIAL_CLUSTER, /* derived from the cluster secret, like DIR/token */
+	CREDENTIAL_NAMED,   /* made by `clusterctl token create` */
+	CREDENTIAL_TASK,    /* made by this node's host, and known only here */
+};
+
+struct credential {
+	struct token_key key;
+	enum credential_kind kind;
+	enum token_role role;
+	msec expires;        /* since 1970; 0: never */
+	uint64_t allocation; /* of a task; 0 for a step and for the other kinds */
+	char name[TOKEN_NAME_MAX + 1];
+};
+
+const char *token_role_name(enum token_role role);
+enum token_role token_role_parse(struct slice name); /* TOKEN_ROLE_NONE unless a named token can have it */
+bool token_role_allows(enum token_role role, enum request_permission permission);
+/* The same as ERR_DENIED with an explanation. `name` is the token's, and `what` is what it tried. */
+int token_role_check(const char *name, enum token_role role, enum request_permission permission, const char *what,
+                     struct error *error);
+
+int token_name_check(struct slice name, struct error *error); /* ERR_INVALID if no named token can have it */
+void token_format(const unsigned char random[TOKEN_RANDOM_SIZE], char ret_token[TOKEN_TEXT_SIZE]);
+
+#endif

@@ -1,0 +1,132 @@
+/* Checks `import File`, and the setting `files`, whose entries name attachments or directories of them. */
+#include "base/memory.h"
+#include "workflow/check/check_settings.h"
+#include "workflow/types/file_value.h"
+
+#define DIRECTORY_FILES_MAX 200000U /* entries that directories add to all `files` of one registration */
+
+void check_imports(struct checker *checker, const struct syntax *syntax)
+{
+	checker->syntax = syntax;
+	for (size_t i = 0; i < syntax->file_count; i++) {
+		const struct syntax_file *file = &syntax->files[i];
+		if (file->file_import.source == NULL)
+			continue;
+		check_needs_version(checker, 3, file->file_import, "`import`");
+		for (uint32_t k = 0; k < file->declaration_count; k++) {
+			const struct syntax_declaration *declaration = &file->declarations[k];
+			if (declaration->kind == SYNTAX_TYPE && slice_is(declaration->name.text, "File"))
+				diagnostics_error(checker->diagnostics, declaration->name.span,
+				                  "`File` is imported in this file, so it cannot be declared");
+		}
+	}
+}
+
+const struct type *check_imported(const struct checker *checker, const struct syntax_type *name)
+{
+	if (checker->syntax == NULL || !slice_is(name->name, "File"))
+		return NULL;
+	for (size_t i = 0; i < checker->syntax->file_count; i++) {
+		if (checker->syntax->files[i].file_import.source == name->span.source)
+			return &file_type;
+	}
+	return NULL;
+}
+
+enum { UNUSED, IN_DIRECTORY, NAMED };
+
+struct file_list {
+	struct process_file *all;
+	size_t count;
+	size_t capacity;
+	unsigned char *use; /* of each attachment */
+};
+
+static void add_file(struct checker *checker, struct file_list *list, size_t index, struct span span)
+{
+	const struct attachment *attachment = &checker->attachments[index];
+	if (list->use[index] != UNUSED)
+		return;
+	list->use[index] = IN_DIRECTORY;
+	mem_grow(list->all, list->capacity, list->count + 1);
+	struct process_file *file = &list->all[list->count++];
+	file->path = (struct slice){arena_string(&checker->unit->arena, attachment->path), attachment->path.size};
+	file->hash = (struct slice){arena_string(&checker->unit->arena, attachment->hash), attachment->hash.size};
+	if (process_file_is_stored(file))
+		check_needs_version(checker, 3, span, "a large file in `files`");
+}
+
+/* False: no attachment is in this directory. */
+static bool add_directory(struct checker *checker, struct file_list *list, struct slice path, struct span span)
+{
+	bool found = false;
+	for (size_t i = 0; i < checker->attachment_count; i++) {
+		struct slice inner = checker->attachments[i].path;
+		if (inner.size <= path.size || inner.data[path.size] != '/' ||
+		    memcmp(inner.data, path.data, path.size) != 0 || check_path_fault(inner) != NULL)
+			continue;
+		found = true;
+		if (checker->directory_files++ == DIRECTORY_FILES_MAX)
+			diagnostics_error(checker->diagnostics, span,
+			                  "the directories in all `files` have more than %u files together",
+			                  DIRECTORY_FILES_MAX);
+		if (checker->directory_files > DIRECTORY_FILES_MAX || checker->version < 3)
+			break;
+		add_file(checker, list, i, span);
+	}
+	if (found)
+		check_needs_version(checker, 3, span, "a directory in `files`");
+	return found;
+}
+
+struct slice check_attachment_path(struct slice path)
+{
+	path.size -= path.size > 1 && path.data[path.size - 1] == '/';
+	return path;
+}
+
+static void add_entry(const struct setting_context *context, const struct syntax_name *key,
+                      const struct syntax_value *value, struct file_list *list)
+{
+	struct checker *checker = context->checker;
+	struct slice path;
+	if (!setting_text(context, key, value, "a list of paths", &path))
+		return;
+	path = checker->version >= 3 ? check_attachment_path(path) : path;
+	const char *fault = check_path_fault(path);
+	if (fault != NULL) {
+		diagnostics_error(checker->diagnostics, value->span, "this path %s", fault);
+		return;
+	}
+	for (size_t i = 0; i < checker->attachment_count; i++) {
+		if (!slice_equal(checker->attachments[i].path, path))
+			continue;
+		if (list->use[i] == NAMED)
+			diagnostics_error(checker->diagnostics, value->span, "`%.*s` appears twice", SLICE_ARGS(path));
+		add_file(checker, list, i, value->span);
+		list->use[i] = NAMED;
+		return;
+	}
+	if (!add_directory(checker, list, path, value->span))
+		diagnostics_error(checker->diagnostics, value->span, "the file `%.*s` was not included in the request",
+		                  SLICE_ARGS(path));
+}
+
+void setting_files(const struct setting_context *context, const struct syntax_setting *setting,
+                   struct process_file **ret_files, uint32_t *ret_count)
+{
+	const struct syntax_value *value = setting->value;
+	if (value->kind != SYNTAX_VALUE_LIST) {
+		setting_refuse(context, &setting->key, value, "a list of paths");
+		return;
+	}
+	struct file_list list = {.use = mem_zero(context->checker->attachment_count + 1)};
+	for (uint32_t i = 0; i < value->item_count; i++)
+		add_entry(context, &setting->key, value->items[i], &list);
+	*ret_files = arena_alloc(&context->checker->unit->arena, (list.count + 1) * sizeof **ret_files);
+	for (size_t i = 0; i < list.count; i++)
+		(*ret_files)[i] = list.all[i];
+	*ret_count = (uint32_t)list.count;
+	mem_free(list.all);
+	mem_free(list.use);
+}

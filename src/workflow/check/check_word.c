@@ -1,0 +1,121 @@
+/* Checks the two places where settings and expressions meet: expressions as words of `exec` and `env`, and the settings
+ * of `with` in an expression. A word is compiled to a workflow without calls, which the engine evaluates. */
+#include "workflow/check/check_settings.h"
+#include "workflow/compile.h"
+#include "workflow/overrides.h"
+
+/* --- words --- */
+
+/* Binds the parameters for the time of the check; a workflow whose call has a `with` has other names meanwhile. */
+static struct core *check_over_params(struct checker *checker, const struct definition *definition,
+                                      const struct syntax_expr *expr, struct variable **params)
+{
+	struct variable *visible = checker->visible;
+	size_t mark = check_scope_enter(checker);
+	size_t unused = checker->unused_count;
+	checker->visible = NULL;
+	checker->in_word = true;
+	for (uint32_t i = 0; i < definition->param_count; i++) {
+		const struct param *param = &definition->params[i];
+		if (check_variable(checker, param->name) == NULL)
+			params[i] = check_bind(checker, param->name, SPAN_NOWHERE, param->type);
+	}
+	struct core *core = check_expression(checker, expr, EXPECTED_NONE);
+	check_scope_leave(checker, mark);
+	checker->in_word = false;
+	checker->visible = visible;
+	checker->unused_count = unused;
+	return core;
+}
+
+bool setting_expression(const struct setting_context *context, const struct syntax_value *value,
+                        struct command_word *ret_word)
+{
+	struct checker *checker = context->checker;
+	const struct definition *owner = context->definition;
+	struct variable **params = arena_alloc(&checker->arena, (owner->param_count + 1) * sizeof *params);
+	if (value->expr->kind != SYNTAX_EXPR_OPERATION)
+		check_needs_version(checker, 3, value->span, "a member as a word");
+	struct core *core = check_over_params(checker, owner, value->expr, params);
+	if (core == NULL || checker->diagnostics->error_count > 0)
+		return false;
+	struct definition *word = arena_alloc(&checker->unit->arena, sizeof *word);
+	word->kind = DEFINITION_WORKFLOW;
+	word->name = owner->name;
+	word->params = owner->params;
+	word->param_count = owner->param_count;
+	word->result = core->type;
+	word->program = compile_program(checker, word, params, core, value->span);
+	*ret_word = (struct command_word){.literal = value->text, .param = COMMAND_WORD_EXPRESSION, .expression = word};
+	return word->program != NULL;
+}
+
+/* --- with --- */
+
+static void check_override(struct setting_context *context, size_t rule, struct overrides *overrides)
+{
+	const struct syntax_name *key = &context->found[rule]->key;
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	uint32_t bit = overrides_bit(key->text);
+	bool of_the_job = slice_is(key->text, "env") || slice_is(key->text, "on") || slice_is(key->text, "heartbeat");
+	if (bit == 0)
+		diagnostics_hint(
+			diagnostics,
+			diagnostics_error(diagnostics, key->span, "`with` cannot change `%.*s`", SLICE_ARGS(key->text)),
+			"declare a variant: process Name = %.*s { … }", SLICE_ARGS(context->definition->name));
+	else if (of_the_job && context->definition->settings.job != NULL)
+		diagnostics_error(diagnostics, key->span, "a process that a job runs has no `%.*s`",
+		                  SLICE_ARGS(key->text));
+	else
+		settings_apply(context, rule);
+	overrides->given |= bit;
+}
+
+static struct overrides *check_overrides(struct checker *checker, const struct definition *process,
+                                         const struct syntax_settings *settings)
+{
+	struct overrides *overrides = arena_alloc(&checker->unit->arena, sizeof *overrides);
+	struct definition changed = *process;
+	struct setting_context context = {
+		.checker = checker,
+		.declared = checker->current,
+		.definition = &changed,
+		.rules = process_rules,
+		.rule_count = process_rule_count,
+		.found = arena_alloc(&checker->arena, process_rule_count * sizeof *context.found),
+	};
+	settings_find(&context, settings);
+	for (size_t i = 0; i < process_rule_count; i++)
+		if (context.found[i] != NULL)
+			check_override(&context, i, overrides);
+	if (settings_get(&context, "backoff") != NULL)
+		settings_order_backoff(&context, changed.settings.backoff, &changed.settings.backoff_max);
+	settings_check_pool_env(&context);
+	process_check_secrets(&context);
+	overrides->process = process->name;
+	overrides->key = unit_keep(checker->unit,
+	                           slice_of(check_format(checker, "%.*s%.*s", SLICE_ARGS(process->signature),
+	                                                 SLICE_ARGS(span_text(settings->span)))));
+	overrides->span = settings->span;
+	overrides->settings = changed.settings;
+	return overrides;
+}
+
+struct core *check_with(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
+{
+	const struct syntax_settings *settings = expr->with.settings;
+	check_needs_version(checker, 3, settings->span, "`with`");
+	struct core *call = check_expression(checker, expr->with.operand, expected);
+	if (call == NULL)
+		return NULL;
+	if (expr->with.operand->kind != SYNTAX_EXPR_CALL || call->call.target.definition->kind != DEFINITION_PROCESS) {
+		diagnostics_error(checker->diagnostics, settings->span,
+		                  "`with` must directly follow a call of a process");
+		return NULL;
+	}
+	if (call->call.options == NULL)
+		call->call.options = arena_alloc(&checker->unit->arena, sizeof *call->call.options);
+	call->call.options->overrides = check_overrides(checker, call->call.target.definition, settings);
+	checker->current->definition->scoped = true;
+	return call;
+}

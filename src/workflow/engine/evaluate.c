@@ -1,0 +1,112 @@
+/* Evaluates TERM_OPERATION once its operands are ground. An operation that has no result fails its scope. */
+#include "base/memory.h"
+#include "workflow/types/number.h"
+#include "workflow/engine/state.h"
+
+/* An operation counts as one more reduction for each 256 bytes that it reads or writes. */
+#define OPERATION_WEIGHT 4
+
+static int take_item(struct instance *instance, struct value list, struct value index, struct value *ret_item,
+                     struct error *error)
+{
+	uint32_t count = value_item_count(instance, list);
+	int64_t position = 0;
+	reduce_weigh(instance, index.size);
+	if (!number_to_integer(number_parse(value_slice(index)), &position))
+		return error_set(error, ERR_INVALID, "the index is not a 64-bit integer");
+	if (position < 0 || position >= count)
+		return error_set(error, ERR_INVALID, "index %lld is out of range for a list of %u items",
+		                 (long long)position, count);
+	*ret_item = value_item(instance, list, (uint32_t)position);
+	return 0;
+}
+
+static int compute(struct instance *instance, enum operation operation, const struct value *values, uint32_t count,
+                   struct value *ret_result, struct error *error)
+{
+	struct buffer result = BUFFER_EMPTY;
+	int code = 0;
+	if (operation == OPERATION_INDEX)
+		return take_item(instance, values[0], values[1], ret_result, error);
+	if (operation == OPERATION_COUNT) {
+		buffer_append_decimal(&result, value_item_count(instance, values[0]));
+	} else {
+		struct slice *operands = mem_array((size_t)count + 1, sizeof *operands);
+		size_t size = 0;
+		for (uint32_t i = 0; i < count; i++) {
+			operands[i] = value_slice(values[i]);
+			size += operands[i].size;
+		}
+		code = operation_apply(operation, operands, count, instance->limits.value_size, &result, error);
+		reduce_weigh(instance, OPERATION_WEIGHT * (size + result.size));
+		mem_free(operands);
+	}
+	if (code == 0)
+		*ret_result = value_copy(instance, buffer_slice(&result));
+	buffer_finish(&result);
+	return code;
+}
+
+/* `reason` is a Text or a Failure. */
+static void fail_with(struct instance *instance, const struct task *task, struct slice reason)
+{
+	reduce_weigh(instance, OPERATION_WEIGHT * reason.size);
+	if (json_kind(reason) == JSON_STRING) {
+		struct buffer message = BUFFER_EMPTY;
+		json_unquote(&message, reason);
+		scope_raise(instance, task_scope(task), task->frame->program, "raised", buffer_slice(&message));
+		buffer_finish(&message);
+		return;
+	}
+	struct text *failure = text_create(reason);
+	scope_fail(instance, task_scope(task), (struct failure){failure, 0});
+	text_release(failure);
+}
+
+static void fail_by_error(struct instance *instance, const struct task *task, const struct error *error)
+{
+	const struct program *program = task->frame->program;
+	struct buffer message = BUFFER_EMPTY;
+	buffer_format(&message, "%s in `%.*s`", error->text,
+	              SLICE_ARGS(program->names[term_operation_source(task->term)]));
+	scope_raise(instance, task_scope(task), program, error->code == ERR_LIMIT ? "limit" : "error",
+	            buffer_slice(&message));
+	buffer_finish(&message);
+	/* Without scopes nothing has depended on the failure, so a retry under a higher limit can go on from here. */
+	if (error->code == ERR_LIMIT && !instance->workflow->scoped)
+		instance->state = INSTANCE_OVERFLOW;
+}
+
+void evaluate_task(struct instance *instance, struct task *task)
+{
+	enum operation operation = term_operation(task->term);
+	uint32_t count = task->term->count;
+	struct value *values = mem_array((size_t)count + 1, sizeof *values);
+	struct value result = {NULL, 0, 0};
+	struct error error;
+	uint32_t taken = 0;
+	reduce_count(instance);
+	while (taken < count && value_json(instance, task_operand(task, taken), &values[taken]) == 0)
+		taken++;
+	if (taken < count) {
+		error_set(&error, ERR_LIMIT,
+		          "an operand is larger than %u bytes (setting value_max) or nested too deeply",
+		          instance->limits.value_size);
+		fail_by_error(instance, task, &error);
+	} else if (operation == OPERATION_FAIL) {
+		fail_with(instance, task, value_slice(values[0]));
+	} else if (compute(instance, operation, values, count, &result, &error) != 0) {
+		fail_by_error(instance, task, &error);
+	}
+	while (taken > 0)
+		value_release(instance, values[--taken]);
+	mem_free(values);
+	if (result.block == NULL) {
+		task->state = TASK_DROPPED;
+		return;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		state_discard(instance, task_operand(task, i));
+	state_send(instance, frame_channel(task->frame, task->term->subject), result);
+	task_destroy(instance, task);
+}

@@ -1,7 +1,0 @@
-if(TARGET extension_kafka)
-  foreach(program kafka_mock kafka_lag)
-    add_executable(${program} ${program}.c)
-    target_link_libraries(${program} PRIVATE clusterd_flags PkgConfig::RDKAFKA)
-  endforeach()
-  clusterd_cluster_test(kafka 300 $<TARGET_FILE:kafka_mock> $<TARGET_FILE:kafka_lag>)
-endif()

@@ -1,0 +1,175 @@
+/* `clusterctl token` and `clusterctl audit`. A new token is made here, so the node gets only its identity and key. */
+#include "command.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "base/duration.h"
+#include "parse_time.h"
+#include "wire/crypto/credential.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+
+#define AUDIT_LIMIT_MAX 100000
+
+/* Returns an exit code. The caller finishes the reply if that is 0. */
+static int ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
+{
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (client_ask(context->client, request, SLICE(""), ret_reply, &context->error) != 0)
+		return report(context);
+	if (json_check(ret_reply->payload, NULL) == 0)
+		return 0;
+	reply_finish(ret_reply);
+	fputs("clusterctl: unexpected response from the node (expected JSON)\n", stderr);
+	return EXIT_FAILED;
+}
+
+/* Returns the JSON array of the nodes that have not confirmed a change, and warns if there are any. */
+static struct slice unconfirmed_nodes(struct slice payload, const char *consequence)
+{
+	struct slice nodes = SLICE("[]");
+	if (json_kind(payload) == JSON_OBJECT)
+		json_member(payload, SLICE("unconfirmed"), &nodes);
+	if (json_kind(nodes) == JSON_ARRAY && json_count(nodes) != 0)
+		fprintf(stderr, "clusterctl: warning: these nodes have not confirmed the change: %.*s; %s\n",
+		        SLICE_ARGS(nodes), consequence);
+	return nodes;
+}
+
+static bool read_token_options(const struct arguments *arguments, Clusterd__Wire__CreateToken *body)
+{
+	const char *role = flag_value(arguments, "--role");
+	const char *ttl = flag_value(arguments, "--ttl");
+	struct error error;
+	int64_t ms = 0;
+	if (token_name_check(slice_of(arguments->values[0]), &error) != 0) {
+		fprintf(stderr, "clusterctl: %s\n", error.text);
+		return false;
+	}
+	if (role == NULL || token_role_parse(slice_of(role)) == TOKEN_ROLE_NONE) {
+		fputs("clusterctl: --role must be read, work, write or admin\n", stderr);
+		return false;
+	}
+	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > TOKEN_TTL_MAX)) {
+		fputs("clusterctl: --ttl must be a duration such as 12h or 30d, from 1ms to 3650d\n", stderr);
+		return false;
+	}
+	body->name = (char *)(uintptr_t)arguments->values[0];
+	body->role = (char *)(uintptr_t)role;
+	body->ttl_ms = (uint64_t)ms;
+	return true;
+}
+
+static void print_token(const struct context *context, const Clusterd__Wire__CreateToken *body, const char *token,
+                        struct slice payload)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "name", body->name);
+	json_write_string(&json, "role", body->role);
+	json_write_string(&json, "token", token);
+	json_write_raw(&json, "unconfirmed",
+	               unconfirmed_nodes(payload, "they accept the token once they are upgraded and reach the leader"));
+	json_end_object(&json);
+	puts(context->form == OUTPUT_TABLE ? token : buffer_string(&text));
+	buffer_finish(&text);
+}
+
+int run_token_create(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__CreateToken body = CLUSTERD__WIRE__CREATE_TOKEN__INIT;
+	unsigned char random[TOKEN_RANDOM_SIZE];
+	char token[TOKEN_TEXT_SIZE];
+	struct token_key key;
+	struct reply reply;
+	if (!read_token_options(arguments, &body))
+		return EXIT_USAGE;
+	if (getrandom(random, sizeof random, 0) != sizeof random) {
+		fprintf(stderr, "clusterctl: cannot get random numbers from the system: %s\n", strerror(errno));
+		return EXIT_FAILED;
+	}
+	token_format(random, token);
+	token_derive(slice_of(token), &key);
+	body.identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity};
+	body.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key};
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_TOKEN;
+	request.create_token = &body;
+	int code = ask(context, &request, &reply);
+	if (code != 0)
+		return code;
+	print_token(context, &body, token, reply.payload);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_token_list(struct context *context, const struct arguments *arguments)
+{
+	(void)arguments;
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ListTokens body = CLUSTERD__WIRE__LIST_TOKENS__INIT;
+	struct reply reply;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_TOKENS;
+	request.list_tokens = &body;
+	int code = ask(context, &request, &reply);
+	if (code != 0)
+		return code;
+	output_objects_report(context->form, reply.payload, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_token_revoke(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__RevokeToken body = CLUSTERD__WIRE__REVOKE_TOKEN__INIT;
+	struct reply reply;
+	if (!check_text(arguments->values[0], "the name"))
+		return EXIT_USAGE;
+	body.name = (char *)(uintptr_t)arguments->values[0];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_TOKEN;
+	request.revoke_token = &body;
+	int code = ask(context, &request, &reply);
+	if (code != 0)
+		return code;
+	unconfirmed_nodes(reply.payload, "until they reach the leader, the token may still read their local data");
+	if (context->form != OUTPUT_TABLE)
+		output_json(reply.payload, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_audit(struct context *context, const struct arguments *arguments)
+{
+	const char *by = flag_value(arguments, "--by");
+	const char *since = flag_value(arguments, "--since");
+	const char *limit = flag_value(arguments, "--limit");
+	long long count = 0;
+	msec from = 0;
+	char from_text[24];
+	if (since != NULL && !parse_time(since, (msec)time(NULL) * 1000, &from)) {
+		fputs("clusterctl: --since must be a duration such as 2h, or a time such as 2026-03-01T14:30\n",
+		      stderr);
+		return EXIT_USAGE;
+	}
+	if (limit != NULL && json_integer(slice_of(limit), 1, AUDIT_LIMIT_MAX, &count) != 0) {
+		fprintf(stderr, "clusterctl: --limit must be a number from 1 to %d\n", AUDIT_LIMIT_MAX);
+		return EXIT_USAGE;
+	}
+	if (by != NULL && !check_text(by, "--by"))
+		return EXIT_USAGE;
+	snprintf(from_text, sizeof from_text, "%" PRId64, from);
+	const char *parameters[] = {by != NULL ? by : "", from_text, limit != NULL ? limit : "100"};
+	return print_query(
+		context,
+		"SELECT time_ms, token, action, object FROM (SELECT * FROM audit WHERE ?1 IN ('', token)"
+		" AND time_ms >= CAST(?2 AS INTEGER) ORDER BY id DESC LIMIT CAST(?3 AS INTEGER)) ORDER BY id",
+		parameters, 3);
+}

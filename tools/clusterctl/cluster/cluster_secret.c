@@ -1,0 +1,275 @@
+/* `clusterctl cluster-secret`: the three steps of a rotation, each of which edits a local secret file, and the state of
+ * the members. A step that could cut off a member or lose a stored value is first checked against the cluster. */
+#include "command.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "base/memory.h"
+#include "net/secret_file.h"
+#include "wire/crypto/keyring.h"
+
+#include <stdlib.h>
+
+#define OBSTACLES_SHOWN 10
+
+struct cluster_state {
+	struct reply members; /* an array of objects */
+	struct reply values;  /* rows of a key id and the number of values that are encrypted with it */
+};
+
+static int ask_state(struct context *context, struct cluster_state *ret_state)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ListSecretKeys body = CLUSTERD__WIRE__LIST_SECRET_KEYS__INIT;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_SECRET_KEYS;
+	request.list_secret_keys = &body;
+	if (client_ask(context->client, &request, SLICE(""), &ret_state->members, &context->error) != 0)
+		return report(context);
+	/* A server of the first release has no such view, and a cluster that has such a server stores no values. */
+	bool upgraded = strstr(ret_state->members.payload.data, "\"upgraded\":false") == NULL;
+	const char *sql = upgraded ? "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
+	                           : "SELECT '', 0 WHERE 0";
+	code = ask_query(context, sql, NULL, 0, &ret_state->values);
+	if (code != 0)
+		reply_finish(&ret_state->members);
+	return code;
+}
+
+static void state_finish(struct cluster_state *state)
+{
+	reply_finish(&state->members);
+	reply_finish(&state->values);
+}
+
+/* A string member as it stands between its quotes. */
+static struct slice text_of(struct slice object, const char *name)
+{
+	struct slice value = SLICE("\"\"");
+	json_member(object, slice_of(name), &value);
+	return (struct slice){value.data + 1, value.size - 2};
+}
+
+static bool next_value_count(struct json_iterator *rows, struct slice *ret_id, struct slice *ret_count)
+{
+	struct json_iterator cells;
+	struct slice key;
+	struct slice row;
+	if (!json_next(rows, &key, &row))
+		return false;
+	json_iterate(&cells, row);
+	if (!json_next(&cells, &key, ret_id) || !json_next(&cells, &key, ret_count))
+		return false;
+	*ret_id = (struct slice){ret_id->data + 1, ret_id->size - 2};
+	return true;
+}
+
+static void print_state_json(const struct cluster_state *state)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	struct json_iterator rows;
+	struct slice id;
+	struct slice count;
+	json_begin_object(&json, NULL);
+	json_write_raw(&json, "members", state->members.payload);
+	json_begin_object(&json, "stored_values");
+	for (json_iterate(&rows, state->values.payload); next_value_count(&rows, &id, &count);) {
+		json_write_key(&json, id);
+		json_write_raw(&json, NULL, count);
+	}
+	json_end_object(&json);
+	json_end_object(&json);
+	output_json(buffer_slice(&text), stdout);
+	buffer_finish(&text);
+}
+
+int run_cluster_secret_status(struct context *context, const struct arguments *arguments)
+{
+	struct cluster_state state;
+	struct json_iterator rows;
+	struct slice id;
+	struct slice count;
+	(void)arguments;
+	int code = ask_state(context, &state);
+	if (code != 0)
+		return code;
+	if (context->form == OUTPUT_TABLE) {
+		output_objects(OUTPUT_TABLE, state.members.payload, stdout);
+		for (json_iterate(&rows, state.values.payload); next_value_count(&rows, &id, &count);)
+			printf("Stored values encrypted with %.*s: %.*s\n", SLICE_ARGS(id), SLICE_ARGS(count));
+	} else {
+		print_state_json(&state);
+	}
+	state_finish(&state);
+	return EXIT_DONE;
+}
+
+/* --- checking a step ---------------------------------------------------------------------------------------------- */
+
+static bool find_key(const struct keyring *keyring, struct slice id, size_t *ret_index)
+{
+	char text[KEYRING_ID_SIZE];
+	for (size_t i = 0; i < keyring->count; i++) {
+		keyring_format_id(keyring->keys[i].id, text);
+		if (slice_is_any_case(id, text)) {
+			*ret_index = i;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Why this member could not work with a node that has the edited file; false: it could. */
+static bool member_obstacle(const struct keyring *keyring, struct slice member, struct error *ret_obstacle)
+{
+	char in_use[KEYRING_ID_SIZE];
+	struct slice upgraded = SLICE("");
+	struct slice uses = text_of(member, "uses");
+	struct slice accepts = text_of(member, "accepts");
+	size_t index = 0;
+	keyring_format_id(keyring->keys[0].id, in_use);
+	json_member(member, SLICE("upgraded"), &upgraded);
+	if (!slice_is(upgraded, "true"))
+		error_set(ret_obstacle, ERR_CONFLICT, "runs a version that cannot rotate secrets; upgrade it");
+	else if (uses.size == 0)
+		error_set(ret_obstacle, ERR_CONFLICT, "has not announced its secrets; start it or remove it");
+	else if (memmem(accepts.data, accepts.size, in_use, strlen(in_use)) == NULL)
+		error_set(ret_obstacle, ERR_CONFLICT, "does not accept %s; copy the current file to it", in_use);
+	else if (!find_key(keyring, uses, &index))
+		error_set(ret_obstacle, ERR_CONFLICT, "still uses %.*s; copy the current file to it", SLICE_ARGS(uses));
+	else
+		return false;
+	return true;
+}
+
+static int check_step(struct context *context, const struct keyring *keyring, const char *path)
+{
+	struct cluster_state state;
+	struct json_iterator iterator;
+	struct error obstacle;
+	struct slice key;
+	struct slice value;
+	size_t index = 0;
+	size_t obstacles = 0;
+	int code = ask_state(context, &state);
+	if (code != 0)
+		return code;
+	for (json_iterate(&iterator, state.members.payload); json_next(&iterator, &key, &value);) {
+		struct slice name = text_of(value, "name");
+		struct slice health = text_of(value, "state");
+		if (member_obstacle(keyring, value, &obstacle) && obstacles++ < OBSTACLES_SHOWN)
+			fprintf(stderr, "clusterctl: member %.*s (%.*s) %s\n", SLICE_ARGS(name), SLICE_ARGS(health),
+			        obstacle.text);
+	}
+	if (obstacles > OBSTACLES_SHOWN)
+		fprintf(stderr, "clusterctl: and %zu more members\n", obstacles - OBSTACLES_SHOWN);
+	for (json_iterate(&iterator, state.values.payload); next_value_count(&iterator, &key, &value);) {
+		if (find_key(keyring, key, &index))
+			continue;
+		fprintf(stderr,
+		        "clusterctl: stored values are still encrypted with %.*s (%.*s in all); wait until the leader "
+		        "has re-encrypted them\n",
+		        SLICE_ARGS(key), SLICE_ARGS(value));
+		obstacles++;
+	}
+	state_finish(&state);
+	if (obstacles != 0)
+		fprintf(stderr, "%s was not changed. Use --force to change it anyway.\n", path);
+	return obstacles != 0 ? EXIT_FAILED : EXIT_DONE;
+}
+
+/* --- editing the file --------------------------------------------------------------------------------------------- */
+
+static int load(const char *path, struct keyring *ret_keyring, struct error *error)
+{
+	struct buffer text = BUFFER_EMPTY;
+	*ret_keyring = (struct keyring){0};
+	int code = secret_file_read(path, &text, error);
+	if (code == 0 && keyring_parse(buffer_slice(&text), ret_keyring, error) != 0)
+		code = error_prefix(error, "secret file %s", path);
+	secret_file_forget(&text);
+	return code;
+}
+
+static int save(const char *path, const struct keyring *keyring, struct error *error)
+{
+	struct buffer text = BUFFER_EMPTY;
+	keyring_format(keyring, &text);
+	int code = secret_file_replace(path, buffer_slice(&text), error);
+	secret_file_forget(&text);
+	return code;
+}
+
+static int add_key(struct keyring *keyring, const char *from, struct error *error)
+{
+	struct keyring other = {0};
+	struct buffer text = BUFFER_EMPTY;
+	int code = from != NULL ? load(from, &other, error) : secret_file_generate(&text, error);
+	if (code == 0)
+		code = keyring_add(keyring, buffer_slice(from != NULL ? &other.keys[0].text : &text), error);
+	keyring_finish(&other);
+	secret_file_forget(&text);
+	return code;
+}
+
+int run_cluster_secret_add(struct context *context, const struct arguments *arguments)
+{
+	const char *path = arguments->values[0];
+	char id[KEYRING_ID_SIZE];
+	struct keyring keyring;
+	bool done = load(path, &keyring, &context->error) == 0 &&
+	            add_key(&keyring, flag_value(arguments, "--from"), &context->error) == 0 &&
+	            save(path, &keyring, &context->error) == 0;
+	if (done)
+		keyring_format_id(keyring.keys[keyring.count - 1].id, id);
+	keyring_finish(&keyring);
+	if (!done)
+		return report(context);
+	puts(id);
+	return EXIT_DONE;
+}
+
+static int edit(struct keyring *keyring, const char *path, const char *id, bool remove, struct error *error)
+{
+	size_t index = 0;
+	if (!find_key(keyring, slice_of(id), &index))
+		return error_set(error, ERR_NOT_FOUND,
+		                 "%s has no secret with this id; clusterctl cluster-secret status lists the ids", path);
+	if (remove && index == 0)
+		return error_set(error, ERR_CONFLICT,
+		                 "secret %s is in use; first switch to another with cluster-secret use", id);
+	if (remove)
+		keyring_remove(keyring, index);
+	else
+		keyring_use(keyring, index);
+	return 0;
+}
+
+static int run_step(struct context *context, const struct arguments *arguments, bool remove)
+{
+	const char *path = arguments->values[0];
+	struct keyring keyring;
+	int code = EXIT_DONE;
+	if (load(path, &keyring, &context->error) != 0 ||
+	    edit(&keyring, path, arguments->values[1], remove, &context->error) != 0)
+		code = report(context);
+	if (code == EXIT_DONE && flag_value(arguments, "--force") == NULL)
+		code = check_step(context, &keyring, path);
+	if (code == EXIT_DONE && save(path, &keyring, &context->error) != 0)
+		code = report(context);
+	keyring_finish(&keyring);
+	return code;
+}
+
+int run_cluster_secret_use(struct context *context, const struct arguments *arguments)
+{
+	return run_step(context, arguments, false);
+}
+
+int run_cluster_secret_remove(struct context *context, const struct arguments *arguments)
+{
+	return run_step(context, arguments, true);
+}

@@ -1,0 +1,466 @@
+#include "files.h"
+
+#include "base/duration.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "workflow/types/quantity.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LATE_ANSWER_MS 1000
+
+static msec now(void)
+{
+	struct timespec time;
+	clock_gettime(CLOCK_MONOTONIC, &time);
+	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
+}
+
+/* The node may only just be starting: its socket is not there yet. What is left of the time is for its answer. */
+static int await_node(struct context *context)
+{
+	struct client_options options = client_options_of(context);
+	msec deadline = now() + context->timeout;
+	while (client_open(&options, &context->client, &context->error) != 0) {
+		options.timeout = deadline - now();
+		if (options.timeout <= 0 || context->error.code == ERR_DENIED || context->error.code == ERR_VERSION)
+			return report(context);
+		usleep(20000);
+		if (context->address_is_default) /* the node may have created its socket by now */
+			options.address = context->address = default_address();
+	}
+	return 0;
+}
+
+/* What is printed as it is told. */
+struct told {
+	bool some; /* something was */
+	bool over;
+	struct clusterd_error error;
+};
+
+static void note_end(struct told *told, const struct clusterd_error *error)
+{
+	told->over = true;
+	told->error = *error;
+}
+
+static void print_lead(void *context, const struct clusterd_lead *lead, const struct clusterd_error *error)
+{
+	struct buffer line = BUFFER_EMPTY;
+	if (error != NULL) {
+		note_end(context, error);
+		return;
+	}
+	buffer_append_string(&line, "{\"node\":");
+	json_quote(&line, slice_of(lead->node));
+	buffer_format(&line, ",\"state\":\"%s\",\"leader\":", lead->state);
+	json_quote(&line, slice_of(lead->leader));
+	printf("%s,\"term\":%" PRIu64 "}\n", buffer_string(&line), lead->term);
+	buffer_finish(&line);
+}
+
+static void print_member(void *context, const struct clusterd_member *member, const struct clusterd_error *error)
+{
+	if (error != NULL)
+		note_end(context, error);
+	else if (!member->gone)
+		puts(member->json);
+}
+
+/* Until nobody reads it any more. */
+static int follow(struct context *context, const struct told *told)
+{
+	while (!told->over && client_follow(context->client))
+		continue;
+	return told->over ? report_failure(context, &told->error) : EXIT_DONE;
+}
+
+static int follow_lead(struct context *context)
+{
+	struct told told = {0};
+	struct clusterd_lead_watch *watch = clusterd_lead_watch_create(client_library(context->client), print_lead, &told);
+	int code = follow(context, &told);
+	clusterd_lead_watch_destroy(watch);
+	return code;
+}
+
+static int follow_members(struct context *context)
+{
+	struct told told = {0};
+	struct clusterd_member_watch *watch = clusterd_member_watch_create(client_library(context->client), print_member, &told);
+	int code = follow(context, &told);
+	clusterd_member_watch_destroy(watch);
+	return code;
+}
+
+/* The fields of the status that an operator checks first. Null and missing fields are omitted. */
+static void print_status_summary(struct slice status)
+{
+	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
+	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
+	                                    "last_plaintext_client"};
+	struct buffer summary = BUFFER_EMPTY;
+	buffer_append_char(&summary, '{');
+	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+		struct slice value = SLICE("null");
+		json_member(status, slice_of(names[i]), &value);
+		if (json_kind(value) == JSON_NULL)
+			continue;
+		if (summary.size > 1)
+			buffer_append_char(&summary, ',');
+		json_quote(&summary, slice_of(names[i]));
+		buffer_append_char(&summary, ':');
+		buffer_append_slice(&summary, slice_is(value, "\"\"") ? SLICE("\"none\"") : value);
+	}
+	buffer_append_char(&summary, '}');
+	output_object(OUTPUT_TABLE, buffer_slice(&summary), stdout);
+	puts("Use --all to show every field.");
+	buffer_finish(&summary);
+}
+
+int run_status(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
+	struct reply reply;
+	struct slice ready = SLICE("");
+	int code = arguments->flags[0] != NULL ? await_node(context) : need_client(context);
+	if (code != 0)
+		return code;
+	body.wait_ready = arguments->flags[0] != NULL && arguments->flags[1] == NULL;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
+	request.status = &body;
+	if (arguments->flags[1] != NULL)
+		return follow_lead(context);
+	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	if (code == ERR_TIMEOUT && body.wait_ready) {
+		/* It is there, and not ready: it says why. */
+		body.wait_ready = false;
+		client_set_timeout(context->client, LATE_ANSWER_MS);
+		code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	}
+	if (code != 0)
+		return report(context);
+	if (context->form == OUTPUT_TABLE && flag_value(arguments, "--all") == NULL && isatty(STDOUT_FILENO))
+		print_status_summary(reply.payload);
+	else
+		output_object(context->form, reply.payload, stdout);
+	json_member(reply.payload, SLICE("ready"), &ready);
+	code = slice_is(ready, "true") ? EXIT_DONE : EXIT_TIME;
+	reply_finish(&reply);
+	return code;
+}
+
+static void note_members(void *context, const struct clusterd_member *member, const struct clusterd_error *error)
+{
+	struct told *told = context;
+	(void)member;
+	told->some = true;
+	if (error != NULL)
+		note_end(told, error);
+}
+
+static void print_picked(const struct context *context, const struct clusterd_member *const *members, size_t count)
+{
+	struct buffer rows = BUFFER_EMPTY;
+	for (size_t i = 0; i < count; i++)
+		buffer_format(&rows, "%s%s", i == 0 ? "[" : ",", members[i]->json);
+	buffer_append_string(&rows, count == 0 ? "[]" : "]");
+	output_objects(context->form, buffer_slice(&rows), stdout);
+	buffer_finish(&rows);
+}
+
+/* For the node that is asked. */
+static int pick_members(struct context *context, const char *level)
+{
+	struct clusterd_client *library = client_library(context->client);
+	const struct clusterd_member **members;
+	struct buffer local = BUFFER_EMPTY;
+	struct slice name = SLICE("\"\"");
+	struct told told = {0};
+	char *status;
+	size_t count;
+	if (clusterd_status(library, &status, timeout_of(context), &told.error) != 0)
+		return report_failure(context, &told.error);
+	json_member(slice_of(status), SLICE("node"), &name);
+	json_unquote(&local, name);
+	clusterd_free(status);
+	struct clusterd_member_watch *watch = clusterd_member_watch_create(library, note_members, &told);
+	client_await(context->client, &told.some, client_clock(context->client) + CLIENT_PATIENCE_MS);
+	if (!told.over && clusterd_members_pick(watch, level, buffer_string(&local), &members, &count, &told.error) == 0) {
+		print_picked(context, members, count);
+		clusterd_free(members);
+	}
+	clusterd_member_watch_destroy(watch);
+	buffer_finish(&local);
+	return told.error.code != 0 ? report_failure(context, &told.error) : EXIT_DONE;
+}
+
+int run_member_list(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Members body = CLUSTERD__WIRE__MEMBERS__INIT;
+	struct reply reply;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (arguments->flags[0] != NULL)
+		return follow_members(context);
+	if (arguments->flags[1] != NULL)
+		return pick_members(context, arguments->flags[1]);
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEMBERS;
+	request.members = &body;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return report(context);
+	output_objects(context->form, reply.payload, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_member_leave(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Leave body = CLUSTERD__WIRE__LEAVE__INIT;
+	(void)arguments;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LEAVE;
+	request.leave = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+int run_member_remove(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Remove body = CLUSTERD__WIRE__REMOVE__INIT;
+	body.member = (char *)(uintptr_t)arguments->values[0];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REMOVE;
+	request.remove = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+int run_member_promote(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Promote body = CLUSTERD__WIRE__PROMOTE__INIT;
+	body.member = (char *)(uintptr_t)arguments->values[0];
+	if (arguments->flags[0] != NULL)
+		body.instead_of = (char *)(uintptr_t)arguments->flags[0];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PROMOTE;
+	request.promote = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+int run_leader_transfer(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Transfer body = CLUSTERD__WIRE__TRANSFER__INIT;
+	if (arguments->value_count > 0)
+		body.member = (char *)(uintptr_t)arguments->values[0];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_TRANSFER;
+	request.transfer = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+int run_sql(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
+	struct reply reply;
+	long long limit = 0;
+	if (arguments->flags[0] != NULL && json_integer(slice_of(arguments->flags[0]), 1, 10000000, &limit) != 0) {
+		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 10000000\n");
+		return EXIT_USAGE;
+	}
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	body.sql = (char *)(uintptr_t)arguments->values[0];
+	body.row_limit = (uint32_t)limit;
+	body.time_limit_ms = context->timeout > UINT32_MAX ? UINT32_MAX : (uint32_t)context->timeout;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
+	request.query = &body;
+	client_set_timeout(context->client, context->timeout + 1000);
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return report(context);
+	output_rows(context->form, &reply, stdout);
+	bool cut = reply.response->rows->truncated && limit == 0;
+	reply_finish(&reply);
+	if (cut) /* whoever reads it may think that this is all */
+		fprintf(stderr, "Raise the limit with --limit, or select fewer rows or columns\n");
+	return cut ? EXIT_FAILED : EXIT_DONE;
+}
+
+int run_setting_list(struct context *context, const struct arguments *arguments)
+{
+	(void)arguments;
+	return print_query(context, "SELECT name, value FROM setting ORDER BY name", NULL, 0);
+}
+
+/* Servers of every version take a whole number with at most one unit of time, so other spellings are converted here. */
+static char *setting_value(const char *name, const char *text)
+{
+	uint64_t bytes;
+	int64_t ms;
+	if (strcmp(name, "value_max") == 0 || strcmp(name, "change_bytes_kept") == 0) {
+		if (quantity_bytes(slice_of(text), INT64_MAX, &bytes))
+			return mem_format("%" PRIu64, bytes);
+	} else if (strcmp(name, "require_tls") == 0 || strcmp(name, "allow_plaintext_peers") == 0) {
+		static const char *const words[] = {"false", "true", "0", "1", "no", "yes", "off", "on"};
+		for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+			if (strcasecmp(text, words[i]) == 0)
+				return mem_string(words[i % 2]);
+		}
+	} else if (duration_parse(slice_of(text), &ms) == 0 && !duration_is_simple(slice_of(text))) {
+		return mem_format("%" PRId64 "ms", ms);
+	}
+	return mem_string(text);
+}
+
+int run_setting_set(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__SetSetting body = CLUSTERD__WIRE__SET_SETTING__INIT;
+	body.name = (char *)(uintptr_t)arguments->values[0];
+	body.value = setting_value(body.name, arguments->values[1]);
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING;
+	request.set_setting = &body;
+	int code = ask_simple(context, &request, SLICE(""));
+	mem_free(body.value);
+	return code;
+}
+
+/* An agent has no catalog to copy, but knows who has one. It is read there, for what is so large is not passed on. */
+static int go_to_servers(struct context *context)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
+	struct client_options options = client_options_of(context);
+	struct buffer addresses = BUFFER_EMPTY;
+	struct reply reply;
+	struct client *client;
+	struct json_iterator cells;
+	struct slice key;
+	struct slice row = SLICE("[]");
+	struct slice cell;
+	body.sql = (char *)(uintptr_t)"SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'";
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
+	request.query = &body;
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	if (code != 0)
+		return code;
+	json_iterate(&cells, reply.payload);
+	json_next(&cells, &key, &row);
+	json_iterate(&cells, row);
+	if (json_next(&cells, &key, &cell) && json_kind(cell) == JSON_STRING)
+		json_unquote(&addresses, cell);
+	reply_finish(&reply);
+	options.address = buffer_string(&addresses);
+	code = client_open(&options, &client, &context->error);
+	if (code == 0) {
+		client_close(context->client);
+		context->client = client;
+	}
+	buffer_finish(&addresses);
+	return code;
+}
+
+/* Without a limit but one that is given: the first answer comes when the node has copied everything. */
+static int ask_copy(struct context *context, struct reply *ret_reply)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__SaveSnapshot body = CLUSTERD__WIRE__SAVE_SNAPSHOT__INIT;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SAVE_SNAPSHOT;
+	request.save_snapshot = &body;
+	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
+	return client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
+}
+
+static int receive_file(struct context *context, FILE *file, const char *path, unsigned long long *ret_size)
+{
+	struct reply reply;
+	int code = ask_copy(context, &reply);
+	if (code == ERR_UNSUPPORTED) {
+		code = go_to_servers(context);
+		code = code == 0 ? ask_copy(context, &reply) : code;
+	}
+	while (code == 0) {
+		bool more = reply.response->more;
+		size_t written = reply.payload.size != 0 ? fwrite(reply.payload.data, 1, reply.payload.size, file) : 0;
+		*ret_size += written;
+		if (written != reply.payload.size)
+			code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
+		reply_finish(&reply);
+		if (!more || code != 0)
+			break;
+		code = client_next(context->client, &reply, &context->error);
+	}
+	return code;
+}
+
+static char *unfinished; /* of a backup: the file beside the one that it becomes */
+
+static void remove_unfinished(int number)
+{
+	unlink(unfinished);
+	signal(number, SIG_DFL);
+	raise(number);
+}
+
+/* It is there whole or not at all, so it is written beside `path`; but what is no file, such as a pipe, is written to. */
+static int open_backup(const char *path)
+{
+	static const int deadly[] = {SIGINT, SIGTERM, SIGHUP};
+	struct stat status;
+	if (stat(path, &status) == 0 && !S_ISREG(status.st_mode))
+		return open(path, O_WRONLY | O_CLOEXEC);
+	unfinished = mem_format("%s.XXXXXX", path);
+	int descriptor = mkostemp(unfinished, O_CLOEXEC); /* the owner's alone: it is all that the cluster knows */
+	for (size_t i = 0; descriptor >= 0 && i < sizeof deadly / sizeof deadly[0]; i++) {
+		if (signal(deadly[i], SIG_IGN) != SIG_IGN)
+			signal(deadly[i], remove_unfinished);
+	}
+	return descriptor;
+}
+
+static int save(struct context *context, const char *path, unsigned long long *ret_size)
+{
+	int descriptor = open_backup(path);
+	FILE *file = descriptor >= 0 ? fdopen(descriptor, "w") : NULL;
+	if (file == NULL)
+		return error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
+	int code = receive_file(context, file, path, ret_size);
+	if (code == 0 && (fflush(file) != 0 || (unfinished != NULL && fsync(descriptor) != 0)))
+		code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
+	fclose(file);
+	if (code == 0 && unfinished != NULL)
+		code = trim_backup(unfinished, ret_size, &context->error);
+	if (code == 0 && unfinished != NULL && rename(unfinished, path) != 0)
+		code = error_set(&context->error, ERR_IO, "cannot rename %s to %s: %s", unfinished, path, strerror(errno));
+	if (code != 0 && unfinished != NULL)
+		unlink(unfinished);
+	return code;
+}
+
+int run_snapshot_save(struct context *context, const struct arguments *arguments)
+{
+	unsigned long long size = 0;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	char *target = realpath(arguments->values[0], NULL); /* a link stays one */
+	code = save(context, target != NULL ? target : arguments->values[0], &size);
+	free(target);
+	if (code != 0)
+		return report(context);
+	fprintf(stderr, "saved %llu bytes to %s\n", size, arguments->values[0]);
+	code = save_backup_files(context, arguments->values[0], flag_value(arguments, "--with-files") != NULL);
+	return code != 0 ? report(context) : EXIT_DONE;
+}

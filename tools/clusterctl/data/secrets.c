@@ -1,0 +1,182 @@
+/* The commands for users' secrets. A value is read only from stdin, because a command line is visible to other users
+ * and stays in the shell's history. */
+#include "command.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "client/client.h"
+#include "wire/crypto/user_secret.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+#define READ_MAX (USER_SECRET_SIZE_MAX + 6) /* more than a value with a byte order mark and CRLF */
+#define TERMINAL_LINE_MAX 4095              /* The terminal driver silently drops the rest of a longer line. */
+#define PASTE_WAIT_MS 50
+
+static struct termios saved_terminal;
+
+static void restore_and_raise(int number)
+{
+	tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved_terminal);
+	raise(number);
+}
+
+static int read_stdin(bool one_line, struct buffer *value, struct error *error)
+{
+	while (value->size < READ_MAX && !(one_line && value->size > 0 && value->data[value->size - 1] == '\n')) {
+		ssize_t size = read(STDIN_FILENO, buffer_reserve(value, READ_MAX), READ_MAX);
+		if (size == 0)
+			break;
+		if (size < 0 && errno != EINTR)
+			return error_set(error, ERR_IO, "cannot read standard input: %s", strerror(errno));
+		value->size += size > 0 ? (size_t)size : 0;
+	}
+	return 0;
+}
+
+/* Reads one line without echo. Further lines that were pasted with it are discarded, so that the shell does not run
+ * them. */
+static int prompt(const char *name, struct buffer *value, struct error *error)
+{
+	static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+	const struct sigaction restore = {.sa_handler = restore_and_raise, .sa_flags = (int)SA_RESETHAND};
+	struct sigaction saved[sizeof signals / sizeof signals[0]];
+	struct pollfd more = {.fd = STDIN_FILENO, .events = POLLIN};
+	struct termios silent = saved_terminal;
+	silent.c_lflag = (silent.c_lflag & ~(tcflag_t)ECHO) | ICANON;
+	for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+		sigaction(signals[i], &restore, &saved[i]);
+	tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+	fprintf(stderr, "Value of secret %s: ", name);
+	int code = read_stdin(true, value, error);
+	silent.c_lflag &= ~(tcflag_t)ICANON; /* An incomplete line counts too. */
+	tcsetattr(STDIN_FILENO, TCSANOW, &silent);
+	bool pasted = poll(&more, 1, PASTE_WAIT_MS) > 0;
+	tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved_terminal);
+	for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+		sigaction(signals[i], &saved[i], NULL);
+	fputc('\n', stderr);
+	if (code == 0 && (pasted || value->size > TERMINAL_LINE_MAX))
+		return error_set(
+			error, ERR_INVALID,
+			"a terminal takes only one line of less than %d bytes; use clusterctl secret put %s <FILE",
+			TERMINAL_LINE_MAX, name);
+	return code;
+}
+
+static int read_value(const char *name, struct buffer *value, struct error *error)
+{
+	bool terminal = tcgetattr(STDIN_FILENO, &saved_terminal) == 0;
+	int code = terminal ? prompt(name, value, error) : read_stdin(false, value, error);
+	if (code != 0)
+		return code;
+	if (value->size >= 3 && memcmp(value->data, BYTE_ORDER_MARK, 3) == 0)
+		buffer_consume(value, 3);
+	if (value->size > 0 && value->data[value->size - 1] == '\n')
+		value->size -= value->size > 1 && value->data[value->size - 2] == '\r' ? 2 : 1;
+	return user_secret_check_value(buffer_slice(value), error);
+}
+
+static bool check_name(const char *name)
+{
+	struct error error;
+	if (user_secret_check_name(slice_of(name), &error) == 0)
+		return true;
+	fprintf(stderr, "clusterctl: %s\n", error.text);
+	return false;
+}
+
+int run_secret_put(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__PutSecret body = CLUSTERD__WIRE__PUT_SECRET__INIT;
+	struct buffer value = BUFFER_EMPTY;
+	if (!check_name(arguments->values[0]))
+		return EXIT_USAGE;
+	body.name = (char *)(uintptr_t)arguments->values[0];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET;
+	request.put_secret = &body;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (client_library(context->client)->base.plaintext) {
+		fprintf(stderr,
+		        "clusterctl: a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT\n");
+		return EXIT_USAGE;
+	}
+	code = read_value(body.name, &value, &context->error) != 0
+	               ? report(context)
+	               : ask_simple(context, &request, buffer_slice(&value));
+	buffer_finish(&value);
+	return code;
+}
+
+int run_secret_delete(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__DeleteSecret body = CLUSTERD__WIRE__DELETE_SECRET__INIT;
+	if (!check_name(arguments->values[0]))
+		return EXIT_USAGE;
+	body.name = (char *)(uintptr_t)arguments->values[0];
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DELETE_SECRET;
+	request.delete_secret = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+/* Prints the list like the result of a query, with readable times. */
+static void print_table(struct slice items)
+{
+	static const char *const columns[] = {"name", "version", "updated_ms", "key_id", "readable"};
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	Clusterd__Wire__Rows rows = CLUSTERD__WIRE__ROWS__INIT;
+	struct buffer cells = BUFFER_EMPTY;
+	struct json_writer json = {.out = &cells};
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	rows.columns = (char **)(uintptr_t)columns;
+	rows.n_columns = sizeof columns / sizeof columns[0];
+	response.rows = &rows;
+	json_begin_array(&json, NULL);
+	for (json_iterate(&iterator, items); json_next(&iterator, &key, &item);) {
+		json_begin_array(&json, NULL);
+		for (size_t i = 0; i < rows.n_columns; i++) {
+			struct slice cell = SLICE("");
+			json_member(item, slice_of(columns[i]), &cell);
+			json_write_raw(&json, NULL, cell);
+		}
+		json_end_array(&json);
+	}
+	json_end_array(&json);
+	output_report(OUTPUT_TABLE, &(struct reply){.response = &response, .payload = buffer_slice(&cells)}, stdout);
+	buffer_finish(&cells);
+}
+
+int run_secret_list(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ListSecrets body = CLUSTERD__WIRE__LIST_SECRETS__INIT;
+	struct reply reply;
+	struct slice items = SLICE("[]");
+	(void)arguments;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_SECRETS;
+	request.list_secrets = &body;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return report(context);
+	if (json_check(reply.payload, NULL) == 0)
+		json_member(reply.payload, SLICE("items"), &items);
+	if (context->form == OUTPUT_TABLE)
+		print_table(items);
+	else
+		output_array(context->form, items, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
