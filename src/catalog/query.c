@@ -1,5 +1,6 @@
 #include "catalog/query.h"
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/functions.h"
@@ -335,15 +336,9 @@ static void append_real(struct buffer *rows, double value)
 
 static void append_hex(struct buffer *rows, const unsigned char *bytes, size_t size)
 {
-	static const char digits[] = "0123456789abcdef";
-	char *place = buffer_reserve(rows, 2 * size + 2);
-	*place++ = '"';
-	for (size_t i = 0; i < size; i++) {
-		*place++ = digits[bytes[i] >> 4];
-		*place++ = digits[bytes[i] & 15];
-	}
-	*place = '"';
-	rows->size += 2 * size + 2;
+	buffer_append_char(rows, '"');
+	hex_append(rows, bytes, size);
+	buffer_append_char(rows, '"');
 }
 
 static void append_value(struct buffer *rows, sqlite3_stmt *statement, int index)

@@ -7,6 +7,8 @@
 #include "wire/request.h"
 #include "wire/crypto/secret.h"
 
+#include "base/hex.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -45,12 +47,6 @@ void auth_close(struct http *http)
 static bool is_same_secret(const char *shown, const char *expected)
 {
 	return strlen(shown) == strlen(expected) && secret_equal(shown, expected, strlen(expected));
-}
-
-static void write_hex(char *text, const unsigned char *bytes, size_t size)
-{
-	for (size_t i = 0; i < size; i++)
-		snprintf(text + 2 * i, 3, "%02x", bytes[i]);
 }
 
 /* --- Host and Origin ---------------------------------------------------------------------------------------------- */
@@ -219,7 +215,7 @@ void http_create_login_code(struct http *http, const Clusterd__Wire__Caller *cal
 	unsigned char bytes[CODE_BYTES];
 	if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
 		abort(); /* It worked at startup, and cannot fail afterwards for so few bytes. */
-	write_hex(code->text, bytes, sizeof bytes);
+	hex_encode(bytes, sizeof bytes, code->text);
 	code->is_local = caller == NULL || caller->identity.len != TOKEN_IDENTITY_SIZE;
 	if (!code->is_local)
 		memcpy(code->identity, caller->identity.data, TOKEN_IDENTITY_SIZE);

@@ -1,5 +1,6 @@
 #include "net/secret_file.h"
 
+#include "base/hex.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -50,8 +51,7 @@ int secret_file_generate(struct buffer *out, struct error *error)
 	if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
 		return error_set(error, ERR_IO, "cannot get random numbers from the system: %s", strerror(errno));
 	buffer_reserve(out, 2 * sizeof bytes + 2);
-	for (size_t i = 0; i < sizeof bytes; i++)
-		buffer_format(out, "%02x", bytes[i]);
+	hex_append(out, bytes, sizeof bytes);
 	buffer_append_char(out, '\n');
 	explicit_bzero(bytes, sizeof bytes);
 	return 0;

@@ -1,5 +1,6 @@
 #include "wire/gossip.h"
 
+#include "base/hex.h"
 #include "proto/gossip.pb-c.h"
 #include "wire/message.h"
 
@@ -131,14 +132,9 @@ void gossip_encode(const struct gossip_message *message, struct arena *scratch, 
 
 static int decode_cluster_id(ProtobufCBinaryData bytes, char *ret_cluster_id)
 {
-	static const char digits[] = "0123456789abcdef";
 	if (bytes.len != 0 && bytes.len != CLUSTER_BYTES)
 		return ERR_INVALID;
-	for (size_t i = 0; i < bytes.len; i++) {
-		ret_cluster_id[2 * i] = digits[bytes.data[i] >> 4];
-		ret_cluster_id[2 * i + 1] = digits[bytes.data[i] & 15];
-	}
-	ret_cluster_id[2 * bytes.len] = '\0';
+	hex_encode(bytes.data, bytes.len, ret_cluster_id);
 	return 0;
 }
 

@@ -1,6 +1,7 @@
 #include "node.h"
 
 #include "base/buffer.h"
+#include "base/hex.h"
 #include "base/memory.h"
 #include "client/request.h"
 #include "process.h"
@@ -231,8 +232,11 @@ static int write_secret(const char *path, struct error *error)
 	unsigned char bytes[32];
 	int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	bool done = file >= 0 && getrandom(bytes, sizeof bytes, 0) == (ssize_t)sizeof bytes;
-	for (size_t i = 0; done && i < sizeof bytes; i++)
-		done = dprintf(file, "%02x", bytes[i]) == 2;
+	char text[2 * sizeof bytes + 1];
+	if (done) {
+		hex_encode(bytes, sizeof bytes, text);
+		done = dprintf(file, "%s", text) == 2 * sizeof bytes;
+	}
 	if (file >= 0)
 		close(file);
 	return done ? 0 : error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno));

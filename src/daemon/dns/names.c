@@ -1,6 +1,8 @@
 /* Parses and formats the names that names.h describes. */
 #include "daemon/dns/names.h"
 
+#include "base/hex.h"
+
 #include <ctype.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -85,7 +87,6 @@ void dns_name_of_address(const struct address *address, char ret_name[DNS_TARGET
 	bool is_ipv4 = address->any.sa_family == AF_INET;
 	const uint8_t *bytes = is_ipv4 ? (const uint8_t *)&ipv4->sin_addr : ipv6->sin6_addr.s6_addr;
 	size_t size = is_ipv4 ? sizeof ipv4->sin_addr : sizeof ipv6->sin6_addr;
-	for (size_t i = 0; i < size; i++)
-		snprintf(ret_name + 2 * i, DNS_TARGET_SIZE - 2 * i, "%02x", bytes[i]);
+	hex_encode(bytes, size, ret_name);
 	snprintf(ret_name + 2 * size, DNS_TARGET_SIZE - 2 * size, ".addr." DNS_ZONE);
 }

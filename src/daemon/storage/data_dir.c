@@ -1,5 +1,6 @@
 #include "daemon/storage/data_dir.h"
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "daemon/storage/repair.h"
@@ -70,8 +71,7 @@ static int need_identity(const struct config *config, struct vote_state *vote, s
 	}
 	if (!alone || !unbound)
 		return 0;
-	for (size_t i = 0; i < 16; i++)
-		snprintf(vote->cluster_id + 2 * i, 3, "%02x", bytes[i]);
+	hex_encode(bytes, 16, vote->cluster_id);
 	vote->founder_count = 1;
 	vote->founders[0] = vote->node_id;
 	return 0;

@@ -1,5 +1,6 @@
 #include "daemon/storage/restore.h"
 
+#include "base/hex.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "store/fs.h"
@@ -57,8 +58,7 @@ static int draw_ids(struct vote_state *vote, struct error *error)
 	unsigned char bytes[24];
 	if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
 		return error_set(error, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
-	for (size_t i = 0; i < 16; i++)
-		snprintf(vote->cluster_id + 2 * i, 3, "%02x", bytes[i]);
+	hex_encode(bytes, 16, vote->cluster_id);
 	memcpy(&vote->node_id, bytes + 16, sizeof vote->node_id);
 	vote->node_id = vote->node_id % (NODE_ID_LIMIT - 1) + 1;
 	vote->founder_count = 1;

@@ -9,6 +9,8 @@
 #include "executor/tasks/allocations_internal.h"
 #include "wire/crypto/cipher.h"
 
+#include "base/hex.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -59,8 +61,7 @@ static int derive_token(struct task *task, struct error *error)
 	derive_key((struct slice){allocations->token_key, sizeof allocations->token_key}, "allocation token",
 	           slice_of(id), bytes, sizeof bytes);
 	char *token = arena_alloc(&task->arena, 2 * sizeof bytes + 1);
-	for (size_t i = 0; i < sizeof bytes; i++)
-		snprintf(token + 2 * i, 3, "%02x", bytes[i]);
+	hex_encode(bytes, sizeof bytes, token);
 	task->facts.isolation.token = token;
 	return 0;
 }

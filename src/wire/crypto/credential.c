@@ -1,6 +1,8 @@
 /* The names of roles, what each may do, and the form of named tokens. */
 #include "wire/crypto/credential.h"
 
+#include "base/hex.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -82,6 +84,5 @@ int token_name_check(struct slice name, struct error *error)
 void token_format(const unsigned char random[TOKEN_RANDOM_SIZE], char ret_token[TOKEN_TEXT_SIZE])
 {
 	memcpy(ret_token, TOKEN_PREFIX, sizeof TOKEN_PREFIX);
-	for (size_t i = 0; i < TOKEN_RANDOM_SIZE; i++)
-		snprintf(ret_token + strlen(TOKEN_PREFIX) + 2 * i, 3, "%02x", random[i]);
+	hex_encode(random, TOKEN_RANDOM_SIZE, ret_token + strlen(TOKEN_PREFIX));
 }

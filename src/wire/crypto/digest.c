@@ -1,5 +1,7 @@
 #include "wire/crypto/digest.h"
 
+#include "base/hex.h"
+
 #include <openssl/evp.h>
 
 #include <assert.h>
@@ -32,16 +34,11 @@ void digest_add(struct digest *digest, struct slice bytes)
 
 void digest_end(struct digest *digest, char ret_hex[DIGEST_SIZE])
 {
-	static const char digits[] = "0123456789abcdef";
 	unsigned char bytes[EVP_MAX_MD_SIZE];
 	unsigned size = 0;
 	must(EVP_DigestFinal_ex((EVP_MD_CTX *)digest, bytes, &size));
 	assert(size * 2 + 1 == DIGEST_SIZE);
-	for (unsigned i = 0; i < size; i++) {
-		ret_hex[2 * i] = digits[bytes[i] >> 4];
-		ret_hex[2 * i + 1] = digits[bytes[i] & 15];
-	}
-	ret_hex[2 * size] = '\0';
+	hex_encode(bytes, size, ret_hex);
 }
 
 bool digest_is_hex(struct slice text)

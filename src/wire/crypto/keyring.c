@@ -1,6 +1,8 @@
 /* Reads and writes the contents of secret files. keyring.h describes the format. */
 #include "wire/crypto/keyring.h"
 
+#include "base/hex.h"
+
 #include <openssl/crypto.h>
 
 #include <assert.h>
@@ -192,8 +194,7 @@ void keyring_format(const struct keyring *keyring, struct buffer *out)
 	for (size_t i = 0; i < keyring->count; i++) {
 		const struct keyring_key *key = &keyring->keys[i];
 		buffer_format(out, "%s %016" PRIx64 " ", i == 0 ? "use" : "accept", key->id);
-		for (size_t at = 0; at < key->text.size; at++)
-			buffer_format(out, "%02x", (unsigned char)key->text.data[at]);
+		hex_append(out, key->text.data, key->text.size);
 		buffer_append_char(out, '\n');
 	}
 	buffer_append_string(out, "end\n");

@@ -1,6 +1,7 @@
 /* Makes and verifies the tokens of browsers. A token is verified by making it again and comparing the two. */
 #include "wire/crypto/login_token.h"
 
+#include "base/hex.h"
 #include "wire/crypto/cipher.h"
 #include "wire/crypto/secret.h"
 
@@ -11,22 +12,15 @@
 #define EXPIRY_AT (IDENTITY_AT + 2 * (size_t)TOKEN_IDENTITY_SIZE + 1)
 #define EXPIRY_DIGITS_MAX 18
 
-static char *write_hex(char *text, const unsigned char *bytes, size_t size)
-{
-	for (size_t i = 0; i < size; i++, text += 2)
-		snprintf(text, 3, "%02x", bytes[i]);
-	return text;
-}
-
 void login_token_make(const struct token_key *key, msec expires, char ret_token[LOGIN_TOKEN_SIZE])
 {
 	unsigned char proof[SECRET_PROOF_SIZE];
 	memcpy(ret_token, LOGIN_TOKEN_PREFIX, sizeof LOGIN_TOKEN_PREFIX);
-	char *at = write_hex(ret_token + IDENTITY_AT, key->identity, TOKEN_IDENTITY_SIZE);
+	char *at = hex_encode(key->identity, TOKEN_IDENTITY_SIZE, ret_token + IDENTITY_AT);
 	at += snprintf(at, sizeof ".-9223372036854775808.", ".%" PRId64 ".", expires);
 	derive_key((struct slice){(const char *)key->key, TOKEN_KEY_SIZE}, "browser login", slice_of(ret_token), proof,
 	           sizeof proof);
-	write_hex(at, proof, sizeof proof);
+	hex_encode(proof, sizeof proof, at);
 }
 
 static unsigned hex_value(char digit)

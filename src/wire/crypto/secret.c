@@ -1,5 +1,6 @@
 #include "wire/crypto/secret.h"
 
+#include "base/hex.h"
 #include "base/memory.h"
 #include "wire/crypto/cipher.h"
 
@@ -214,21 +215,11 @@ bool secret_is_proof(const struct secret *secret, const char *label, struct slic
 	return false;
 }
 
-static void print_hex(const unsigned char bytes[SECRET_PROOF_SIZE], char ret_text[SECRET_TOKEN_SIZE])
-{
-	static const char digits[] = "0123456789abcdef";
-	for (size_t i = 0; i < SECRET_PROOF_SIZE; i++) {
-		ret_text[2 * i] = digits[bytes[i] >> 4];
-		ret_text[2 * i + 1] = digits[bytes[i] & 15];
-	}
-	ret_text[2 * (size_t)SECRET_PROOF_SIZE] = '\0';
-}
-
 static void make_token(EVP_MAC_CTX *hmac, char ret_token[SECRET_TOKEN_SIZE])
 {
 	unsigned char bytes[SECRET_PROOF_SIZE];
 	digest(hmac, SLICE("client token"), SLICE(""), bytes);
-	print_hex(bytes, ret_token);
+	hex_encode(bytes, SECRET_PROOF_SIZE, ret_token);
 }
 
 void secret_token(const struct secret *secret, char ret_token[SECRET_TOKEN_SIZE])
@@ -256,7 +247,7 @@ void secret_digest(struct slice client_secret, char ret_digest[SECRET_TOKEN_SIZE
 	         &size) == NULL)
 		abort();
 	assert(size == SECRET_PROOF_SIZE);
-	print_hex(bytes, ret_digest);
+	hex_encode(bytes, SECRET_PROOF_SIZE, ret_digest);
 }
 
 bool secret_equal(const void *left, const void *right, size_t size)

@@ -13,7 +13,6 @@
 struct printer {
 	struct context *context;
 	bool labelled;      /* each line starts with its call */
-	bool terminal;      /* control characters are replaced */
 	bool in_line;       /* the last line is incomplete */
 	bool printed;       /* by the last page */
 	size_t count;       /* items so far */
@@ -37,17 +36,10 @@ static struct slice unquoted(struct slice string)
 static void print_text(struct printer *printer, const char *label, struct slice text)
 {
 	for (size_t i = 0; i < text.size; i++) {
-		unsigned char c = (unsigned char)text.data[i];
-		unsigned char following = i + 1 < text.size ? (unsigned char)text.data[i + 1] : 0;
-		bool c1 = c == 0xC2 && following >= 0x80 && following < 0xA0;
-		bool control = c1 || c == 0x7F || (c < 0x20 && c != '\n' && c != '\t');
 		if (!printer->in_line && printer->labelled)
 			fputs(label, stdout);
-		printer->in_line = c != '\n';
-		if (!printer->terminal || !control)
-			putchar(c);
-		else if (c != '\r' || following != '\n')
-			printf("\\x%02x", c1 ? (unsigned char)text.data[++i] : c);
+		printer->in_line = text.data[i] != '\n';
+		putchar(text.data[i]);
 	}
 }
 
@@ -176,7 +168,7 @@ int run_workflow_logs(struct context *context, const struct arguments *arguments
 	Clusterd__Wire__ReadLogs body = CLUSTERD__WIRE__READ_LOGS__INIT;
 	const char *call = flag_value(arguments, "--call");
 	bool following = flag_value(arguments, "--follow") != NULL;
-	struct printer printer = {.context = context, .labelled = call == NULL, .terminal = isatty(STDOUT_FILENO)};
+	struct printer printer = {.context = context, .labelled = call == NULL};
 	long long ref = 0;
 	char id[24];
 	if (call != NULL && json_integer(slice_of(call), 1, UINT32_MAX, &ref) != 0) {
