@@ -112,4 +112,15 @@ void host_transfer(void *context, struct transfer *take_transfer);
 void host_found(void *context, const struct places *places);
 void host_reader_answered(void *context, const struct reader_answer *answer);
 
+/* host_wishes.c */
+void host_refuse_busy(struct host *host, uint64_t connection, uint32_t stream);
+
+/* host_requests.c */
+host_request_handler host_serve_files;
+host_request_handler host_serve_logs;
+host_request_handler host_serve_login;
+host_request_handler host_serve_extensions;
+host_request_handler host_serve_exec;
+host_request_handler host_serve_output;
+
 #endif

@@ -105,7 +105,7 @@ static void host_send(void *context, uint64_t connection, int frame_type, const 
 }
 
 /* The node has asked for it and must not be called now, whoever the answer is for. */
-static void host_refuse_busy(struct host *host, uint64_t connection, uint32_t stream)
+void host_refuse_busy(struct host *host, uint64_t connection, uint32_t stream)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
@@ -258,38 +258,6 @@ static void host_tasks_report_all(void *context)
 	allocations_report_all(((struct host *)context)->allocations);
 }
 
-static void host_local(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-                       struct slice payload)
-{
-	struct host *host = context;
-	switch (request->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM:
-	case CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM:
-	case CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM:
-	case CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE:
-		programs_request(host->programs, connection, stream, request, payload);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS:
-		if (log_service_request(host->logs, connection, stream, request->read_logs) != 0)
-			host_refuse_busy(host, connection, stream);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE:
-		host_create_login_code(host, connection, stream, request->caller);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE:
-		extensions_request(host->extensions, connection, stream, request->call_service, payload);
-		break;
-	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
-	case CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC:
-		guests_request(host->guests, connection, stream, request, payload);
-		break;
-	default:
-		if (desk_ask(host->desk, connection, stream, request, payload) != 0)
-			host_refuse_busy(host, connection, stream);
-		break;
-	}
-}
-
 static void host_closed(void *context, uint64_t connection)
 {
 	struct host *host = context;
@@ -411,7 +379,12 @@ const struct node_host host_wishes = {
 	.clients.query = host_query,
 	.clients.save_snapshot = host_save_snapshot,
 	.clients.credential_ended = host_credential_ended,
-	.clients.local = host_local,
+	.clients.local[HOST_FILES] = host_serve_files,
+	.clients.local[HOST_LOGS] = host_serve_logs,
+	.clients.local[HOST_LOGIN] = host_serve_login,
+	.clients.local[HOST_EXTENSIONS] = host_serve_extensions,
+	.clients.local[HOST_EXEC] = host_serve_exec,
+	.clients.local[HOST_OUTPUT] = host_serve_output,
 	.clients.close = host_close_client,
 	.clients.closed = host_closed,
 	.clients.cancelled = host_cancelled,

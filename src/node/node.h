@@ -66,6 +66,11 @@ static inline bool node_tag_is_member(uint64_t tag)
 	return tag != NODE_READ_APPLY && tag != NODE_READ_LAST;
 }
 
+/* The parts of the host that serve requests themselves. A request's row in api/handlers.c names one of them. */
+enum host_service { HOST_NONE, HOST_OUTPUT, HOST_LOGS, HOST_FILES, HOST_EXEC, HOST_EXTENSIONS, HOST_LOGIN, HOST_SERVICE_COUNT };
+typedef void host_request_handler(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                                  struct slice payload);
+
 struct node_host {
 	struct {
 		msec (*now)(void *context);            /* monotonic */
@@ -139,8 +144,7 @@ struct node_host {
 		void (*query)(void *context, uint64_t connection, uint32_t stream, const struct node_query *query);
 		void (*save_snapshot)(void *context, uint64_t connection, uint32_t stream);
 		/* A request about this machine (output of tasks, …): node_respond answers it, later. NULL: no host of such requests. */
-		void (*local)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-		              struct slice payload);
+		host_request_handler *local[HOST_SERVICE_COUNT];
 		/* Nobody wants the answers of this connection any more. NULL: no host of requests about this machine. */
 		void (*closed)(void *context, uint64_t connection);
 		/* Nor that to this request. NULL: it is answered nevertheless. */

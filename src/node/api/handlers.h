@@ -12,6 +12,8 @@ struct request_handler {
 	/* Replaces the step between routing and `handle`, which by default admits a write and does nothing for other
 	 * kinds. Not for ROUTE_CONSISTENT and ROUTE_ANY_SERVER, which always go through request_read. */
 	void (*via)(const struct request *request);
+	/* With `handle = request_local`: the part of the host that serves it. */
+	enum host_service service;
 	/* The response that the result of a write is turned into. */
 	enum answer_form form;
 	/* It is admitted even when the disk is full, because it frees space or is needed by a request that does. */

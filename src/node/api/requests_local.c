@@ -43,10 +43,11 @@ void request_to_named_node(const struct request *request)
 void request_local(const struct request *request)
 {
 	struct node *node = request->node;
-	if (node->host->clients.local == NULL)
+	host_request_handler *serve = node->host->clients.local[request_handler_of(request->message)->service];
+	if (serve == NULL)
 		request_refuse(request, ERR_UNSUPPORTED, "this node does not run tasks");
 	else
-		node->host->clients.local(node->context, request->connection, request->stream, request->message, request->payload);
+		serve(node->context, request->connection, request->stream, request->message, request->payload);
 }
 
 /* --- what the host wants to know ----------------------------------------------------------------------------------- */

@@ -1,0 +1,49 @@
+/* The parts of the daemon that serve requests themselves, by enum host_service. node/api/handlers.c says which request
+ * goes to which. */
+#include "daemon/host_internal.h"
+
+void host_serve_files(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                      struct slice payload)
+{
+	struct host *host = context;
+	programs_request(host->programs, connection, stream, request, payload);
+}
+
+void host_serve_logs(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                     struct slice payload)
+{
+	struct host *host = context;
+	(void)payload;
+	if (log_service_request(host->logs, connection, stream, request->read_logs) != 0)
+		host_refuse_busy(host, connection, stream);
+}
+
+void host_serve_login(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                      struct slice payload)
+{
+	struct host *host = context;
+	(void)payload;
+	host_create_login_code(host, connection, stream, request->caller);
+}
+
+void host_serve_extensions(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                           struct slice payload)
+{
+	struct host *host = context;
+	extensions_request(host->extensions, connection, stream, request->call_service, payload);
+}
+
+void host_serve_exec(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                     struct slice payload)
+{
+	struct host *host = context;
+	guests_request(host->guests, connection, stream, request, payload);
+}
+
+void host_serve_output(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                       struct slice payload)
+{
+	struct host *host = context;
+	if (desk_ask(host->desk, connection, stream, request, payload) != 0)
+		host_refuse_busy(host, connection, stream);
+}
