@@ -9,13 +9,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The versions of the state machine that introduced a feature. A cluster uses the highest version that all its servers support
- * (machine_version). 2: COMMAND_COMPARE, NODE_GONE, the setting retention_count, `renew` of COMMAND_RETRY. */
-#define MACHINE_VERSION_COMPARE 2
-#define MACHINE_VERSION_GONE 2
-#define MACHINE_VERSION_RETENTION_COUNT 2
-#define MACHINE_VERSION_RENEW 2
-
 enum command_kind {
 	COMMAND_NOOP,          /* the first entry of a term */
 	COMMAND_OPEN_SESSION,

@@ -1,5 +1,5 @@
-/* The file with a cluster's secret (wire/crypto/secret.h). Who names none has one of his own, which all that he starts on this machine finds: it
- * works together without an option, and nobody else gets in. */
+/* The file with a cluster's secret (wire/crypto/secret.h). Who names none has one of his own, which all that he starts on this machine
+ * finds: it works together without an option, and nobody else gets in. */
 #ifndef CLUSTERD_NET_SECRET_FILE_H
 #define CLUSTERD_NET_SECRET_FILE_H
 

@@ -4,7 +4,6 @@
 #include "node/cluster/cluster.h"
 
 /* RPC came with this version of the state machine. Each member gossips the highest version that it knows. */
-#define RPC_SINCE_MACHINE_VERSION 3
 
 const struct gossip *node_gossip(const struct node *node)
 {
@@ -13,5 +12,5 @@ const struct gossip *node_gossip(const struct node *node)
 
 bool node_member_has_rpc(const struct gossip_member *member)
 {
-	return versions_of_member(member) >= RPC_SINCE_MACHINE_VERSION;
+	return versions_of_member(member) >= FEATURE_EXTENSION_RPC;
 }

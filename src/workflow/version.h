@@ -7,7 +7,45 @@
 /* The newest version that this build supports. It supports all earlier ones, too. */
 #define MACHINE_VERSION 3
 
+/* The table of features. The value of each is the first version that has it, so a test reads
+ * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
+enum {
+	/* Release 0.1 */
+	FEATURE_COMPARE = 2,         /* servers compare hashes of their tables */
+	FEATURE_GONE = 2,            /* the row of a dead node can be deleted */
+	FEATURE_RENEW = 2,           /* a retry takes up new versions of processes */
+	FEATURE_RETENTION_COUNT = 2, /* the number of finished instances is limited */
+
+	/* Release 0.2 */
+	FEATURE_ACCESS = 3,            /* named tokens and the audit table */
+	FEATURE_ARGUMENT_WARNINGS = 3, /* a repeated start with other arguments warns */
+	FEATURE_CALLER = 3,            /* nodes do not pass on a `caller` that their client has made up */
+	FEATURE_CALL_LIMITS = 3,       /* `concurrency` and `rate`; lost attempts are counted */
+	FEATURE_CHECKPOINTS = 3,
+	FEATURE_COMMON_SPELLINGS = 3, /* more ways to write declarations, durations, sizes and schedules */
+	FEATURE_EACH_ALLOWANCE = 3,
+	FEATURE_ENCRYPTION = 3, /* of connections and gossip */
+	FEATURE_ENDPOINTS = 3,
+	FEATURE_EXPRESSIONS = 3, /* `if`, `case` on literals, operators and functions */
+	FEATURE_EXTENSION_RPC = 3,
+	FEATURE_FILES = 3, /* stored files, and large files and directories in `files` */
+	FEATURE_IDEMPOTENCY_KEYS = 3,
+	FEATURE_IMPORTS = 3,
+	FEATURE_INSTANCE_CONTROL = 3, /* pause, resume, terminate and priorities */
+	FEATURE_ISOLATION = 3,
+	FEATURE_LATEST = 3,     /* `@latest` */
+	FEATURE_LOST_TASKS = 3, /* `lost_after`, `on_lost` and `fence` */
+	FEATURE_OVERRIDES = 3,  /* `with` */
+	FEATURE_PLAIN_MESSAGES = 3,
+	FEATURE_ROLLOUTS = 3,
+	FEATURE_SCHEDULE_STATUS = 3, /* a periodic job records its runs' outcomes and its problems */
+	FEATURE_SCOPES = 3,          /* `try`, `race`, `undo` and `fail` */
+	FEATURE_SECRETS = 3,
+	FEATURE_SOURCE_HINTS = 3, /* warnings and hints about likely mistakes in a file */
+	FEATURE_STEP_RESULTS = 3, /* `result` and `fatal_exit_codes` */
+};
+
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
-#define WORDING(version, before_3, since_3) ((version) < 3 ? (before_3) : (since_3))
+#define WORDING(version, old, plain) ((version) < FEATURE_PLAIN_MESSAGES ? (old) : (plain))
 
 #endif

@@ -4,8 +4,6 @@
 
 #include "coordinator/state/machine.h"
 
-#define ACCESS_VERSION 3 /* the state machine version that introduced them */
-
 int apply_token(struct machine *machine, const struct command *command, struct answer *ret_answer);
 /* Writes the command's audit record, if it has one and was not refused. */
 int audit_record(struct machine *machine, const struct command *command, const struct answer *answer);

@@ -87,7 +87,7 @@ static void warn_of_other_arguments(struct machine *machine, struct slice key, c
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
 {
 	struct catalog_instance row;
-	if (machine->version < 3 || answer->code != 0)
+	if (machine->version < FEATURE_ARGUMENT_WARNINGS || answer->code != 0)
 		return 0;
 	int code = catalog_instance_read(machine->catalog, answer->number, &row);
 	if (code == 0 && !same_value(row.args, command->start.args))
@@ -98,7 +98,7 @@ int start_compare_arguments(struct machine *machine, const struct command *comma
 int dispatch_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
 {
 	struct buffer args = BUFFER_EMPTY;
-	if (machine->version < 3 || answer->code != 0)
+	if (machine->version < FEATURE_ARGUMENT_WARNINGS || answer->code != 0)
 		return 0;
 	int code = catalog_job_args(machine->catalog, answer->number, &args);
 	if (args.size != 0 && !same_value(buffer_slice(&args), command->dispatch_job.args))
@@ -109,7 +109,7 @@ int dispatch_compare_arguments(struct machine *machine, const struct command *co
 
 int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment)
 {
-	if (machine->version < 3 || call == NULL || call->kind != INSTANCE_CALL_PROCESS ||
+	if (machine->version < FEATURE_CALL_LIMITS || call == NULL || call->kind != INSTANCE_CALL_PROCESS ||
 	    assignment->attempt <= call->attempt)
 		return 0;
 	const struct process_settings *settings = &call->process->settings;

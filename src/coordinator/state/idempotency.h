@@ -5,7 +5,6 @@
 
 #include "coordinator/state/machine.h"
 
-#define IDEMPOTENCY_VERSION 3 /* the state machine version that introduced them */
 #define IDEMPOTENCY_KEY_MAX 256
 #define IDEMPOTENCY_KEPT_MS (24 * 3600 * 1000LL)
 #define IDEMPOTENCY_KEPT_COUNT 1000000

@@ -18,7 +18,7 @@ int job_ports_record(struct machine *machine, const struct job *job, const struc
 		.version = definition->version,
 		.checked = settings->check.kind != JOB_CHECK_NONE,
 	};
-	if (machine->version < 3 || !job_has_endpoints(job, definition))
+	if (machine->version < FEATURE_ENDPOINTS || !job_has_endpoints(job, definition))
 		return 0;
 	int code = settings->port_count == 0 ? catalog_job_port_put(machine->catalog, &row) : 0;
 	for (; row.position < settings->port_count && code == 0; row.position++) {

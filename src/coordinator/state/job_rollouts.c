@@ -114,7 +114,7 @@ static int start(struct machine *machine, struct job *job, enum rollout_kind kin
 
 static bool has_rollouts(const struct machine *machine, const struct job *job)
 {
-	return machine->version >= 3 && (job_kind(job) == JOB_SERVICE || job_kind(job) == JOB_SYSTEM);
+	return machine->version >= FEATURE_ROLLOUTS && (job_kind(job) == JOB_SERVICE || job_kind(job) == JOB_SYSTEM);
 }
 
 static bool is_unfinished_update(const struct rollout *rollout)

@@ -20,7 +20,7 @@ int job_run_ended(struct machine *machine, struct job *run)
 		return 0;
 	LIST_REMOVE(run, of_periodic);
 	run->periodic = NULL;
-	if (machine->version >= 3) {
+	if (machine->version >= FEATURE_SCHEDULE_STATUS) {
 		periodic->completed += run->state == JOB_COMPLETED;
 		periodic->failed += run->state == JOB_FAILED;
 		job_changed(machine, periodic);
@@ -126,7 +126,7 @@ int apply_job_due(struct machine *machine, const struct command *command)
 		return 0; /* it was done, or is another one now */
 	int code = command->job_due.due != 0 ? begin_due(machine, periodic) : 0;
 	periodic->next_ms = command->job_due.next;
-	if (machine->version >= 3) {
+	if (machine->version >= FEATURE_SCHEDULE_STATUS) {
 		text_release(periodic->error);
 		periodic->error = command->job_due.problem.size != 0 ? text_create(command->job_due.problem) : NULL;
 	}

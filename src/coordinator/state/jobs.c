@@ -150,7 +150,7 @@ int job_set_version(struct machine *machine, struct job *job, const struct defin
 	int code = 0;
 	job->definition = definition;
 	job->next_ms = 0; /* to be computed anew */
-	if (machine->version >= 3)
+	if (machine->version >= FEATURE_ROLLOUTS)
 		adopt_allocations(machine, job);
 	if (job_kind(job) != JOB_SERVICE)
 		job->count = 0;

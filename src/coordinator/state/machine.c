@@ -42,32 +42,32 @@ struct setting_rule {
 	long long low;
 	long long high;
 	bool is_duration; /* in milliseconds */
+	unsigned since;   /* the state machine version that introduced it */
 };
 
 #define SETTING(name) #name, offsetof(struct machine_settings, name), sizeof default_settings.name
 
 static const struct setting_rule setting_rules[] = {
-	{SETTING(retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true},
-	{SETTING(each_window), 1, 10000, false},
-	{SETTING(reductions_max), 100, 10000000, false},
-	{SETTING(value_max), 1024, 8 << 20, false},
-	{SETTING(session_ttl), 1000, 24 * 3600 * 1000, true},
-	{SETTING(instances_cached), 100, 10000000, false},
-	{SETTING(changes_kept), 100, 10000000, false},
-	{SETTING(change_bytes_kept), 1 << 20, 16ll << 30, false},
-	{SETTING(topic_entries), 10, 2000000, false},
-	{SETTING(session_entries), 10, 200000, false},
-	{SETTING(voters), 1, 9, false},
-	{SETTING(compare_every), 1000, 10ll * 365 * 24 * 3600 * 1000, true},
-	{SETTING(drift), 10, 24 * 3600 * 1000, true},
-	{SETTING(retention_count), 1, 1000000000, false},
-	{SETTING(audit_retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true},
-	{SETTING(audit_count), 1, 10000000, false},
-	{SETTING(lost_after), 0, 24 * 3600 * 1000, true},
-	{SETTING(require_tls), 0, 1, false}, /* a range up to 1 is true or false */
-	{SETTING(allow_plaintext_peers), 0, 1, false},
+	{SETTING(retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true, 0},
+	{SETTING(each_window), 1, 10000, false, 0},
+	{SETTING(reductions_max), 100, 10000000, false, 0},
+	{SETTING(value_max), 1024, 8 << 20, false, 0},
+	{SETTING(session_ttl), 1000, 24 * 3600 * 1000, true, 0},
+	{SETTING(instances_cached), 100, 10000000, false, 0},
+	{SETTING(changes_kept), 100, 10000000, false, 0},
+	{SETTING(change_bytes_kept), 1 << 20, 16ll << 30, false, 0},
+	{SETTING(topic_entries), 10, 2000000, false, 0},
+	{SETTING(session_entries), 10, 200000, false, 0},
+	{SETTING(voters), 1, 9, false, 0},
+	{SETTING(compare_every), 1000, 10ll * 365 * 24 * 3600 * 1000, true, 0},
+	{SETTING(drift), 10, 24 * 3600 * 1000, true, 0},
+	{SETTING(retention_count), 1, 1000000000, false, 0},
+	{SETTING(audit_retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true, FEATURE_ACCESS},
+	{SETTING(audit_count), 1, 10000000, false, FEATURE_ACCESS},
+	{SETTING(lost_after), 0, 24 * 3600 * 1000, true, FEATURE_LOST_TASKS},
+	{SETTING(require_tls), 0, 1, false, FEATURE_ENCRYPTION}, /* a range up to 1 is true or false */
+	{SETTING(allow_plaintext_peers), 0, 1, false, FEATURE_ENCRYPTION},
 };
-#define SETTINGS_BEFORE_VERSION_3 14
 
 static void setting_put(struct machine_settings *settings, const struct setting_rule *rule, long long value)
 {
@@ -112,7 +112,7 @@ static int setting_apply(struct machine *machine, struct slice name, struct slic
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
 		const struct setting_rule *rule = &setting_rules[i];
 		long long number = 0;
-		if (!slice_is(name, rule->name) || (machine->version < 3 && i >= SETTINGS_BEFORE_VERSION_3))
+		if (!slice_is(name, rule->name) || machine->version < rule->since)
 			continue;
 		if (rule->high == 1 && !slice_is(value, "true") && !slice_is(value, "false"))
 			return error_set(error, ERR_INVALID, "setting %s must be true or false, not \"%.*s\"", rule->name,
@@ -447,7 +447,7 @@ static int apply_close(struct machine *machine, const struct command *command)
 static uint64_t count_beyond(const struct machine *machine)
 {
 	uint64_t kept = machine->settings.retention_count;
-	if (machine->version < MACHINE_VERSION_RETENTION_COUNT || machine->finished_count <= kept)
+	if (machine->version < FEATURE_RETENTION_COUNT || machine->finished_count <= kept)
 		return 0;
 	return machine->finished_count - kept;
 }
@@ -660,12 +660,12 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->now = stamp_ms(command->stamp);
 	machine->signals_taken = 0;
 	machine->drop_steps = 0;
-	bool reaches_3 = machine->version < 3 && command->machine_version >= 3;
+	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
 	if (command->machine_version > machine->version)
 		machine->version = command->machine_version;
 	catalog_recent_at(machine->catalog, index);
 	int noted = group_note_term(machine, index, term);
-	if (noted == 0 && reaches_3)
+	if (noted == 0 && gains_endpoints)
 		noted = job_ports_record_all(machine);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));

@@ -211,7 +211,7 @@ static int end_step(struct machine *machine, struct running *running, const stru
 
 static void reduce(struct machine *machine, struct running *running, struct instance_step *ret_step)
 {
-	instance_set_each_allowance(running->engine, machine->version >= 3);
+	instance_set_each_allowance(running->engine, machine->version >= FEATURE_EACH_ALLOWANCE);
 	instance_reduce(running->engine, ret_step);
 }
 
@@ -291,7 +291,7 @@ static int start_instance(struct machine *machine, const struct definition *work
 	if (code != 0)
 		return code;
 	struct instance_limits limits = running->limits;
-	limits.no_each_allowance = machine->version < 3;
+	limits.no_each_allowance = machine->version < FEATURE_EACH_ALLOWANCE;
 	instance_create(workflow, running->args, &limits, &running->engine, &step);
 	code = take_steps(machine, running, &step);
 	if (code == 0 && machine_find(machine, id) == running)
@@ -458,7 +458,7 @@ int apply_assigned(struct machine *machine, const struct command *command, struc
 		bool again = call != NULL && call->state == CALL_RUNNING && assignment->attempt > call->attempt;
 		if (call != NULL && call->state == CALL_RUNNING && assignment->attempt == call->attempt) {
 			/* It came with its worker to another node, or had only waited in a pool's queue and starts now. */
-			if (assignment->after_refusal && machine->version >= 3)
+			if (assignment->after_refusal && machine->version >= FEATURE_CALL_LIMITS)
 				call->started_ms = machine->now;
 			text_release(call->node);
 			call->node = text_hold(node);

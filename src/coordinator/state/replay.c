@@ -184,7 +184,7 @@ int checkpoint_write(struct machine *machine, uint64_t id, uint32_t step, const 
 int running_checkpoint(struct machine *machine, struct running *running, struct instance **ret_previous)
 {
 	struct buffer saved = BUFFER_EMPTY;
-	if (machine->version < 3 || !(running->must_checkpoint || instance_wants_checkpoint(running->engine)))
+	if (machine->version < FEATURE_CHECKPOINTS || !(running->must_checkpoint || instance_wants_checkpoint(running->engine)))
 		return 0;
 	running->must_checkpoint = false;
 	int code = checkpoint_write(machine, running->id, running->step, running->engine, &saved);

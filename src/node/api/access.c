@@ -9,7 +9,6 @@
 #include "wire/request.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-#define CALLER_VERSION 3 /* older nodes pass on a `caller` that their client has made up */
 
 static bool is_from_peer(const struct request *request)
 {
@@ -46,7 +45,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	const struct credential *credential = &local;
 	if (is_from_peer(request)) {
 		if (request->message->caller != NULL &&
-		    versions_is_older(node, request->connection & ~NODE_PEER_CONNECTION, CALLER_VERSION))
+		    versions_is_older(node, request->connection & ~NODE_PEER_CONNECTION, FEATURE_CALLER))
 			set_caller(request, NULL, storage);
 		return true;
 	}

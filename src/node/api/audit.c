@@ -89,7 +89,7 @@ void audit_describe(const struct request *request, struct command *command, stru
 {
 	struct slice object = command->audit.object;
 	command->audit = (struct command_audit){0};
-	if (versions_current(request->node) < ACCESS_VERSION)
+	if (versions_current(request->node) < FEATURE_ACCESS)
 		return;
 	if (object.data == NULL) {
 		append_object(request, storage);
@@ -122,7 +122,7 @@ void audit_handle(const struct request *request)
 	uint64_t refused = node->counts.refused;
 	handler->handle(request);
 	if (action == NULL || node->counts.refused != refused || node->failed ||
-	    (!node->agent && versions_current(node) < ACCESS_VERSION))
+	    (!node->agent && versions_current(node) < FEATURE_ACCESS))
 		return;
 	append_object(request, &object);
 	object.size = audit_text(buffer_slice(&object)).size;
@@ -137,7 +137,7 @@ void request_record_audit(const struct request *request)
 	command.audit.token = audit_text(slice_of(body->token));
 	command.audit.action = audit_text(slice_of(body->action));
 	command.audit.object = audit_text(slice_of(body->object));
-	if (versions_current(request->node) >= ACCESS_VERSION)
+	if (versions_current(request->node) >= FEATURE_ACCESS)
 		node_propose(request->node, &command, true);
 	respond_text(request, SLICE(""));
 }

@@ -9,12 +9,12 @@ static void refuse_during_upgrade(const struct request *request)
 {
 	request_refuse(request, ERR_VERSION,
 	               "idempotency keys need state machine version %d; finish upgrading the servers, or omit the key",
-	               IDEMPOTENCY_VERSION);
+	               FEATURE_IDEMPOTENCY_KEYS);
 }
 
 bool request_key_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member)
 {
-	return message->idempotency_key[0] == '\0' || !versions_is_older(node, member, IDEMPOTENCY_VERSION);
+	return message->idempotency_key[0] == '\0' || !versions_is_older(node, member, FEATURE_IDEMPOTENCY_KEYS);
 }
 
 bool request_key_unsupported(const struct request *request, uint64_t leader)
@@ -39,7 +39,7 @@ bool request_is_repeat(const struct request *request, enum answer_form form)
 		               IDEMPOTENCY_KEY_MAX);
 		return true;
 	}
-	if (versions_current(request->node) < IDEMPOTENCY_VERSION) {
+	if (versions_current(request->node) < FEATURE_IDEMPOTENCY_KEYS) {
 		refuse_during_upgrade(request);
 		return true;
 	}

@@ -95,6 +95,8 @@ void request_follow(const struct request *request, bool members, uint64_t seen);
 /* answers.c */
 void request_refuse(const struct request *request, int code, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
+/* Refuses the request if the cluster does not have `feature` (workflow/version.h) yet. `what` names it for the client. */
+bool request_supported(const struct request *request, uint64_t feature, const char *what);
 void respond_text(const struct request *request, struct slice text);
 /* It is answered when what it waits for comes. */
 void request_wait(const struct request *request, enum wait_kind kind, uint64_t first, uint64_t second, uint64_t more);

@@ -8,18 +8,6 @@
 
 #define PRIORITY_MAX 1000
 
-/* Refuses the request if an older server would not understand its log entry. */
-static bool cluster_supports(const struct request *request, const char *feature)
-{
-	uint64_t version = versions_current(request->node);
-	if (version < 3)
-		request_refuse(request, ERR_UNSUPPORTED,
-		               "%s needs state machine version 3, but the cluster runs version %" PRIu64
-		               "; upgrade all servers first",
-		               feature, version);
-	return version >= 3;
-}
-
 static void propose_start(const struct request *request, const struct definition *workflow)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
@@ -32,7 +20,7 @@ static void propose_start(const struct request *request, const struct definition
 		command.start.key = slice_of(body->key);
 		command.start.args = buffer_slice(&args);
 		command.start.priority = body->priority;
-		if (versions_current(request->node) >= 3)
+		if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
 			command.start.warning = buffer_slice(&warning);
 		request_propose(request, &command);
 	}
@@ -54,7 +42,7 @@ void request_start(const struct request *request)
 	else if (body->priority < -PRIORITY_MAX || body->priority > PRIORITY_MAX)
 		request_refuse(request, ERR_INVALID, "the priority must be between %d and %d, not %d", -PRIORITY_MAX,
 		               PRIORITY_MAX, body->priority);
-	else if (body->priority == 0 || cluster_supports(request, "a priority"))
+	else if (body->priority == 0 || request_supported(request, FEATURE_INSTANCE_CONTROL, "a priority"))
 		propose_start(request, workflow);
 }
 
@@ -157,7 +145,7 @@ void request_control(const struct request *request)
 		request_refuse(request, ERR_INVALID, "the action must be pause, resume or terminate");
 		return;
 	}
-	if (cluster_supports(request, "pausing, resuming or terminating a workflow"))
+	if (request_supported(request, FEATURE_INSTANCE_CONTROL, "pausing, resuming or terminating a workflow"))
 		request_propose(request, &command);
 }
 
@@ -169,7 +157,7 @@ void request_retry(const struct request *request)
 	node_calls_propose_assigned(request->node);
 	command.retry.instance = body->instance;
 	command.retry.more = machine_has_more_for(request->node->machine, body->instance);
-	command.retry.renew = !body->same_versions && versions_current(request->node) >= MACHINE_VERSION_RENEW;
+	command.retry.renew = !body->same_versions && versions_current(request->node) >= FEATURE_RENEW;
 	request_propose(request, &command);
 }
 

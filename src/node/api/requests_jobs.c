@@ -96,8 +96,9 @@ void request_rollout_job(const struct request *request)
 {
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
 	struct command command = {.kind = COMMAND_ROLLOUT, .rollout = {.job = body->job, .version = body->version}};
-	if (versions_current(request->node) < 3) {
-		request_refuse(request, ERR_UNSUPPORTED, "rollouts need state machine version 3; upgrade all servers first");
+	if (versions_current(request->node) < FEATURE_ROLLOUTS) {
+		request_refuse(request, ERR_UNSUPPORTED, "rollouts need state machine version %d; upgrade all servers first",
+		               FEATURE_ROLLOUTS);
 	} else if (body->action > ROLLOUT_RESTART) {
 		request_refuse(request, ERR_INVALID, "unknown rollout action %u", body->action);
 	} else {

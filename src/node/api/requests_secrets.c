@@ -14,10 +14,10 @@ static uint64_t next_nonce(const struct node *node)
 
 static bool is_supported(const struct request *request)
 {
-	bool supported = request->node->secret != NULL && versions_current(request->node) >= 3;
+	bool supported = request->node->secret != NULL && versions_current(request->node) >= FEATURE_SECRETS;
 	if (!supported)
 		request_refuse(request, ERR_UNSUPPORTED,
-		               "secrets need state machine version 3; upgrade all servers first");
+		               "secrets need state machine version %d; upgrade all servers first", FEATURE_SECRETS);
 	return supported;
 }
 

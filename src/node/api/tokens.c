@@ -191,7 +191,7 @@ bool node_credentials_pending(const struct node *node)
 	const struct tokens *tokens = node->api->tokens;
 	return node->agent && tokens->term == 0 &&
 	       node->host->clock.now(node->context) - PENDING_MS < tokens->started &&
-	       !versions_is_older(node, node_leader(node), ACCESS_VERSION);
+	       !versions_is_older(node, node_leader(node), FEATURE_ACCESS);
 }
 
 /* --- between nodes ------------------------------------------------------------------------------------------------ */
@@ -302,7 +302,7 @@ static bool send_lists(struct node *node, msec now)
 	bool waits = false;
 	for (uint64_t id = 0; !node->failed && gossip_next(node->gossip, id, &member); id = member.id) {
 		if (has_confirmed(tokens, &member) || !gossip_is_live(&member) ||
-		    versions_of_member(&member) < ACCESS_VERSION)
+		    versions_of_member(&member) < FEATURE_ACCESS)
 			continue;
 		waits = true;
 		struct recipient *recipient = recipient_find(tokens, member.id);
@@ -387,10 +387,10 @@ static bool may_change(const struct request *request, const char *name)
 	struct error error;
 	if (token_name_check(slice_of(name), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
-	else if (versions_current(request->node) < ACCESS_VERSION || request->node->secret == NULL)
+	else if (versions_current(request->node) < FEATURE_ACCESS || request->node->secret == NULL)
 		request_refuse(request, ERR_VERSION,
 		               "named tokens need state machine version %d; finish upgrading the servers",
-		               ACCESS_VERSION);
+		               FEATURE_ACCESS);
 	else
 		return true;
 	return false;

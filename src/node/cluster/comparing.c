@@ -11,7 +11,7 @@
 
 void comparing_ask(struct node *node)
 {
-	if (versions_current(node) < MACHINE_VERSION_COMPARE || raft_configuration(node->raft)->count < 2 ||
+	if (versions_current(node) < FEATURE_COMPARE || raft_configuration(node->raft)->count < 2 ||
 	    node_time(node) - machine_compared(node->machine) < machine_settings(node->machine)->compare_every)
 		return;
 	node_propose(node, &(struct command){.kind = COMMAND_COMPARE}, true);

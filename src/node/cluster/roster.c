@@ -129,7 +129,7 @@ bool roster_forget(struct node *node, uint64_t id)
 {
 	const struct node_use *use = machine_node(node->machine, id);
 	struct command command = {.kind = COMMAND_NODE};
-	if (versions_current(node) < MACHINE_VERSION_GONE || use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) ||
+	if (versions_current(node) < FEATURE_GONE || use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) ||
 	    cluster_is_seated(node, id))
 		return false;
 	command.node.id = id;

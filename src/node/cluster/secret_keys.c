@@ -5,11 +5,9 @@
 #include "base/json_writer.h"
 #include "wire/crypto/keyring.h"
 
-#define ENCRYPTION_VERSION 3 /* of the state machine; it came with encrypted connections */
-
 bool cluster_is_released(const struct gossip_member *member)
 {
-	return versions_of_member(member) < ENCRYPTION_VERSION;
+	return versions_of_member(member) < FEATURE_ENCRYPTION;
 }
 
 void secret_keys_turn(struct node *node)
@@ -59,7 +57,7 @@ void cluster_print_secret_keys(const struct node *node, struct buffer *out)
 		uint64_t id = configuration->members[i].id;
 		if (!gossip_find(node->gossip, id, &member))
 			print_member(&json, cluster_member_name(node, id), "unknown",
-			             versions_current(node) < ENCRYPTION_VERSION, SLICE(""));
+			             versions_current(node) < FEATURE_ENCRYPTION, SLICE(""));
 	}
 	json_end_array(&json);
 }

@@ -8,7 +8,6 @@
 
 #include "wire/frame.h"
 
-#define TLS_SINCE_MACHINE_VERSION 3
 #define CHECK_MS 200 /* between two scans of the members during an upgrade */
 
 bool node_requires_tls(const struct node *node)
@@ -35,7 +34,7 @@ void tls_policy_take(struct node *node, const Clusterd__Wire__TlsPolicy *message
 
 static void send_to(struct node *node, const struct gossip_member *member)
 {
-	if (!member->self && versions_of_member(member) >= TLS_SINCE_MACHINE_VERSION)
+	if (!member->self && versions_of_member(member) >= FEATURE_ENCRYPTION)
 		node->host->peers.send(node->context, member->id, FRAME_TLS_POLICY, 0, &node->cluster->tls.sent.base,
 		                       NULL, 0);
 }
@@ -68,12 +67,12 @@ static bool all_support_tls(struct node *node, msec now)
 	struct tls_state *tls = &node->cluster->tls;
 	struct row_check check = {.node = node, .all_known = true};
 	struct gossip_member member;
-	if (versions_current(node) < TLS_SINCE_MACHINE_VERSION || now < tls->check_at ||
+	if (versions_current(node) < FEATURE_ENCRYPTION || now < tls->check_at ||
 	    catalog_committing(node->catalog))
 		return false;
 	tls->check_at = now + CHECK_MS;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (member.state != GOSSIP_LEFT && versions_of_member(&member) < TLS_SINCE_MACHINE_VERSION)
+		if (member.state != GOSSIP_LEFT && versions_of_member(&member) < FEATURE_ENCRYPTION)
 			return false;
 	}
 	return catalog_nodes(node->catalog, check_row, &check) == 0 && check.all_known;

@@ -100,7 +100,7 @@ static void propose(struct node *node, const struct job *job, msec wall)
 		error_prefix(&problem, "the schedule is suspended until the leader, %s, has its time zone", node->name);
 		command.job_due.problem = slice_of(problem.text);
 		bool recorded = job->error != NULL && slice_is(text_slice(job->error), problem.text);
-		if (job->next_ms == 0 && (recorded || versions_current(node) < 3))
+		if (job->next_ms == 0 && (recorded || versions_current(node) < FEATURE_SCHEDULE_STATUS))
 			return;
 	}
 	if (note_proposed(node->placing, job))

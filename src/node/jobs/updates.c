@@ -193,7 +193,7 @@ static bool replace(const struct review *review, const struct allocation *old)
 	struct scheduler *scheduler = review->placing->scheduler;
 	if (job_lacks_secrets(review->node, job))
 		return false;
-	if (versions_current(review->node) >= 3 && allocation_may_overlap(old) && start_replacement(review, old))
+	if (versions_current(review->node) >= FEATURE_ROLLOUTS && allocation_may_overlap(old) && start_replacement(review, old))
 		return true;
 	if (is_draining(old) ? !scheduler_can_move(scheduler, job->id, settings, 1)
 	                     : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1))

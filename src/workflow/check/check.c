@@ -80,7 +80,7 @@ static void declare_all(struct checker *checker, const struct syntax *syntax)
 		for (uint32_t j = 0; j < syntax->files[i].declaration_count; j++) {
 			const struct syntax_declaration *declaration = &syntax->files[i].declarations[j];
 			if (declaration->new_spelling.source != NULL)
-				check_needs_version(checker, 3, declaration->new_spelling, "this spelling");
+				check_needs_version(checker, FEATURE_COMMON_SPELLINGS, declaration->new_spelling, "this spelling");
 			if (declaration->kind == SYNTAX_TYPE)
 				check_declare_alias(checker, declaration);
 			else
@@ -137,7 +137,7 @@ struct target check_ref(struct checker *checker, const struct syntax_ref *ref)
 	if (ref->version_kind == SYNTAX_VERSION_NUMBER)
 		return find_version(checker, ref);
 	if (ref->version_kind == SYNTAX_VERSION_LATEST)
-		check_needs_version(checker, 3, ref->span, "`@latest`");
+		check_needs_version(checker, FEATURE_LATEST, ref->span, "`@latest`");
 	HASH_FIND(hh, checker->by_name, ref->name.data, ref->name.size, target.declared);
 	target.definition = target.declared != NULL ? target.declared->definition
 	                                            : registry_find(checker->registry, ref->name, 0);
@@ -382,7 +382,7 @@ void checker_run(struct checker *checker, const struct syntax *syntax)
 			check_body(checker, &checker->declared[i]);
 	check_recursion(checker);
 	check_signals(checker);
-	if (checker->version >= 3)
+	if (checker->version >= FEATURE_SOURCE_HINTS)
 		warn_of_empty_files(checker, syntax);
 }
 

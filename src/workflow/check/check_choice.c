@@ -196,7 +196,7 @@ static struct core *check_literals(struct checker *checker, const struct syntax_
 	uint32_t count = expr->choice.arm_count;
 	struct span head = check_head(expr->span, 4);
 	struct buffer list = BUFFER_EMPTY;
-	check_needs_version(checker, 3, head, "`case` on literals");
+	check_needs_version(checker, FEATURE_EXPRESSIONS, head, "`case` on literals");
 	if (count > CHECK_ARMS_MAX) {
 		diagnostics_error(checker->diagnostics, head, "this `case` has %u arms; the limit is %u", count, CHECK_ARMS_MAX);
 		return NULL;
@@ -225,7 +225,7 @@ static struct core *check_subject(struct checker *checker, struct case_check *ch
 	const struct syntax_expr *expr = check->expr;
 	if (expr->choice.is_if) {
 		const struct expected condition = {.type = &check_type_bool, .why = "the condition of `if`"};
-		check_needs_version(checker, 3, check_head(expr->span, 2), "`if`");
+		check_needs_version(checker, FEATURE_EXPRESSIONS, check_head(expr->span, 2), "`if`");
 		return check_expression(checker, expr->choice.subject, &condition);
 	}
 	struct core *subject = check_expression(checker, expr->choice.subject, EXPECTED_NONE);

@@ -96,7 +96,7 @@ const char *check_path_fault(struct slice path)
 
 static void warn_of_variable(const struct setting_context *context, const struct syntax_value *value, struct slice text)
 {
-	if (context->checker->version < 3 || text.size == 0 ||
+	if (context->checker->version < FEATURE_SOURCE_HINTS || text.size == 0 ||
 	    (memmem(text.data, text.size, "${", 2) == NULL && memmem(text.data, text.size, "$CLUSTERD_", 10) == NULL))
 		return;
 	struct diagnostics *diagnostics = context->checker->diagnostics;
@@ -112,7 +112,7 @@ static bool take_variable(const struct setting_context *context, const struct sy
 		                    &variable->value);
 	struct command_word *word = arena_alloc(&context->checker->unit->arena, sizeof *word);
 	if (value->kind == SYNTAX_VALUE_LOWER)
-		check_needs_version(context->checker, 3, value->span, "a parameter in `env`");
+		check_needs_version(context->checker, FEATURE_EXPRESSIONS, value->span, "a parameter in `env`");
 	variable->value = value->text;
 	variable->word = word;
 	return take_word(context, key, value, true, word);

@@ -106,7 +106,7 @@ struct core *check_try(struct checker *checker, const struct syntax_expr *expr, 
 	struct core *core = new_scopes(checker, TERM_TRY, 1, 2, expr->span);
 	struct core **body = &bodies_of(core)[0].value;
 	struct expected both = *expected;
-	check_needs_version(checker, 3, check_head(expr->span, 3), "`try`");
+	check_needs_version(checker, FEATURE_SCOPES, check_head(expr->span, 3), "`try`");
 	if (expr->attempt.handler == NULL)
 		return check_try_alone(checker, expr, expected, core);
 	bool body_first = both.type != NULL || check_synthesizes(checker, expr->attempt.body);
@@ -183,7 +183,7 @@ struct core *check_race(struct checker *checker, const struct syntax_expr *expr,
 	const struct syntax_race_arm *arms = expr->race.arms;
 	uint32_t count = expr->race.arm_count;
 	struct span head = check_head(expr->span, 4);
-	check_needs_version(checker, 3, head, "`race`");
+	check_needs_version(checker, FEATURE_SCOPES, head, "`race`");
 	if (expr->race.each != NULL)
 		return check_race_each(checker, expr, expected);
 	if (count > CHECK_ARMS_MAX) {
@@ -223,7 +223,7 @@ bool check_undo(struct checker *checker, const struct syntax_binding *from, stru
 {
 	const struct type *type = binding->value != NULL ? binding->value->type : NULL;
 	const struct expected anything = {.type = &check_type_json};
-	check_needs_version(checker, 3, from->undo->span, "`undo`");
+	check_needs_version(checker, FEATURE_SCOPES, from->undo->span, "`undo`");
 	if (checker->in_word) {
 		diagnostics_error(checker->diagnostics, from->undo->span, "a word of a command cannot contain `undo`");
 		return false;
@@ -256,7 +256,7 @@ struct core *check_fail(struct checker *checker, const struct syntax_expr *expr,
 {
 	const struct expected failure = {.type = &check_type_failure};
 	bool typed = expr->operand->kind != SYNTAX_EXPR_RECORD && check_synthesizes(checker, expr->operand);
-	check_needs_version(checker, 3, check_head(expr->span, 4), "`fail`");
+	check_needs_version(checker, FEATURE_SCOPES, check_head(expr->span, 4), "`fail`");
 	struct core *reason = check_expression(checker, expr->operand, typed ? EXPECTED_NONE : &failure);
 	if (reason != NULL && reason->type->kind != TYPE_TEXT &&
 	    !check_same(checker, reason->type, &check_type_failure)) {

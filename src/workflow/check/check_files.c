@@ -12,7 +12,7 @@ void check_imports(struct checker *checker, const struct syntax *syntax)
 		const struct syntax_file *file = &syntax->files[i];
 		if (file->file_import.source == NULL)
 			continue;
-		check_needs_version(checker, 3, file->file_import, "`import`");
+		check_needs_version(checker, FEATURE_IMPORTS, file->file_import, "`import`");
 		for (uint32_t k = 0; k < file->declaration_count; k++) {
 			const struct syntax_declaration *declaration = &file->declarations[k];
 			if (declaration->kind == SYNTAX_TYPE && slice_is(declaration->name.text, "File"))
@@ -53,7 +53,7 @@ static void add_file(struct checker *checker, struct file_list *list, size_t ind
 	file->path = (struct slice){arena_string(&checker->unit->arena, attachment->path), attachment->path.size};
 	file->hash = (struct slice){arena_string(&checker->unit->arena, attachment->hash), attachment->hash.size};
 	if (process_file_is_stored(file))
-		check_needs_version(checker, 3, span, "a large file in `files`");
+		check_needs_version(checker, FEATURE_FILES, span, "a large file in `files`");
 }
 
 /* False: no attachment is in this directory. */
@@ -70,12 +70,12 @@ static bool add_directory(struct checker *checker, struct file_list *list, struc
 			diagnostics_error(checker->diagnostics, span,
 			                  "the directories in all `files` have more than %u files together",
 			                  DIRECTORY_FILES_MAX);
-		if (checker->directory_files > DIRECTORY_FILES_MAX || checker->version < 3)
+		if (checker->directory_files > DIRECTORY_FILES_MAX || checker->version < FEATURE_FILES)
 			break;
 		add_file(checker, list, i, span);
 	}
 	if (found)
-		check_needs_version(checker, 3, span, "a directory in `files`");
+		check_needs_version(checker, FEATURE_FILES, span, "a directory in `files`");
 	return found;
 }
 
@@ -92,7 +92,7 @@ static void add_entry(const struct setting_context *context, const struct syntax
 	struct slice path;
 	if (!setting_text(context, key, value, "a list of paths", &path))
 		return;
-	path = checker->version >= 3 ? check_attachment_path(path) : path;
+	path = checker->version >= FEATURE_FILES ? check_attachment_path(path) : path;
 	const char *fault = check_path_fault(path);
 	if (fault != NULL) {
 		diagnostics_error(checker->diagnostics, value->span, "this path %s", fault);

@@ -157,7 +157,7 @@ const struct setting_rule job_rules[] = {
 	{"placement", job_placement, false, COUNTED, "it runs one task on every matching node"},
 	{.name = "nodes", .apply = job_nodes},
 	{.name = "on", .apply = job_on},
-	{.name = "secrets", .apply = job_secrets, .since = 3},
+	{.name = "secrets", .apply = job_secrets, .since = FEATURE_SECRETS},
 	{.name = "datacenter", .apply = job_datacenter},
 	{.name = "priority", .apply = job_priority},
 	{.name = "cpu", .apply = job_cpu},
@@ -183,9 +183,9 @@ const struct setting_rule job_rules[] = {
 	{"workflow", job_workflow, 3, PERIODIC, "only a periodic job starts a workflow"},
 	{"args", job_args, 3, PERIODIC, "only a periodic job starts a workflow"},
 	{"update", job_update_policy, 3, SERVICE, "only services and system jobs are updated while they run"},
-	{.name = "lost_after", .apply = job_lost_after, .since = 3},
-	{.name = "on_lost", .apply = job_on_lost, .since = 3},
-	{.name = "fence", .apply = job_fence, .since = 3},
+	{.name = "lost_after", .apply = job_lost_after, .since = FEATURE_LOST_TASKS},
+	{.name = "on_lost", .apply = job_on_lost, .since = FEATURE_LOST_TASKS},
+	{.name = "fence", .apply = job_fence, .since = FEATURE_LOST_TASKS},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 

@@ -277,7 +277,7 @@ struct core *check_operation(struct checker *checker, const struct syntax_expr *
 	const struct syntax_name *name = &expr->operation.name;
 	bool f_string = slice_is(name->text, "f");
 	struct core *core;
-	check_needs_version(checker, 3, name->span,
+	check_needs_version(checker, FEATURE_EXPRESSIONS, name->span,
 	                    f_string ? "an f-string" : check_format(checker, "`%.*s`", SLICE_ARGS(name->text)));
 	if (f_string)
 		core = check_f_string(checker, expr);

@@ -155,7 +155,7 @@ static void take_bytes(struct setting_context *context, const struct syntax_sett
 			                 SLICE_ARGS(text));
 	} else {
 		if (!quantity_bytes_is_simple(text))
-			check_needs_version(context->checker, 3, value->span, "this spelling");
+			check_needs_version(context->checker, FEATURE_COMMON_SPELLINGS, value->span, "this spelling");
 		*ret_bytes = bytes;
 	}
 }

@@ -343,13 +343,13 @@ const struct setting_rule process_rules[] = {
 	{.name = "retries", .apply = apply_retries},
 	{.name = "backoff", .apply = apply_backoff},
 	{.name = "backoff_max", .apply = apply_backoff_max},
-	{.name = "concurrency", .apply = apply_concurrency, .since = 3},
-	{.name = "rate", .apply = apply_rate, .since = 3},
-	{.name = "fatal_exit_codes", .apply = apply_fatal_exit_codes, .since = 3},
-	{.name = "result", .apply = apply_result, .since = 3},
+	{.name = "concurrency", .apply = apply_concurrency, .since = FEATURE_CALL_LIMITS},
+	{.name = "rate", .apply = apply_rate, .since = FEATURE_CALL_LIMITS},
+	{.name = "fatal_exit_codes", .apply = apply_fatal_exit_codes, .since = FEATURE_STEP_RESULTS},
+	{.name = "result", .apply = apply_result, .since = FEATURE_STEP_RESULTS},
 	{.name = "stdout", .apply = apply_stdout},
 	{.name = "env", .apply = apply_env},
-	{.name = "secrets", .apply = process_secrets, .since = 3},
+	{.name = "secrets", .apply = process_secrets, .since = FEATURE_SECRETS},
 	{.name = "on", .apply = apply_on},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];

@@ -68,7 +68,7 @@ void job_stop_signal(struct setting_context *context, const struct syntax_settin
 		if (!slice_is_any_case((struct slice){text.data + prefix, text.size - prefix}, signals[i].name))
 			continue;
 		if (bare || !slice_is(text, signals[i].name))
-			check_needs_version(context->checker, 3, value->span, "this spelling");
+			check_needs_version(context->checker, FEATURE_COMMON_SPELLINGS, value->span, "this spelling");
 		context->definition->job->stop_signal = signals[i].number;
 		return;
 	}
@@ -177,7 +177,7 @@ void job_schedule(struct setting_context *context, const struct syntax_setting *
 			diagnostics_hint(diagnostics, diagnostic, "\"30 3 * * mon-fri\", \"@daily\"");
 	} else {
 		if (schedule.extended)
-			check_needs_version(context->checker, 3, setting->value->span, "this form of schedule");
+			check_needs_version(context->checker, FEATURE_COMMON_SPELLINGS, setting->value->span, "this form of schedule");
 		context->definition->job->schedule = text;
 	}
 }

@@ -188,7 +188,7 @@ bool setting_duration(const struct setting_context *context, const struct syntax
 		return false;
 	}
 	if (value->kind == SYNTAX_VALUE_STRING)
-		check_needs_version(context->checker, 3, value->span, "a duration in quotes");
+		check_needs_version(context->checker, FEATURE_COMMON_SPELLINGS, value->span, "a duration in quotes");
 	if (duration < at_least && at_least == 1) {
 		setting_refuse(context, key, value, "a duration longer than 0");
 		return false;

@@ -89,7 +89,7 @@ void settings_check_pool_env(const struct setting_context *context);
 
 /* check_isolation.c */
 /* Rows of both tables. `sandbox` comes before the paths, and in a job all of them come after `on`. */
-#define ISOLATION_RULE(key) {.name = (key), .apply = setting_isolation, .since = 3}
+#define ISOLATION_RULE(key) {.name = (key), .apply = setting_isolation, .since = FEATURE_ISOLATION}
 #define ISOLATION_RULES ISOLATION_RULE("user"), ISOLATION_RULE("sandbox"), ISOLATION_RULE("read_only"), ISOLATION_RULE("writable")
 void setting_isolation(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_isolation(const struct setting_context *context); /* after all settings */

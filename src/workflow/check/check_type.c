@@ -340,7 +340,7 @@ static const struct {
 static void warn_of_foreign_type(struct checker *checker, struct slice name, struct span span)
 {
 	_Static_assert(sizeof foreign_types / sizeof foreign_types[0] <= 32, "one bit for each");
-	for (size_t i = 0; checker->version >= 3 && i < sizeof foreign_types / sizeof foreign_types[0]; i++) {
+	for (size_t i = 0; checker->version >= FEATURE_SOURCE_HINTS && i < sizeof foreign_types / sizeof foreign_types[0]; i++) {
 		if (!slice_is(name, foreign_types[i].name) || (checker->foreign_types & 1u << i) != 0)
 			continue;
 		checker->foreign_types |= 1u << i;

@@ -35,7 +35,7 @@ bool setting_expression(const struct setting_context *context, const struct synt
 	const struct definition *owner = context->definition;
 	struct variable **params = arena_alloc(&checker->arena, (owner->param_count + 1) * sizeof *params);
 	if (value->expr->kind != SYNTAX_EXPR_OPERATION)
-		check_needs_version(checker, 3, value->span, "a member as a word");
+		check_needs_version(checker, FEATURE_EXPRESSIONS, value->span, "a member as a word");
 	struct core *core = check_over_params(checker, owner, value->expr, params);
 	if (core == NULL || checker->diagnostics->error_count > 0)
 		return false;
@@ -104,7 +104,7 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 struct core *check_with(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
 {
 	const struct syntax_settings *settings = expr->with.settings;
-	check_needs_version(checker, 3, settings->span, "`with`");
+	check_needs_version(checker, FEATURE_OVERRIDES, settings->span, "`with`");
 	struct core *call = check_expression(checker, expr->with.operand, expected);
 	if (call == NULL)
 		return NULL;

@@ -372,7 +372,7 @@ static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 	struct placing_world *world = *state;
 	enum { AGENT = 10, DRAINED, LEFT };
 	world->fixture.node->cluster->autopilot.judge_at = 0; /* the fixture has switched this check off */
-	world->fixture.node->replica->machine_raised = MACHINE_VERSION_GONE;
+	world->fixture.node->replica->machine_raised = FEATURE_GONE;
 	note_node(world, ALICE, "alice", "{}");
 	note_node(world, AGENT, "agent", "{}");
 	note_node(world, DRAINED, "drained", "{}");
@@ -401,7 +401,7 @@ static void dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it(void 
 	note_node(world, 11, "agent", "{}");
 	assert_int_equal(remove_member(world, "agent"), 0);
 	assert_true(is_written_down(world, 10)); /* not all servers know how */
-	world->fixture.node->replica->machine_raised = MACHINE_VERSION_GONE;
+	world->fixture.node->replica->machine_raised = FEATURE_GONE;
 	body.from = node_applied_index(world->fixture.node) + 1;
 	body.tables = tables;
 	body.n_tables = 2;
