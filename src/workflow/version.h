@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 3
+#define MACHINE_VERSION 4
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -43,6 +43,21 @@ enum {
 	FEATURE_SECRETS = 3,
 	FEATURE_SOURCE_HINTS = 3, /* warnings and hints about likely mistakes in a file */
 	FEATURE_STEP_RESULTS = 3, /* `result` and `fatal_exit_codes` */
+
+	/* Release 0.3 */
+	FEATURE_CLOCK_CORRECTION = 4,
+	FEATURE_CODE_WORKFLOWS = 4,
+	FEATURE_DIRECTORIES = 4, /* as values */
+	FEATURE_IMAGES = 4,
+	FEATURE_LIMIT_BY = 4,
+	FEATURE_OPTIONAL_TYPES = 4,
+	FEATURE_QUEUES = 4,
+	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
+	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */
+	FEATURE_SIGNAL_KEY_VALUES = 4,
+	FEATURE_STOP_FIRST = 4,
+	FEATURE_TEMPLATES = 4,
+	FEATURE_VOLUMES = 4,
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -114,7 +114,8 @@ static bool check_contents(const struct request *request)
 		const Clusterd__Wire__Attachment *from = body->attachments[i];
 		char hash[CONTENT_HASH_SIZE];
 		struct file_id stored;
-		if (from->content.len == 0 && versions_current(request->node) >= FEATURE_FILES && file_id_parse(slice_of(from->hash), &stored))
+		if (from->content.len == 0 && versions_current(request->node) >= FEATURE_FILES &&
+		    file_id_parse(slice_of(from->hash), &stored))
 			continue;
 		content_hash((struct slice){(const char *)from->content.data, from->content.len}, hash);
 		if (strcmp(hash, from->hash) != 0) {
