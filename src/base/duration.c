@@ -3,6 +3,8 @@
 
 #include "base/error.h"
 
+#include <inttypes.h>
+
 #define DECIMALS_MAX 9
 
 static const struct {
@@ -80,4 +82,35 @@ bool duration_is_simple(struct slice text)
 	take(&text, '0', '9');
 	take(&text, 'a', 'z');
 	return text.size == 0;
+}
+
+/* In a form that duration_parse reads back: "250ms", "3.6s", "1h30m". */
+static void append_duration(struct buffer *out, int64_t ms)
+{
+	for (size_t unit = 0; unit < UNIT_COUNT && ms > 0; unit++) {
+		int64_t whole = ms / units[unit].ms;
+		if (whole == 0)
+			continue;
+		ms %= units[unit].ms;
+		buffer_format(out, "%" PRId64, whole);
+		if (units[unit].ms == 1000 && ms > 0) {
+			buffer_format(out, ".%03" PRId64, ms);
+			while (out->data[out->size - 1] == '0')
+				out->size--;
+			ms = 0;
+		}
+		buffer_append_string(out, units[unit].name);
+	}
+}
+
+bool duration_warn_without_unit(const char *what, struct slice text, struct buffer *out)
+{
+	struct slice digits = take(&text, '0', '9');
+	int64_t ms = number_of(digits);
+	if (text.size > 0 || ms == 0 || ms > DURATION_MAX_MS)
+		return false;
+	buffer_format(out, "%s has no unit, so %" PRId64 " means milliseconds: ", what, ms);
+	append_duration(out, ms);
+	buffer_format(out, "; for seconds, write %" PRId64 "s", ms);
+	return true;
 }

@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_BASE_DURATION_H
 #define CLUSTERD_BASE_DURATION_H
 
+#include "base/buffer.h"
 #include "base/slice.h"
 
 #include <stdint.h>
@@ -13,5 +14,8 @@
 int duration_parse(struct slice text, int64_t *ret_ms);
 /* Whether a valid duration is one whole number and its unit, the only form that state machine version 2 accepts. */
 bool duration_is_simple(struct slice text);
+/* For the places that read a bare number as milliseconds. If `text` is such a number other than 0, appends a warning that gives
+ * the duration as it was understood, and returns true. `what` names the value. */
+bool duration_warn_without_unit(const char *what, struct slice text, struct buffer *out);
 
 #endif

@@ -86,7 +86,22 @@ static bool append_items(struct slice text, struct buffer *out)
 	}
 }
 
-/* Likewise. */
+/* The parser refuses a name that starts with a capital letter. In quotes, it gets as far as the lookup of the option,
+ * which suggests the right spelling. */
+static void append_name(struct slice text, struct buffer *out)
+{
+	struct slice name = json_trim(text);
+	bool quote = name.size > 0 && isupper((unsigned char)name.data[0]) && !has(name, "\"");
+	for (const char *at = text.data; at < text.data + text.size; at++) {
+		if (quote && at == name.data)
+			buffer_append_char(out, '"');
+		buffer_append(out, *at == '-' ? "_" : at, 1);
+		if (quote && at == name.data + name.size - 1)
+			buffer_append_char(out, '"');
+	}
+}
+
+/* Returns whether a list continues on the next line. */
 static bool append_setting(struct slice text, struct buffer *out)
 {
 	size_t equals = find(text, "=");
@@ -94,8 +109,8 @@ static bool append_setting(struct slice text, struct buffer *out)
 		buffer_append_slice(out, text);
 		return false;
 	}
-	for (size_t at = 0; at <= equals; at++)
-		buffer_append(out, text.data[at] == '-' ? "_" : &text.data[at], 1);
+	append_name((struct slice){text.data, equals}, out);
+	buffer_append_char(out, '=');
 	text = after(text, equals + 1);
 	struct slice value = json_trim(text);
 	if (value.size == 0 || value.data[0] != '[' || ipv6_host_size(text) != 0) {

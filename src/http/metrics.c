@@ -100,6 +100,23 @@ static void write_status(struct buffer *out, struct slice status)
 	            !field_is(status, "problem", "\"\""));
 }
 
+static void write_versions(struct buffer *out, struct slice status)
+{
+	struct json_iterator versions;
+	struct slice key;
+	struct slice value = SLICE("\"\"");
+	json_member(status, SLICE("version"), &value);
+	describe(out, "clusterd_build_info", "gauge", "Always 1; the label is the version that this node runs.");
+	buffer_format(out, "clusterd_build_info{version=%.*s} 1\n", SLICE_ARGS(value));
+	if (!json_member(status, SLICE("member_versions"), &value))
+		return;
+	describe(out, "clusterd_members_by_version", "gauge", "Live members, by the version that they run.");
+	json_iterate(&versions, value);
+	while (json_next(&versions, &key, &value))
+		buffer_format(out, "clusterd_members_by_version{version=\"%.*s\"} %.*s\n", SLICE_ARGS(key),
+		              SLICE_ARGS(value));
+}
+
 /* Extensions name their own metrics, and do not say which are counters. */
 static void write_extensions(struct buffer *out, struct slice status)
 {
@@ -142,6 +159,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	const struct http *http = exchange->http;
 	struct buffer *out = &exchange->out;
 	write_status(out, payload);
+	write_versions(out, payload);
 	write_extensions(out, payload);
 	write_work(out, http->node);
 	write_histogram(out, "clusterd_raft_fsync_duration_seconds",

@@ -1,5 +1,7 @@
 /* The routes for the cluster itself: health, members, settings, SQL and backups. */
+#include "coordinator/state/setting_text.h"
 #include "http/internal.h"
+#include "wire/listings.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -105,9 +107,7 @@ static void list_members(struct exchange *exchange)
 
 static void list_nodes(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT node.*, coalesce(used.tasks, 0) AS tasks FROM node LEFT JOIN "
-	                                 "(SELECT node, count(*) AS tasks FROM allocation WHERE finished_ms IS NULL "
-	                                 "GROUP BY node) AS used ON used.node = node.id");
+	struct query query = query_begin(NODE_LISTING);
 	query_filter(exchange, &query, "WHERE id > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY id");
 }
@@ -131,9 +131,28 @@ static void transfer(struct exchange *exchange)
 
 static void list_settings(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT name, value FROM setting");
+	struct query query = query_begin(SETTING_LISTING);
 	query_filter(exchange, &query, "WHERE name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
+}
+
+static void reply_setting(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	(void)payload;
+	struct buffer warning = BUFFER_EMPTY;
+	json_begin_object(&exchange->json, NULL);
+	if (setting_warning(parameter_text(exchange, "name"), parameter_text(exchange, "value"), &warning))
+		json_write_slice(&exchange->json, "warning", buffer_slice(&warning));
+	json_end_object(&exchange->json);
+	buffer_finish(&warning);
+	reply_json(exchange);
+}
+
+static void set_setting(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_send(&exchange->native, SLICE(""), reply_setting);
 }
 
 /* --- SQL ---------------------------------------------------------------------------------------------------------- */
@@ -219,10 +238,11 @@ const struct route cluster_routes[] = {
 	 .request = BODY(STATUS), .permission = PERMISSION_READ,
 	 .response = "{id:integer,name:string,cluster_id:string,state:string,term:integer,primaries:[string],secondaries:[string]}"},
 	{"GET", "/v1/status", "getStatus", "Show this node's state and counters", handle_native, .request = BODY(STATUS),
-	 .response = "{node:string,state:string,ready:boolean,role:string,leader:string,cluster:string,problem:string,term:integer}"},
+	 .response = "{node:string,state:string,ready:boolean,role:string,leader:string,cluster:string,problem:string,term:integer,"
+	             "version:string,member_versions:object}"},
 	{"GET", "/v1/members", "listMembers", "List the members as this node sees them", list_members, .request = BODY(MEMBERS),
 	 .response = LIST_OF("{id:integer,name:string,role:string,address:string,datacenter:string,state:string,seat:string,"
-	                     "leader:boolean,generation:integer,tags:object,drain:string}"),
+	                     "leader:boolean,generation:integer,tags:object,drain:string,version:string}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
 	{"GET", "/v1/nodes", "listNodes", "List the nodes with their capacity and number of tasks", list_nodes,
 	 .request = BODY(QUERY),
@@ -248,7 +268,8 @@ const struct route cluster_routes[] = {
 	 .parameters = PARAMETERS(MEMBER("member", AS_TEXT, "Default: the most up-to-date voter", .field = "member"))},
 	{"GET", "/v1/settings", "listSettings", "List the cluster settings that have been changed", list_settings,
 	 .request = BODY(QUERY), .response = LIST_OF("{name:string,value:string}"), .parameters = PARAMETERS(PAGE(AS_TEXT))},
-	{"PUT", "/v1/settings/{name}", "setSetting", "Change a cluster setting", handle_native, .request = BODY(SET_SETTING),
+	{"PUT", "/v1/settings/{name}", "setSetting", "Change a cluster setting", set_setting, .request = BODY(SET_SETTING),
+	 .response = "{warning?:string}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the setting", .field = "name"),
 		MEMBER("value", AS_TEXT, "The new value", .field = "value", .required = true))},
 	{"POST", "/v1/sql", "query", "Run a read-only SQL statement", run_sql,

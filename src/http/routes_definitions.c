@@ -1,5 +1,6 @@
 /* The routes that register .flow files and show what is registered. Running or planning jobs is a registration, too. */
 #include "http/internal.h"
+#include "wire/listings.h"
 #include "wire/content.h"
 #include "wire/message.h"
 
@@ -199,8 +200,8 @@ static void run_jobs(struct exchange *exchange)
 
 static void list_definitions(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT name, version, kind, signature, registered_ms FROM process AS p "
-	                                 "WHERE version = (SELECT max(version) FROM process WHERE name = p.name)");
+	struct query query = query_begin(DEFINITION_LISTING);
+	query_filter(exchange, &query, "AND instr(lower(name), lower(?))", "search");
 	query_filter(exchange, &query, "AND kind = ?", "kind");
 	query_filter(exchange, &query, "AND name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
@@ -208,11 +209,9 @@ static void list_definitions(struct exchange *exchange)
 
 static void get_definition(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT name, version, kind, signature, registered_ms, source FROM process");
-	query_filter(exchange, &query, "WHERE name = ?", "name");
-	if (parameter_number(exchange, "version") != 0)
-		query_filter(exchange, &query, "AND version = ?", "version");
-	buffer_append_string(&query.sql, " ORDER BY version DESC LIMIT 1");
+	struct query query = query_begin("");
+	query_add_text(exchange, &query, DEFINITION_OF_NAME, parameter_text(exchange, "name"));
+	query_add_number(exchange, &query, "", parameter_number(exchange, "version"));
 	query_reply_row(exchange, &query, parameter_number(exchange, "version") != 0 ? "such version of" : "definition",
 	                parameter_text(exchange, "name"));
 }
@@ -251,7 +250,8 @@ const struct route definition_routes[] = {
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
 	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,
 	 .request = BODY(QUERY), .response = LIST_OF("{" DEFINITION ",registered_ms:integer}"),
-	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job"), PAGE(AS_TEXT))},
+	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job"),
+		QUERY("search", AS_TEXT, "Only names that contain this text, in any case"), PAGE(AS_TEXT))},
 	{"GET", "/v1/definitions/{name}", "getDefinition", "Show a definition with its source", get_definition,
 	 .request = BODY(QUERY), .response = "{" DEFINITION ",registered_ms:integer,source:string?}",
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY)},

@@ -1,6 +1,7 @@
 /* The routes for jobs, their allocations and their endpoints. routes_definitions.c has the one that runs a job file. */
 #include "base/utf8.h"
 #include "http/internal.h"
+#include "wire/listings.h"
 
 #define JOB_SHAPE                                                                                              \
 	"{id:integer,key:string?,name:string,version:integer,type:string,state:string,args:any,error:string?," \
@@ -10,9 +11,6 @@
 	"{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
 	"state:string,attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"  \
 	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?}"
-#define ALLOCATIONS                                                                                        \
-	"SELECT a.*, j.name, n.name AS node_name FROM allocation AS a LEFT JOIN job AS j ON j.id = a.job " \
-	"LEFT JOIN node AS n ON n.id = a.node"
 #define LOG_BYTES_DEFAULT (256u << 10)
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
@@ -21,15 +19,21 @@ static void job_found(struct exchange *exchange, const Clusterd__Wire__Response 
 {
 	(void)response;
 	struct slice row;
-	if (!row_first(payload, &row)) {
-		reply_problem(exchange, 404, "not_found", "there is no job %s", parameter_text(exchange, "job"));
+	const char *name = parameter_text(exchange, "job");
+	if (!row_first(payload, &row) || row_number(row, 0) == 0) {
+		reply_problem(exchange, 404, "not_found", "there is no job %s", name);
+		return;
+	}
+	if (exchange->route->request == BODY(STOP_JOB) && row_number(row, 1) > 1) {
+		reply_problem(exchange, 409, "conflict",
+		              "several active jobs are named %s; specify an id from /v1/jobs?name=%s", name, name);
 		return;
 	}
 	exchange->id = (uint64_t)row_number(row, 0);
 	exchange->then(exchange);
 }
 
-/* Sets exchange->id from the parameter `job`: an id, or the name of a job that is not a run of a periodic one. */
+/* Sets exchange->id from the parameter `job`: an id or a name. */
 static void find_job(struct exchange *exchange, exchange_step *then)
 {
 	long long id;
@@ -38,8 +42,8 @@ static void find_job(struct exchange *exchange, exchange_step *then)
 		then(exchange);
 		return;
 	}
-	struct query query = query_begin("SELECT id FROM job");
-	query_filter(exchange, &query, "WHERE name = ? AND parent IS NULL ORDER BY id DESC LIMIT 1", "job");
+	struct query query = query_begin("");
+	query_add_text(exchange, &query, JOB_OF_NAME, parameter_text(exchange, "job"));
 	exchange->then = then;
 	query_send(exchange, &query, 1, job_found);
 }
@@ -141,8 +145,8 @@ static void change_rollout(struct exchange *exchange)
 
 static void show_rollout(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT * FROM rollout");
-	query_add_number(exchange, &query, "WHERE job = ?", (int64_t)exchange->id);
+	struct query query = query_begin("");
+	query_add_number(exchange, &query, ROLLOUT_OF_JOB, (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "rollout of the job", parameter_text(exchange, "job"));
 }
 
@@ -155,27 +159,36 @@ static void get_rollout(struct exchange *exchange)
 static void list_endpoints(struct exchange *exchange)
 {
 	struct query query = query_begin("SELECT * FROM (SELECT row_number() OVER (ORDER BY allocation, port_name) "
-	                                 "AS position, * FROM endpoint");
-	query_filter(exchange, &query, "WHERE job = ?)", "job");
+	                                 "AS position, * FROM");
+	query_add_text(exchange, &query, "(" ENDPOINT_LISTING "))", parameter_text(exchange, "job"));
 	query_filter(exchange, &query, "WHERE position > CAST(? AS INTEGER)", "after");
 	query_reply_list(exchange, &query, "ORDER BY position");
 }
 
 /* --- allocations -------------------------------------------------------------------------------------------------- */
 
-static void list_allocations(struct exchange *exchange)
+static void show_allocations(struct exchange *exchange)
 {
-	struct query query = query_begin(ALLOCATIONS " WHERE 1");
-	query_filter(exchange, &query, "AND a.job = ?", "job");
-	query_filter(exchange, &query, "AND n.name = ?", "node");
+	struct query query = query_begin(ALLOCATION_LISTING " WHERE 1");
+	if (parameter_text(exchange, "job")[0] != '\0')
+		query_add_number(exchange, &query, "AND a.job = ?", (int64_t)exchange->id);
+	query_filter(exchange, &query, "AND ? IN (n.name, CAST(a.node AS TEXT))", "node");
 	query_filter(exchange, &query, "AND a.state = ?", "state");
 	query_filter(exchange, &query, "AND a.id < ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY a.id DESC");
 }
 
+static void list_allocations(struct exchange *exchange)
+{
+	if (parameter_text(exchange, "job")[0] != '\0')
+		find_job(exchange, show_allocations);
+	else
+		show_allocations(exchange);
+}
+
 static void get_allocation(struct exchange *exchange)
 {
-	struct query query = query_begin(ALLOCATIONS);
+	struct query query = query_begin(ALLOCATION_LISTING);
 	query_filter(exchange, &query, "WHERE a.id = ?", "id");
 	query_reply_row(exchange, &query, "allocation with the id", parameter_text(exchange, "id"));
 }
@@ -233,7 +246,7 @@ static void get_logs(struct exchange *exchange)
 	query_send(exchange, &query, 1, read_output);
 }
 
-#define JOB PATH("job", AS_TEXT, "The id of the job, or a name, which means the newest job of that name")
+#define JOB PATH("job", AS_TEXT, "An id, or a name: the newest active job of that name, or else the newest one")
 #define ALLOCATION PATH("id", AS_NUMBER, "The id of the allocation", .field = "allocation")
 
 /* clang-format off */
@@ -261,7 +274,8 @@ const struct route job_routes[] = {
 	{"GET", "/v1/jobs/{job}/rollout", "getRollout", "Show the latest rollout of an active job", get_rollout,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, CONSISTENCY),
 	 .response = "{job:integer,kind:string,state:string,version:integer,previous_version:integer?,reason:string?,"
-	             "started_ms:integer,finished_ms:integer?,promoted:integer}"},
+	             "started_ms:integer,finished_ms:integer?,promoted:integer,name:string,desired:integer,"
+	             "updated:integer,healthy:integer,outdated:integer}"},
 	{"POST", "/v1/jobs/{job}/promote", "promoteJob", "Promote the canaries of a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,
@@ -270,13 +284,14 @@ const struct route job_routes[] = {
 	{"POST", "/v1/jobs/{job}/restart", "restartJob", "Replace all tasks in a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/endpoints/{job}", "listEndpoints", "List the addresses of a job's healthy tasks", list_endpoints,
-	 .request = BODY(QUERY), .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name of the job"), PAGE(AS_NUMBER)),
+	 .request = BODY(QUERY), .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name or id of the job"), PAGE(AS_NUMBER)),
 	 .response = LIST_OF("{job:string,node:string,address:string,port_name:string?,port:integer?,job_id:integer,"
 	                     "task:integer,allocation:integer,version:integer}")},
 	{"GET", "/v1/allocations", "listAllocations", "List allocations, newest first", list_allocations,
 	 .request = BODY(QUERY), .response = LIST_OF(ALLOCATION_SHAPE),
 	 .parameters = PARAMETERS(
-		QUERY("job", AS_NUMBER, "Only those of this job"), QUERY("node", AS_TEXT, "Only those on the node with this name"),
+		QUERY("job", AS_TEXT, "Only those of the job with this id or name"),
+		QUERY("node", AS_TEXT, "Only those on the node with this name or id"),
 		QUERY("state", AS_TEXT, "Only those in this state"), PAGE(AS_NUMBER))},
 	{"GET", "/v1/allocations/{id}", "getAllocation", "Show an allocation", get_allocation,
 	 .request = BODY(QUERY), .response = ALLOCATION_SHAPE, .parameters = PARAMETERS(ALLOCATION, CONSISTENCY)},

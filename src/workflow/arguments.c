@@ -1,6 +1,7 @@
 /* Command-line arguments as JSON. The node uses this to start workflows and jobs, and the simulator uses it too. */
 #include "workflow/arguments.h"
 
+#include "base/duration.h"
 #include "base/json.h"
 #include "lang/parser.h"
 
@@ -31,6 +32,8 @@ int argument_from_word(const struct type *type, struct slice word, const char *w
 		json_quote(out, word);
 		return 0;
 	}
+	if (type->kind == TYPE_DURATION && warning != NULL && warning->size == 0)
+		duration_warn_without_unit(what, word, warning);
 	if (json_check(word, &syntax) == 0) {
 		buffer_append_slice(out, word);
 		return 0;

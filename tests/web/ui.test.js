@@ -291,6 +291,19 @@ describe("the web UI", () => {
     await shows(".log", /hello world\s+The task has finished/);
   });
 
+  it("takes a job's name to mean the active job, and shows the versions of the nodes", async () => {
+    cluster.write("nap.flow", 'job nap { parameters = {seconds: 1}  exec = ["sleep", seconds]  stop_grace = 1s }');
+    await run("process", "register", "nap.flow");
+    await run("job", "dispatch", "nap", "600");
+    await run("job", "dispatch", "nap", "0", "--wait");
+    await open("jobs/nap");
+    await stateIs("running");
+    await run("job", "stop", "nap");
+    await stateIs("stopped");
+    await open("");
+    await shows("td", (await cluster.json(node, "status")).version);
+  });
+
   it("creates, edits and deletes keys, and does not overwrite another change", async () => {
     const key = `../${MARKUP}?#%`;
     await open("/keys");

@@ -1,4 +1,5 @@
 #include "command.h"
+#include "hints.h"
 #include "safe_streams.h"
 
 #include "base/suggest.h"
@@ -8,6 +9,7 @@
 #include "lang/parser.h"
 #include "net/address.h"
 #include "process/child.h"
+#include "process/help_text.h"
 #include "store/room.h"
 
 #include <assert.h>
@@ -42,7 +44,13 @@ int report(struct context *context)
 	const char *text = client_whole_text(context->client, &context->error);
 	size_t length = strlen(text);
 	bool ends = length > 0 && text[length - 1] == '\n';
-	fprintf(stderr, "clusterctl: %s%s", text, ends ? "" : "\n");
+	const char *hint = hint_for_address(context);
+	if (hint != NULL && strstr(context->address, "://") != NULL)
+		fprintf(stderr, "clusterctl: cannot connect to a node at %s: the address is a URL\n", context->address);
+	else
+		fprintf(stderr, "clusterctl: %s%s", text, ends ? "" : "\n");
+	if (hint != NULL)
+		fprintf(stderr, "%s\n", hint);
 	return exit_code_of(context->error.code);
 }
 
@@ -103,7 +111,7 @@ int need_client(struct context *context)
 			                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;
 	}
-	if (context->error.code == ERR_VERSION)
+	if (context->error.code == ERR_VERSION || hint_for_address(context) != NULL)
 		return EXIT_UNREACHABLE;
 	if (address_is_file(context->address))
 		tell_of_full_disk(context->address);
@@ -183,11 +191,20 @@ static int find_token(const char *file, const char *data_dir, char **ret_token)
 
 /* --- help ---------------------------------------------------------------------------------------------------------- */
 
-/* Two columns, however many bytes the characters of the first one have. */
-static void print_row(FILE *file, const char *head, int width, const char *text)
+static void print_row(FILE *file, const char *head, size_t width, const char *text)
 {
-	int hidden = (int)(strlen(head) - text_width(slice_of(head)));
-	fprintf(file, "  %-*s %s\n", width + hidden, head, text);
+	struct buffer out = BUFFER_EMPTY;
+	help_row(&out, head, width, text);
+	fputs(buffer_string(&out), file);
+	buffer_finish(&out);
+}
+
+static void print_paragraph(const char *text)
+{
+	struct buffer out = BUFFER_EMPTY;
+	help_paragraph(&out, text);
+	fputs(buffer_string(&out), stdout);
+	buffer_finish(&out);
 }
 
 static void print_flags(const struct flag *flags)
@@ -224,7 +241,7 @@ static void print_commands(FILE *file, const char *noun)
 
 static void print_help(void)
 {
-	printf("usage: clusterctl [--address HOST:PORT,… | --data-dir DIR] [-o table|json|jsonl] [--timeout 10s] COMMAND\n");
+	print_paragraph("usage: clusterctl [OPTION]… COMMAND");
 	for (const struct command_topic *const *topic = command_topics; *topic != NULL; topic++) {
 		printf("\n%s:\n", (*topic)->title);
 		for (size_t i = 0; i < (*topic)->count; i++)
@@ -232,15 +249,16 @@ static void print_help(void)
 	}
 	printf("\nOptions:\n");
 	print_flags(global_flags);
-	printf("\nExit codes: " EXIT_CODES_TEXT ".\n"
-	       "Run clusterctl COMMAND --help for the options of a command.\n"
-	       "\nExample:\n  clusterctl run examples/countdown/countdown.flow 3\n");
+	print_paragraph("\nExit codes: " EXIT_CODES_TEXT ".\nRun clusterctl COMMAND --help for the options of a command.");
+	printf("\nExample:\n  clusterctl run examples/countdown/countdown.flow 3\n");
 }
 
 static void print_command_help(const struct command_line *command)
 {
-	printf("usage: clusterctl %s%s%s%s\n\n%s\n", command->words, command->flags[0].name != NULL ? " [OPTION]…" : "",
-	       command->usage[0] != '\0' ? " " : "", command->usage, command->summary);
+	char *text = mem_format("usage: clusterctl %s%s%s%s\n\n%s", command->words, command->flags[0].name != NULL ? " [OPTION]…" : "",
+	                        command->usage[0] != '\0' ? " " : "", command->usage, command->summary);
+	print_paragraph(text);
+	mem_free(text);
 	if (command->flags[0].name != NULL) {
 		printf("\nOptions:\n");
 		print_flags(command->flags);
@@ -326,10 +344,14 @@ static void report_unknown(const char *const *words, int count)
 	}
 	snprintf(joined, sizeof joined, "%s%s%s", words[0], count > 1 ? " " : "", count > 1 ? words[1] : "");
 	fprintf(stderr, "clusterctl: unknown command \"%s\"; ", joined);
-	if (find_nearest(joined, nearest, sizeof nearest) || (!noun && find_nearest(words[0], nearest, sizeof nearest)))
+	struct buffer hint = BUFFER_EMPTY;
+	if (hint_for_command(words[0], count > 1 ? words[1] : NULL, &hint))
+		fprintf(stderr, "%s\n", buffer_string(&hint));
+	else if (find_nearest(joined, nearest, sizeof nearest) || (!noun && find_nearest(words[0], nearest, sizeof nearest)))
 		fprintf(stderr, "did you mean \"%s\"?\n", nearest);
 	else
 		fprintf(stderr, "see clusterctl %s%s--help\n", noun ? words[0] : "", noun ? " " : "");
+	buffer_finish(&hint);
 }
 
 /* --- what was typed ------------------------------------------------------------------------------------------------ */

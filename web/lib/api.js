@@ -145,17 +145,23 @@ async function read(method, route, query, body) {
 /** @param {string} route Relative to /v1/. @param {Query} [query] */
 export const get = (route, query = {}) => read("GET", route, query);
 
+/** Reads one object of the catalog. @param {string} missing The message if there is none. @param {string} route @param {Query} [query] @returns {Promise<Row>} */
+export const getRow = (missing, route, query = {}) =>
+  get(route, { ...query, ...consistency() }).catch((error) => {
+    throw error instanceof ApiError && error.status === 404 ? new ApiError(404, missing) : error;
+  });
+
 /** The status of the node. It never waits for a leader, or for other reads. */
 export async function getStatus() {
   return readJson(await send("GET", "status", {}, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) }));
 }
 
-/** Returns the items of all pages of a list. @param {string} route @returns {Promise<Row[]>} */
-export async function getAll(route) {
+/** Returns the items of all pages of a list. @param {string} route @param {Query} [query] @returns {Promise<Row[]>} */
+export async function getAll(route, query = {}) {
   const items = [];
   let after = null;
   do {
-    const page = await get(route, { after });
+    const page = await get(route, { ...query, after });
     items.push(...page.items);
     after = page.next;
   } while (after !== null);

@@ -1,5 +1,5 @@
 // Registered workflows, processes and jobs: the list, and one definition with its source and graph.
-import { consistency, get, sql, sqlRow } from "../lib/api.js";
+import { consistency, get, getRow, path, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
@@ -17,23 +17,18 @@ import { instancesTable } from "./instances.js";
 const LIST_MAX = 500;
 
 /** The newest version of each definition. @param {string} kind "" for all. @param {string} filter Part of the name. */
-export const loadDefinitions = (kind, filter) =>
-  sql(
-    `SELECT * FROM (SELECT name, max(version) AS version, kind, substr(signature, 1, 300) AS signature, registered_ms
-      FROM process WHERE instr(lower(name), lower(?2)) GROUP BY name)
-      WHERE ?1 IN ('', kind) ORDER BY kind DESC, name LIMIT ${LIST_MAX}`,
-    kind,
-    filter.trim(),
-  );
+export async function loadDefinitions(kind, filter) {
+  const query = { search: filter.trim(), limit: LIST_MAX, ...consistency() };
+  const kinds = kind ? [kind] : ["workflow", "process", "job"];
+  const pages = await Promise.all(kinds.map((one) => get("definitions", { ...query, kind: one })));
+  return /** @type {Row[]} */ (pages.flatMap(({ items }) => items).slice(0, LIST_MAX));
+}
 
 /** @param {string} name @param {number} version 0 for the newest. */
 export const loadDefinition = (name, version) =>
-  sqlRow(
-    `There is no definition ${name}${version ? `@${version}` : ""}.`,
-    "SELECT * FROM process WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) ORDER BY version DESC LIMIT 1",
-    name,
-    version,
-  );
+  getRow(`There is no definition ${name}${version ? `@${version}` : ""}.`, path`definitions/${name}`, {
+    version: version || null,
+  });
 
 /** @param {Row[]} rows @param {(row: Row) => string} address */
 export const definitionsTable = (rows, address) => [

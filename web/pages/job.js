@@ -1,5 +1,5 @@
 // One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
-import { ApiError, get, hasLeader, path, post, sql, sqlRow } from "../lib/api.js";
+import { ApiError, consistency, get, getRow, hasLeader, path, post, sqlRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, timestamp } from "../lib/format.js";
@@ -15,31 +15,30 @@ import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
-const UNFINISHED = "FROM allocation AS a WHERE a.job = r.job AND a.finished_ms IS NULL";
-const CURRENT = "a.version = j.version AND NOT (r.restart AND a.id < r.first_allocation)";
-
-/** @param {string} id A number, or a name for the newest job that has it. */
+/** @param {string} id */
 const loadJob = (id) =>
   sqlRow(
     `There is no job ${id}.`,
-    `SELECT j.*, p.source FROM job AS j LEFT JOIN process AS p USING (name, version)
-      WHERE ${/^\d+$/.test(id) ? "j.id = ?1" : "j.name = ?1 AND j.parent IS NULL"} ORDER BY j.id DESC LIMIT 1`,
+    "SELECT j.*, p.source FROM job AS j LEFT JOIN process AS p USING (name, version) WHERE j.id = ?1",
     id,
   );
 
+/** The API decides which job a name means. @param {string} word An id or a name. */
+const findJob = async (word) =>
+  loadJob(/^\d+$/.test(word) ? word : String((await getRow(`There is no job ${word}.`, path`jobs/${word}`)).id));
+
+/** @param {Row} job @returns {Promise<Row | undefined>} */
+async function loadRollout({ id, type, finished_ms }) {
+  if (finished_ms !== null || (type !== "service" && type !== "system")) return undefined;
+  return get(`jobs/${id}/rollout`, consistency()).catch((error) => {
+    if (!(error instanceof ApiError && error.status === 404)) throw error;
+  });
+}
+
 /** @param {number} id */
 async function load(id) {
-  const [job, [rollout]] = await Promise.all([
-    loadJob(String(id)),
-    sql(
-      `SELECT r.*, (SELECT count(DISTINCT a.task) ${UNFINISHED} AND NOT a.stopping AND ${CURRENT}) AS updated,
-        (SELECT count(DISTINCT e.task) FROM endpoint AS e JOIN allocation AS a ON a.id = e.allocation
-          WHERE e.job_id = r.job AND ${CURRENT}) AS healthy,
-        (SELECT count(*) ${UNFINISHED} AND NOT (${CURRENT})) AS outdated
-        FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = ?1`,
-      id,
-    ),
-  ]);
+  const job = await loadJob(String(id));
+  const rollout = await loadRollout(job);
   const short = job.finished_ms === null && job.type !== "periodic" && job.running + job.completed < job.count;
   /** @type {Row | undefined} */
   const waiting = short && hasLeader() ? await get(`jobs/${id}/explain`).catch(ignoreApiError) : undefined;
@@ -115,9 +114,8 @@ function actions(view, job, rollout) {
 /** @param {Row} job @param {Row} rollout */
 function rolloutCard(
   job,
-  { kind, state, version, previous_version, reason, started_ms, finished_ms, updated, healthy, outdated },
+  { kind, state, version, previous_version, reason, started_ms, finished_ms, desired, updated, healthy, outdated },
 ) {
-  const desired = job.type === "system" ? job.running : job.count;
   const change =
     previous_version === null || kind === "restart" ? `Version ${version}` : `Version ${previous_version} → ${version}`;
   const label = `${count(healthy)} of ${plural(desired, "task")} of version ${job.version} healthy`;
@@ -206,7 +204,7 @@ function tab(view, { id, type }) {
 export function jobPage(view, id) {
   return once(
     view,
-    () => loadJob(id),
+    () => findJob(id),
     (job) => {
       /** @type {[string, string][]} */
       const tabs = [

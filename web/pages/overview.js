@@ -1,5 +1,5 @@
 // The overview: the state of the cluster, its capacity, the rate of work, and what needs attention.
-import { getAll, getStatus, now, sql } from "../lib/api.js";
+import { consistency, getAll, getStatus, now, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, capitalize, count, duration, plural, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -36,15 +36,14 @@ async function loadCluster() {
   const [status, members, nodes, calls, [totals]] = await Promise.all([
     getStatus(),
     getAll("members"),
-    sql(`SELECT n.id, cpu, memory, eligible, coalesce(tasks, 0) AS tasks FROM node AS n LEFT JOIN
-      (SELECT node, count(*) AS tasks FROM allocation WHERE finished_ms IS NULL GROUP BY node) AS a ON a.node = n.id`),
+    getAll("nodes", { limit: 1000, ...consistency() }),
     sql(
       `SELECT c.state, CASE c.state WHEN 'running' THEN c.node END AS node, count(*) AS total ${OPEN_CALLS} GROUP BY 1, 2`,
     ),
     sql(`SELECT (SELECT count(*) FROM pi_instance WHERE finished_ms IS NULL) AS instances,
       (SELECT count(*) FROM job WHERE finished_ms IS NULL) AS jobs`),
   ]);
-  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const byId = new Map(nodes.map(({ id, cpu, memory, eligible, tasks }) => [id, { cpu, memory, eligible, tasks }]));
   const steps = new Map(calls.map(({ node, total }) => [node, total]));
   for (const member of members) Object.assign(member, byId.get(member.id), { steps: steps.get(member.name) ?? 0 });
   members.sort((a, b) => b.role.localeCompare(a.role) || a.name.localeCompare(b.name, "en", { numeric: true }));
@@ -97,6 +96,7 @@ const membersTable = (members) =>
     [
       ["Name", memberRole],
       ["State", ({ state }) => badge(state)],
+      ["Version", ({ version }) => version || "–", "optional"],
       ["Address", ({ address }) => h("code", {}, address), "optional"],
       ["Datacenter", ({ datacenter }) => datacenter, "optional"],
       [

@@ -5,6 +5,7 @@
 #include "coordinator/state/access.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/secrets.h"
+#include "coordinator/state/setting_text.h"
 #include "catalog/tables/replay.h"
 
 #include <assert.h>
@@ -68,6 +69,15 @@ static const struct setting_rule setting_rules[] = {
 	{SETTING(require_tls), 0, 1, false, FEATURE_ENCRYPTION}, /* a range up to 1 is true or false */
 	{SETTING(allow_plaintext_peers), 0, 1, false, FEATURE_ENCRYPTION},
 };
+
+bool setting_is_duration(const char *name)
+{
+	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
+		if (strcmp(name, setting_rules[i].name) == 0)
+			return setting_rules[i].is_duration;
+	}
+	return false;
+}
 
 static void setting_put(struct machine_settings *settings, const struct setting_rule *rule, long long value)
 {

@@ -520,9 +520,12 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	count += capacity_pairs(config, pairs + count, &arena);
 	size_t tags_max = GOSSIP_PAIRS_MAX - count;
 	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);
-	/* This pair is only for display, so it is omitted if the tags may need its space. */
-	if (config->memory_limits != NULL && count < GOSSIP_PAIRS_MAX * 3 / 4 && strlen(config->tags) < GOSSIP_PROFILE_SIZE_MAX / 3)
+	/* These pairs are only for display, so they are omitted if the tags may need their space. */
+	bool has_room = count < GOSSIP_PAIRS_MAX * 3 / 4 && strlen(config->tags) < GOSSIP_PROFILE_SIZE_MAX / 3;
+	if (has_room && config->memory_limits != NULL)
 		pairs[count++] = own_pair(KEY_LIMITS, config->memory_limits, &arena);
+	if (has_room && node->cluster->machine_known == MACHINE_VERSION)
+		pairs[count++] = own_pair(KEY_RELEASE, release_of_build(), &arena);
 	struct gossip_config settings = {
 		.dead_grace_ms = config->dead_grace,
 		.id = config->id,

@@ -11,6 +11,7 @@
 #define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
 #define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this node knows */
+#define KEY_RELEASE "release" /* gossip: the version of clusterd that this node runs */
 #define KEY_SECRETS "secrets" /* gossip: the ids of its cluster secrets, the one in use first */
 #define KEY_TABLES "tables"   /* gossip: what its tables were when they were compared last */
 
@@ -71,6 +72,13 @@ bool cluster_is_learner(const struct node *node, uint64_t id);                  
 void cluster_print_members(struct node *node, uint64_t leader, struct buffer *out); /* a JSON array */
 /* "": the name is not known, or `id` is 0. */
 const char *cluster_member_name(const struct node *node, uint64_t id);
+
+/* releases.c */
+const char *release_of_build(void);
+/* Valid as long as the member. Without a patch number if the member does not gossip its release. */
+struct slice release_of_member(const struct gossip_member *member);
+/* The fields `version` and `member_versions` of the status. */
+void releases_status(const struct node *node, struct buffer *out);
 
 /* roster.c */
 void roster_begin_term(struct node *node);

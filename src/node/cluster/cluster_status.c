@@ -38,6 +38,7 @@ void cluster_status_members(const struct node *node, struct buffer *out)
 	status_number(out, "datacenters", members.datacenters);
 	status_number(out, "gossip_health", members.health);
 	gossip_print(node, out);
+	releases_status(node, out);
 }
 
 /* A server that has no seat, because others have them all. */

@@ -135,7 +135,7 @@ static void print_unknown(const struct node *node, uint64_t leader, const char *
 		json_quote(out, slice_of(use != NULL ? use->datacenter : ""));
 		buffer_format(out, ",\"state\":\"unknown\",\"seat\":\"%s\",\"leader\":%s,\"generation\":0,\"tags\":{},",
 		              seat(node, id), id == leader ? "true" : "false");
-		buffer_format(out, "\"drain\":\"%s\",\"memory_limits\":\"\"}",
+		buffer_format(out, "\"drain\":\"%s\",\"memory_limits\":\"\",\"version\":\"unknown\"}",
 		              drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
 		comma = ",";
 	}
@@ -164,6 +164,8 @@ void cluster_print_members(struct node *node, uint64_t leader, struct buffer *ou
 		buffer_format(out, ",\"drain\":\"%s\",\"memory_limits\":",
 		              drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
 		print_value(out, &member, KEY_LIMITS);
+		buffer_append_string(out, ",\"version\":");
+		json_quote(out, release_of_member(&member));
 		buffer_append_char(out, '}');
 		comma = ",";
 	}

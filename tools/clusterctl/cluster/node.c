@@ -3,6 +3,8 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/setting_text.h"
+#include "wire/listings.h"
 #include "workflow/types/quantity.h"
 
 #include <errno.h>
@@ -107,7 +109,7 @@ static void print_status_summary(struct slice status)
 {
 	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
 	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
-	                                    "last_plaintext_client"};
+	                                    "last_plaintext_client", "version", "member_versions"};
 	struct buffer summary = BUFFER_EMPTY;
 	buffer_append_char(&summary, '{');
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -301,7 +303,7 @@ int run_sql(struct context *context, const struct arguments *arguments)
 int run_setting_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	return print_query(context, "SELECT name, value FROM setting ORDER BY name", NULL, 0);
+	return print_query(context, SETTING_LISTING " ORDER BY name", NULL, 0);
 }
 
 /* Servers of every version take a whole number with at most one unit of time, so other spellings are converted here. */
@@ -333,6 +335,10 @@ int run_setting_set(struct context *context, const struct arguments *arguments)
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING;
 	request.set_setting = &body;
 	int code = ask_simple(context, &request, SLICE(""));
+	struct buffer warning = BUFFER_EMPTY;
+	if (code == EXIT_DONE && setting_warning(body.name, body.value, &warning))
+		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&warning));
+	buffer_finish(&warning);
 	mem_free(body.value);
 	return code;
 }

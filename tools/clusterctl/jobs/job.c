@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "wire/listings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -203,7 +204,7 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	" ORDER BY a.finished_ms DESC, a.id DESC LIMIT 1)"
 
 /* Of a periodic job: those of its runs. */
-#define WITH_RUNS "a.job IN (SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER))"
+#define WITH_RUNS "a.job IN " JOB_AND_RUNS
 
 /* Nothing, when there are no rows. */
 static int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters)
@@ -378,9 +379,9 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 /* --- allocations --------------------------------------------------------------------------------------------------- */
 
 #define ALLOCATIONS \
-	"SELECT a.id, a.job, j.name, a.task, a.attempt, a.version, coalesce(n.name, a.node) AS node, a.state, a.healthy," \
-	" a.exit_code, a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a" \
-	" LEFT JOIN node AS n ON n.id = a.node LEFT JOIN job AS j ON j.id = a.job WHERE "
+	"SELECT a.id, a.job, a.name, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, a.healthy," \
+	" a.exit_code, a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error" \
+	" FROM (" ALLOCATION_LISTING ") AS a WHERE "
 
 int run_allocation_list(struct context *context, const struct arguments *arguments)
 {
@@ -391,7 +392,7 @@ int run_allocation_list(struct context *context, const struct arguments *argumen
 	if (code != 0)
 		return code;
 	return print_query(context,
-	                   ALLOCATIONS "(?1 = '' OR a.job = CAST(?1 AS INTEGER)) AND (?2 = '' OR n.name = ?2 OR a.node = ?2)"
+	                   ALLOCATIONS "(?1 = '' OR a.job = CAST(?1 AS INTEGER)) AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)"
 	                               " AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC",
 	                   parameters, 3);
 }
@@ -432,10 +433,9 @@ int run_node_status(struct context *context, const struct arguments *arguments)
 	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : "", buffer_string(&methods)};
 	code = ask_query(context,
 	                   "SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms,"
-	                   " cpu / 1000.0 AS cpu, memory,"
-	                   " (SELECT count(*) FROM allocation WHERE node = node.id AND finished_ms IS NULL) AS tasks,"
+	                   " cpu / 1000.0 AS cpu, memory, tasks,"
 	                   " coalesce(json_extract(?2, '$.' || id), '') AS memory_limits"
-	                   " FROM node WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id",
+	                   " FROM (" NODE_LISTING ") WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id",
 	                   parameters, 2, &reply);
 	buffer_finish(&methods);
 	if (code != 0)

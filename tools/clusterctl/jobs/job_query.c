@@ -2,6 +2,7 @@
 #include "job_query.h"
 
 #include "base/json.h"
+#include "wire/listings.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -61,14 +62,9 @@ const char *row_text(const struct buffer *row, size_t column, struct buffer *ret
 
 static int find_by_name(struct context *context, const char *name, struct job_ref *job)
 {
-	/* The index on finished_ms finds the active jobs without reading the history. */
-	static const char sql[] = "SELECT coalesce(max(id), (SELECT id FROM job"
-				  "  WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1)), count(*)"
-				  " FROM job INDEXED BY job_finished WHERE finished_ms IS NULL"
-				  " AND state <> 'stopping' AND name = ?1 AND parent IS NULL";
 	struct buffer row = BUFFER_EMPTY;
 	int code = check_text(name, "the job name") ? need_client(context) : EXIT_USAGE;
-	if (code == 0 && query_row(context, sql, &name, 1, &row) != 0)
+	if (code == 0 && query_row(context, JOB_OF_NAME, &name, 1, &row) != 0)
 		code = report(context);
 	job->id = (uint64_t)row_number(&row, 0);
 	job->ambiguous = row_number(&row, 1) > 1;

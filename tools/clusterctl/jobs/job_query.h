@@ -10,8 +10,8 @@ struct job_ref {
 	bool ambiguous; /* several active jobs have the name */
 };
 
-/* Resolves an id or a name. A name means the newest active job of that name, or else the newest one; runs of a periodic
- * job do not count. Returns 0, or an exit code after printing the error. An id is not looked up. */
+/* Resolves an id, or a name as JOB_OF_NAME does. Returns 0, or an exit code after printing the error. An id is not
+ * looked up. */
 int find_job(struct context *context, const char *word, struct job_ref *ret_job);
 
 /* Runs a query and stores its first row, a JSON array, in `ret_row`, which is empty if there is none. Returns an ERR_

@@ -2,6 +2,8 @@
 #include "interrupt.h"
 #include "job_query.h"
 
+#include "wire/listings.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -9,19 +11,8 @@
 
 enum action { ACTION_PROMOTE, ACTION_REVERT, ACTION_RESTART }; /* of RolloutJob */
 
-/* Allocations of the job's current version that the rollout does not have to replace. */
-#define CURRENT "a.version = j.version AND NOT (r.restart AND a.id < r.first_allocation)"
-#define UNFINISHED "FROM allocation AS a WHERE a.job = j.id AND a.finished_ms IS NULL"
-
-static const char rollout_sql[] =
-	"SELECT j.id AS job, j.name, r.kind, r.state, r.version, r.previous_version,"
-	" CASE j.type WHEN 'system' THEN j.running ELSE j.count END AS desired,"
-	" (SELECT count(DISTINCT a.task) " UNFINISHED " AND NOT a.stopping AND " CURRENT ") AS updated,"
-	" (SELECT count(DISTINCT e.task) FROM endpoint AS e JOIN allocation AS a ON a.id = e.allocation"
-	"  WHERE e.job_id = j.id AND " CURRENT ") AS healthy,"
-	" (SELECT count(*) " UNFINISHED " AND NOT (" CURRENT ")) AS outdated,"
-	" r.started_ms, r.finished_ms, r.reason"
-	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)";
+static const char rollout_sql[] = "SELECT job, name, kind, state, version, previous_version, desired, updated, healthy,"
+				  " outdated, started_ms, finished_ms, reason FROM (" ROLLOUT_OF_JOB ")";
 
 enum column {
 	ID,
@@ -230,7 +221,7 @@ int run_job_revert(struct context *context, const struct arguments *arguments)
 int run_job_endpoints(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job;
-	const char *parameters[] = {job.text};
+	const char *parameters[] = {arguments->values[0]};
 	int code = find_job(context, arguments->values[0], &job);
 	if (code == 0)
 		code = need_row(context, "job", "job", job.text);
@@ -238,8 +229,7 @@ int run_job_endpoints(struct context *context, const struct arguments *arguments
 		return code;
 	return print_query(
 		context,
-		"SELECT job, node, address, port_name, port, task, allocation, version FROM endpoint"
-		" WHERE job_id IN (SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER))"
+		"SELECT job, node, address, port_name, port, task, allocation, version FROM (" ENDPOINT_LISTING ")"
 		" ORDER BY task, allocation, port_name",
 		parameters, 1);
 }

@@ -308,6 +308,7 @@ static char *choose_workflow(struct slice json, const char *named)
 	struct buffer list = BUFFER_EMPTY;
 	char *chosen = NULL;
 	bool main_found = false;
+	bool has_job = false;
 	size_t count = 0;
 	json_member(json, SLICE("processes"), &rows);
 	json_iterate(&iterator, rows);
@@ -317,6 +318,7 @@ static char *choose_workflow(struct slice json, const char *named)
 		struct buffer plain = BUFFER_EMPTY;
 		json_member(row, SLICE("kind"), &kind);
 		json_member(row, SLICE("name"), &name);
+		has_job = has_job || slice_is(kind, "\"job\"");
 		if (!slice_is(kind, "\"workflow\""))
 			continue;
 		json_unquote(&plain, name);
@@ -332,7 +334,8 @@ static char *choose_workflow(struct slice json, const char *named)
 		chosen = mem_string(named != NULL ? named : main_found ? "Main" : NULL);
 	}
 	if (chosen == NULL && count == 0)
-		fprintf(stderr, "clusterctl: the file has no workflow\n");
+		fprintf(stderr, "clusterctl: the file has no workflow%s\n",
+		        has_job ? "; to run its jobs, use `clusterctl job run FILE`" : "; its processes were registered");
 	else if (chosen == NULL)
 		fprintf(stderr, "clusterctl: the file has several workflows (%s): choose one with -p\n", buffer_string(&list));
 	buffer_finish(&list);

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "wire/listings.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -124,10 +125,7 @@ static int print_process(struct context *context, Clusterd__Wire__Inspect *what)
 	const char *parameters[2] = {what->process->name, version};
 	struct reply reply;
 	snprintf(version, sizeof version, "%u", what->process->version);
-	int code = ask_query(context,
-	                     "SELECT name, version, kind, signature, source, registered_ms FROM process "
-	                     "WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) ORDER BY version DESC LIMIT 1",
-	                     parameters, 2, &reply);
+	int code = ask_query(context, DEFINITION_OF_NAME, parameters, 2, &reply);
 	if (code != 0)
 		return code;
 	bool is_there = json_count(reply.payload) > 0;
@@ -178,12 +176,8 @@ int run_workflow_graph(struct context *context, const struct arguments *argument
 int run_process_list(struct context *context, const struct arguments *arguments)
 {
 	if (arguments->flags[0] != NULL)
-		return print_query(context, "SELECT name, version, kind, signature, registered_ms FROM process ORDER BY name, version",
-		                   NULL, 0);
-	return print_query(context,
-	                   "SELECT name, max(version) AS version, kind, signature, registered_ms FROM process "
-	                   "GROUP BY name ORDER BY name",
-	                   NULL, 0);
+		return print_query(context, DEFINITION_VERSIONS " ORDER BY name, version", NULL, 0);
+	return print_query(context, DEFINITION_LISTING " ORDER BY name", NULL, 0);
 }
 
 static int inspect_instance(struct context *context, uint64_t id, const char *step)

@@ -1,0 +1,66 @@
+/* The SQL that resolves names and lists jobs, nodes and definitions. clusterctl and the HTTP API send these statements
+ * in Query requests, and the web UI reads their results through the HTTP API, so all three give the same answer.
+ * instance_query.h does the same for workflow instances.
+ *
+ * They are not views in the catalog, because a client or an agent may be newer than the server that runs its query. For
+ * the same reason, a statement uses only tables and columns that are as old as the feature that it shows.
+ *
+ * Parameters are bound as text. A statement that ends in a condition can be continued with " AND …". */
+#ifndef CLUSTERD_WIRE_LISTINGS_H
+#define CLUSTERD_WIRE_LISTINGS_H
+
+/* clang-format off */
+
+/* The job that the name ?1 means: the newest active one, or else the newest one. Runs of a periodic job do not count.
+ * The result is one row with the id, NULL if there is none, and the number of active jobs of that name. A request to
+ * stop a job by name is refused if there are several. The index finds active jobs without reading the history. */
+#define JOB_OF_NAME \
+	"SELECT coalesce(max(id), (SELECT id FROM job WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1))," \
+	" count(*) FROM job INDEXED BY job_finished" \
+	" WHERE finished_ms IS NULL AND state <> 'stopping' AND name = ?1 AND parent IS NULL"
+
+/* The id ?1 and, if that is a periodic job, the ids of its runs. */
+#define JOB_AND_RUNS "(SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER))"
+
+/* Allocations, as `a`, with the names of their job and node. */
+#define ALLOCATION_LISTING \
+	"SELECT a.*, j.name, n.name AS node_name FROM allocation AS a" \
+	" LEFT JOIN job AS j ON j.id = a.job LEFT JOIN node AS n ON n.id = a.node"
+
+/* The endpoints of the job with the id ?1, or of all jobs with the name ?1, as in DNS. */
+#define ENDPOINT_LISTING \
+	"SELECT * FROM endpoint WHERE job_id IN (SELECT id FROM job INDEXED BY job_finished" \
+	" WHERE finished_ms IS NULL AND ?1 IN (name, CAST(id AS TEXT), CAST(parent AS TEXT)))"
+
+/* The latest rollout of the job with the id ?1, and how far it has come. */
+#define ROLLOUT_IS_CURRENT "a.version = j.version AND NOT (r.restart AND a.id < r.first_allocation)"
+#define ROLLOUT_TASKS "FROM allocation AS a WHERE a.job = j.id AND a.finished_ms IS NULL"
+#define ROLLOUT_OF_JOB \
+	"SELECT r.*, j.name, CASE j.type WHEN 'system' THEN j.running ELSE j.count END AS desired," \
+	" (SELECT count(DISTINCT a.task) " ROLLOUT_TASKS " AND NOT a.stopping AND " ROLLOUT_IS_CURRENT ") AS updated," \
+	" (SELECT count(DISTINCT e.task) FROM endpoint AS e JOIN allocation AS a ON a.id = e.allocation" \
+	"  WHERE e.job_id = j.id AND " ROLLOUT_IS_CURRENT ") AS healthy," \
+	" (SELECT count(*) " ROLLOUT_TASKS " AND NOT (" ROLLOUT_IS_CURRENT ")) AS outdated" \
+	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)"
+
+/* Nodes with the number of their unfinished tasks. */
+#define NODE_LISTING \
+	"SELECT node.*, coalesce(used.tasks, 0) AS tasks FROM node LEFT JOIN" \
+	" (SELECT node, count(*) AS tasks FROM allocation INDEXED BY allocation_finished WHERE finished_ms IS NULL" \
+	"  GROUP BY node) AS used ON used.node = node.id"
+
+/* All versions of all definitions, and only the newest version of each. */
+#define DEFINITION_VERSIONS "SELECT name, version, kind, signature, registered_ms FROM process AS p"
+#define DEFINITION_LISTING DEFINITION_VERSIONS " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"
+
+/* Version ?2 of the definition ?1. Version 0 means the newest. */
+#define DEFINITION_OF_NAME \
+	"SELECT name, version, kind, signature, source, registered_ms FROM process" \
+	" WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) ORDER BY version DESC LIMIT 1"
+
+/* The cluster settings that have been changed. */
+#define SETTING_LISTING "SELECT name, value FROM setting"
+
+/* clang-format on */
+
+#endif
