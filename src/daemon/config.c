@@ -8,6 +8,7 @@
 #include "executor/calls/executor.h"
 #include "executor/tasks/allocations.h"
 #include "lang/parser.h"
+#include "node/node.h"
 #include "discovery/discovery.h"
 #include "workflow/types/quantity.h"
 
@@ -58,6 +59,8 @@ static const struct option options[] = {
          "k8s:SERVICE[.NAMESPACE][:PORT]; may be repeated"},
 	{"expect", OPTION_NUMBER, offsetof(struct config, expect), 1, CONFIG_EXPECT_MAX, "N",
          "bootstrap a cluster once N servers have found each other (without --join and --expect: a single-node cluster)"},
+	{"election-timeout", OPTION_DURATION, offsetof(struct config, election_timeout), NODE_ELECTION_MIN_MS, NODE_ELECTION_MAX_MS,
+         "DURATION", "how long to wait for a member that does not respond; raise it on busy machines (250ms to 20s, default 250ms)"},
 	{"role", OPTION_ROLE, 0, 0, 0, "server|agent",
          "a server stores the catalog and can become leader; an agent only runs work (default server)"},
 	{"secret-file", OPTION_TEXT, offsetof(struct config, secret_file), 0, 0, "FILE",
@@ -147,8 +150,8 @@ static int put_duration(const struct option *option, struct slice text, msec *re
 {
 	int64_t duration;
 	if (parser_duration(text, &duration) != 0 || duration < option->low || duration > option->high)
-		return error_set(error, ERR_INVALID, "%s must be a duration such as 500ms, 30s or 2h, not \"%.*s\"", option->name,
-		                 SLICE_ARGS(text));
+		return error_set(error, ERR_INVALID, "%s must be a duration from %lldms to %llds, not \"%.*s\"", option->name,
+		                 option->low, option->high / 1000, SLICE_ARGS(text));
 	*ret = duration;
 	return 0;
 }
@@ -537,6 +540,7 @@ static void config_defaults(struct config *config)
 		.port_low = 20000,
 		.port_high = 29999,
 		.connections = 4096,
+		.election_timeout = NODE_ELECTION_MIN_MS,
 		.drain_timeout = 10000,
 		.kill_grace = 5000,
 		.program_max = 1 << 30,

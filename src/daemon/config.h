@@ -45,6 +45,7 @@ struct config {
 	long long pool_depth;
 	uint16_t port_low, port_high; /* that tasks of jobs may get; 0: none */
 	long long connections;
+	msec election_timeout;
 	msec drain_timeout;
 	msec kill_grace;
 	long long program_max; /* bytes */

@@ -215,6 +215,7 @@ int host_open(struct host *host, struct error *error)
 	node.secret = network_secret(host->network);
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;
+	node.election_timeout = config->election_timeout;
 	node.expect = (uint32_t)config->expect;
 	node.pool_calls = (uint32_t)(config->pool_children * (config->pool_depth != 0 ? config->pool_depth : POOL_DEPTH_DEFAULT));
 	host->zones = zones_create(NULL);

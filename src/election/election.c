@@ -6,10 +6,24 @@
 
 /* --- candidates ---------------------------------------------------------------------------------------------------- */
 
+static msec patience(const struct raft *raft)
+{
+	return raft->patient ? raft->election_ms : raft->promise_ms;
+}
+
 void election_timer(struct raft *raft)
 {
-	uint64_t spread = random_below(&raft->random, (uint64_t)raft->election_ms + 1);
-	raft->election_deadline = raft->now + raft->election_ms + (msec)spread;
+	uint64_t spread = random_below(&raft->random, (uint64_t)raft->promise_ms + 1);
+	raft->election_deadline = raft->now + patience(raft) + (msec)spread;
+}
+
+void election_peer_down(struct raft *raft, uint64_t peer)
+{
+	if (peer != raft->leader || !raft->patient)
+		return;
+	raft->patient = false;
+	if (raft->election_deadline != MSEC_NEVER)
+		raft->election_deadline -= raft->election_ms - raft->promise_ms;
 }
 
 static void count_vote(struct raft *raft, uint64_t voter, enum vote vote)
@@ -87,6 +101,7 @@ static void pre_vote(struct raft *raft)
 void election_campaign(struct raft *raft, bool transfer)
 {
 	raft->counts.elections++;
+	raft->patient = false;
 	set_role(raft, RAFT_CANDIDATE);
 	set_leader(raft, 0);
 	enter_term(raft, raft->term + 1);
@@ -101,6 +116,7 @@ void election_timeout(struct raft *raft)
 {
 	set_leader(raft, 0);
 	raft->requests_wait = false;
+	raft->patient = false;
 	election_timer(raft);
 	if (raft->reception.installing)
 		return;
@@ -144,7 +160,7 @@ void election_vote_response(struct raft *raft, const struct raft_message *messag
 /* A leader was heard so lately that nobody has a reason to campaign: also what the leader's lease rests on (§6.4.1, §4.2.3). */
 static bool leader_is_recent(const struct raft *raft)
 {
-	return raft->role == RAFT_LEADER || raft->now < raft->leader_heard + raft->election_ms;
+	return raft->role == RAFT_LEADER || raft->now < raft->leader_heard + patience(raft);
 }
 
 static bool log_is_up_to_date(const struct raft *raft, const struct raft_vote_request *request)

@@ -201,10 +201,14 @@ struct raft_config {
 	size_t configuration_count;
 
 	uint64_t seed;               /* of election timeouts: another one on every node and at every start */
-	msec election_timeout_ms;    /* at least this long without a leader, at most twice as long, before a pre-vote; 200 */
+	msec election_timeout_ms;    /* how long a silent leader, or a silent quorum, is waited for; may differ between members; 200 */
+	/* The least time for which a member that heard a leader votes for no other, also across a restart. Leases rest on it, so it must
+	 * be the same on all members. It replaces the election timeout while there is no leader to wait for, and a random part of it
+	 * is added to each wait. Default: the election timeout. */
+	msec promise_ms;
 	msec heartbeat_ms;           /* 40; below the election timeout */
 	msec heartbeat_slack_ms;     /* a tick so much before a heartbeat is due sends it; 0; below heartbeat_ms */
-	msec lease_ms;               /* a leader heard by a quorum leads so long without asking; below the election timeout by
+	msec lease_ms;               /* a leader heard by a quorum leads so long without asking; below promise_ms by
 	                              * what clocks may differ in rate; default 3/4 of it */
 	uint32_t batch_entries;      /* in one message; 512 */
 	uint32_t window_batches;     /* on their way to one member; 64, at most RAFT_INFLIGHT_MAX */
@@ -230,6 +234,7 @@ enum raft_event_kind {
 	                          * that was added and has not applied the entry that says so) */
 	RAFT_CHUNK_SAVED,        /* write_chunk is done */
 	RAFT_SNAPSHOT_INSTALLED, /* install_snapshot is done and durable */
+	RAFT_PEER_DOWN,          /* the connection to `peer` closed: if it leads, it is probably dead rather than slow */
 };
 
 struct raft_event {
@@ -237,7 +242,7 @@ struct raft_event {
 	uint64_t index; /* SYNCED, SENT, COMPACTED */
 	uint64_t count; /* APPENDED */
 	uint64_t cuts;  /* SYNCED: 0 where nothing was ever cut */
-	uint64_t peer;  /* SENT, TRANSFER */
+	uint64_t peer;  /* SENT, TRANSFER, PEER_DOWN */
 	uint64_t id;    /* READ: also after a restart none that was used before */
 	bool lease;     /* READ: the leader's lease is good enough, when it holds */
 	struct raft_change change;            /* CHANGE */
@@ -316,9 +321,11 @@ const struct raft_configuration *raft_configuration(const struct raft *raft);
 uint32_t raft_quorum(const struct raft *raft); /* votes that decide; 0 when no configuration is known */
 /* A leader until then without asking; 0: no lease (not leader, not heard, leadership being transferred). */
 msec raft_lease_end(const struct raft *raft);
-/* A leader until then, as far as it can know without asking, also while it has no lease: one that has stood still, or is cut off, may be
- * none any more. 0: not leader, or not heard. */
+/* Until then a quorum has heard this leader within its own election timeout. 0: not leader, or not heard. */
 msec raft_heard_until(const struct raft *raft);
+/* Before this time, which may be past, no other member was elected, whatever the members' election timeouts are, unless this leader asked
+ * it to lead. 0: not leader, or not heard. */
+msec raft_sure_until(const struct raft *raft);
 /* Whom leadership is being handed to; 0: nobody. Meanwhile the host should take no new requests. */
 uint64_t raft_transferee(const struct raft *raft);
 /* The lowest entry that a member being served still needs: compaction should stop below, within reason. */

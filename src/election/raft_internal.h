@@ -41,6 +41,7 @@ struct reception {
 struct raft {
 	uint64_t id;
 	msec election_ms;
+	msec promise_ms;
 	msec heartbeat_ms;
 	msec heartbeat_slack_ms;
 	msec lease_ms;
@@ -70,6 +71,7 @@ struct raft {
 	msec now;               /* of this step */
 	msec leader_heard;      /* when the leader was last heard of; others are refused votes for a while */
 	msec election_deadline;
+	bool patient;           /* it waits a whole election timeout for the leader that it heard last */
 
 	/* Candidates. */
 	enum vote votes[RAFT_MEMBERS_MAX]; /* by place in the latest configuration */
@@ -129,6 +131,7 @@ static inline const struct raft_configuration *latest(const struct raft *raft)
 /* election.c */
 void election_timer(struct raft *raft);
 void election_timeout(struct raft *raft);
+void election_peer_down(struct raft *raft, uint64_t peer);
 void election_campaign(struct raft *raft, bool transfer);
 void election_durable(struct raft *raft);
 void election_vote_request(struct raft *raft, const struct raft_message *message);

@@ -42,7 +42,7 @@ uint64_t round_heard(const struct raft *raft)
 	return rounds[configuration_quorum(configuration) - 1];
 }
 
-/* Counted from when it was asked: those who answered elect no other for an election timeout after they heard it. */
+/* Counted from when it was asked: those who answered elect no other for promise_ms after they heard it. */
 static msec leads_for(const struct raft *raft, msec time)
 {
 	if (raft->role != RAFT_LEADER)
@@ -63,6 +63,11 @@ msec raft_lease_end(const struct raft *raft)
 msec raft_heard_until(const struct raft *raft)
 {
 	return leads_for(raft, raft->election_ms);
+}
+
+msec raft_sure_until(const struct raft *raft)
+{
+	return leads_for(raft, raft->promise_ms);
 }
 
 /* --- reads --------------------------------------------------------------------------------------------------------- */

@@ -20,7 +20,7 @@ static void set_default_count(uint32_t *value, uint32_t otherwise)
 static struct gossip_config settings_of(const struct gossip_config *config)
 {
 	struct gossip_config settings = *config;
-	set_default(&settings.probe_ms, 200);
+	set_default(&settings.probe_ms, GOSSIP_PROBE_MS);
 	set_default(&settings.probe_timeout_ms, settings.probe_ms * 2 / 5);
 	set_default(&settings.spread_ms, 100);
 	set_default(&settings.exchange_ms, 10000);

@@ -40,6 +40,8 @@ struct gossip_shared;
 #define GOSSIP_KEY_MEMORY "memory" /* bytes of them */
 #define GOSSIP_KEY_PORTS "ports" /* LOW-HIGH */
 
+#define GOSSIP_PROBE_MS 200
+
 struct gossip_config {
 	uint64_t id;             /* 1 … GOSSIP_ID_MAX */
 	uint64_t generation;     /* 1 … GOSSIP_ID_MAX; higher at each start of the node */

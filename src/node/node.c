@@ -220,7 +220,6 @@ static void housekeeping(struct node *node)
 /* What a leader begins by itself. */
 static void lead(struct node *node)
 {
-	api_check_transfer(node);
 	calls_timers_turn(node);
 	housekeeping(node);
 	leases_end(node);

@@ -238,8 +238,13 @@ struct node_config {
 	uint16_t port_low, port_high; /* ports, both included; 0: none */
 	uint32_t machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;          /* who has failed or left is forgotten after it; 0: an hour */
+	msec election_timeout;    /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
 	uint32_t expect;          /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
 };
+
+/* The minimum is also Raft's promise_ms, which every release keeps: it can never change. It leaves time for two heartbeats. */
+#define NODE_ELECTION_MIN_MS 250
+#define NODE_ELECTION_MAX_MS 20000
 
 #define NODE_BACKLOG_ENTRIES 100000u   /* proposed, not yet applied: more is answered with `busy` */
 #define NODE_BACKLOG_BYTES (64u << 20)

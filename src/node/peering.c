@@ -25,6 +25,8 @@ void node_peer_down(struct node *node, uint64_t member)
 {
 	if (node->failed)
 		return;
+	if (!node->agent)
+		replica_step(node, &(struct raft_event){.kind = RAFT_PEER_DOWN, .peer = member});
 	forward_peer_down(node, member);
 	tokens_peer_changed(node, member);
 	sites_peer_down(node, member);

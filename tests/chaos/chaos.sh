@@ -13,6 +13,7 @@ scripts=$(cd "$(dirname "$0")/../cluster/lib" && pwd)
 # In namespaces of its own where that is allowed, else without.
 if [ -n "${CLUSTERD_NAMESPACES:-}" ] || "$BASH" "$scripts/namespaces_lib.sh"; then . "$scripts/namespaces_lib.sh"; fi
 placed=${CLUSTERD_NAMESPACES:-}
+export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$scripts/node.sh"
 . "$scripts/nodes.sh"
 state=$seed

@@ -16,6 +16,7 @@ from typing import Any, Callable, NamedTuple
 
 CLUSTERD = os.environ["CLUSTERD"]
 CLUSTERCTL = os.environ["CLUSTERCTL"]
+os.environ.setdefault("CLUSTERD_ELECTION_TIMEOUT", "2s")  # tests share the processors
 TYPES = {"string": str, "integer": int, "boolean": bool, "object": dict, "array": list, "null": type(None)}
 
 succeeded: set[str] = set()  # the operations that have returned 200 or a redirect

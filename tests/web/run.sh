@@ -9,4 +9,5 @@ for tool in node npm chromium; do
 	if [ -n "${CI:-}" ]; then exit 1; else exit 77; fi
 done
 "$here/../../tools/npm-install"
+export CLUSTERD_ELECTION_TIMEOUT=2s # tests share the processors
 CLUSTERD=$(realpath "$1") CLUSTERCTL=$(realpath "$2") exec node --test-reporter=spec "$here/ui.test.js"

@@ -12,6 +12,7 @@ tests=$here/../../tests/cluster/lib
 shift $(($# < 2 ? $# : 2))
 kinds=${*:-kill stop cut}
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
+export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$tests/node.sh"
 . "$tests/nodes.sh"
 namespaces_begin

@@ -8,6 +8,7 @@
 build=${1:-build} rounds=${2:-10} nodes=${3:-10} failed_most=${4:-} joined_most=${5:-}
 tests=$(cd "$(dirname "$0")/../../tests/cluster/lib" && pwd)
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
+export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$tests/node.sh"
 . "$tests/nodes.sh"
 

@@ -7,6 +7,7 @@
 build=${1:-build} seconds=${2:-600} connections=${3:-64}
 tests=$(cd "$(dirname "$0")/../../tests/cluster/lib" && pwd)
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
+export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$tests/node.sh"
 . "$tests/nodes.sh"
 trap 'exec 2>/dev/null; cleanup_nodes' EXIT

@@ -65,8 +65,6 @@ void api_stepped_down(struct node *node)
 {
 	lease_clock_clear(node->api->leases);
 	waiters_not_leader(node);
-	node->api->handing_over = false;
-	node_tell(node, WAIT_LEADER, 0);
 }
 
 /* The group was to change, and what is known of that is gone. */
@@ -93,20 +91,27 @@ void api_snapshot_installed(struct node *node)
 	tokens_changed(node);
 }
 
-/* Whoever was to lead was not ready in time: this node goes on. */
-void api_check_transfer(struct node *node)
+/* A transfer is decided when this node leads on, or hears from another leader. Stepping down is not enough: the
+ * election that follows may go to anybody. */
+static void check_transfer(struct node *node)
 {
 	struct waiter waiter;
-	if (!node->api->handing_over || raft_transferee(node->raft) != 0)
+	uint64_t leader = raft_leader(node->raft);
+	if (!node->api->handing_over || raft_transferee(node->raft) != 0 || leader == 0)
 		return;
 	node->api->handing_over = false;
+	if (!node->leader && (node->api->successor == 0 || node->api->successor == leader))
+		node_tell(node, WAIT_LEADER, 0);
 	while (waiters_take(node->waiters, WAIT_LEADER, 0, 0, &waiter))
-		respond_error(node, waiter.connection, waiter.stream, ERR_BUSY,
-		              SLICE("leadership transfer timed out; try again later"));
+		respond_error(
+			node, waiter.connection, waiter.stream, ERR_BUSY,
+			node->leader ? SLICE("leadership transfer timed out; try again later")
+				     : SLICE("leadership transfer failed: another member won the election; try again"));
 }
 
 void api_turn(struct node *node, msec now)
 {
+	check_transfer(node);
 	credentials_turn(node);
 	tokens_turn(node, now);
 	if (!node->failed)

@@ -20,7 +20,6 @@ void api_leave_refused(struct node *node, const struct error *error);
 void api_stepped_down(struct node *node);
 void api_entry_truncated(struct node *node, uint64_t index);
 void api_snapshot_installed(struct node *node);
-void api_check_transfer(struct node *node); /* answers requests for a leadership transfer that timed out */
 void api_turn(struct node *node, msec now);
 void api_end_turn(struct node *node); /* answers the clients that watch this node's status */
 msec api_deadline(const struct node *node);

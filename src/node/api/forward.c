@@ -25,6 +25,7 @@ struct forwarding {
 	uint64_t leader;
 	uint64_t term;
 	bool serves;
+	msec sure_until;
 	bool again; /* not all could be looked at */
 	struct arena arena;
 };
@@ -52,10 +53,17 @@ void forwarding_destroy(struct forwarding *forwarding)
 	mem_free(forwarding);
 }
 
-/* Much is refused by what the state machine has, without the log being asked: a leader that others may have left behind refuses nothing. */
+/* Much is refused by what the state machine has, without the log being asked: a leader that others may have left behind refuses nothing,
+ * and renews no lease. It serves a request only if no other member can have been elected when the request arrived. When round trips
+ * are slow, the request waits until a quorum answers a later heartbeat. */
+static bool serves_arrival(const struct node *node, msec arrived)
+{
+	return node->leader && node->ready && raft_transferee(node->raft) == 0 && arrived < raft_sure_until(node->raft);
+}
+
 bool forward_serves(const struct node *node)
 {
-	return node_leads(node) && raft_transferee(node->raft) == 0;
+	return serves_arrival(node, node->host->clock.now(node->context));
 }
 
 bool forward_reaches(const struct node *node, uint64_t member)
@@ -206,7 +214,7 @@ static void look_at(struct node *node, struct parked *parked)
 	uint64_t leader = other_leader(node);
 	if (parked->target != 0)
 		look_at_direct(node, parked);
-	else if (forward_serves(node))
+	else if (serves_arrival(node, parked->arrived))
 		carry_out(node, parked);
 	else if (is_peer(parked->connection) && !node->leader)
 		refuse(node, parked, ERR_NOT_LEADER,
@@ -239,6 +247,8 @@ static void look_at_all(struct node *node)
 static bool has_changed(const struct node *node)
 {
 	const struct forwarding *forwarding = node->api->forwarding;
+	if (!forwarding->serves && forwarding->parking.count > 0 && raft_sure_until(node->raft) != forwarding->sure_until)
+		return true;
 	return node_leader(node) != forwarding->leader || node_leader_term(node) != forwarding->term ||
 	       forward_serves(node) != forwarding->serves;
 }
@@ -257,6 +267,7 @@ void forward_look(struct node *node)
 	forwarding->leader = node_leader(node);
 	forwarding->term = term;
 	forwarding->serves = forward_serves(node);
+	forwarding->sure_until = raft_sure_until(node->raft);
 	look_at_all(node);
 }
 

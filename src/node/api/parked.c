@@ -27,6 +27,7 @@ struct parked *parked_add(struct parking *parking, uint64_t id, uint64_t connect
 	}
 	buffer_append_slice(&parked->bytes, payload);
 	parked->id = id;
+	parked->arrived = now;
 	parked->connection = connection;
 	parked->stream = stream;
 	parked->deadline = request->timeout_ms != 0 ? now + request->timeout_ms : MSEC_NEVER;

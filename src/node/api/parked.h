@@ -16,6 +16,7 @@ struct parked {
 	uint32_t stream;
 	struct buffer bytes; /* the message, then the payload */
 	size_t message_size;
+	msec arrived;
 	msec deadline;   /* the asker waits until then; MSEC_NEVER: it does not say */
 	msec until;      /* it waits for somebody to take it no longer than this; MSEC_NEVER: somebody has it */
 	msec again;      /* when it is tried again though nothing has happened; MSEC_NEVER */

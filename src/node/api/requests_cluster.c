@@ -192,16 +192,18 @@ void request_transfer(const struct request *request)
 		return;
 	}
 	int code = replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = member.id});
-	node->api->handing_over = node->api->handing_over || code == 0;
-	if (code == 0)
+	if (code == 0) {
+		node->api->handing_over = true;
+		node->api->successor = member.id;
 		request_wait(request, WAIT_LEADER, 0, 0, 0);
-	else if (code == ERR_NOT_FOUND)
+	} else if (code == ERR_NOT_FOUND) {
 		request_refuse(request, code,
 		               who[0] != '\0' ? "%s is not a voter and cannot become the leader"
 		                              : "no voter other than %s can become the leader",
 		               who[0] != '\0' ? who : node->name);
-	else
+	} else {
 		request_refuse(request, code, "cannot transfer leadership now; try again later");
+	}
 }
 
 /* Asked of the node that is to leave, and answered when it goes. */

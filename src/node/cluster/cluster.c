@@ -309,7 +309,7 @@ bool cluster_is_replaced(const struct node *node, const struct gossip_member *vo
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &other); id = other.id) {
 		if (other.id != voter->id && gossip_is_live(&other) && cluster_is_server(&other) &&
 		    (strcmp(other.name, voter->name) == 0 || strcmp(other.address, voter->address) == 0) &&
-		    (!gossip_is_live(voter) || !cluster_has_vote(node, other.id)))
+		    (!gossip_is_live(voter) || (other.state == GOSSIP_ALIVE && !cluster_has_vote(node, other.id))))
 			return true;
 	}
 	return false;
@@ -526,7 +526,11 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		pairs[count++] = own_pair(KEY_LIMITS, config->memory_limits, &arena);
 	if (has_room && node->cluster->machine_known == MACHINE_VERSION)
 		pairs[count++] = own_pair(KEY_RELEASE, release_of_build(), &arena);
+	/* A silent member is suspected for at least the election timeout. Gossip counts that in probes, 3 to 18 by default. */
+	uint32_t probes = (uint32_t)((config->election_timeout + GOSSIP_PROBE_MS - 1) / GOSSIP_PROBE_MS);
 	struct gossip_config settings = {
+		.suspicion_min = probes > 3 ? probes : 0,
+		.suspicion_max = probes > 3 ? (18 + probes - 1) / probes + (probes >= 18) : 0,
 		.dead_grace_ms = config->dead_grace,
 		.id = config->id,
 		.generation = config->generation,

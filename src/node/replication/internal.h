@@ -34,6 +34,7 @@ struct replica {
 	uint64_t batch_last; /* of the batch that is at the disk */
 	uint64_t batch_cuts; /* how often the log had been cut when it was given */
 	uint64_t cuts;
+	msec election_timeout;
 	size_t unapplied_bytes; /* of entries in memory */
 	bool disk_busy;
 	bool urgent;       /* something in the batch waits for its sync */

@@ -12,9 +12,8 @@
 
 #define BATCH_BYTES (4u << 20) /* a batch for the disk takes no more entries once it has so many */
 #define TICKS_AT_ONCE 64
-/* A leader is missed after this to twice this, which leaves time for two heartbeats: one may come late, on a busy machine too. A turn a
- * little before the next one is due takes it along: to wake up costs more than to send. */
-#define ELECTION_TIMEOUT_MS 250
+/* The same for every election timeout, because other members may have the shortest. A turn a little before the next heartbeat is due
+ * takes it along: to wake up costs more than to send. */
 #define HEARTBEAT_MS 100
 #define HEARTBEAT_SLACK_MS 15
 /* Applied entries that stay in memory for members that are not far behind. */
@@ -439,7 +438,8 @@ static int open_raft(struct node *node, const struct node_config *config, struct
 	struct raft_configuration *configurations = mem_array(1 + fact_configurations, sizeof *configurations);
 	uint64_t applied = machine_applied_index(node->machine);
 	struct raft_config raft = {
-		.election_timeout_ms = ELECTION_TIMEOUT_MS,
+		.election_timeout_ms = node->replica->election_timeout,
+		.promise_ms = NODE_ELECTION_MIN_MS,
 		.heartbeat_ms = HEARTBEAT_MS,
 		.heartbeat_slack_ms = HEARTBEAT_SLACK_MS,
 		.id = config->id,
@@ -487,6 +487,7 @@ int replica_create(struct node *node, const struct node_config *config, struct e
 {
 	struct replica *replica = mem_zero(sizeof *replica);
 	node->replica = replica;
+	replica->election_timeout = config->election_timeout != 0 ? config->election_timeout : NODE_ELECTION_MIN_MS;
 	clock_init(&replica->clock, 0, 0);
 	clock_raise(&replica->clock, machine_last_stamp(node->machine));
 	int code = found_group(node, error);

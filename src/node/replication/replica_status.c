@@ -33,6 +33,7 @@ void replica_status_raft(const struct node *node, struct buffer *out)
 	status_text(out, "raft_role", raft_role_name(raft_role(node->raft)));
 	status_number(out, "quorum", raft_quorum(node->raft));
 	status_number(out, "lease_ms", lease_left(node));
+	status_number(out, "election_timeout_ms", (uint64_t)node->replica->election_timeout);
 	status_number(out, "snapshots_installed", raft_counts(node->raft)->snapshots);
 	status_number(out, "raft_messages_refused", raft_counts(node->raft)->refused + node->counts.messages_refused);
 	status_number(out, "raft_messages_stale", raft_counts(node->raft)->stale);

@@ -39,7 +39,7 @@ void replica_entries(struct node *node, uint64_t tag, const struct wal_record *r
 void replica_snapshot_installed(struct node *node); /* the state machine has been reloaded */
 
 /* replica_state.c */
-bool node_leads(const struct node *node); /* it is ready to, and a quorum has heard it so lately that no other can */
+bool node_leads(const struct node *node); /* it is ready to, and a quorum has heard it within the election timeout */
 msec node_time(const struct node *node);  /* by which what has a stamp falls due */
 /* The state machine version that entries proposed now carry. */
 uint32_t versions_current(const struct node *node);

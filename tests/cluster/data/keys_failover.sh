@@ -1,6 +1,7 @@
 #!/bin/bash
 # Keys, watches, leases and locks of three servers while leaders die and a node stands still. keys_failover.sh CLUSTERD CLUSTERCTL
 CLUSTERD=$1 CLUSTERCTL=$2
+export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$(dirname "$0")/../lib/node.sh"
 . "$(dirname "$0")/../lib/nodes.sh"
 

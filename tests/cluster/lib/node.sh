@@ -6,6 +6,8 @@ place=${TMPDIR:-/tmp}
 work=$(mktemp -d "$place/clusterd-test.XXXXXX")
 export TMPDIR=$work # what is killed leaves its files there
 export XDG_CONFIG_HOME=$work/config # a secret of its own: nothing is left in anybody's home
+# Tests share the processors, and a node that waits for one must not be taken for dead. Tests of elections set the default, 250ms.
+export CLUSTERD_ELECTION_TIMEOUT=${CLUSTERD_ELECTION_TIMEOUT:-2s}
 data=$work/data
 node=
 passed=0

@@ -399,6 +399,22 @@ static void hand_over_that_another_node_asks_for_is_answered_when_it_is_done(voi
 	assert_null(expect_forwarded(world, ALICE, 77)->error);
 }
 
+static void hand_over_fails_when_another_member_wins(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Transfer body = CLUSTERD__WIRE__TRANSFER__INIT;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_TRANSFER;
+	request.transfer = &body;
+	body.member = (char[]){"alice"};
+	node_fixture_meet(&world->fixture, ALICE, "alice", "127.0.0.1:99", NULL, 0);
+	connect_to(world, ALICE);
+	node_fixture_hear(&world->fixture, ALICE, FRAME_FORWARD, 77, &request.base, SLICE(""));
+	node_fixture_settle(&world->fixture);
+	follow(world, BOB, 10);
+	assert_int_equal(expect_forwarded(world, ALICE, 77)->error->code, ERR_BUSY);
+}
+
 static void node_that_does_not_lead_refuses_what_another_forwards(void **state)
 {
 	struct world *world = *state;
@@ -663,6 +679,7 @@ int main(void)
 		TEST(hand_over_that_was_done_is_not_done_once_more),
 		TEST(request_of_another_node_is_carried_out_once),
 		TEST(hand_over_that_another_node_asks_for_is_answered_when_it_is_done),
+		TEST(hand_over_fails_when_another_member_wins),
 		TEST(node_that_does_not_lead_refuses_what_another_forwards),
 		TEST(waiters_of_another_node_end_with_its_connection),
 		TEST(request_for_a_member_goes_to_it_whoever_leads),
