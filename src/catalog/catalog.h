@@ -120,9 +120,12 @@ struct catalog_instance {
 	uint32_t failing; /* not 0: a call has failed for good, or it went beyond its limits, and others are awaited */
 	struct slice limits; /* what bounds its reduction: the state machine's own text */
 	int32_t priority;
+	struct slice queue; /* NULL: none */
+	struct slice phase; /* delayed, queued, cancelling; NULL: none */
+	msec due_ms;        /* until when its start is or was delayed; 0: NULL */
 };
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance);
-/* state, result, error, finished_ms, step, failing; limits, if they are given, when it had finished and goes on. */
+/* state, result, error, finished_ms, step, failing, phase; limits, if they are given, when it had finished and goes on. */
 int catalog_instance_update(struct catalog *catalog, const struct catalog_instance *instance);
 /* ERR_NOT_FOUND. Slices are valid until the next call of this function. */
 int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_instance *ret_instance);
@@ -155,6 +158,7 @@ struct catalog_call {
 	struct slice error;  /* NULL: none */
 	uint32_t attempts;   /* begun so far */
 	uint32_t lost;       /* of those, the ones that ended without an outcome */
+	uint32_t earlier;    /* of the others, the ones made before the instance was last retried */
 	uint64_t attempt;    /* number of the current one, 0: none */
 	struct slice node;   /* where it runs; NULL */
 	uint32_t step;       /* which reduction took its result; 0: none */

@@ -9,10 +9,11 @@
 #include <string.h>
 
 #define INSTANCE_COLUMNS \
-	"id, key, process, version, state, args, result, error, started_ms, finished_ms, step, failing, limits, priority"
+	"id, key, process, version, state, args, result, error, started_ms, finished_ms, step, failing, limits, priority, " \
+	"queue, phase, due_ms"
 #define CALL_COLUMNS \
 	"instance, ref, process, state, args, result, error, attempts, node, called_ms, returned_ms, kind, version, " \
-	"attempt, step, started_ms, due_ms, lost"
+	"attempt, step, started_ms, due_ms, lost, earlier"
 #define CHECKPOINT(column) "(SELECT " column " FROM pi_checkpoint WHERE instance = ?1)"
 #define OPEN_AT_CHECKPOINT "(SELECT value FROM json_each(" CHECKPOINT("open_refs") "))"
 #define CALLS_SINCE_CHECKPOINT \
@@ -52,13 +53,14 @@ static const char *const texts[STATEMENT_COUNT] = {
 				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
 	/* OR FAIL spares SQLite the journal with which it could undo a part of the statement. */
 	[STATEMENT_INSTANCES_INSERT] = "INSERT OR FAIL INTO pi_instance (" INSTANCE_COLUMNS ")"
-				       " SELECT c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12, c13, c14 FROM " PENDING_ROWS,
+				       " SELECT c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12, c13, c14, c15, c16, c17"
+				       " FROM " PENDING_ROWS,
 	/* The usual case, which leaves the index on finished_ms alone. */
 	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = iif(state = 'paused', state, ?2), result = ?3, error = ?4,"
-				    " step = ?5, failing = ?6 WHERE id = ?1 AND finished_ms IS NULL",
+				    " step = ?5, failing = ?6, phase = ?9 WHERE id = ?1 AND finished_ms IS NULL",
 	[STATEMENT_INSTANCE_PAUSE] = "UPDATE pi_instance SET state = iif(?2, 'paused', 'running') WHERE id = ?1",
 	[STATEMENT_INSTANCE_UPDATE] = "UPDATE pi_instance SET state = ?2, result = ?3, error = ?4, step = ?5, failing = ?6,"
-				      " finished_ms = ?7, limits = coalesce(?8, limits) WHERE id = ?1",
+				      " finished_ms = ?7, limits = coalesce(?8, limits), phase = ?9 WHERE id = ?1",
 	[STATEMENT_INSTANCE_READ] = "SELECT " INSTANCE_COLUMNS " FROM pi_instance WHERE id = ?1",
 	[STATEMENT_INSTANCE_BY_KEY] = "SELECT id, process = ?2 FROM pi_instance WHERE key = ?1",
 	[STATEMENT_INSTANCES_OPEN] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
@@ -69,6 +71,12 @@ static const char *const texts[STATEMENT_COUNT] = {
 					 " WHERE finished_ms IS NOT NULL",
 	[STATEMENT_INSTANCE_DELETE] = "DELETE FROM pi_instance WHERE id = ?1",
 	[STATEMENT_INSTANCE_PARTIAL] = "UPDATE pi_instance SET state = 'expired' WHERE id = ?1",
+	/* With this time it is the first that retention deletes. */
+	[STATEMENT_INSTANCE_DISCARD] = "UPDATE pi_instance SET key = NULL, finished_ms = 1 WHERE id = ?1",
+	[STATEMENT_INSTANCE_DROP_KEY] = "UPDATE pi_instance SET key = NULL WHERE id = ?1",
+	[STATEMENT_QUEUE_JOIN] = "INSERT INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)",
+	[STATEMENT_QUEUE_LEAVE] = "DELETE FROM queue_entry WHERE instance = ?1",
+	[STATEMENT_QUEUE_FIRST] = "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT 1",
 	[STATEMENT_RANGE_COUNT] = "SELECT " COUNT_IN_RANGE("pi_call") ", " COUNT_IN_RANGE("pi_history") ", "
 				  COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint"),
 	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
@@ -120,6 +128,13 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_RATE_EXPIRE] = "DELETE FROM rate_window WHERE process = ?1 AND time_ms IN (SELECT time_ms FROM rate_window"
 				  " WHERE process = ?1 AND time_ms <= ?2 ORDER BY time_ms LIMIT 2)",
 	[STATEMENT_RATE_STARTS] = "SELECT time_ms, starts FROM rate_window WHERE process = ?1 AND time_ms > ?2 ORDER BY time_ms",
+	[STATEMENT_VALUE_RATE_ADD] = "INSERT INTO rate_value_window (process, time_ms, value, starts) VALUES (?1, ?2, ?3, 1)"
+				     " ON CONFLICT (process, time_ms, value) DO UPDATE SET starts = starts + 1",
+	[STATEMENT_VALUE_RATE_EXPIRE] = "DELETE FROM rate_value_window WHERE process = ?1 AND (time_ms, value) IN"
+					" (SELECT time_ms, value FROM rate_value_window WHERE process = ?1 AND time_ms <= ?2"
+					" ORDER BY time_ms, value LIMIT 2)",
+	[STATEMENT_VALUE_RATE_STARTS] = "SELECT time_ms, starts, value FROM rate_value_window WHERE process = ?1 AND time_ms > ?2"
+					" ORDER BY time_ms, value",
 	[STATEMENT_SECRET_PUT] = "INSERT INTO secret (name, version, created_ms, updated_ms, envelope) VALUES (?1, 1, ?2, ?2, ?3)"
 				 " ON CONFLICT (name) DO UPDATE SET version = version + 1, updated_ms = ?2, envelope = ?3",
 	[STATEMENT_SECRET_DELETE] = "DELETE FROM secret WHERE name = ?1",

@@ -1,6 +1,8 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/clusterd_workflows.h"
+#include "wire/start.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +16,7 @@ struct message {
 		Clusterd__Wire__Start start;
 		Clusterd__Wire__Wait wait;
 		Clusterd__Wire__Cancel cancel;
+		Clusterd__Wire__Control control;
 		Clusterd__Wire__Signal signal;
 		Clusterd__Wire__Query query;
 		Clusterd__Wire__Members members;
@@ -155,6 +158,42 @@ struct clusterd_request *clusterd_workflow_start_begin(struct clusterd_client *c
 	return request_begin_public(client, &message.request, json(arguments, "{}"), timeout_ms, done, context);
 }
 
+static void start_with_message(struct message *message, const char *workflow, const struct clusterd_start_options *given)
+{
+	struct clusterd_start_options options = CLUSTERD_START_OPTIONS;
+	Clusterd__Wire__Start *start = &message->start;
+	memcpy(&options, given, given->size < sizeof options ? given->size : sizeof options);
+	start_message(message, workflow, options.key);
+	start->reuse_key = options.reuse_key != 0;
+	start->priority = options.priority;
+	start->queue = text(options.queue != NULL ? options.queue : "");
+	start->at_ms = options.at_ms;
+	start->delay_ms = options.delay_ms;
+	start->signal = text(options.signal != NULL ? options.signal : "");
+	start->signal_key = text(options.signal_key != NULL ? options.signal_key : "");
+	if (options.signal_value != NULL)
+		start->signal_value = (ProtobufCBinaryData){strlen(options.signal_value), (uint8_t *)text(options.signal_value)};
+	start_attach(&message->request, start);
+}
+
+int clusterd_workflow_start_with(struct clusterd_client *client, const char *workflow, const char *arguments,
+                                 const struct clusterd_start_options *options, uint64_t *ret_instance, int timeout_ms,
+                                 struct clusterd_error *error)
+{
+	struct message message;
+	start_with_message(&message, workflow, options);
+	return ask_started(client, &message, json(arguments, "{}"), ret_instance, timeout_ms, error);
+}
+
+struct clusterd_request *clusterd_workflow_start_with_begin(struct clusterd_client *client, const char *workflow,
+                                                            const char *arguments, const struct clusterd_start_options *options,
+                                                            int timeout_ms, clusterd_done *done, void *context)
+{
+	struct message message;
+	start_with_message(&message, workflow, options);
+	return request_begin_public(client, &message.request, json(arguments, "{}"), timeout_ms, done, context);
+}
+
 static void wait_message(struct message *message, uint64_t instance)
 {
 	clusterd__wire__request__init(&message->request);
@@ -238,6 +277,31 @@ struct clusterd_request *clusterd_workflow_cancel_begin(struct clusterd_client *
 {
 	struct message message;
 	cancel_message(&message, instance);
+	return request_begin_public(client, &message.request, SLICE(""), timeout_ms, done, context);
+}
+
+static void delete_message(struct message *message, uint64_t instance)
+{
+	clusterd__wire__request__init(&message->request);
+	clusterd__wire__control__init(&message->control);
+	message->control.instance = instance;
+	message->control.action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE;
+	message->request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CONTROL;
+	message->request.control = &message->control;
+}
+
+int clusterd_workflow_delete(struct clusterd_client *client, uint64_t instance, int timeout_ms, struct clusterd_error *error)
+{
+	struct message message;
+	delete_message(&message, instance);
+	return ask_simple(client, &message, SLICE(""), timeout_ms, error);
+}
+
+struct clusterd_request *clusterd_workflow_delete_begin(struct clusterd_client *client, uint64_t instance, int timeout_ms,
+                                                        clusterd_done *done, void *context)
+{
+	struct message message;
+	delete_message(&message, instance);
 	return request_begin_public(client, &message.request, SLICE(""), timeout_ms, done, context);
 }
 

@@ -21,7 +21,7 @@ enum command_kind {
 	COMMAND_CANCEL,
 	COMMAND_RETRY,
 	COMMAND_SIGNAL,
-	COMMAND_CONTROL,       /* pause, resume or terminate an instance */
+	COMMAND_CONTROL,       /* pause, resume, terminate or delete an instance */
 	COMMAND_SET_SETTING,
 	COMMAND_TOKEN,         /* creates or revokes a named token; since version 3 */
 	COMMAND_EXPIRE,
@@ -114,7 +114,7 @@ struct command_assignment {
 	bool after_refusal; /* the previous attempt was refused, so it never started */
 };
 
-enum control_action { CONTROL_PAUSE, CONTROL_RESUME, CONTROL_TERMINATE, CONTROL_END };
+enum control_action { CONTROL_PAUSE, CONTROL_RESUME, CONTROL_TERMINATE, CONTROL_DELETE, CONTROL_END };
 
 /* What a key must be like. */
 struct command_condition {
@@ -232,6 +232,11 @@ struct command {
 			struct slice args;
 			int32_t priority;
 			struct slice warning; /* about the arguments, for the response; empty: none */
+			struct slice queue;   /* empty: none. This and the following since version 4 */
+			msec at, delay;       /* at most one of them; 0: none */
+			bool reuse_key;
+			struct slice signal;  /* empty: none */
+			struct slice signal_key, signal_value;
 		} start;
 		struct {
 			uint64_t instance;
@@ -397,6 +402,12 @@ static inline uint64_t attempt_after(uint64_t last, uint64_t term)
 {
 	uint64_t next = term << 16 | ((last + 1) & 0xFFFF);
 	return next > last ? next : last + 1;
+}
+
+/* The counter alone: 1, 2, … This is the number that steps and people see. */
+static inline uint32_t attempt_number(uint64_t attempt)
+{
+	return (uint32_t)(attempt & 0xFFFF);
 }
 
 #endif

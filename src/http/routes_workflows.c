@@ -1,11 +1,12 @@
 /* The routes that start workflows, change their instances and show them. */
 #include "http/internal.h"
 #include "wire/instance_query.h"
+#include "wire/start.h"
 
-#define INSTANCE_COLUMNS INSTANCE_QUERY_COLUMNS ", priority"
+#define INSTANCE_COLUMNS INSTANCE_QUERY_COLUMNS ", priority, " INSTANCE_WAIT_COLUMNS
 #define INSTANCE_SHAPE                                                                                           \
 	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
-	"started_ms:integer,finished_ms:integer?,priority:integer}"
+	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:string?,due_ms:integer?}"
 #define CALL_SHAPE                                                                                          \
 	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
 	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
@@ -88,7 +89,8 @@ static bool has_other_arguments(const Clusterd__Wire__Response *response)
 static void started(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	if (has_other_arguments(response)) {
-		reply_error(exchange, ERR_REUSED, "an instance with this key was already started with other arguments");
+		reply_error(exchange, ERR_REUSED,
+		            "an instance with this key was already started with other arguments or in another queue");
 		return;
 	}
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED) {
@@ -111,16 +113,50 @@ static void split_start(struct exchange *exchange)
 	native_send(&exchange->native, exchange->body, started);
 }
 
+/* An empty name is most likely an unset variable, and running the instance outside its queue would be harmful. */
+static bool check_queue(struct exchange *exchange)
+{
+	bool empty = parameter_find(exchange, "queue") != NULL && parameter_text(exchange, "queue")[0] == '\0';
+	if (empty)
+		reply_invalid(exchange, "queue must not be empty; omit it to use no queue");
+	return !empty;
+}
+
 static void start(struct exchange *exchange)
 {
+	if (!check_queue(exchange))
+		return;
 	Clusterd__Wire__Start *body = native_bind(exchange);
 	msec split_at = msec_earlier(exchange->wait_until, loop_now(exchange->http->loop) + COMBINED_START_MS);
 	body->key = start_key(exchange);
 	body->wait = parameter_number(exchange, "wait") > 0;
+	start_attach(&exchange->native.message, body);
 	if (body->wait)
 		native_wait(&exchange->native, exchange->body, started, split_at, split_start);
 	else
 		native_send(&exchange->native, exchange->body, started);
+}
+
+static void signalled(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)payload;
+	json_begin_object(&exchange->json, NULL);
+	json_write_uint(&exchange->json, "id", response->started->instance);
+	json_write_bool(&exchange->json, "started", !response->started->existed);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void signal_with_start(struct exchange *exchange)
+{
+	const struct parameter_value *args = parameter_find(exchange, "args");
+	const struct parameter_value *value = parameter_find(exchange, "value");
+	if (!check_queue(exchange))
+		return;
+	Clusterd__Wire__Start *body = native_bind(exchange);
+	if (value != NULL)
+		body->signal_value = (ProtobufCBinaryData){value->text.size, (uint8_t *)(uintptr_t)value->text.data};
+	native_send(&exchange->native, args != NULL ? args->text : SLICE(""), signalled);
 }
 
 /* --- instances ---------------------------------------------------------------------------------------------------- */
@@ -138,6 +174,8 @@ static void list_instances(struct exchange *exchange)
 		.state = filter_text(exchange, "state"),
 		.process = filter_text(exchange, "process"),
 		.key = filter_text(exchange, "key"),
+		.queue = filter_text(exchange, "queue"),
+		.phase = filter_text(exchange, "phase"),
 		.since_ms = parameter_number(exchange, "since"),
 		.until_ms = parameter_number(exchange, "until"),
 		.before_id = (uint64_t)parameter_number(exchange, "after"),
@@ -180,7 +218,7 @@ static void list_calls(struct exchange *exchange)
 {
 	struct query query = query_begin(
 		"SELECT ref, instance, process, state, args, result, error, attempts, node, "
-		"called_ms, returned_ms, kind, version, attempt, step, started_ms, due_ms, lost "
+		"called_ms, returned_ms, kind, version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost "
 		"FROM pi_call");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND ref > ?", "after");
@@ -193,6 +231,19 @@ static void list_history(struct exchange *exchange)
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND seq > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY seq");
+}
+
+static void list_signals(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT seq, name, key AS \"$key\", value AS \"$value\" FROM signal");
+	query_filter(exchange, &query, "WHERE instance = ?", "id");
+	query_filter(exchange, &query, "AND seq > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY seq");
+}
+
+static void get_signals(struct exchange *exchange)
+{
+	query_require(exchange, "pi_instance", "workflow", list_signals);
 }
 
 static void get_calls(struct exchange *exchange)
@@ -214,7 +265,9 @@ static void control(struct exchange *exchange)
 {
 	const char *action = strrchr(exchange->route->path, '/');
 	Clusterd__Wire__Control *body = native_bind(exchange);
-	if (strcmp(action, "/pause") == 0)
+	if (strcmp(exchange->route->method, "DELETE") == 0)
+		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE;
+	else if (strcmp(action, "/pause") == 0)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_PAUSE;
 	else if (strcmp(action, "/resume") == 0)
 		body->action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_RESUME;
@@ -226,24 +279,47 @@ static void control(struct exchange *exchange)
 #define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
 
 /* clang-format off */
+#define START_OPTIONS \
+	QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"), \
+	QUERY("priority", AS_SIGNED, "From -1000 to 1000; higher ones run first", .field = "priority"), \
+	QUERY("queue", AS_TEXT, "Instances with the same queue run one at a time, in order", .field = "queue"), \
+	QUERY("at", AS_NUMBER, "Do not begin before this time, in ms since 1970", .field = "at_ms"), \
+	QUERY("delay", AS_DURATION, "Do not begin before this much time has passed", .field = "delay_ms")
+
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
 	 .request = BODY(START), .body = "object", .response = "{id:integer,state:string,result?:any,error?:string}",
 	 .parameters = PARAMETERS(
-		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT,
-		QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"),
-		QUERY("priority", AS_SIGNED, "From -1000 to 1000; higher ones run first", .field = "priority"),
-		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"))},
+		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT, START_OPTIONS,
+		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"),
+		QUERY("reuse_key", AS_BOOL, "Start a new instance if the one with this key has finished", .field = "reuse_key"))},
+	{"POST", "/v1/workflows/{name}/signals/{signal}", "signalWithStart",
+	 "Signal the unfinished instance with a key, starting it if there is none", signal_with_start,
+	 .request = BODY(START_WITH), .response = "{id:integer,started:boolean}",
+	 .parameters = PARAMETERS(
+		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"),
+		PATH("signal", AS_TEXT, "The name of the signal", .field = "signal"),
+		QUERY("key", AS_TEXT, "The instance's unique key", .field = "key", .required = true),
+		QUERY("signal_key", AS_TEXT, "The signal's key, as JSON", .field = "signal_key"), START_OPTIONS,
+		MEMBER("args", AS_JSON, "The arguments of a new instance"),
+		MEMBER("value", AS_JSON, "The value of the signal"))},
 	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
 	 .request = BODY(QUERY), .response = LIST_OF(INSTANCE_SHAPE),
 	 .parameters = PARAMETERS(
 		QUERY("state", AS_TEXT, "Only instances in this state"),
 		QUERY("process", AS_TEXT, "Only instances of this workflow"),
 		QUERY("key", AS_TEXT, "Only the instance with this key"),
+		QUERY("queue", AS_TEXT, "Only instances of this queue"),
+		QUERY("phase", AS_TEXT, "Only instances that are delayed, queued or cancelling"),
 		QUERY("since", AS_NUMBER, "Only instances started at or after this time, in ms since 1970"),
 		QUERY("until", AS_NUMBER, "Only instances started before this time"), PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}", "getInstance", "Show an instance, optionally after waiting for it to finish", get_instance,
 	 .request = BODY(QUERY), .response = INSTANCE_SHAPE, .parameters = PARAMETERS(INSTANCE, WAIT, CONSISTENCY)},
+	{"DELETE", "/v1/instances/{id}", "deleteInstance", "Delete a finished instance", control,
+	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
+	{"GET", "/v1/instances/{id}/signals", "listSignals", "List the signals that no wait has consumed", get_signals,
+	 .request = BODY(QUERY), .response = LIST_OF("{seq:integer,name:string,key:any,value:any}"),
+	 .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/calls", "listCalls", "List the calls of an instance", get_calls,
 	 .request = BODY(QUERY), .response = LIST_OF(CALL_SHAPE), .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/history", "listHistory", "List the events of an instance", get_history,
@@ -265,7 +341,7 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/resume", "resumeInstance", "Resume a paused instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/waiting", "explainInstance", "Explain why the calls of an instance wait", handle_native,
-	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}]}",
+	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}],no_retry?:string}",
 	 .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/retry", "retryInstance", "Resume a failed instance from its failed calls", handle_native,
 	 .request = BODY(RETRY),

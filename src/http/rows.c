@@ -94,12 +94,13 @@ void row_write(struct json_writer *json, const Clusterd__Wire__Rows *rows, struc
 	json_begin_object(json, NULL);
 	json_iterate(&cells, row);
 	for (size_t i = 0; i < rows->n_columns && json_next(&cells, &key, &cell); i++) {
-		if (json_kind(cell) == JSON_STRING && holds_json(rows->columns[i])) {
+		bool marked = rows->columns[i][0] == '$'; /* a query's way to say that a column holds JSON */
+		if (json_kind(cell) == JSON_STRING && (marked || holds_json(rows->columns[i]))) {
 			buffer_clear(&plain);
 			json_unquote(&plain, cell);
 			cell = buffer_slice(&plain);
 		}
-		json_write_raw(json, rows->columns[i], cell);
+		json_write_raw(json, rows->columns[i] + marked, cell);
 	}
 	json_end_object(json);
 	buffer_finish(&plain);

@@ -44,14 +44,25 @@ int instance_query_build(const struct instance_filter *filter, const char *colum
 		return error_set(error, ERR_INVALID,
 		                 "the state must be running, paused, completed, failed, cancelled or stuck, not \"%s\"",
 		                 filter->state);
+	if (filter->phase != NULL && strcmp(filter->phase, "delayed") != 0 && strcmp(filter->phase, "queued") != 0 &&
+	    strcmp(filter->phase, "cancelling") != 0)
+		return error_set(error, ERR_INVALID, "the phase must be delayed, queued or cancelling, not \"%s\"",
+		                 filter->phase);
 	struct instance_query query = {0};
 	/* Most instances are completed, so that state is found by a scan. Each other state has an index. */
 	bool by_state = filter->state != NULL && strcmp(filter->state, "completed") != 0;
 	buffer_format(&query.text, "SELECT %s FROM pi_instance WHERE 1", columns);
 	if (filter->key != NULL)
 		add_equality(&query, "key", filter->key, true);
+	if (filter->queue != NULL)
+		add_equality(&query, "pi_instance.queue", filter->queue, true);
+	if (filter->phase != NULL) {
+		add_equality(&query, "pi_instance.phase", filter->phase, false);
+		buffer_append_string(&query.text, " AND finished_ms IS NULL");
+	}
 	if (filter->process != NULL)
-		add_equality(&query, "pi_instance.process", filter->process, !by_state);
+		add_equality(&query, "pi_instance.process", filter->process,
+		             !by_state && filter->queue == NULL && filter->phase == NULL);
 	if (filter->state != NULL)
 		add_equality(&query, "state", filter->state, by_state && strcmp(filter->state, "running") != 0);
 	if (by_state)

@@ -9,11 +9,21 @@
 
 #define INSTANCE_QUERY_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
 
+/* A column that servers with an older schema lack. There the name refers to the NULL of the enclosing query. */
+#define INSTANCE_NEWER_COLUMN(name)                                                                                  \
+	"(SELECT (SELECT " name " FROM pi_instance AS own WHERE own.id = pi_instance.id) FROM (SELECT NULL AS " name \
+	"))"
+#define INSTANCE_WAIT_COLUMNS          \
+	INSTANCE_NEWER_COLUMN("queue") \
+	" AS queue, " INSTANCE_NEWER_COLUMN("phase") " AS phase, " INSTANCE_NEWER_COLUMN("due_ms") " AS due_ms"
+
 /* NULL and 0 mean "any". */
 struct instance_filter {
 	const char *state;
 	const char *process;
 	const char *key;
+	const char *queue;
+	const char *phase;
 	msec since_ms;      /* started at or after this time */
 	msec until_ms;      /* started before this time */
 	uint64_t before_id; /* for the next page: the last id of the previous one */
@@ -23,11 +33,11 @@ struct instance_filter {
 struct instance_query {
 	struct buffer text;
 	const char *sql;
-	const char *parameters[3]; /* borrowed from the filter */
+	const char *parameters[5]; /* borrowed from the filter */
 	size_t parameter_count;
 };
 
-/* Selects `columns` of pi_instance, newest first. ERR_INVALID: there is no such state. */
+/* Selects `columns` of pi_instance, newest first. ERR_INVALID: there is no such state or phase. */
 int instance_query_build(const struct instance_filter *filter, const char *columns, struct instance_query *ret_query,
                          struct error *error);
 void instance_query_finish(struct instance_query *query);

@@ -48,6 +48,7 @@ static const struct request_type types[] = {
 	/* Workflows */
 	[BODY(REGISTER)]         = {"register",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(START)]            = {"start",          REQUEST_WRITE,   ROUTE_LEADER,     start_blocks,   PERMISSION_WRITE},
+	[BODY(START_WITH)]       = {"start_with",     REQUEST_WRITE,   ROUTE_LEADER,     start_blocks,   PERMISSION_WRITE},
 	[BODY(WAIT)]             = {"wait",           REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
 	[BODY(CANCEL)]           = {"cancel",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(RETRY)]            = {"retry",          REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},

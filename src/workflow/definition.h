@@ -66,6 +66,7 @@ struct process_settings {
 	uint32_t concurrency; /* attempts that may run at the same time in the whole cluster; 0: no limit */
 	uint32_t rate_count;  /* attempts that may start in each `rate_period` in the whole cluster; 0: no limit */
 	msec rate_period;
+	struct slice limit_by; /* the parameter to each of whose values those two limits apply; empty: none */
 	uint64_t fatal_exit_codes[4]; /* bit N: an attempt that exits with code N is not retried */
 	struct slice result_path;     /* the file that holds the result; empty: the result is on stdout */
 };
@@ -82,10 +83,13 @@ struct param {
 	struct slice default_json;
 };
 
+enum { SIGNAL_KEY_NONE = 1, SIGNAL_KEY_TEXT = 2, SIGNAL_KEY_NUMBER = 4, SIGNAL_KEY_OTHER = 8 /* any value */ };
+
 /* Type of signal `name` in a workflow and all its frames. */
 struct signal_type {
 	struct slice name;
 	const struct type *type;
+	unsigned keys; /* SIGNAL_KEY_ bits: the keys that its waits use; 0: unknown */
 };
 
 struct job_settings;

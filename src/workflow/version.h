@@ -45,11 +45,12 @@ enum {
 	FEATURE_STEP_RESULTS = 3, /* `result` and `fatal_exit_codes` */
 
 	/* Release 0.3 */
+	FEATURE_ATTEMPT_NUMBERS = 4, /* they continue after a retry, in the history as in the step */
 	FEATURE_CLOCK_CORRECTION = 4,
 	FEATURE_CODE_WORKFLOWS = 4,
 	FEATURE_DIRECTORIES = 4, /* as values */
 	FEATURE_IMAGES = 4,
-	FEATURE_LIMIT_BY = 4,
+	FEATURE_LIMIT_BY = 4, /* and the limits of the newest version apply to all calls */
 	FEATURE_OPTIONAL_TYPES = 4,
 	FEATURE_QUEUES = 4,
 	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */

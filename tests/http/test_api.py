@@ -203,6 +203,7 @@ class Api(NodeTest):
         self.assertEqual(self.node.get(f"{path}?wait=30s")["state"], "cancelled")
         failed = self.node.post("/v1/workflows/Broken/start?wait=30s")
         self.assertEqual((failed["state"], "error" in failed), ("failed", True))
+        self.assertEqual(self.node.get(f"/v1/instances/{failed['id']}/calls")["items"][0]["attempt"], 1)
         self.node.post(f"/v1/instances/{failed['id']}/retry", {"same_versions": True})
         self.assertEqual(self.node.get(f"/v1/instances/{failed['id']}?wait=30s")["state"], "failed")
         self.assertEqual(self.node.get("/v1/instances?state=failed&process=Broken")["items"][0]["id"], failed["id"])
@@ -213,6 +214,32 @@ class Api(NodeTest):
         for action, state in (("pause", "paused"), ("resume", "running"), ("terminate", "cancelled")):
             self.node.post(f"{path}/{action}")
             self.assertEqual([self.node.get(path)[name] for name in ("state", "priority")], [state, -5])
+
+    def test_queues_delays_and_deletion(self) -> None:
+        start = "/v1/workflows/Approve/start"
+        head, second = (f"/v1/instances/{self.node.post(start + '?queue=a%20b')['id']}" for _ in range(2))
+        self.assertEqual([self.node.get(second)[name] for name in ("state", "queue", "phase")], ["running", "a b", "queued"])
+        self.assertEqual(len(self.node.get("/v1/instances?queue=a%20b&phase=queued")["items"]), 1)
+        self.refused(409, "conflict", "DELETE", head)
+        self.node.post(f"{second}/signals/answer", '"yes"')
+        self.node.post(f"{head}/cancel")
+        self.assertEqual(self.node.get(f"{second}?wait=30s")["result"], "yes")
+        self.assertEqual(self.node.request("DELETE", head).status, 200)
+        self.refused(404, "not_found", "GET", head)
+        late = self.node.get(f"/v1/instances/{self.node.post(start + '?delay=1h')['id']}")
+        self.assertEqual((late["phase"], late["due_ms"] - late["started_ms"]), ("delayed", 3600000))
+        for query in ("queue=", "at=1700000000", "at=4102444800000&delay=1s", "reuse_key=true"):
+            self.refused(400, "invalid", "POST", f"{start}?{query}")
+
+    def test_signal_with_start(self) -> None:
+        path = "/v1/workflows/Approve/signals/answer?key=box&delay=1h"
+        first = self.node.post(path, {"args": {}, "value": "yes"})
+        self.assertEqual(self.node.post(path, {"value": "no"}), {"id": first["id"], "started": False})
+        self.node.post(f"/v1/instances/{first['id']}/cancel")
+        signals = self.node.get(f"/v1/instances/{first['id']}/signals")["items"]
+        self.assertEqual([(s["name"], s["key"], s["value"]) for s in signals], [("answer", None, "yes"), ("answer", None, "no")])
+        self.assertGreater(self.node.post("/v1/workflows/Approve/start?key=box&reuse_key=true")["id"], first["id"])
+        self.assertTrue(first["started"])
 
     def test_files(self) -> None:
         content = os.urandom(2_500_000)

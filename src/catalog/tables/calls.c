@@ -41,6 +41,7 @@ static struct catalog_call call_of(sqlite3_stmt *statement)
 		.started_ms = (msec)column_number(statement, 15),
 		.due_ms = (msec)column_number(statement, 16),
 		.lost = (uint32_t)column_number(statement, 17),
+		.earlier = (uint32_t)column_number(statement, 18),
 	};
 }
 

@@ -1,5 +1,5 @@
-/* The table rate_window, and the paused state in pi_instance. Each insertion into rate_window deletes up to two expired
- * rows, which bounds the table without a separate sweep. */
+/* Queues, rate windows, and the paused state in pi_instance. Each insertion into a rate window deletes up to two
+ * expired rows, which bounds the table without a separate sweep. */
 #include "catalog/tables/control.h"
 
 #include "catalog/statement.h"
@@ -13,6 +13,42 @@ int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paus
 	bind_number(statement, 1, instance);
 	bind_number(statement, 2, paused);
 	return statement_run(catalog, statement);
+}
+
+int catalog_queue_join(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_QUEUE_JOIN, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	bind_name(statement, 2, queue);
+	bind_number(statement, 3, position);
+	return statement_run(catalog, statement);
+}
+
+int catalog_queue_leave(struct catalog *catalog, uint64_t instance)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_QUEUE_LEAVE, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	return statement_run(catalog, statement);
+}
+
+int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *ret_instance)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_QUEUE_FIRST, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, queue);
+	result = statement_row(catalog, statement);
+	if (result >= 0)
+		*ret_instance = result == 1 ? column_number(statement, 0) : 0;
+	statement_end(statement);
+	return result < 0 ? result : 0;
 }
 
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out)

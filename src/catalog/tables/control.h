@@ -1,4 +1,4 @@
-/* The part of the catalog that supports the control of running workflows: the paused state, and the recent starts of
+/* The part of the catalog that supports the control of running workflows: the paused state, queues, and the recent starts of
  * rate-limited processes. The conventions of catalog.h apply. */
 #ifndef CLUSTERD_CATALOG_CONTROL_H
 #define CLUSTERD_CATALOG_CONTROL_H
@@ -7,6 +7,17 @@
 
 /* Sets the state of an unfinished instance to `paused` or `running`. */
 int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paused);
+
+/* Frees the key of an instance for another one. */
+int catalog_instance_drop_key(struct catalog *catalog, uint64_t id);
+/* Deletes a finished instance. Returns 1, or 0 if it is so large that retention has to delete the rest. */
+int catalog_instance_delete(struct catalog *catalog, uint64_t id);
+
+/* `position` must be higher than that of all instances in the queue. */
+int catalog_queue_join(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position);
+int catalog_queue_leave(struct catalog *catalog, uint64_t instance);
+/* The instance whose turn it is, or 0 if the queue is empty. */
+int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *ret_instance);
 
 /* Appends the arguments of a job, if it has any. */
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out);

@@ -1,6 +1,7 @@
 /* pi_instance: one row for each PiInstance, and what becomes of it. */
 #include "base/memory.h"
 #include "catalog/catalog.h"
+#include "catalog/tables/control.h"
 #include "catalog/tables/expire.h"
 #include "catalog/tables/pending.h"
 #include "catalog/statement.h"
@@ -10,6 +11,7 @@
 /* Retention deletes this many rows of calls, history and signals for each instance it may delete, all together: an instance
  * that has more is deleted in several calls. */
 #define EXPIRE_ROWS_PER_INSTANCE 64
+#define DELETE_ROWS 16384 /* at once, of an instance that a user deletes */
 
 /* Pages go back to the file system when they are many and a good part of the file; otherwise new rows will use them. */
 #define FREE_PAGES_KEPT 2048
@@ -36,6 +38,7 @@ static int update(struct catalog *catalog, enum statement_id id, const struct ca
 	bind_text(statement, 4, instance->error);
 	bind_number(statement, 5, instance->step);
 	bind_number(statement, 6, instance->failing);
+	bind_text(statement, 9, instance->phase);
 	if (id == STATEMENT_INSTANCE_UPDATE) {
 		bind_time(statement, 7, instance->finished_ms);
 		bind_text(statement, 8, instance->limits);
@@ -61,7 +64,8 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 /* Copies the texts to the row buffer, each with a NUL, so that no statement, and no read transaction, has to stay open. */
 static struct catalog_instance keep(struct catalog *catalog, struct catalog_instance row)
 {
-	struct slice *texts[] = {&row.key, &row.process, &row.state, &row.args, &row.result, &row.error, &row.limits};
+	struct slice *texts[] = {&row.key, &row.process, &row.state, &row.args, &row.result, &row.error, &row.limits,
+	                         &row.queue, &row.phase};
 	size_t size = 0;
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
 		size += texts[i]->size + 1;
@@ -93,6 +97,9 @@ static struct catalog_instance instance_of(sqlite3_stmt *statement)
 		.failing = (uint32_t)column_number(statement, 11),
 		.limits = column_text(statement, 12),
 		.priority = sqlite3_column_int(statement, 13),
+		.queue = column_text(statement, 14),
+		.phase = column_text(statement, 15),
+		.due_ms = (msec)column_number(statement, 16),
 	};
 }
 
@@ -181,6 +188,20 @@ static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 	if (*rows <= 0) /* there may be more of it, which goes next time: till then nobody is to go on with what is left */
 		return change_instance(catalog, STATEMENT_INSTANCE_PARTIAL, id);
 	return change_instance(catalog, STATEMENT_INSTANCE_DELETE, id);
+}
+
+int catalog_instance_drop_key(struct catalog *catalog, uint64_t id)
+{
+	return change_instance(catalog, STATEMENT_INSTANCE_DROP_KEY, id);
+}
+
+int catalog_instance_delete(struct catalog *catalog, uint64_t id)
+{
+	int rows = DELETE_ROWS;
+	int result = delete_instance(catalog, id, &rows);
+	if (result != 0 || rows > 0)
+		return result != 0 ? result : 1;
+	return change_instance(catalog, STATEMENT_INSTANCE_DISCARD, id);
 }
 
 /* The instance that finished first: 1, 0 when none finished before `before`, or an ERR_. */

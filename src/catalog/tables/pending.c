@@ -37,7 +37,7 @@ struct column {
 static const struct column instance_columns[] = {
 	OF(U64, id), OF(TEXT, key), OF(NAME, process), OF(U32, version), OF(NAME, state), OF(TEXT, args),
 	OF(TEXT, result), OF(TEXT, error), OF(U64, started_ms), OF(TIME, finished_ms), OF(U32, step), OF(U32, failing),
-	OF(TEXT, limits), OF(I32, priority),
+	OF(TEXT, limits), OF(I32, priority), OF(TEXT, queue), OF(TEXT, phase), OF(TIME, due_ms),
 };
 #undef OF
 #define OF(type, field) {COLUMN_##type, offsetof(struct catalog_call, field)}
@@ -45,6 +45,7 @@ static const struct column call_columns[] = {
 	OF(U64, instance), OF(U32, ref), OF(NAME, process), OF(NAME, state), OF(TEXT, args), OF(TEXT, result),
 	OF(TEXT, error), OF(U32, attempts), OF(TEXT, node), OF(U64, called_ms), OF(TIME, returned_ms), OF(NAME, kind),
 	OF(U32, version), OF(U64, attempt), OF(U32, step), OF(TIME, started_ms), OF(TIME, due_ms), OF(U32, lost),
+	OF(U32, earlier),
 };
 #undef OF
 #define OF(type, field) {COLUMN_##type, offsetof(struct pending_event, field)}
@@ -333,7 +334,8 @@ bool pending_update_instance(struct pending *pending, const struct catalog_insta
 		return false;
 	/* The two cases of STATEMENT_INSTANCE_SAVE and STATEMENT_INSTANCE_UPDATE. */
 	bool stays_open = row->finished_ms == 0 && change->finished_ms == 0;
-	size_t size = change->state.size + change->result.size + change->error.size + change->limits.size;
+	size_t size = change->state.size + change->result.size + change->error.size + change->limits.size +
+	              change->phase.size;
 	char *text = group_alloc(group, size);
 	if (!stays_open || !slice_is(row->state, "paused")) {
 		row->state = change->state;
@@ -345,7 +347,8 @@ bool pending_update_instance(struct pending *pending, const struct catalog_insta
 	}
 	row->result = change->result;
 	row->error = change->error;
-	move_text(&row->error, move_text(&row->result, text));
+	row->phase = change->phase;
+	move_text(&row->phase, move_text(&row->error, move_text(&row->result, text)));
 	row->step = change->step;
 	row->failing = change->failing;
 	row->finished_ms = change->finished_ms;
@@ -373,7 +376,7 @@ static int source_connect(sqlite3 *database, void *pending, int count, const cha
 	(void)arguments;
 	(void)ret_error;
 	int code = sqlite3_declare_vtab(database, "CREATE TABLE x (c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12,"
-	                                          " c13, c14, c15, c16, c17, c18)");
+	                                          " c13, c14, c15, c16, c17, c18, c19)");
 	if (code != SQLITE_OK)
 		return code;
 	struct source *source = mem_zero(sizeof *source);

@@ -13,7 +13,7 @@
 
 #include <sqlite3.h>
 
-/* The virtual table from which the INSERT statements select. Its columns are c1 to c18. */
+/* The virtual table from which the INSERT statements select. Its columns are c1 to c19. */
 #define PENDING_ROWS "clusterd_pending_rows"
 
 enum pending_table { PENDING_INSTANCE, PENDING_CALL, PENDING_HISTORY, PENDING_TABLE_COUNT };

@@ -1,5 +1,5 @@
-/* The state machine's support for operating workflows: pausing, resuming and terminating an instance, reused start keys,
- * and the record of attempts. All of it requires state machine version 3.
+/* The state machine's support for operating workflows: pausing, resuming, terminating and deleting an instance,
+ * repeated starts, and the record of attempts.
  *
  * A paused instance still accepts results, timers and signals, and opens the calls that follow from them. Those calls
  * stay ready: the dispatcher holds them, and no job is started for them. */
@@ -42,12 +42,33 @@ static int cancel(struct machine *machine, const struct command *command, struct
 	                                    : catalog_failed(machine, set_paused(machine, running, false), error);
 }
 
+static int delete_finished(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	struct catalog_instance row;
+	int code = machine_flush(machine); /* A row that was written afterwards would stay forever. */
+	if (code == 0)
+		code = catalog_instance_read(machine->catalog, id, &row);
+	if (code != 0)
+		return code == ERR_NOT_FOUND ? refuse_finished(machine, id, ret_answer) : code;
+	if (row.finished_ms == 0) {
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"workflow %" PRIu64 " has not finished; cancel or terminate it before you delete it", id);
+		return 0;
+	}
+	code = catalog_instance_delete(machine->catalog, id);
+	machine->finished_count -= code == 1;
+	return code < 0 ? code : 0;
+}
+
 int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
                   struct error *error)
 {
 	struct running *running;
 	if (command->kind == COMMAND_CANCEL)
 		return cancel(machine, command, ret_answer, error);
+	if (command->control.action == CONTROL_DELETE)
+		return catalog_failed(machine, delete_finished(machine, command->control.instance, ret_answer), error);
 	int code = machine_load(machine, command->control.instance, &running, error);
 	if (code != 0)
 		return code;
@@ -84,6 +105,15 @@ static void warn_of_other_arguments(struct machine *machine, struct slice key, c
 	answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
+static void warn_of_other_queue(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              "the key \"%.*s\" already started workflow %" PRIu64 ", which is not in the queue \"%.*s\"",
+	              SLICE_ARGS(command->start.key), answer->number, SLICE_ARGS(command->start.queue));
+	answer->text = text_create(buffer_slice(&machine->scratch));
+}
+
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
 {
 	struct catalog_instance row;
@@ -92,6 +122,8 @@ int start_compare_arguments(struct machine *machine, const struct command *comma
 	int code = catalog_instance_read(machine->catalog, answer->number, &row);
 	if (code == 0 && !same_value(row.args, command->start.args))
 		warn_of_other_arguments(machine, command->start.key, "workflow", answer);
+	else if (code == 0 && command->start.queue.size != 0 && !slice_equal(row.queue, command->start.queue))
+		warn_of_other_queue(machine, command, answer);
 	return code;
 }
 
@@ -126,7 +158,10 @@ int attempt_record(struct machine *machine, struct call *call, const struct comm
 	struct json_writer json = {.out = &machine->scratch};
 	buffer_clear(json.out);
 	json_begin_object(&json, NULL);
-	json_write_uint(&json, "attempt", call->attempts - replaces);
+	if (machine->version >= FEATURE_ATTEMPT_NUMBERS)
+		json_write_uint(&json, "attempt", attempt_number(replaces ? call->attempt : assignment->attempt));
+	else
+		json_write_uint(&json, "attempt", call->attempts - replaces);
 	if (replaces && call->node != NULL) {
 		json_write_slice(&json, "node", text_slice(call->node));
 		json_write_int(&json, "started_ms", call->started_ms);

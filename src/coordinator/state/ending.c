@@ -1,4 +1,4 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/starts.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -13,13 +13,24 @@ static const char *const cause_names[] = {"error", "timeout", "type", "limit", "
 
 /* --- attempts that failed ------------------------------------------------------------------------------------------ */
 
+/* The attempts that count against `retries`. */
+static uint32_t attempts_used(const struct call *call)
+{
+	return call->attempts - call->lost - call->earlier;
+}
+
+uint32_t call_attempt_number(const struct machine *machine, const struct call *call)
+{
+	return machine->version >= FEATURE_ATTEMPT_NUMBERS ? attempt_number(call->attempt) : call->attempts;
+}
+
 /* Doubles from `backoff` up to `backoff_max`, then up to a tenth less, derived from who waits, so that calls that failed together
  * do not come back together. */
 static msec backoff_of(const struct call *call)
 {
 	const struct process_settings *settings = &call->process->settings;
 	msec wait = settings->backoff;
-	for (uint32_t i = 1; i < call->attempts - call->lost && wait < settings->backoff_max; i++)
+	for (uint32_t i = 1; i < attempts_used(call) && wait < settings->backoff_max; i++)
 		wait *= 2;
 	if (wait > settings->backoff_max)
 		wait = settings->backoff_max;
@@ -28,10 +39,12 @@ static msec backoff_of(const struct call *call)
 	return wait - (msec)((mixed >> 32) % (uint64_t)(wait / 10 + 1));
 }
 
-static void failure_detail(struct buffer *out, const struct call *call, const struct command_returned *returned)
+static void failure_detail(struct machine *machine, const struct call *call, const struct command_returned *returned)
 {
+	struct buffer *out = &machine->scratch;
 	buffer_clear(out);
-	buffer_format(out, "{\"attempt\":%u,\"cause\":\"%s\",\"message\":", call->attempts, cause_names[returned->cause]);
+	buffer_format(out, "{\"attempt\":%u,\"cause\":\"%s\",\"message\":", call_attempt_number(machine, call),
+	              cause_names[returned->cause]);
 	json_quote(out, returned->value);
 }
 
@@ -46,7 +59,7 @@ static int back_off(struct machine *machine, struct call *call, const struct com
 {
 	call->state = CALL_BACKOFF;
 	call->due_ms = machine->now + backoff_of(call);
-	failure_detail(&machine->scratch, call, returned);
+	failure_detail(machine, call, returned);
 	buffer_format(&machine->scratch, ",\"next_ms\":%lld}", (long long)call->due_ms);
 	effect_add(machine, EFFECT_TIMERS_CHANGED, call->owner->id);
 	int code = catalog_timer_insert(machine->catalog, call->due_ms, call->owner->id, call->ref);
@@ -121,11 +134,11 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
 	bool wanted = !running->failing && call->stop == INSTANCE_STOP_NONE;
-	if (wanted && !returned->final && call->attempts - call->lost <= call->process->settings.retries)
+	if (wanted && !returned->final && attempts_used(call) <= call->process->settings.retries)
 		return back_off(machine, call, returned);
 	call->state = CALL_FAILED;
 	call->returned_ms = machine->now;
-	failure_detail(&machine->scratch, call, returned);
+	failure_detail(machine, call, returned);
 	buffer_append_char(&machine->scratch, '}');
 	code = history(machine, running->id, "call_failed", call->ref, buffer_slice(&machine->scratch));
 	if (code != 0 || running->failing)
@@ -171,9 +184,12 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->error = take_error;
 	int code = cancel_calls(machine, running, true);
 	if (code == 0)
+		code = running_leave_queue(machine, running);
+	if (code == 0)
 		code = job_workflow_finished(machine, running->id, state, take_error);
-	/* One that has failed may be retried, and wait for what was said to it already. What is left goes with the instance. */
-	if (code == 0 && running->workflow->signal_count != 0 && !slice_is(row.state, "failed"))
+	/* Signals that no wait has consumed stay with the instance, to be shown. Earlier versions kept them only for a retry. */
+	if (code == 0 && machine->version < FEATURE_SIGNAL_KEY_VALUES && running->workflow->signal_count != 0 &&
+	    !slice_is(row.state, "failed"))
 		code = catalog_signals_drop(machine->catalog, running->id, SIGNALS_AT_ONCE);
 	if (code == 0)
 		code = catalog_instance_update(machine->catalog, &row);
@@ -206,14 +222,24 @@ int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_ans
 	return code == ERR_NOT_FOUND ? 0 : code;
 }
 
+int running_mark_cancelling(struct machine *machine, struct running *running, struct error *error)
+{
+	if (machine->version < FEATURE_QUEUES)
+		return 0;
+	running->phase = PHASE_CANCELLING;
+	int code = running_flush(machine, running);
+	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
+}
+
 int apply_cancel(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
 {
 	struct running *running;
 	int code = machine_load(machine, command->cancel.instance, &running, error);
 	if (code != 0)
 		return code;
-	if (running != NULL && running->workflow->scoped && !running->failing && instance_must_unwind(running->engine))
-		return scopes_cancel(machine, running, error);
+	if (running != NULL && running->workflow->scoped && !running->failing && !running_waits(running) &&
+	    instance_must_unwind(running->engine))
+		return (code = running_mark_cancelling(machine, running, error)) != 0 ? code : scopes_cancel(machine, running, error);
 	if (running == NULL)
 		code = refuse_finished(machine, command->cancel.instance, ret_answer);
 	else
@@ -249,9 +275,15 @@ static int reopen_call(void *context, const struct catalog_call *row)
 	struct call *call = call_create(machine, reopening->running, row->ref, kind);
 	call->args = text_create(row->args);
 	call->called_ms = row->called_ms;
-	/* An attempt may have been handed out that the row does not know of: it was cancelled before that was recorded. */
-	if (kind == INSTANCE_CALL_PROCESS)
+	if (kind == INSTANCE_CALL_PROCESS && machine->version >= FEATURE_ATTEMPT_NUMBERS) {
+		/* The row has the last attempt that was dispatched, even if that was after the failure: see attempt_used. */
+		call->attempt = row->attempt;
+		call->attempts = row->attempts;
+		call->lost = row->lost;
+		call->earlier = row->attempts - row->lost;
+	} else if (kind == INSTANCE_CALL_PROCESS) {
 		call->attempt = attempt_after(row->attempt, machine->applied_term);
+	}
 	call->state = CALL_RUNNING;
 	call_dirty(machine, call);
 	if (kind == INSTANCE_CALL_PROCESS) {
@@ -283,7 +315,8 @@ struct retried {
 	struct instance_limits limits;
 	bool renewed;
 	int32_t priority;
-	msec started_ms;
+	struct text *queue;
+	msec started_ms, due_ms;
 	uint32_t step;
 };
 
@@ -343,34 +376,23 @@ static int read_retried(struct machine *machine, const struct command *command, 
 	ret->renewed = ret->renewed || command->retry.renew;
 	ret->started_ms = row.started_ms;
 	ret->priority = row.priority;
+	ret->queue = row.queue.data != NULL ? text_create(row.queue) : NULL;
+	ret->due_ms = row.due_ms;
 	ret->step = row.step;
 	return 0;
 }
 
-static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct running **ret_running,
-                  struct error *error)
+static int reopen_calls(struct machine *machine, struct running *running, struct error *error)
 {
-	struct running *running = *ret_running = running_create(machine, id, retried->workflow, retried->args);
-	struct catalog_instance row = {.id = id, .state = SLICE("running"), .step = retried->step};
 	struct reopening reopening = {machine, running, false};
-	machine->finished_count--;
-	running->started_ms = retried->started_ms;
-	running->priority = retried->priority;
-	running->limits = retried->limits;
-	running->renewed = retried->renewed;
-	running->step = retried->step;
-	buffer_clear(&machine->scratch);
-	limits_print(&running->limits, running->renewed, &machine->scratch);
-	row.limits = buffer_slice(&machine->scratch);
-	int code = catalog_instance_update(machine->catalog, &row);
-	if (code == 0 && running->workflow->scoped && (code = running_need_engine(machine, running, error)) != 0)
+	int code = running->workflow->scoped ? running_need_engine(machine, running, error) : 0;
+	if (code != 0)
 		return code;
-	if (code == 0)
-		code = catalog_calls(machine->catalog, id, CATALOG_CALLS_BY_REF, reopen_call, &reopening);
+	code = catalog_calls(machine->catalog, running->id, CATALOG_CALLS_BY_REF, reopen_call, &reopening);
 	if (code == 0 && reopening.early)
 		code = signals_return_early(machine, running, 0);
 	if (code == 0)
-		code = history(machine, id, "retried", 0, SLICE("{}"));
+		code = history(machine, running->id, "retried", 0, SLICE("{}"));
 	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
 }
 
@@ -390,22 +412,71 @@ static int go_on_after_retry(struct machine *machine, struct running *running, s
 	return 0;
 }
 
-int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+int running_resume_failed(struct machine *machine, struct running *running, struct error *error)
 {
-	uint64_t id = command->retry.instance;
-	struct retried retried;
-	struct running *running = NULL;
-	int code = machine_flush(machine); /* it may have failed a moment ago */
+	int code = reopen_calls(machine, running, error);
+	return code != 0 ? code : go_on_after_retry(machine, running, error);
+}
+
+/* An instance with a queue goes to its tail, and keeps its failed calls until it is its turn. */
+static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct error *error)
+{
+	struct running *running = running_create(machine, id, retried->workflow, retried->args);
+	struct catalog_instance row = {.id = id, .state = SLICE("running"), .step = retried->step};
+	machine->finished_count--;
+	running->started_ms = retried->started_ms;
+	running->priority = retried->priority;
+	running->queue = text_hold(retried->queue);
+	running->due_ms = retried->due_ms;
+	running->limits = retried->limits;
+	running->renewed = retried->renewed;
+	running->step = retried->step;
+	buffer_clear(&machine->scratch);
+	limits_print(&running->limits, running->renewed, &machine->scratch);
+	row.limits = buffer_slice(&machine->scratch);
+	int code = catalog_instance_update(machine->catalog, &row);
 	if (code == 0)
-		code = read_retried(machine, command, &retried, ret_answer);
+		code = running_join_queue(machine, running);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
-	if (retried.workflow == NULL)
-		return 0;
-	if (retried.workflow->scoped)
-		code = scopes_prepare_retry(machine, command, retried.step, ret_answer, error);
+	return running_waits(running) ? 0 : running_resume_failed(machine, running, error);
+}
+
+/* Sets the answer if the instance cannot be retried. The caller releases the texts of `retried`. */
+static int prepare_retry(struct machine *machine, const struct command *command, struct retried *retried,
+                         struct answer *ret_answer, struct error *error)
+{
+	int code = machine_flush(machine); /* it may have failed a moment ago */
+	if (code == 0)
+		code = read_retried(machine, command, retried, ret_answer);
+	if (code != 0)
+		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+	if (retried->workflow != NULL && retried->workflow->scoped)
+		return scopes_prepare_retry(machine, command, retried->step, ret_answer, error);
+	return 0;
+}
+
+int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+{
+	struct retried retried = {0};
+	int code = prepare_retry(machine, command, &retried, ret_answer, error);
 	if (code == 0 && ret_answer->code == 0)
-		code = reopen(machine, id, &retried, &running, error);
+		code = reopen(machine, command->retry.instance, &retried, error);
 	text_release(retried.args);
-	return code == 0 && running != NULL ? go_on_after_retry(machine, running, error) : code;
+	text_release(retried.queue);
+	return code;
+}
+
+int machine_retry_obstacle(struct machine *machine, uint64_t id, struct buffer *out, struct error *error)
+{
+	const struct command command = {.kind = COMMAND_RETRY, .retry = {.instance = id}};
+	struct retried retried = {0};
+	struct answer answer = {0};
+	int code = prepare_retry(machine, &command, &retried, &answer, error);
+	if (answer.text != NULL)
+		buffer_append_slice(out, text_slice(answer.text));
+	text_release(answer.text);
+	text_release(retried.args);
+	text_release(retried.queue);
+	return code;
 }

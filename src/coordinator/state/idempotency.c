@@ -34,7 +34,8 @@ int idempotency_record(struct machine *machine, const struct command *command, c
 		.created_ms = machine->now,
 		.number = answer->number,
 		/* To a repeated start, the instance is one that already exists. */
-		.existed = answer->existed || command->kind == COMMAND_START || command->kind == COMMAND_DISPATCH_JOB,
+		.existed = answer->existed || command->kind == COMMAND_DISPATCH_JOB ||
+	                   (command->kind == COMMAND_START && command->start.signal.size == 0),
 	};
 	/* With `existed`, the warning of a start would mean that its arguments differ. */
 	if (answer->text != NULL && (command->kind != COMMAND_START || answer->existed))

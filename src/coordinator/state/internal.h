@@ -2,7 +2,9 @@
  *   machine.c   transactions, the switch over commands, settings
  *   sessions.c  sessions and their answers
  *   loading.c   instances between catalog and memory
- *   reducer.c   steps of instances: start, results, timers, signals
+ *   starts.c    starts, delays and queues
+ *   signals.c   the keys and values of signals
+ *   reducer.c   steps of instances: results, timers, signals
  *   ending.c    how instances end: completion, failure, cancellation, retry
  *   scopes.c    what workflows with try, race and undo need in addition
  *   replay.c    the state of an instance from its checkpoint and its recorded results
@@ -183,9 +185,15 @@ int scopes_cancel(struct machine *machine, struct running *running, struct error
 int scopes_prepare_retry(struct machine *machine, const struct command *command, uint32_t step, struct answer *ret_answer,
                          struct error *error);
 
-/* reducer.c */
+/* starts.c; see also starts.h */
 int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer,
                 struct error *error);
+
+/* reducer.c */
+/* Makes the first step of an instance. Returns the catalog's code. */
+int running_begin(struct machine *machine, struct running *running);
+/* The detail of a `start` or `call` event; valid until the next one. */
+struct slice process_detail(struct machine *machine, struct slice name, uint32_t version);
 int apply_results(struct machine *machine, const struct command *command, struct error *error);
 int apply_assigned(struct machine *machine, const struct command *command, struct error *error);
 int apply_timers(struct machine *machine, struct error *error);
@@ -228,10 +236,16 @@ int running_finish(struct machine *machine, struct running *running, const char 
                    struct text *take_result, struct text *take_error);
 /* Answers a command for an instance that has finished or does not exist. */
 int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_answer);
+/* Shows that a cancelled instance has work left before it ends. */
+int running_mark_cancelling(struct machine *machine, struct running *running, struct error *error);
 int apply_cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
                  struct error *error);
 int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer,
                 struct error *error);
+/* Opens the failed calls of a retried instance again, and continues it. */
+int running_resume_failed(struct machine *machine, struct running *running, struct error *error);
+/* The number of a call's current attempt, for its history. */
+uint32_t call_attempt_number(const struct machine *machine, const struct call *call);
 
 /* keys.c */
 int keys_load(struct machine *machine, struct error *error);
@@ -384,6 +398,7 @@ int history_format(struct machine *machine, uint64_t instance, const char *kind,
 struct effect *effect_add(struct machine *machine, enum effect_kind kind, uint64_t instance);
 void effects_release(struct machine *machine);
 
+struct slice phase_name(enum phase phase); /* without data for PHASE_NONE */
 extern const char *const call_state_names[];
 enum call_state call_state_parse(struct slice name);
 

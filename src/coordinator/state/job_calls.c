@@ -124,7 +124,7 @@ int job_call_begin(struct machine *machine, struct call *call)
 	buffer_finish(&args);
 	if (code == 0)
 		code = history_format(machine, call->owner->id, "job", call->ref, "{\"job\":%" PRIu64 ",\"attempt\":%u}",
-		                      job->id, call->attempts);
+		                      job->id, call_attempt_number(machine, call));
 	return code == 0 && settings->start_timeout > 0 ? set_timer(machine, call, settings->start_timeout) : code;
 }
 

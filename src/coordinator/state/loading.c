@@ -22,6 +22,21 @@ enum call_state call_state_parse(struct slice name)
 	return CALL_CANCELLED;
 }
 
+static const char *const phase_names[] = {NULL, "delayed", "queued", "cancelling"};
+
+struct slice phase_name(enum phase phase)
+{
+	return phase != PHASE_NONE ? slice_of(phase_names[phase]) : (struct slice){NULL, 0};
+}
+
+static enum phase phase_parse(struct slice name)
+{
+	enum phase phase = PHASE_CANCELLING;
+	while (phase != PHASE_NONE && !slice_is(name, phase_names[phase]))
+		phase--;
+	return phase;
+}
+
 static const char *const call_kind_names[] = {"process", "sleep", "signal"};
 
 struct instance_limits machine_limits(const struct machine *machine)
@@ -105,6 +120,7 @@ void running_destroy(struct machine *machine, struct running *running)
 	instance_destroy(running->engine);
 	text_release(running->args);
 	text_release(running->error);
+	text_release(running->queue);
 	mem_free(running);
 }
 
@@ -205,6 +221,7 @@ static int call_flush(struct machine *machine, const struct call *call)
 		.error = optional(call->error),
 		.attempts = call->attempts,
 		.lost = call->lost,
+		.earlier = call->earlier,
 		.attempt = call->attempt,
 		.node = optional(call->node),
 		.step = call->step,
@@ -218,13 +235,14 @@ static int call_flush(struct machine *machine, const struct call *call)
 
 int running_flush(struct machine *machine, const struct running *running)
 {
-	/* An unfinished instance is written only when it fails and at a checkpoint: then its calls do not tell its step. */
+	/* An unfinished instance is written only when it fails, changes its phase or takes a checkpoint. */
 	struct catalog_instance row = {
 		.id = running->id,
 		.state = SLICE("running"),
 		.error = optional(running->error),
 		.step = running->step,
 		.failing = running->failing,
+		.phase = phase_name(running->phase),
 	};
 	return catalog_instance_update(machine->catalog, &row);
 }
@@ -317,6 +335,7 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	call->node = text_of(row->node);
 	call->attempts = row->attempts;
 	call->lost = row->lost;
+	call->earlier = row->earlier;
 	call->attempt = row->attempt;
 	call->called_ms = row->called_ms;
 	call->started_ms = row->started_ms;
@@ -368,12 +387,15 @@ static int running_read(struct machine *machine, uint64_t id, struct running **r
 	running->paused = slice_is(row.state, "paused");
 	running->failing = (enum failing)row.failing;
 	running->error = text_of(row.error);
+	running->queue = text_of(row.queue);
+	running->phase = row.phase.data != NULL ? phase_parse(row.phase) : PHASE_NONE;
+	running->due_ms = row.due_ms;
 	uint32_t row_step = row.step;
 	struct call_loader loader = {machine, running, 0, error};
 	if (error != NULL)
 		error->code = 0;
 	code = catalog_calls(machine->catalog, id, CATALOG_CALLS_BY_REF, call_loaded, &loader);
-	running->step = running->failing || loader.last_step < row_step ? row_step : loader.last_step;
+	running->step = running->failing || running_waits(running) || loader.last_step < row_step ? row_step : loader.last_step;
 	*ret_running = running;
 	if (code != 0 && (error == NULL || error->code == 0))
 		return error_set(error, code, "the calls of instance %" PRIu64 " cannot be read: %s", id,
@@ -391,7 +413,7 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	code = running_read(machine, id, ret_running, error);
 	/* Only the engine knows which of its calls have a `with`, and which are being stopped. */
-	if (code == 0 && *ret_running != NULL && (*ret_running)->workflow->scoped)
+	if (code == 0 && *ret_running != NULL && (*ret_running)->workflow->scoped && !running_waits(*ret_running))
 		code = running_need_engine(machine, *ret_running, error);
 	if (code == 0 && *ret_running != NULL)
 		running_note_idle(machine, *ret_running);

@@ -58,6 +58,7 @@ struct call {
 	struct text *error;               /* FAILED, or the last attempt's */
 	uint32_t attempts;
 	uint32_t lost;                    /* attempts that ended without an outcome; they do not count as retries */
+	uint32_t earlier;                 /* nor do those that were made before the instance was last retried */
 	uint64_t attempt;
 	struct text *node;                /* where it runs */
 	uint32_t step;
@@ -87,6 +88,9 @@ struct lease {
 /* What makes an instance fail, once nothing of it runs any more; as it stands in its row. */
 enum failing { FAILING_NOT, FAILING_CALL, FAILING_RUNAWAY, FAILING_OVERFLOW };
 
+/* What an unfinished instance does, beyond its state. In the first two it has no open calls and makes no steps. */
+enum phase { PHASE_NONE, PHASE_DELAYED, PHASE_QUEUED, PHASE_CANCELLING };
+
 /* An unfinished instance that is in memory. */
 struct running {
 	uint64_t id;
@@ -97,6 +101,9 @@ struct running {
 	bool renewed;            /* by a retry: it calls the newest versions of processes that have the same signature */
 	struct text *args;
 	int32_t priority;
+	struct text *queue;      /* NULL: none */
+	enum phase phase;
+	msec due_ms;             /* the end of its delay; 0: it has none */
 	bool paused;             /* none of its steps may start */
 	struct text *error;      /* the first failure, once failing */
 	uint32_t step;
@@ -114,6 +121,11 @@ struct running {
 	bool idle;
 	UT_hash_handle hh;
 };
+
+static inline bool running_waits(const struct running *running)
+{
+	return running->phase == PHASE_DELAYED || running->phase == PHASE_QUEUED;
+}
 
 /* Whether the leader is to report the call as failed, unless it has started, instead of dispatching it. A call with an undo
  * that was started and then lost runs again, because it can be undone only if it returns. */
@@ -268,6 +280,8 @@ struct running *machine_find(const struct machine *machine, uint64_t id);
 struct call *machine_call(const struct machine *machine, uint64_t instance, uint32_t ref);
 /* The instance has failed because of its limits, and the settings allow more by now. */
 bool machine_has_more_for(struct machine *machine, uint64_t id);
+/* Appends why a finished instance cannot be retried; nothing if it can. An ERR_ ends the node. */
+int machine_retry_obstacle(struct machine *machine, uint64_t id, struct buffer *out, struct error *error);
 /* Puts idle instances out of memory down to the setting; does nothing while a transaction is open. */
 void machine_trim(struct machine *machine);
 uint32_t machine_loaded_count(const struct machine *machine);

@@ -3,6 +3,8 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/replay.h"
+#include "coordinator/state/signals.h"
+#include "coordinator/state/starts.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -42,23 +44,10 @@ static int open_sleep(struct machine *machine, struct call *call)
 	return catalog_timer_insert(machine->catalog, call->due_ms, call->owner->id, call->ref);
 }
 
-/* What a signal is found by: of a string the characters count, not how they are escaped. `own` holds it where it is written anew. */
-static struct slice signal_key(struct slice json, struct buffer *own)
-{
-	struct buffer plain = BUFFER_EMPTY;
-	if (json_kind(json) != JSON_STRING || memchr(json.data, '\\', json.size) == NULL)
-		return json;
-	json_unquote(&plain, json);
-	buffer_clear(own);
-	json_quote(own, buffer_slice(&plain));
-	buffer_finish(&plain);
-	return buffer_slice(own);
-}
-
 int signal_peek(struct machine *machine, struct call *call)
 {
 	struct buffer own = BUFFER_EMPTY;
-	int code = catalog_signal_peek(machine->catalog, call->owner->id, call->name, signal_key(text_slice(call->args), &own),
+	int code = catalog_signal_peek(machine->catalog, call->owner->id, call->name, signal_stored_key(machine, call, &own),
 	                               &call->queued_seq);
 	buffer_finish(&own);
 	return code;
@@ -68,7 +57,7 @@ int signal_take(struct machine *machine, struct call *call, bool *early)
 {
 	struct buffer value = BUFFER_EMPTY;
 	struct buffer own = BUFFER_EMPTY;
-	struct slice key = signal_key(text_slice(call->args), &own);
+	struct slice key = signal_stored_key(machine, call, &own);
 	int code = catalog_signal_pop(machine->catalog, call->owner->id, call->name, key, &value);
 	if (code == 0) {
 		call->result = text_create(buffer_slice(&value));
@@ -115,7 +104,7 @@ int signals_return_early(struct machine *machine, struct running *running, uint3
 }
 
 /* The detail of a `start` or `call` event. It is built without printf, which would cost as much as storing the row. */
-static struct slice process_detail(struct machine *machine, struct slice name, uint32_t version)
+struct slice process_detail(struct machine *machine, struct slice name, uint32_t version)
 {
 	struct buffer *detail = &machine->detail;
 	buffer_clear(detail);
@@ -262,68 +251,16 @@ int running_reduce(struct machine *machine, struct running *running, struct erro
 
 /* --- start --------------------------------------------------------------------------------------------------------- */
 
-static int start_instance(struct machine *machine, const struct definition *workflow, const struct command *command,
-                          uint64_t id)
+int running_begin(struct machine *machine, struct running *running)
 {
 	struct instance_step step;
-	struct text *args = text_create(command->start.args);
-	struct running *running = running_create(machine, id, workflow, args);
-	running->limits = machine_limits(machine);
-	running->priority = command->start.priority;
-	buffer_clear(&machine->scratch);
-	limits_print(&running->limits, false, &machine->scratch);
-	struct catalog_instance row = {
-		.id = id,
-		.key = command->start.key.size != 0 ? command->start.key : (struct slice){NULL, 0},
-		.process = workflow->name,
-		.version = workflow->version,
-		.state = SLICE("running"),
-		.args = text_slice(args),
-		.started_ms = machine->now,
-		.step = 1,
-		.priority = running->priority,
-		.limits = buffer_slice(&machine->scratch),
-	};
-	text_release(args);
-	int code = catalog_instance_insert(machine->catalog, &row);
-	if (code == 0)
-		code = history(machine, id, "start", 0, process_detail(machine, workflow->name, workflow->version));
-	if (code != 0)
-		return code;
 	struct instance_limits limits = running->limits;
 	limits.no_each_allowance = machine->version < FEATURE_EACH_ALLOWANCE;
-	instance_create(workflow, running->args, &limits, &running->engine, &step);
-	code = take_steps(machine, running, &step);
-	if (code == 0 && machine_find(machine, id) == running)
+	instance_create(running->workflow, running->args, &limits, &running->engine, &step);
+	int code = take_steps(machine, running, &step);
+	if (code == 0 && !running->finished)
 		running_note_idle(machine, running);
 	return code;
-}
-
-int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
-{
-	struct slice name = command->start.process;
-	uint64_t id = 0;
-	struct slice key = command->start.key;
-	int code = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
-	if (answer_known(machine, code, key, id, "started another workflow", name, ret_answer))
-		return catalog_failed(machine, start_compare_arguments(machine, command, ret_answer), error);
-	if (code != ERR_NOT_FOUND)
-		return catalog_failed(machine, code, error);
-	const struct definition *workflow = registry_find(machine->registry, name, command->start.version);
-	if (workflow == NULL) {
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
-		return 0;
-	}
-	if (workflow->kind != DEFINITION_WORKFLOW) {
-		*ret_answer = answer_error(ERR_INVALID, "%.*s is a %s; only a workflow can be started", SLICE_ARGS(name),
-		                           definition_kind_name(workflow->kind));
-		return 0;
-	}
-	id = machine->next_instance++;
-	*ret_answer = (struct answer){.number = id};
-	if (command->start.warning.size != 0)
-		ret_answer->text = text_create(command->start.warning);
-	return catalog_failed(machine, start_instance(machine, workflow, command, id), error);
 }
 
 /* --- results ------------------------------------------------------------------------------------------------------- */
@@ -399,7 +336,7 @@ static int take_returned(struct machine *machine, struct running *running, const
 int running_take(struct machine *machine, struct running *running, const struct command_returned *returned, size_t count,
                  struct error *error)
 {
-	int code = running->failing ? 0 : running_need_engine(machine, running, error);
+	int code = running->failing || running_waits(running) ? 0 : running_need_engine(machine, running, error);
 	for (size_t i = 0; i < count && code == 0; i++) {
 		code = catalog_failed(machine, take_returned(machine, running, &returned[i]), error);
 		bool ends_step = running->workflow->scoped || i + 1 == count;
@@ -499,6 +436,8 @@ static int fire(struct machine *machine, const struct catalog_timer *timer, stru
 	code = machine_load(machine, timer->instance, &running, error);
 	if (code != 0 || running == NULL)
 		return code;
+	if (timer->ref == 0)
+		return running_wake(machine, running, error);
 	struct call *call = machine_call(machine, timer->instance, timer->ref);
 	/* One before it may have made the instance fail, which has cancelled this call; its due_ms stays. */
 	if (call == NULL || call->state >= CALL_DONE || call->due_ms != timer->due)
@@ -545,14 +484,16 @@ int apply_timers(struct machine *machine, struct error *error)
 }
 
 /* Not one with a timer: signals that wait come before this one. */
-static struct call *waiting_signal(const struct running *running, struct slice name, struct slice key)
+static struct call *waiting_signal(const struct machine *machine, const struct running *running, struct slice name,
+                                   struct slice key)
 {
 	struct buffer own = BUFFER_EMPTY;
 	struct call *found = NULL;
 	for (struct call *call = running->calls; call != NULL; call = call->next) {
 		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING && call->due_ms == 0 &&
 		    slice_equal(call->name, name) &&
-		    slice_equal(signal_key(text_slice(call->args), &own), key) && (found == NULL || call->ref < found->ref))
+		    slice_equal(signal_key(machine, text_slice(call->args), &own), key) &&
+		    (found == NULL || call->ref < found->ref))
 			found = call;
 	}
 	buffer_finish(&own);
@@ -578,8 +519,8 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 	code = history(machine, id, "signal", 0, buffer_slice(&machine->scratch));
 	if (code != 0)
 		return catalog_failed(machine, code, error);
-	struct slice key = signal_key(command->signal.key, &own);
-	struct call *call = running->failing ? NULL : waiting_signal(running, command->signal.name, key);
+	struct slice key = signal_key(machine, command->signal.key, &own);
+	struct call *call = running->failing ? NULL : waiting_signal(machine, running, command->signal.name, key);
 	if (call == NULL)
 		code = catalog_signal_push(machine->catalog, id, command->signal.name, key, machine->history_seq,
 		                           command->signal.value);

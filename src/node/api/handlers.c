@@ -16,6 +16,7 @@ static const struct request_handler handlers[] = {
 	/* Workflows */
 	[BODY(REGISTER)] = {.handle = request_register, .form = ANSWER_REGISTERED, .audit = {"register", NULL}},
 	[BODY(START)] = {.handle = request_start},
+	[BODY(START_WITH)] = {.handle = request_start},
 	[BODY(WAIT)] = {.handle = request_wait_instance},
 	[BODY(CANCEL)] = {.handle = request_cancel, .frees_space = true},
 	[BODY(RETRY)] = {.handle = request_retry},

@@ -17,7 +17,7 @@
 
 static enum answer_form form_of(const Clusterd__Wire__Request *message)
 {
-	bool wait = message->body_case == CLUSTERD__WIRE__REQUEST__BODY_START && message->start->wait;
+	bool wait = request_handler_of(message)->handle == request_start && message->start->wait;
 	return wait ? ANSWER_AWAITED : request_handler_of(message)->form;
 }
 

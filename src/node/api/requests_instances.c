@@ -3,29 +3,162 @@
 #include "node/api/handlers.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
+#include "coordinator/state/signals.h"
+#include "wire/start.h"
+#include "workflow/arguments.h"
 
 #include <inttypes.h>
 
 #define PRIORITY_MAX 1000
+#define QUEUE_NAME_MAX 256                                    /* bytes */
+#define DELAY_MAX_MS (UINT64_C(100) * 365 * 24 * 3600 * 1000) /* 100 years */
+#define TIME_MIN_MS UINT64_C(100000000000)                    /* 1973; a lower number is a time in seconds */
+
+/* Loads an unfinished instance, or NULL. Returns false if the node has failed. Call machine_trim when done with it. */
+static bool load_instance(struct node *node, uint64_t id, struct running **ret_running)
+{
+	struct error error = {0};
+	if (machine_load(node->machine, id, ret_running, &error) == 0)
+		return true;
+	node_fail(node, &error);
+	return false;
+}
+
+/* Appends the signal's key and value as the log carries them. False: the request was refused, or waits for files. */
+static bool accept_signal(const struct request *request, const struct definition *workflow, const char *name,
+                          const char *key, struct slice value, struct buffer *out_key, struct buffer *out_value)
+{
+	struct error error = {0};
+	if (signal_accept(request->node->machine, workflow, slice_of(name), slice_of(key), value, out_key, out_value,
+	                  &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+		return false;
+	}
+	return request_value_ready(request, signal_find(workflow, slice_of(name))->type, buffer_slice(out_value));
+}
+
+/* --- starting --- */
+
+/* The instance that has the key of a start. */
+struct holder {
+	const struct definition *workflow; /* NULL: there is none, or it does not matter */
+	bool finished;
+};
+
+/* It matters only if it can have another version than `workflow`. A failure of the catalog recurs in apply. */
+static struct holder find_holder(const struct request *request, const struct definition *workflow)
+{
+	const Clusterd__Wire__Start *body = request->message->start;
+	struct catalog *catalog = request->node->catalog;
+	struct catalog_instance row;
+	uint64_t id;
+	if (body->key[0] == '\0' || (workflow->version == 1 && body->version == 0) ||
+	    catalog_instance_by_key(catalog, slice_of(body->key), workflow->name, &id) != 0 ||
+	    catalog_instance_read(catalog, id, &row) != 0)
+		return (struct holder){0};
+	return (struct holder){registry_find(machine_registry(request->node->machine), row.process, row.version),
+	                       row.finished_ms != 0};
+}
+
+/* Whether `workflow` accepts the arguments of the start. */
+static bool accepts_arguments(const struct request *request, const struct definition *workflow)
+{
+	const Clusterd__Wire__Start *body = request->message->start;
+	struct buffer written = BUFFER_EMPTY;
+	struct buffer accepted = BUFFER_EMPTY;
+	struct error error = {0};
+	struct slice json = request->payload.size != 0 ? request->payload : SLICE("{}");
+	int code = json.size > machine_settings(request->node->machine)->value_max ? ERR_LIMIT : 0;
+	if (code == 0 && body->n_words != 0) {
+		code = arguments_from_words(workflow, (const char *const *)body->words, body->n_words, &written, NULL,
+		                            &error);
+		json = buffer_slice(&written);
+	}
+	if (code == 0)
+		code = definition_accept_args(workflow, json, &accepted, &error);
+	buffer_finish(&written);
+	buffer_finish(&accepted);
+	return code == 0;
+}
+
+/* The signal goes into the log as it was sent, because apply reads it for the version that gets it. */
+static bool add_signal(const struct request *request, const struct definition *receiver, struct command *command)
+{
+	const Clusterd__Wire__Start *body = request->message->start;
+	struct buffer key = BUFFER_EMPTY;
+	struct buffer value = BUFFER_EMPTY;
+	command->start.signal = slice_of(body->signal);
+	command->start.signal_key = slice_of(body->signal_key);
+	command->start.signal_value = (struct slice){(const char *)body->signal_value.data, body->signal_value.len};
+	bool accepted = accept_signal(request, receiver, body->signal, body->signal_key, command->start.signal_value,
+	                              &key, &value);
+	buffer_finish(&key);
+	buffer_finish(&value);
+	return accepted;
+}
 
 static void propose_start(const struct request *request, const struct definition *workflow)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
 	struct buffer args = BUFFER_EMPTY;
 	struct buffer warning = BUFFER_EMPTY;
-	if (request_args(request, workflow, body->key, body->words, body->n_words, &args, &warning)) {
-		struct command command = {.kind = COMMAND_START};
+	struct command command = {.kind = COMMAND_START};
+	bool signals = body->signal[0] != '\0';
+	struct holder holder = find_holder(request, workflow);
+	command.start.reuse_key = body->reuse_key || signals;
+	bool repeats = holder.workflow != NULL && !(holder.finished && command.start.reuse_key);
+	/* A repeat is compared with the first start, so it must get the defaults that the first start got. */
+	if (repeats && !signals && holder.workflow != workflow && accepts_arguments(request, holder.workflow)) {
+		workflow = holder.workflow;
+		command.start.reuse_key = false;
+	}
+	if (request_args(request, workflow, body->key, body->words, body->n_words, &args, &warning) &&
+	    (!signals || add_signal(request, repeats ? holder.workflow : workflow, &command))) {
 		command.start.process = workflow->name;
 		command.start.version = workflow->version;
 		command.start.key = slice_of(body->key);
 		command.start.args = buffer_slice(&args);
 		command.start.priority = body->priority;
+		command.start.queue = slice_of(body->queue);
+		command.start.at = (msec)body->at_ms;
+		command.start.delay = (msec)body->delay_ms;
 		if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
 			command.start.warning = buffer_slice(&warning);
 		request_propose(request, &command);
 	}
 	buffer_finish(&warning);
 	buffer_finish(&args);
+}
+
+static bool check_start_options(const struct request *request)
+{
+	const Clusterd__Wire__Start *body = request->message->start;
+	if (body->priority < -PRIORITY_MAX || body->priority > PRIORITY_MAX)
+		request_refuse(request, ERR_INVALID, "the priority must be between %d and %d, not %d", -PRIORITY_MAX,
+		               PRIORITY_MAX, body->priority);
+	else if (strlen(body->queue) > QUEUE_NAME_MAX)
+		request_refuse(request, ERR_LIMIT, "the name of a queue must be at most %d bytes, not %zu",
+		               QUEUE_NAME_MAX, strlen(body->queue));
+	else if (body->at_ms != 0 && body->delay_ms != 0)
+		request_refuse(request, ERR_INVALID, "a start can have a time or a delay, but not both");
+	else if (body->at_ms != 0 && body->at_ms < TIME_MIN_MS)
+		request_refuse(request, ERR_INVALID,
+		               "the time %" PRIu64 " is before 1974; it must be in milliseconds since 1970",
+		               body->at_ms);
+	else if (body->delay_ms > DELAY_MAX_MS || body->at_ms > (uint64_t)node_time(request->node) + DELAY_MAX_MS)
+		request_refuse(request, ERR_INVALID, "a start can be delayed by at most 100 years");
+	else if (body->key[0] == '\0' && (body->reuse_key || body->signal[0] != '\0'))
+		request_refuse(request, ERR_INVALID, "a start that %s needs a key",
+		               body->reuse_key ? "reuses its key" : "sends a signal");
+	else if (body->signal[0] == '\0' && (body->signal_key[0] != '\0' || body->signal_value.len != 0))
+		request_refuse(request, ERR_INVALID, "the start has the key or value of a signal, but not its name");
+	else if (start_has_options(body))
+		return request_supported(request, FEATURE_QUEUES,
+		                         "a start with a queue, a delay, a signal or a reused key");
+	else
+		return body->priority == 0 || request_supported(request, FEATURE_INSTANCE_CONTROL, "a priority");
+	return false;
 }
 
 void request_start(const struct request *request)
@@ -39,83 +172,33 @@ void request_start(const struct request *request)
 	else if (workflow->kind != DEFINITION_WORKFLOW)
 		request_refuse(request, ERR_INVALID, "%s is a %s; only a workflow can be started", body->process,
 		               definition_kind_name(workflow->kind));
-	else if (body->priority < -PRIORITY_MAX || body->priority > PRIORITY_MAX)
-		request_refuse(request, ERR_INVALID, "the priority must be between %d and %d, not %d", -PRIORITY_MAX,
-		               PRIORITY_MAX, body->priority);
-	else if (body->priority == 0 || request_supported(request, FEATURE_INSTANCE_CONTROL, "a priority"))
+	else if (check_start_options(request))
 		propose_start(request, workflow);
 }
 
-/* Loads an unfinished instance, or NULL. Returns false if the node has failed. Call machine_trim when done with it. */
-static bool load_instance(struct node *node, uint64_t id, struct running **ret_running)
-{
-	struct error error = {0};
-	if (machine_load(node->machine, id, ret_running, &error) == 0)
-		return true;
-	node_fail(node, &error);
-	return false;
-}
-
-static int need_json(const char *what, struct slice text, struct error *error)
-{
-	if (json_check(text, error) == 0)
-		return 0;
-	return error_prefix(error, "%s is not valid JSON (strings need \"quotes\")", what);
-}
-
-/* `command` holds the signal as the client sent it. */
-static void propose_signal(const struct request *request, struct command *command)
-{
-	const char *name = request->message->signal->name;
-	uint32_t limit = machine_settings(request->node->machine)->value_max;
-	struct running *running;
-	if (!load_instance(request->node, command->signal.instance, &running))
-		return;
-	if (running == NULL) {
-		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running",
-		               command->signal.instance);
-		return;
-	}
-	const struct type *type = NULL;
-	for (uint32_t i = 0; i < running->workflow->signal_count; i++) {
-		if (slice_is(running->workflow->signals[i].name, name))
-			type = running->workflow->signals[i].type;
-	}
-	if (type == NULL) {
-		request_refuse(request, ERR_NOT_FOUND, "workflow %.*s does not accept a signal named \"%s\"",
-		               SLICE_ARGS(running->workflow->name), name);
-		return;
-	}
-	struct error error = {0};
-	struct buffer value = BUFFER_EMPTY;
-	int code = need_json("the key", command->signal.key, &error);
-	if (code == 0)
-		code = need_json("the value", command->signal.value, &error);
-	if (code == 0)
-		code = type_accept(type, command->signal.value, TYPE_ARGUMENT, &value, &error);
-	if (code == 0 && value.size > limit)
-		code = error_set(&error, ERR_LIMIT,
-		                 "the value has %zu bytes; at most %u are allowed (setting value_max)", value.size,
-		                 limit);
-	if (code != 0) {
-		request_refuse(request, code, "signal \"%s\": %s", name, error.text);
-	} else if (request_value_ready(request, type, buffer_slice(&value))) {
-		command->signal.key = json_trim(command->signal.key);
-		command->signal.value = buffer_slice(&value);
-		request_propose(request, command);
-	}
-	buffer_finish(&value);
-}
+/* --- controlling --- */
 
 void request_signal(const struct request *request)
 {
 	const Clusterd__Wire__Signal *body = request->message->signal;
-	struct command command = {.kind = COMMAND_SIGNAL};
-	command.signal.instance = body->instance;
-	command.signal.name = slice_of(body->name);
-	command.signal.key = body->key[0] != '\0' ? slice_of(body->key) : SLICE("null");
-	command.signal.value = request->payload.size != 0 ? request->payload : SLICE("null");
-	propose_signal(request, &command);
+	struct buffer key = BUFFER_EMPTY;
+	struct buffer value = BUFFER_EMPTY;
+	struct running *running;
+	if (!load_instance(request->node, body->instance, &running))
+		return;
+	if (running == NULL) {
+		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running",
+		               body->instance);
+	} else if (accept_signal(request, running->workflow, body->name, body->key, request->payload, &key, &value)) {
+		struct command command = {.kind = COMMAND_SIGNAL};
+		command.signal.instance = body->instance;
+		command.signal.name = slice_of(body->name);
+		command.signal.key = buffer_slice(&key);
+		command.signal.value = buffer_slice(&value);
+		request_propose(request, &command);
+	}
+	buffer_finish(&key);
+	buffer_finish(&value);
 	machine_trim(request->node->machine);
 }
 
@@ -141,8 +224,13 @@ void request_control(const struct request *request)
 	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE:
 		command.control.action = CONTROL_TERMINATE;
 		break;
+	case CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE:
+		command.control.action = CONTROL_DELETE;
+		if (request_supported(request, FEATURE_QUEUES, "deleting a workflow"))
+			request_propose(request, &command);
+		return;
 	default:
-		request_refuse(request, ERR_INVALID, "the action must be pause, resume or terminate");
+		request_refuse(request, ERR_INVALID, "the action must be pause, resume, terminate or delete");
 		return;
 	}
 	if (request_supported(request, FEATURE_INSTANCE_CONTROL, "pausing, resuming or terminating a workflow"))
@@ -161,13 +249,35 @@ void request_retry(const struct request *request)
 	request_propose(request, &command);
 }
 
+/* Returns false if the node has failed. */
+static bool explain_finished(struct node *node, uint64_t id, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	struct buffer obstacle = BUFFER_EMPTY;
+	struct error error = {0};
+	if (machine_retry_obstacle(node->machine, id, &obstacle, &error) != 0) {
+		node_fail(node, &error);
+		return false;
+	}
+	json_begin_object(&json, NULL);
+	json_write_raw(&json, "calls", SLICE("[]"));
+	if (obstacle.size != 0)
+		json_write_slice(&json, "no_retry", buffer_slice(&obstacle));
+	json_end_object(&json);
+	buffer_finish(&obstacle);
+	return true;
+}
+
 void request_explain_instance(const struct request *request)
 {
 	struct running *running;
 	struct buffer json = BUFFER_EMPTY;
 	if (!load_instance(request->node, request->message->explain_instance->instance, &running))
 		return;
-	node_calls_explain(request->node, running, &json);
+	if (running != NULL)
+		node_calls_explain(request->node, running, &json);
+	else if (!explain_finished(request->node, request->message->explain_instance->instance, &json))
+		return;
 	machine_trim(request->node->machine);
 	respond_text(request, buffer_slice(&json));
 	buffer_finish(&json);

@@ -80,11 +80,13 @@ static const char *explain_call(const struct node *node, const struct call *call
 	}
 	if (call->kind == INSTANCE_CALL_SIGNAL) {
 		buffer_format(message, "waiting for the signal \"%.*s\"", SLICE_ARGS(call->name));
+		if (!slice_is(text_slice(call->args), "null"))
+			buffer_format(message, " with the key %.*s", SLICE_ARGS(text_slice(call->args)));
 		return "signal";
 	}
 	if (call->state == CALL_BACKOFF) {
-		buffer_format(message, "backoff after attempt %u failed; retrying in %lld s", call->attempts,
-		              seconds_until(node, call->due_ms));
+		buffer_format(message, "backoff after attempt %u failed; retrying in %lld s",
+		              attempt_number(call->attempt), seconds_until(node, call->due_ms));
 		return "backoff";
 	}
 	const struct job *job = machine_job_of(node->machine, call);
@@ -106,8 +108,7 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 	size_t count = 0;
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "calls");
-	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL && count < EXPLAINED_MAX;
-	     call = call->next) {
+	for (const struct call *call = running->calls; call != NULL && count < EXPLAINED_MAX; call = call->next) {
 		buffer_clear(&message);
 		const char *reason = call->state < CALL_DONE ? explain_call(node, call, &message) : NULL;
 		if (reason == NULL)

@@ -59,6 +59,13 @@ static void encode_start(struct encoder *encoder, const struct command *command)
 	message->args = to_bytes(command->start.args);
 	message->priority = command->start.priority;
 	message->warning = to_bytes(command->start.warning);
+	message->queue = to_bytes(command->start.queue);
+	message->at_ms = (uint64_t)command->start.at;
+	message->delay_ms = (uint64_t)command->start.delay;
+	message->reuse_key = command->start.reuse_key;
+	message->signal = to_bytes(command->start.signal);
+	message->signal_key = to_bytes(command->start.signal_key);
+	message->signal_value = to_bytes(command->start.signal_value);
 	encoder->entry.start = message;
 }
 
@@ -410,6 +417,13 @@ static void decode_start(const Clusterd__Log__Start *message, struct command *co
 	command->start.args = to_slice(message->args);
 	command->start.priority = message->priority;
 	command->start.warning = to_slice(message->warning);
+	command->start.queue = to_slice(message->queue);
+	command->start.at = (msec)message->at_ms;
+	command->start.delay = (msec)message->delay_ms;
+	command->start.reuse_key = message->reuse_key;
+	command->start.signal = to_slice(message->signal);
+	command->start.signal_key = to_slice(message->signal_key);
+	command->start.signal_value = to_slice(message->signal_value);
 }
 
 static void decode_signal(const Clusterd__Log__Signal *message, struct command *command)

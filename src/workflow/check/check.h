@@ -63,6 +63,7 @@ struct declared {
 
 struct checked_signal {
 	struct checked_signal *next;
+	unsigned keys; /* as in struct signal_type */
 	struct slice name;
 	const struct type *type;
 	struct span span;

@@ -223,6 +223,10 @@ struct core *check_signal(struct checker *checker, const struct syntax_expr *exp
 	struct core *core = check_new(checker, CORE_SIGNAL, signal->type, expr->span);
 	core->signal.name = signal->name;
 	core->signal.key = key;
+	signal->keys |= key == NULL                      ? SIGNAL_KEY_NONE
+	                : key->type->kind == TYPE_TEXT   ? SIGNAL_KEY_TEXT
+	                : key->type->kind == TYPE_NUMBER ? SIGNAL_KEY_NUMBER
+	                                                 : SIGNAL_KEY_OTHER;
 	if (expected->type != NULL && !check_same(checker, expected->type, signal->type)) {
 		struct diagnostic *diagnostic = diagnostics_error(
 			checker->diagnostics, expr->span,

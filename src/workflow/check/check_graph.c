@@ -69,14 +69,15 @@ struct merging {
 };
 
 static void merge_signal(struct merging *merging, struct declared *whose, struct slice name, const struct type *type,
-                         struct span span, struct slice from)
+                         unsigned keys, struct span span, struct slice from)
 {
 	struct checker *checker = merging->checker;
 	struct checked_signal *there = check_signal_find(merging->first, name);
 	if (there == NULL) {
-		check_signal_add(checker, merging->first, name, type, span);
+		check_signal_add(checker, merging->first, name, type, span)->keys = keys;
 		return;
 	}
+	there->keys |= keys;
 	if (check_same(checker, there->type, type))
 		return;
 	struct diagnostic *diagnostic = diagnostics_error(
@@ -92,15 +93,15 @@ static void merge_callee(struct merging *merging, struct declared *caller, const
 {
 	const struct definition *callee = link->target.definition;
 	for (uint32_t i = 0; i < callee->signal_count; i++)
-		merge_signal(merging, caller, callee->signals[i].name, callee->signals[i].type, link->span,
-		             callee->name);
+		merge_signal(merging, caller, callee->signals[i].name, callee->signals[i].type, callee->signals[i].keys,
+		             link->span, callee->name);
 }
 
 static void store_signals(struct checker *checker, const struct declared *from, struct definition *definition)
 {
 	definition->signals = arena_alloc(&checker->unit->arena, (CHECK_SIGNALS_MAX + 1) * sizeof *definition->signals);
 	for (const struct checked_signal *signal = from->signals; signal != NULL; signal = signal->next)
-		definition->signals[definition->signal_count++] = (struct signal_type){signal->name, signal->type};
+		definition->signals[definition->signal_count++] = (struct signal_type){signal->name, signal->type, signal->keys};
 }
 
 static void merge_component(struct checker *checker, const struct components *components, uint32_t component)
@@ -111,7 +112,7 @@ static void merge_component(struct checker *checker, const struct components *co
 	for (uint32_t i = 1; i < count; i++) {
 		struct declared *member = &checker->declared[members[i]];
 		for (const struct checked_signal *own = member->signals; own != NULL; own = own->next)
-			merge_signal(&merging, member, own->name, own->type, own->span, member->definition->name);
+			merge_signal(&merging, member, own->name, own->type, own->keys, own->span, member->definition->name);
 	}
 	for (uint32_t i = 0; i < count; i++) {
 		struct declared *member = &checker->declared[members[i]];

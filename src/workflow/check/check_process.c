@@ -195,6 +195,18 @@ static void apply_concurrency(struct setting_context *context, const struct synt
 	                &settings_of(context)->concurrency);
 }
 
+static void apply_limit_by(struct setting_context *context, const struct syntax_setting *setting)
+{
+	const struct definition *process = context->definition;
+	for (uint32_t i = 0; i < process->param_count && setting->value->kind == SYNTAX_VALUE_LOWER; i++) {
+		if (slice_equal(process->params[i].name, setting->value->text)) {
+			settings_of(context)->limit_by = process->params[i].name;
+			return;
+		}
+	}
+	setting_refuse(context, &setting->key, setting->value, "the name of one of the process's parameters, without quotes");
+}
+
 static struct slice skip_spaces(struct slice text)
 {
 	while (text.size > 0 && text.data[0] == ' ')
@@ -277,6 +289,7 @@ static void warn_of_idle(const struct setting_context *context)
 		warn(context, "fatal_exit_codes", "the job's own `retries` decide whether it runs again");
 		warn(context, "concurrency", "a job starts as soon as a node has the resources for it");
 		warn(context, "rate", "a job starts as soon as a node has the resources for it");
+		warn(context, "limit_by", "a job starts as soon as a node has the resources for it");
 	}
 	if (settings->exec_count > 0 || settings->job != NULL)
 		return;
@@ -345,6 +358,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "backoff_max", .apply = apply_backoff_max},
 	{.name = "concurrency", .apply = apply_concurrency, .since = FEATURE_CALL_LIMITS},
 	{.name = "rate", .apply = apply_rate, .since = FEATURE_CALL_LIMITS},
+	{.name = "limit_by", .apply = apply_limit_by, .since = FEATURE_LIMIT_BY},
 	{.name = "fatal_exit_codes", .apply = apply_fatal_exit_codes, .since = FEATURE_STEP_RESULTS},
 	{.name = "result", .apply = apply_result, .since = FEATURE_STEP_RESULTS},
 	{.name = "stdout", .apply = apply_stdout},

@@ -1,5 +1,6 @@
 /* Every part of libclusterd against a node: library_tour ADDRESSES FLOWS. Ends with 0 when all is as it should be. */
 #include <clusterd.h>
+#include <clusterd_workflows.h>
 
 #include <assert.h>
 #include <inttypes.h>
@@ -270,6 +271,16 @@ static void workflows(const char *path)
 	CHECK(strcmp(clusterd_reply_state(reply), "completed") == 0 && clusterd_reply_instance(reply) == instance);
 	CHECK(strcmp(clusterd_reply_value(reply, NULL), "\"yes\"") == 0 && clusterd_reply_failure(reply) == NULL);
 	clusterd_reply_destroy(reply);
+	struct clusterd_start_options options = CLUSTERD_START_OPTIONS;
+	options.key = "once";
+	options.queue = "tour";
+	options.delay_ms = 10;
+	options.signal = "decision";
+	options.signal_value = "\"yes\"";
+	CHECK(clusterd_workflow_start_with(client, "Ask", "{}", &options, &same, LONG, &error) == 0 && same > instance);
+	CHECK(clusterd_workflow_wait(client, same, NULL, LONG, &error) == 0);
+	CHECK(clusterd_workflow_delete(client, same, LONG, &error) == 0);
+	CHECK(clusterd_workflow_delete(client, same, LONG, &error) == CLUSTERD_ERR_NOT_FOUND);
 	CHECK(clusterd_workflow_run(client, "Same", "{\"n\": 3}", &result, LONG, &error) == 0 &&
 	      strcmp(result, "3") == 0);
 	clusterd_free(result);

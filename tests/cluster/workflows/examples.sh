@@ -79,6 +79,16 @@ same "matrix: all pass" "$(ctl workflow start Main '["sh","bash"]' '["C","C.UTF-
 has "matrix: the failures are named" "$(ctl workflow start Main '["false","sh"]' '["C","POSIX"]' --wait 2>&1)" \
 	'do not pass on false/C, false/POSIX'
 
+register customer-queue/account.flow
+for amount in 100 -500 1 2 3 4 5 6; do
+	ctl workflow start Change "$work/ann" "$amount" --queue ann --key "ann$amount" >/dev/null
+	ctl workflow start Change "$work/bob" 10 --queue bob >/dev/null
+done
+has "customer queue: an overdraft fails" "$(ctl workflow wait ann-500 2>&1)" 'insufficient funds'
+same "customer queue: no other change is lost" "$(ctl workflow wait ann6)" 121
+crash
+same "customer queue: nor after a crash" "$(ctl workflow start Change "$work/bob" 1 --queue bob --wait)" 81
+
 register batch/newsletter.flow
 id=$(ctl workflow start Newsletter "[$(seq -f '"%g@example.org",' 20) \"nobody\"]" "$work/outbox")
 until_true "batch: the rate limit is reached" shows "$id" 'rate limit'

@@ -253,7 +253,7 @@ static void failed_instance_goes_on_where_it_stood(void **state)
 	assert_string_equal(history_after(fixture, 1, seq), "retried");
 	assert_tells(fixture, "SELECT state, error, finished_ms, failing FROM pi_instance", "running|-|-|0");
 	uint64_t again = assigns(fixture, 1, 3);
-	assert_true(again > failed + 1);
+	assert_int_equal(again, failed + 1);
 	returns(fixture, 1, 3, again, "30");
 	assert_tells(fixture, "SELECT state, result FROM pi_instance", "completed|[10,30]");
 	assert_tells(fixture, "SELECT count(*) FROM pi_history WHERE kind = 'return' GROUP BY ref", "1,1,1");
@@ -313,7 +313,7 @@ static void retried_workflow_has_heard_what_was_said_while_it_failed(void **stat
 	passes(fixture, 10000);
 	completes(fixture, 1, 5, "3");
 	assert_tells(fixture, "SELECT result FROM pi_instance", "[[1,2],[3,\"heard\"]]");
-	assert_tells(fixture, "SELECT count(*) FROM signal", "0");
+	assert_tells(fixture, "SELECT key FROM signal", "\"other\"");
 }
 
 /* It was handed out as the workflow failed, which is written down later. */
@@ -325,7 +325,7 @@ static void retried_call_has_a_number_that_nobody_was_given(void **state)
 	assigns_attempt(fixture, 1, 2, 70000);
 	assigns_attempt(fixture, 1, 2, 70003);
 	retries(fixture, 1);
-	assert_tells(fixture, "SELECT attempt > 70003 FROM pi_call WHERE ref = 2", "1");
+	assert_true(assigns(fixture, 1, 2) > 70003);
 }
 
 /* Whatever was kept for the next step is put in in one order, so that an engine that is made anew makes the same calls. */
@@ -424,12 +424,27 @@ static void cancellation_stops_what_runs_and_drops_what_waits(void **state)
 	assert_effects(fixture, "");
 }
 
-static void cancellation_drops_signals_that_nobody_took(void **state)
+static void cancellation_keeps_signals_that_nobody_took(void **state)
 {
 	struct machine_fixture *fixture = prepared(state);
 	starts(fixture, "Wide", "{\"x\":1}");
 	signals(fixture, 1, "word", "\"other\"", "\"kept\"");
 	assert_tells(fixture, "SELECT count(*) FROM signal", "1");
+	cancels(fixture, 1);
+	assert_tells(fixture, "SELECT count(*) FROM signal", "1");
+}
+
+static void version_3_drops_signals_and_skips_an_attempt_number(void **state)
+{
+	((struct machine_fixture *)*state)->version = 3;
+	struct machine_fixture *fixture = prepared(state);
+	starts(fixture, "Wide", "{\"x\":1}");
+	signals(fixture, 1, "word", "\"other\"", "\"kept\"");
+	uint64_t failed = assigns(fixture, 1, 1);
+	fails(fixture, 1, 1, failed, "broken");
+	retries(fixture, 1);
+	assert_int_equal(assigns(fixture, 1, 1), failed + 2);
+	assert_tells(fixture, "SELECT attempts, earlier FROM pi_call WHERE ref = 1", "1|0");
 	cancels(fixture, 1);
 	assert_tells(fixture, "SELECT count(*) FROM signal", "0");
 }
@@ -524,7 +539,8 @@ int main(void)
 		MACHINE_TEST(failure_and_retry_in_one_transaction_are_as_in_two),
 		MACHINE_TEST(only_a_failed_instance_can_be_retried),
 		MACHINE_TEST(cancellation_stops_what_runs_and_drops_what_waits),
-		MACHINE_TEST(cancellation_drops_signals_that_nobody_took),
+		MACHINE_TEST(cancellation_keeps_signals_that_nobody_took),
+		MACHINE_TEST(version_3_drops_signals_and_skips_an_attempt_number),
 		MACHINE_TEST(signals_that_wait_are_taken_a_bounded_number_at_a_time),
 		MACHINE_TEST(result_after_a_cancellation_changes_nothing),
 		MACHINE_TEST(failing_instance_can_be_cancelled),

@@ -425,7 +425,7 @@ static void signal_goes_to_who_waits_for_its_name_and_key(void **state)
 	signals(fixture, 1, "word", "\"k\"", "\"this\"");
 	assert_effects(fixture, "finished 1 completed");
 	assert_tells(fixture, "SELECT result FROM pi_instance", "\"this\"");
-	assert_tells(fixture, "SELECT count(*) FROM signal", "0");
+	assert_tells(fixture, "SELECT key FROM signal", "\"other\"");
 }
 
 static void key_of_a_signal_is_found_however_it_is_escaped(void **state)

@@ -17,9 +17,21 @@
 	{"--process", "-p", "NAME", "only instances of this workflow"},                          \
 		{"--since", NULL, "TIME",                                                        \
 	         "only those started since TIME: 2h (ago), 2026-03-01 or 2026-03-01T14:30:00Z"}, \
+		{"--until", NULL, "TIME", "only those started before TIME"},                     \
 	{                                                                                        \
-		"--until", NULL, "TIME", "only those started before TIME"                        \
+		"--queue", NULL, "NAME", "only instances of this queue"                          \
 	}
+/* clang-format off */
+#define START_FLAGS \
+	{"--queue", NULL, "NAME", "workflows with the same queue run one at a time, in order"}, \
+	{"--at", NULL, "TIME", "do not begin before TIME, such as 2026-03-01T14:30:00Z"}, \
+	{"--delay", NULL, "DURATION", "do not begin before DURATION has passed, such as 90s"}, \
+	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished"}, \
+	{"--signal", NULL, "NAME", \
+	"signal the unfinished workflow with --key, starting it if there is none"}, \
+	{"--signal-value", NULL, "JSON", "value of that signal"}, \
+	{"--signal-key", NULL, "KEY", "key of that signal"}
+/* clang-format on */
 
 static const struct command_line commands[] = {
 	{
@@ -36,6 +48,7 @@ static const struct command_line commands[] = {
 				{"--output-dir", NULL, "DIR", "download the files of the result into DIR"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
+				START_FLAGS,
 			},
 		.run = run_run,
 	},
@@ -90,6 +103,7 @@ static const struct command_line commands[] = {
 				{"--wait", NULL, NULL, "wait for the workflow to finish and print its result"},
 				PRIORITY_FLAG,
 				ARGS_FLAG,
+				START_FLAGS,
 			},
 		.run = run_start,
 	},
@@ -104,6 +118,7 @@ static const struct command_line commands[] = {
                                  "filter by state: running, paused, completed, failed, cancelled or stuck"},
 				{"--limit", NULL, "N", "maximum number of workflows to list (default 50)"},
 				FILTER_FLAGS,
+				{"--phase", NULL, "PHASE", "only those that are delayed, queued or cancelling"},
 			},
 		.run = run_workflow_list,
 	},
@@ -152,14 +167,16 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "workflow metrics",
-		.usage = "ID",
-		.summary = "show how long a workflow and each of its calls waited and ran",
+		.usage = "[ID…]",
+		.summary = "show how long workflows and each of their calls waited and ran",
 		.example = "clusterctl workflow metrics 12 --format html >timeline.html",
-		.values_min = 1,
-		.values_max = 1,
+		.values_max = -1,
 		.flags =
 			{
 				FORMAT_FLAG,
+				{"--state", NULL, "STATE", "instead of ids: only instances in this state"},
+				{"--limit", NULL, "N", "instead of ids: the newest N instances (default 50)"},
+				FILTER_FLAGS,
 			},
 		.run = run_workflow_metrics,
 	},
@@ -229,6 +246,15 @@ static const struct command_line commands[] = {
 		.run = run_terminate,
 	},
 	{
+		.words = "workflow delete",
+		.usage = "ID",
+		.summary = "delete a finished workflow with its calls and history, and free its key",
+		.example = "clusterctl workflow delete 12",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_workflow_delete,
+	},
+	{
 		.words = "workflow pause",
 		.usage = "ID",
 		.summary = "start no more steps of a workflow; running steps finish",
@@ -258,7 +284,7 @@ static const struct command_line commands[] = {
                                  "keep the process versions that the workflow has used so far"},
 				{"--all", NULL, NULL,
                                  "retry all failed workflows that match the filters, and print their ids"},
-				{"--dry-run", NULL, NULL, "with --all: list the workflows instead of retrying them"},
+				{"--dry-run", NULL, NULL, "with --all: list the workflows that would be retried"},
 				FILTER_FLAGS,
 			},
 		.run = run_retry,
@@ -272,7 +298,7 @@ static const struct command_line commands[] = {
 		.values_max = 3,
 		.flags =
 			{
-				{"--key", NULL, "JSON", "key of the signal"},
+				{"--key", NULL, "KEY", "key of the signal, read as the type that the workflow uses"},
 				{"--idempotency-key", NULL, "KEY",
                                  "deliver the signal only once, even if the command is repeated"},
 				{"--file", NULL, "FILE", "read the value from FILE, or from standard input for -"},

@@ -27,6 +27,7 @@ int run_cancel(struct context *context, const struct arguments *arguments);
 int run_pause(struct context *context, const struct arguments *arguments);
 int run_resume(struct context *context, const struct arguments *arguments);
 int run_terminate(struct context *context, const struct arguments *arguments);
+int run_workflow_delete(struct context *context, const struct arguments *arguments);
 int run_workflow_graph(struct context *context, const struct arguments *arguments);
 int run_workflow_metrics(struct context *context, const struct arguments *arguments);
 int run_workflow_simulate(struct context *context, const struct arguments *arguments);
@@ -36,8 +37,10 @@ int run_worker(struct context *context, const struct arguments *arguments);
 
 /* Resolves an instance's id, its key, or "key:KEY". Returns an exit code, after printing any error. */
 int find_instance(struct context *context, const char *word, uint64_t *ret_id);
+/* The ids of the instances that the command's values or filters select. The caller frees them, even after an error. */
+int select_instances(struct context *context, const struct arguments *arguments, uint64_t **ret_ids, size_t *ret_count);
 int show_instance(struct context *context, uint64_t id);
-/* Starts `name` with the command's values after the first, and its options --key, --priority and --args. Returns 0, or
+/* Starts `name` with the command's values after the first, and its options such as --key and --args. Returns 0, or
  * an ERR_ code with the error in the context. */
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id);
 /* The id of a started workflow or job. Prints the warning of the response, if it has one. */

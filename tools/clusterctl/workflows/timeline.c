@@ -90,6 +90,9 @@ static void take_instance(void *context, uint64_t id, struct json_iterator *cell
 	timeline->error = timeline_text(timeline, next_cell(cells));
 	timeline->started_ms = next_number(cells);
 	timeline->finished_ms = next_number(cells);
+	timeline->queue = timeline_text(timeline, next_cell(cells));
+	timeline->phase = timeline_text(timeline, next_cell(cells));
+	timeline->due_ms = next_number(cells);
 	timeline->end_ms = timeline->finished_ms != 0 ? timeline->finished_ms : next_number(cells);
 }
 
@@ -124,10 +127,11 @@ int timeline_load(struct timeline_source source, uint64_t id, enum timeline_valu
 		[VALUES_FOR_TABLE] = ", substr(args, 1, 256), substr(result, 1, 256), substr(error, 1, 256)",
 		[VALUES_WHOLE] = ", args, result, error",
 	};
-	char sql[400];
+	char sql[1000];
 	*ret_timeline = (struct timeline){0};
 	snprintf(sql, sizeof sql,
-	         "SELECT " INSTANCE_QUERY_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) "
+	         "SELECT " INSTANCE_QUERY_COLUMNS ", " INSTANCE_WAIT_COLUMNS
+	         ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) "
 	         "FROM pi_instance WHERE id = %" PRIu64 " AND id >",
 	         id);
 	int code = read_pages(source, sql, "id", take_instance, ret_timeline);

@@ -26,7 +26,8 @@ struct timeline {
 	uint64_t id;
 	uint32_t version;
 	const char *key, *process, *state, *args, *result, *error;
-	msec started_ms, finished_ms;
+	const char *queue, *phase;
+	msec started_ms, finished_ms, due_ms;
 	msec end_ms;                 /* finished_ms, or else the present */
 	struct timeline_call *calls; /* ordered by ref */
 	size_t count;

@@ -1,6 +1,8 @@
 /* Prints a timeline as a table, JSON or CSV, and implements `workflow metrics`. */
 #include "timeline.h"
 
+#include "base/memory.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -212,9 +214,8 @@ static void print_csv_text(const char *text)
 		putchar('"');
 }
 
-static void print_csv(const struct timeline *timeline)
+static void print_csv_rows(const struct timeline *timeline)
 {
-	puts("instance,key,ref,kind,process,state,node,attempts,offset_ms,wait_ms,run_ms,elapsed_ms");
 	printf("%" PRIu64, timeline->id);
 	print_csv_text(timeline->key);
 	printf(",,workflow,%s,%s,,,0,,,%" PRId64 "\n", timeline->process, timeline->state,
@@ -231,6 +232,17 @@ static void print_csv(const struct timeline *timeline)
 		       call->called_ms - timeline->started_ms, timeline_wait_ms(timeline, call),
 		       timeline_run_ms(timeline, call), timeline_call_end(timeline, call) - call->called_ms);
 	}
+}
+
+static void print_csv_header(void)
+{
+	puts("instance,key,ref,kind,process,state,node,attempts,offset_ms,wait_ms,run_ms,elapsed_ms");
+}
+
+static void print_csv(const struct timeline *timeline)
+{
+	print_csv_header();
+	print_csv_rows(timeline);
 }
 
 bool timeline_format_of(const struct context *context, const struct arguments *arguments,
@@ -257,21 +269,42 @@ void timeline_print(const struct timeline *timeline, enum timeline_format format
 	printers[format](timeline);
 }
 
+/* `position` is that of the instance among several, or -1 if it is the only one that was asked for. */
+static int print_metrics(struct context *context, uint64_t id, enum timeline_format format, long position)
+{
+	struct timeline timeline;
+	int code = timeline_load(timeline_source_of(context), id, VALUES_NONE, &timeline);
+	if (code == 0)
+		code = timeline_mark_critical_path(timeline_source_of(context), &timeline);
+	if (code == 0 && position >= 0 && format == TIMELINE_TABLE)
+		printf("%sinstance %" PRIu64 "\n", position > 0 ? "\n" : "", id);
+	if (code == 0 && format == TIMELINE_CSV && position > 0)
+		print_csv_rows(&timeline);
+	else if (code == 0)
+		timeline_print(&timeline, format);
+	timeline_finish(&timeline);
+	return code;
+}
+
 int run_workflow_metrics(struct context *context, const struct arguments *arguments)
 {
 	enum timeline_format format;
-	struct timeline timeline;
-	uint64_t id;
+	uint64_t *ids = NULL;
+	size_t count = 0;
+	bool single = arguments->value_count == 1;
 	if (!timeline_format_of(context, arguments, &format))
 		return EXIT_USAGE;
-	int code = find_instance(context, arguments->values[0], &id);
-	if (code != 0)
-		return code;
-	code = timeline_load(timeline_source_of(context), id, VALUES_NONE, &timeline);
-	if (code == 0)
-		code = timeline_mark_critical_path(timeline_source_of(context), &timeline);
-	if (code == 0)
-		timeline_print(&timeline, format);
-	timeline_finish(&timeline);
+	if (format == TIMELINE_HTML && !single) {
+		fprintf(stderr, "clusterctl: --format html shows one workflow; give its id, or use csv\n");
+		return EXIT_USAGE;
+	}
+	int code = select_instances(context, arguments, &ids, &count);
+	if (code == 0 && count == 0)
+		fprintf(stderr, "clusterctl: no workflow matches the filters\n");
+	if (code == 0 && count == 0 && format == TIMELINE_CSV)
+		print_csv_header();
+	for (size_t i = 0; i < count && code == 0; i++)
+		code = print_metrics(context, ids[i], format, single ? -1 : (long)i);
+	mem_free(ids);
 	return code;
 }

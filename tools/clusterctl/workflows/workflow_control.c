@@ -1,11 +1,14 @@
-/* The commands that start a workflow and control it while it runs: start, wait, signal, pause, resume, cancel and
- * terminate. */
+/* The commands that start a workflow and control it while it runs: start, wait, signal, pause, resume, cancel,
+ * terminate and delete. */
 #include "files.h"
+#include "parse_time.h"
 
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "lang/parser.h"
 #include "wire/content.h"
+#include "wire/start.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -42,6 +45,48 @@ static int read_json(const char *path, struct buffer *out, struct error *error)
 	if (json_check(buffer_slice(out), error) == 0)
 		return 0;
 	return error_prefix(error, "%s is not valid JSON", strcmp(path, "-") == 0 ? "standard input" : path);
+}
+
+/* An empty text is most likely an unset variable, so it is not taken for an absent option. */
+static int read_text_option(const struct arguments *arguments, const char *option, char **ret_text, struct error *error)
+{
+	const char *text = flag_value(arguments, option);
+	if (text != NULL && (text[0] == '\0' || !utf8_is_text(slice_of(text))))
+		return error_set(error, ERR_INVALID, "%s must be UTF-8 text and not empty", option);
+	*ret_text = (char *)(uintptr_t)(text != NULL ? text : "");
+	return 0;
+}
+
+static int read_waiting_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct error *error)
+{
+	const char *at = flag_value(arguments, "--at");
+	const char *delay = flag_value(arguments, "--delay");
+	msec at_ms = 0;
+	msec delay_ms = 0;
+	if (at != NULL && (parser_duration(slice_of(at), &at_ms) == 0 || !parse_time(at, 0, &at_ms)))
+		return error_set(
+			error, ERR_INVALID,
+			"--at must be a time such as 2026-03-01T14:30:00Z, not \"%s\"; for a duration, use --delay",
+			at);
+	if (delay != NULL && strcmp(delay, "0") != 0 && parser_duration(slice_of(delay), &delay_ms) != 0)
+		return error_set(error, ERR_INVALID, "--delay must be a duration such as 90s or 2h, not \"%s\"", delay);
+	body->at_ms = (uint64_t)at_ms;
+	body->delay_ms = (uint64_t)delay_ms;
+	return read_text_option(arguments, "--queue", &body->queue, error);
+}
+
+static int read_signal_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct error *error)
+{
+	char *value = NULL;
+	int code = read_text_option(arguments, "--signal", &body->signal, error);
+	if (code == 0)
+		code = read_text_option(arguments, "--signal-key", &body->signal_key, error);
+	if (code == 0)
+		code = read_text_option(arguments, "--signal-value", &value, error);
+	if (value != NULL)
+		body->signal_value = (ProtobufCBinaryData){strlen(value), (uint8_t *)value};
+	body->reuse_key = flag_value(arguments, "--reuse-key") != NULL;
+	return code;
 }
 
 static int read_start_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct buffer *json,
@@ -86,14 +131,17 @@ int start_workflow(struct context *context, const char *name, const struct argum
 	char *process = NULL;
 	int code = read_start_options(arguments, &body, &json, &context->error);
 	if (code == 0)
+		code = read_waiting_options(arguments, &body, &context->error);
+	if (code == 0)
+		code = read_signal_options(arguments, &body, &context->error);
+	if (code == 0)
 		code = parse_version(name, &process, &body.version, &context->error);
 	struct slice payload = json.size != 0 ? buffer_slice(&json) : SLICE("");
 	if (code == 0)
 		code = upload_arguments(context, process, body.version, &uploaded, &body.words, body.n_words,
 		                        json.size != 0 ? &payload : NULL);
 	body.process = process;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_START;
-	request.start = &body;
+	start_attach(&request, &body);
 	if (code == 0)
 		code = client_ask(context->client, &request, payload, &reply, &context->error);
 	mem_free(process);
@@ -164,6 +212,11 @@ int run_resume(struct context *context, const struct arguments *arguments)
 int run_terminate(struct context *context, const struct arguments *arguments)
 {
 	return control(context, arguments, CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE);
+}
+
+int run_workflow_delete(struct context *context, const struct arguments *arguments)
+{
+	return control(context, arguments, CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_DELETE);
 }
 
 static int send_signal(struct context *context, Clusterd__Wire__Signal *body, struct slice value,

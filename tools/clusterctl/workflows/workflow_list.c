@@ -3,6 +3,7 @@
 #include "parse_time.h"
 
 #include "base/json.h"
+#include "base/memory.h"
 #include "wire/instance_query.h"
 
 #include <inttypes.h>
@@ -11,16 +12,20 @@
 
 #define RETRY_PAGE 1000
 
-static const char table_columns[] = "id, process || '@' || version AS process, state, key, "
-				    "datetime(started_ms / 1000, 'unixepoch') AS started, "
-				    "finished_ms - started_ms AS ms, coalesce(result, error) AS outcome";
+static const char table_columns[] =
+	"id, process || '@' || version AS process, "
+	"state || coalesce(' (' || " INSTANCE_NEWER_COLUMN(
+		"phase") " || ')', '') AS state, key, "
+			 "datetime(started_ms / 1000, 'unixepoch') AS started, "
+			 "finished_ms - started_ms AS ms, coalesce(result, error) AS outcome";
 
 static int ask_instances(struct context *context, const struct instance_filter *filter, const char *columns,
                          struct reply *ret_reply)
 {
 	struct instance_query query;
 	if (instance_query_build(filter, columns, &query, &context->error) != 0) {
-		fprintf(stderr, "clusterctl: --state: %s\n", context->error.text);
+		fprintf(stderr, "clusterctl: %s: %s\n",
+		        strstr(context->error.text, "the phase") ? "--phase" : "--state", context->error.text);
 		return EXIT_USAGE;
 	}
 	int code = ask_query(context, query.sql, query.parameters, query.parameter_count, ret_reply);
@@ -87,15 +92,39 @@ static bool read_time(const struct arguments *arguments, const char *option, mse
 static bool read_filter(const struct arguments *arguments, struct instance_filter *filter)
 {
 	filter->process = flag_value(arguments, "--process");
-	return (filter->process == NULL || check_text(filter->process, "--process")) &&
+	filter->queue = flag_value(arguments, "--queue");
+	return (filter->queue == NULL || check_text(filter->queue, "--queue")) &&
+	       (filter->process == NULL || check_text(filter->process, "--process")) &&
 	       read_time(arguments, "--since", &filter->since_ms) && read_time(arguments, "--until", &filter->until_ms);
 }
 
-static int print_instances(struct context *context, const struct instance_filter *filter)
+static const char *list_columns(const struct context *context)
 {
+	return context->form == OUTPUT_TABLE ? table_columns : INSTANCE_QUERY_COLUMNS ", " INSTANCE_WAIT_COLUMNS;
+}
+
+static bool read_list_filter(const struct arguments *arguments, struct instance_filter *filter)
+{
+	const char *limit_text = flag_value(arguments, "--limit");
+	const char *state = flag_value(arguments, "--state");
+	long long limit = 50;
+	if (limit_text != NULL && json_integer(slice_of(limit_text), 1, 1000000, &limit) != 0) {
+		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 1000000\n");
+		return false;
+	}
+	*filter = (struct instance_filter){.state = state != NULL && state[0] != '\0' ? state : NULL,
+	                                   .limit = (uint32_t)limit};
+	return read_filter(arguments, filter);
+}
+
+int run_workflow_list(struct context *context, const struct arguments *arguments)
+{
+	struct instance_filter filter;
 	struct reply reply;
-	int code = ask_instances(context, filter,
-	                         context->form == OUTPUT_TABLE ? table_columns : INSTANCE_QUERY_COLUMNS, &reply);
+	if (!read_list_filter(arguments, &filter))
+		return EXIT_USAGE;
+	filter.phase = flag_value(arguments, "--phase");
+	int code = ask_instances(context, &filter, list_columns(context), &reply);
 	if (code != 0)
 		return code;
 	output_report(context->form, &reply, stdout);
@@ -103,18 +132,98 @@ static int print_instances(struct context *context, const struct instance_filter
 	return EXIT_DONE;
 }
 
-int run_workflow_list(struct context *context, const struct arguments *arguments)
+static bool has_filter(const struct arguments *arguments)
 {
-	const char *limit_text = flag_value(arguments, "--limit");
-	const char *state = flag_value(arguments, "--state");
-	long long limit = 50;
-	if (limit_text != NULL && json_integer(slice_of(limit_text), 1, 1000000, &limit) != 0) {
-		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 1000000\n");
+	static const char *const options[] = {"--process", "--since", "--until", "--queue"};
+	for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+		if (flag_value(arguments, options[i]) != NULL)
+			return true;
+	}
+	return false;
+}
+
+int select_instances(struct context *context, const struct arguments *arguments, uint64_t **ret_ids, size_t *ret_count)
+{
+	struct instance_filter filter;
+	int code = 0;
+	bool filtered = has_filter(arguments) || flag_value(arguments, "--state") != NULL ||
+	                flag_value(arguments, "--limit") != NULL;
+	if (filtered == (arguments->value_count > 0)) {
+		fprintf(stderr, "clusterctl: give either the ids of workflows, or filters such as --process\n");
 		return EXIT_USAGE;
 	}
-	struct instance_filter filter = {.state = state != NULL && state[0] != '\0' ? state : NULL,
-	                                 .limit = (uint32_t)limit};
-	return read_filter(arguments, &filter) ? print_instances(context, &filter) : EXIT_USAGE;
+	if (!read_list_filter(arguments, &filter))
+		return EXIT_USAGE;
+	size_t wanted = arguments->value_count > 0 ? (size_t)arguments->value_count : filter.limit;
+	uint64_t *ids = *ret_ids = mem_array(wanted, sizeof *ids);
+	size_t count = 0;
+	for (; code == 0 && count < (size_t)arguments->value_count; count++)
+		code = find_instance(context, arguments->values[count], &ids[count]);
+	for (bool more = true; code == 0 && more && count < wanted;) {
+		struct json_iterator rows;
+		struct reply reply;
+		if ((code = ask_instances(context, &filter, "id", &reply)) != 0)
+			break;
+		json_iterate(&rows, reply.payload);
+		while (count < wanted && next_id(&rows, &filter.before_id))
+			ids[count++] = filter.before_id;
+		more = reply.response->rows->truncated;
+		reply_finish(&reply);
+	}
+	*ret_count = count;
+	return code;
+}
+
+/* Asks the leader, and prints the reason if the answer is no. */
+static int can_retry(struct context *context, uint64_t id, bool *ret_can)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ExplainInstance body = CLUSTERD__WIRE__EXPLAIN_INSTANCE__INIT;
+	struct buffer text = BUFFER_EMPTY;
+	struct slice reason;
+	struct reply reply;
+	body.instance = id;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_INSTANCE;
+	request.explain_instance = &body;
+	*ret_can = true;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return context->error.code == ERR_UNSUPPORTED ? 0 : report(context);
+	if (json_member(reply.payload, SLICE("no_retry"), &reason)) {
+		*ret_can = false;
+		json_unquote(&text, reason);
+		fprintf(stderr, "clusterctl: %s\n", buffer_string(&text));
+	}
+	buffer_finish(&text);
+	reply_finish(&reply);
+	return 0;
+}
+
+static int print_retriable(struct context *context, const struct instance_filter *filter)
+{
+	struct buffer kept = BUFFER_EMPTY;
+	struct json_iterator rows;
+	struct slice key;
+	struct slice row;
+	struct reply reply;
+	int code = ask_instances(context, filter, list_columns(context), &reply);
+	if (code != 0)
+		return code;
+	buffer_append_char(&kept, '[');
+	json_iterate(&rows, reply.payload);
+	struct json_iterator ids = rows;
+	for (uint64_t id; code == 0 && next_id(&ids, &id) && json_next(&rows, &key, &row);) {
+		bool can = false;
+		code = can_retry(context, id, &can);
+		if (can)
+			buffer_format(&kept, "%s%.*s", kept.size > 1 ? "," : "", SLICE_ARGS(row));
+	}
+	buffer_append_char(&kept, ']');
+	if (code == 0)
+		output_report(context->form,
+		              &(struct reply){.response = reply.response, .payload = buffer_slice(&kept)}, stdout);
+	buffer_finish(&kept);
+	reply_finish(&reply);
+	return code;
 }
 
 static int retry(struct context *context, uint64_t id, bool same_versions)
@@ -171,9 +280,9 @@ int run_retry(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	if (all)
-		return dry_run ? print_instances(context, &filter) : retry_all(context, filter, same_versions);
-	if (dry_run || filter.process != NULL || filter.since_ms != 0 || filter.until_ms != 0) {
-		fprintf(stderr, "clusterctl: --dry-run, --process, --since and --until need --all\n");
+		return dry_run ? print_retriable(context, &filter) : retry_all(context, filter, same_versions);
+	if (dry_run || has_filter(arguments)) {
+		fprintf(stderr, "clusterctl: --dry-run, --process, --queue, --since and --until need --all\n");
 		return EXIT_USAGE;
 	}
 	uint64_t id;

@@ -3,9 +3,11 @@
 
 #include "base/json.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #define EXPLAIN_TIMEOUT_MS 2000
+#define SIGNALS_SHOWN 100
 
 /* Only the leader knows the reasons. If it cannot be asked, the rest is still worth showing. */
 static void add_reasons(struct context *context, struct timeline *timeline)
@@ -51,8 +53,61 @@ static void write_value(struct json_writer *json, const char *key, const char *v
 		json_write_string(json, key, value);
 }
 
-static const char *const instance_columns[] = {"id",     "key",   "process",    "version",     "state", "args",
-                                               "result", "error", "started_ms", "finished_ms", NULL};
+static const char *const instance_columns[] = {"id",   "key",    "process", "version",    "state",
+                                               "args", "result", "error",   "started_ms", "finished_ms"};
+
+/* The rows are seq, name, key, value and the number of all such signals. */
+static int ask_signals(struct context *context, uint64_t id, struct reply *ret_reply)
+{
+	char sql[300];
+	snprintf(sql, sizeof sql,
+	         "SELECT seq, name, key, %s, (SELECT count(*) FROM signal WHERE instance = %" PRIu64
+	         ") FROM signal WHERE instance = %" PRIu64 " ORDER BY seq LIMIT %d",
+	         context->form == OUTPUT_TABLE ? "substr(value, 1, 256)" : "value", id, id, SIGNALS_SHOWN);
+	return ask_query(context, sql, NULL, 0, ret_reply);
+}
+
+/* Writes each signal as an object, or as a row of a table. */
+static void write_signals(struct json_writer *json, struct timeline *timeline, struct slice rows, bool as_objects)
+{
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice row;
+	long long total = 0;
+	json_iterate(&iterator, rows);
+	while (json_next(&iterator, &key, &row)) {
+		struct json_iterator cells;
+		struct slice cell[5];
+		json_iterate(&cells, row);
+		for (size_t i = 0; i < 5; i++)
+			json_next(&cells, &key, &cell[i]);
+		json_integer(cell[4], 0, INT64_MAX, &total);
+		(as_objects ? json_begin_object : json_begin_array)(json, NULL);
+		json_write_raw(json, as_objects ? "seq" : NULL, cell[0]);
+		json_write_raw(json, as_objects ? "name" : NULL, cell[1]);
+		write_value(json, as_objects ? "key" : NULL, timeline_text(timeline, cell[2]));
+		write_value(json, as_objects ? "value" : NULL, timeline_text(timeline, cell[3]));
+		(as_objects ? json_end_object : json_end_array)(json);
+	}
+	if ((size_t)total > json_count(rows))
+		fprintf(stderr, "clusterctl: showing %zu of %lld unconsumed signals; the table \"signal\" has all\n",
+		        json_count(rows), total);
+}
+
+static void print_signals(struct timeline *timeline, struct slice signals)
+{
+	static const char *const columns[] = {"seq", "unconsumed signal", "key", "value", NULL};
+	struct buffer rows = BUFFER_EMPTY;
+	struct json_writer json = {.out = &rows};
+	if (json_count(signals) == 0)
+		return;
+	json_begin_array(&json, NULL);
+	write_signals(&json, timeline, signals, false);
+	json_end_array(&json);
+	putchar('\n');
+	print_rows(columns, buffer_slice(&rows));
+	buffer_finish(&rows);
+}
 
 static void write_instance(struct json_writer *json, const struct timeline *timeline, const char *const *keys)
 {
@@ -68,13 +123,19 @@ static void write_instance(struct json_writer *json, const struct timeline *time
 	timeline_write_time(json, keys[9], timeline->finished_ms);
 }
 
-static void print_json(const struct timeline *timeline, enum output_form form)
+static void print_json(struct timeline *timeline, struct slice signals, enum output_form form)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	json_begin_array(&json, NULL);
 	json_begin_object(&json, NULL);
 	write_instance(&json, timeline, instance_columns);
+	json_write_string(&json, "queue", timeline->queue);
+	json_write_string(&json, "phase", timeline->phase);
+	timeline_write_time(&json, "due_ms", timeline->due_ms);
+	json_begin_array(&json, "unconsumed_signals");
+	write_signals(&json, timeline, signals, true);
+	json_end_array(&json);
 	json_begin_array(&json, "calls");
 	for (size_t i = 0; i < timeline->count; i++) {
 		const struct timeline_call *call = &timeline->calls[i];
@@ -103,18 +164,32 @@ static void print_json(const struct timeline *timeline, enum output_form form)
 
 static void print_instance(const struct timeline *timeline)
 {
-	enum { COUNT = sizeof instance_columns / sizeof instance_columns[0] - 1 };
+	enum { COUNT = sizeof instance_columns / sizeof instance_columns[0] };
+	const char *columns[COUNT + 3];
 	static const char *const no_keys[COUNT] = {NULL};
 	Clusterd__Wire__Rows header = CLUSTERD__WIRE__ROWS__INIT;
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	struct buffer rows = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
-	header.columns = (char **)(uintptr_t)instance_columns;
+	memcpy(columns, instance_columns, sizeof instance_columns);
+	header.columns = (char **)(uintptr_t)columns;
 	header.n_columns = COUNT;
 	response.rows = &header;
 	json_begin_array(&json, NULL);
 	json_begin_array(&json, NULL);
 	write_instance(&json, timeline, no_keys);
+	if (timeline->queue != NULL) {
+		columns[header.n_columns++] = "queue";
+		json_write_string(&json, NULL, timeline->queue);
+	}
+	if (timeline->phase != NULL) {
+		columns[header.n_columns++] = "phase";
+		json_write_string(&json, NULL, timeline->phase);
+	}
+	if (timeline->due_ms != 0) {
+		columns[header.n_columns++] = "due_ms";
+		json_write_int(&json, NULL, timeline->due_ms);
+	}
 	json_end_array(&json);
 	json_end_array(&json);
 	output_record(OUTPUT_TABLE, &(struct reply){.response = &response, .payload = buffer_slice(&rows)}, stdout);
@@ -160,15 +235,24 @@ int show_instance(struct context *context, uint64_t id)
 	struct timeline timeline;
 	enum timeline_values values = context->form == OUTPUT_TABLE ? VALUES_FOR_TABLE : VALUES_WHOLE;
 	int code = timeline_load(timeline_source_of(context), id, values, &timeline);
-	if (code == 0 && timeline.finished_ms == 0)
+	struct reply signals;
+	if (code == 0)
+		code = ask_signals(context, id, &signals);
+	if (code != 0) {
+		timeline_finish(&timeline);
+		return code;
+	}
+	if (timeline.finished_ms == 0)
 		add_reasons(context, &timeline);
-	if (code == 0 && context->form != OUTPUT_TABLE) {
-		print_json(&timeline, context->form);
-	} else if (code == 0) {
+	if (context->form != OUTPUT_TABLE) {
+		print_json(&timeline, signals.payload, context->form);
+	} else {
 		print_instance(&timeline);
 		putchar('\n');
 		print_calls(&timeline);
+		print_signals(&timeline, signals.payload);
 	}
+	reply_finish(&signals);
 	timeline_finish(&timeline);
-	return code;
+	return 0;
 }

@@ -1,0 +1,141 @@
+/* A signal matches a wait if their names are equal and their keys have the same value. Keys are brought into one form
+ * for each value, so that the catalog can look them up. */
+#include "coordinator/state/signals.h"
+
+#include "base/json.h"
+#include "catalog/tables/replay.h"
+#include "coordinator/state/internal.h"
+#include "workflow/types/number.h"
+
+#include <math.h>
+
+const struct signal_type *signal_find(const struct definition *workflow, struct slice name)
+{
+	for (uint32_t i = 0; i < workflow->signal_count; i++) {
+		if (slice_equal(workflow->signals[i].name, name))
+			return &workflow->signals[i];
+	}
+	return NULL;
+}
+
+/* --- accepting --- */
+
+static int need_json(const char *what, struct slice text, struct error *error)
+{
+	if (json_check(text, error) == 0)
+		return 0;
+	return error_prefix(error, "%s is not valid JSON (strings need \"quotes\")", what);
+}
+
+/* Appends the number that a string such as "3" holds. */
+static bool unquote_number(struct slice key, struct buffer *out)
+{
+	struct slice inside = {key.data + 1, key.size - 2};
+	bool is_number = json_check(inside, NULL) == 0 && json_kind(json_trim(inside)) == JSON_NUMBER;
+	if (is_number)
+		buffer_append_slice(out, json_trim(inside));
+	return is_number;
+}
+
+/* `keys` are the kinds of key that the waits have; 0: any. */
+static int accept_key(unsigned keys, struct slice key, struct buffer *out, struct error *error)
+{
+	bool is_json = json_check(key, NULL) == 0;
+	if (!is_json && (keys & (SIGNAL_KEY_TEXT | SIGNAL_KEY_OTHER)) == SIGNAL_KEY_TEXT && key.data[0] != '"') {
+		json_quote(out, key);
+		return 0;
+	}
+	if (!is_json)
+		return need_json("the key", key, error);
+	key = json_trim(key);
+	enum json_kind kind = json_kind(key);
+	unsigned given = kind == JSON_NULL     ? SIGNAL_KEY_NONE
+	                 : kind == JSON_STRING ? SIGNAL_KEY_TEXT
+	                 : kind == JSON_NUMBER ? SIGNAL_KEY_NUMBER
+	                                       : SIGNAL_KEY_OTHER;
+	if (keys == 0 || (keys & (given | SIGNAL_KEY_OTHER)) != 0)
+		buffer_append_slice(out, key);
+	else if (kind == JSON_NULL)
+		return error_set(error, ERR_INVALID, "the workflow waits for it only with a key; give the key");
+	else if (keys == SIGNAL_KEY_NONE)
+		return error_set(error, ERR_INVALID, "the workflow waits for it without a key; omit the key");
+	else if ((keys & SIGNAL_KEY_TEXT) != 0 && kind != JSON_ARRAY && kind != JSON_OBJECT)
+		json_quote(out, key);
+	else if (kind != JSON_STRING || !unquote_number(key, out))
+		return error_set(error, ERR_TYPE, "the key must be a %s",
+		                 (keys & SIGNAL_KEY_TEXT) != 0 ? "Text" : "Number");
+	return 0;
+}
+
+int signal_accept(const struct machine *machine, const struct definition *workflow, struct slice name, struct slice key,
+                  struct slice value, struct buffer *out_key, struct buffer *out_value, struct error *error)
+{
+	const struct signal_type *signal = signal_find(workflow, name);
+	uint32_t limit = machine->settings.value_max;
+	if (signal == NULL)
+		return error_set(error, ERR_NOT_FOUND, "workflow %.*s does not accept a signal named \"%.*s\"",
+		                 SLICE_ARGS(workflow->name), SLICE_ARGS(name));
+	value = value.size != 0 ? value : SLICE("null");
+	int code = accept_key(signal->keys, key.size != 0 ? key : SLICE("null"), out_key, error);
+	if (code == 0)
+		code = need_json("the value", value, error);
+	if (code == 0)
+		code = type_accept(signal->type, value, TYPE_ARGUMENT, out_value, error);
+	if (code == 0 && out_value->size > limit)
+		code = error_set(error, ERR_LIMIT,
+		                 "the value has %zu bytes; at most %u are allowed (setting value_max)", out_value->size,
+		                 limit);
+	return code != 0 ? error_prefix(error, "signal \"%.*s\"", SLICE_ARGS(name)) : 0;
+}
+
+/* --- matching --- */
+
+static struct slice string_key(struct slice json, struct buffer *own)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	if (memchr(json.data, '\\', json.size) == NULL)
+		return json;
+	json_unquote(&plain, json);
+	buffer_clear(own);
+	json_quote(own, buffer_slice(&plain));
+	buffer_finish(&plain);
+	return buffer_slice(own);
+}
+
+/* Digits alone stay as they are: as doubles, two long identifiers could be equal. */
+static struct slice number_key(struct slice json, struct buffer *own)
+{
+	size_t digits = json.data[0] == '-';
+	while (digits < json.size && json.data[digits] >= '0' && json.data[digits] <= '9')
+		digits++;
+	if (digits == json.size && !slice_is(json, "-0"))
+		return json;
+	struct number number = number_parse(json);
+	int64_t integer;
+	buffer_clear(own);
+	if (number_to_integer(number, &integer))
+		buffer_append_decimal(own, integer);
+	else if (isfinite(number.real))
+		number_print(number, own);
+	return own->size != 0 ? buffer_slice(own) : json;
+}
+
+struct slice signal_key(const struct machine *machine, struct slice json, struct buffer *own)
+{
+	enum json_kind kind = json_kind(json);
+	if (kind == JSON_NUMBER && machine->version >= FEATURE_SIGNAL_KEY_VALUES)
+		return number_key(json, own);
+	return kind == JSON_STRING ? string_key(json, own) : json;
+}
+
+struct slice signal_stored_key(struct machine *machine, const struct call *wait, struct buffer *own)
+{
+	struct slice written = text_slice(wait->args);
+	struct slice key = signal_key(machine, written, own);
+	uint64_t seq = 0;
+	/* Earlier versions stored a number as it was written. A failure of the catalog recurs in the caller's lookup. */
+	if (json_kind(written) == JSON_NUMBER && !slice_equal(key, written) &&
+	    catalog_signal_peek(machine->catalog, wait->owner->id, wait->name, written, &seq) == 0 && seq != 0)
+		return written;
+	return key;
+}

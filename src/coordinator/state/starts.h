@@ -1,0 +1,29 @@
+/* How instances start: immediately, after a delay, or when it is their turn in a queue. Private to the state machine.
+ * The functions without a `struct error` return the catalog's code. */
+#ifndef CLUSTERD_COORDINATOR_STATE_STARTS_H
+#define CLUSTERD_COORDINATOR_STATE_STARTS_H
+
+#include "coordinator/state/internal.h"
+
+struct instance_origin {
+	const struct definition *workflow;
+	struct slice key; /* empty: none. No other instance may have it. */
+	struct slice args;
+	int32_t priority;
+	struct slice queue; /* empty: none */
+	msec due_ms;        /* it does not begin before this time; 0: none */
+};
+
+/* Creates an instance and, unless it has to wait, makes its first step, in which it may finish. */
+int instance_start(struct machine *machine, const struct instance_origin *origin, uint64_t *ret_id);
+/* Whether a child in `queue` could not begin before `parent` has finished, so that the parent must not await it. */
+bool queue_refuses_child(const struct running *parent, struct slice queue);
+
+/* Appends an instance to its queue, if it has one. Afterwards it is PHASE_QUEUED unless it is its turn. */
+int running_join_queue(struct machine *machine, struct running *running);
+/* For an instance that finishes: gives up its delay or its place, and lets the next one in its queue begin. */
+int running_leave_queue(struct machine *machine, struct running *running);
+/* Handles an instance's own timer, the one without a call: its delay is over, or its turn has come. */
+int running_wake(struct machine *machine, struct running *running, struct error *error);
+
+#endif
