@@ -110,6 +110,3 @@ foreach(script ${scripts})
     clusterd_cluster_test(${name} 200)
   endif()
 endforeach()
-
-# These assert that no election happens, which other tests that compete for the cores could cause too.
-set_tests_properties(cluster/catalog_stalled cluster/rotation cluster/stalled_handshakes PROPERTIES RUN_SERIAL TRUE)

@@ -12,5 +12,3 @@ foreach(name loading rpc membership)
     $<TARGET_FILE:clusterctl> ${CMAKE_CURRENT_BINARY_DIR} $<TARGET_FILE:mischief>)
   set_tests_properties(extension/${name} PROPERTIES TIMEOUT 200)
 endforeach()
-# It asserts that RPC causes no election, which other tests that compete for the cores could cause too.
-set_tests_properties(extension/rpc PROPERTIES RUN_SERIAL TRUE)

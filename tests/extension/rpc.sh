@@ -66,7 +66,8 @@ timeout=100s of a rpc call --node c probe never >/dev/null 2>&1 &
 until_true "a call with a long deadline is in flight" stat_is c extension_probe_held 1
 kill -STOP "${pid_of[c]}"
 probe a flood c 40 40 1000000 >"$work/flood"
-has "calls to a frozen node end when it is declared failed" "$(cat "$work/flood")" "0 "
+read -r answered _ <"$work/flood"
+same "calls to a frozen node end unanswered when it is declared failed" "$answered" 0
 kill -CONT "${pid_of[c]}"
 until_true "it comes back" all_see 3 alive a b c
 until_true "calls to it work again" answers a --node c

@@ -9,5 +9,3 @@ foreach(script ${scripts})
             ${PYTHON3} -B ${script})
   set_tests_properties(${name} PROPERTIES TIMEOUT 200)
 endforeach()
-# This test asserts that bad input causes no election, which other tests that compete for the cores could cause too.
-set_tests_properties(http/limits PROPERTIES RUN_SERIAL TRUE)

@@ -1,12 +1,12 @@
 #!/bin/bash
-# Runs the browser tests of the web UI. They are skipped if Node.js or Chromium is missing, except in CI.
+# Runs the browser tests of the web UI. They are skipped if Node.js or Chromium is missing.
 #   run.sh CLUSTERD CLUSTERCTL
 set -eu
 here=$(dirname "$0")
 for tool in node npm chromium; do
 	command -v $tool >/dev/null && continue
-	echo "The browser tests need $tool. Install it with: tools/bootstrap --browser" >&2
-	if [ -n "${CI:-}" ]; then exit 1; else exit 77; fi
+	echo "skipped: the browser tests need $tool; install it with tools/bootstrap --browser"
+	exit 77
 done
 "$here/../../tools/npm-install"
 export CLUSTERD_ELECTION_TIMEOUT=2s # tests share the processors

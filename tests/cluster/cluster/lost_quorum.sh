@@ -4,7 +4,6 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
 . "$(dirname "$0")/../lib/nodes.sh"
-patience=60
 
 start a --expect 3 --log-tail 0
 start b --expect 3 --log-tail 0 --join "$(address_of a)"

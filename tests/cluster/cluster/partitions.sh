@@ -29,16 +29,9 @@ until_true "three hosts form a cluster" agree a b c
 until_true "all see three" all_see 3 alive a b c
 put a first 1 || fail "nothing can be written"
 
-# Tries it up to three times. What is cut off must not make the others elect anew; but a machine that is held up for too long may.
-quietly() { # WHAT COMMAND
-	local tries
-	for tries in 1 2 3; do
-		"$2" && ok "$1" && return
-		echo "# an election in between (try $tries)"
-		heal
-		until_true "all agree again" agree a b c
-	done
-	fail "$1: not in three tries"
+check() { # WHAT COMMAND
+	"$2" || fail "$1"
+	ok "$1"
 }
 
 # The leader is isolated: it stops leading before another one leads, and what it is told to write is not written. It comes back.
@@ -65,7 +58,7 @@ leader_is_isolated() {
 	same "it has what was written meanwhile" "$(got "$old" second)" 2
 	[ "$(elections_of "$leader")" = "$settled" ] && [ "$(elections_of "$old")" = "$settled" ]
 }
-quietly "an isolated leader is replaced, and comes back without an election" leader_is_isolated
+check "an isolated leader is replaced, and comes back without an election" leader_is_isolated
 lost_is_the_same() { [ "$(for name in a b c; do got $name lost 2>/dev/null; echo; done | sort -u | wc -l)" = 1 ]; }
 until_true "the write that was not acknowledged is nowhere, or everywhere" lost_is_the_same
 
@@ -94,12 +87,12 @@ follower_is_deaf() {
 	put "$leader" fourth 4 || fail "nothing can be written beside a deaf follower"
 	asked=$(($(status_field "$deaf" pre_votes) + 3))
 	until_true "it asks again and again whether it may lead" asks
-	[ "$(elections_of "$leader")" = "$settled" ] || { heal; return 1; }
+	[ "$(elections_of "$leader")" = "$settled" ] || return
 	heal
 	until_true "it follows again" is_secondary "$deaf"
 	[ "$(elections_of "$leader")" = "$settled" ] && [ "$(elections_of "$deaf")" = "$settled" ]
 }
-quietly "a follower that hears nobody makes nobody elect" follower_is_deaf
+check "a follower that hears nobody makes nobody elect" follower_is_deaf
 
 # Two that do not hear one another, but the third: there is one leader, and no election after another.
 one_leads() {
@@ -107,7 +100,6 @@ one_leads() {
 	primaries=$(for name in a b c; do state_of $name; done | grep -c primary)
 	[ "$primaries" = 1 ]
 }
-is_settled() { [ "$(elections_of "$third")" = "$settled" ]; }
 two_are_parted() {
 	until_true "all are alive once more" all_see 3 alive a b c
 	agree a b c || return
@@ -116,19 +108,18 @@ two_are_parted() {
 	third=$(others_of "$leader" | awk '{print $1}')
 	partition "$leader" "$other"
 	put "$third" fifth 5 || fail "nothing can be written"
-	until_true "who does not hear the leader knows of none" eval 'is_inactive "$other" || ! is_settled'
-	is_settled || { heal; return 1; } # a machine that was held up: whoever leads now may be heard by all
+	until_true "who does not hear the leader knows of none" is_inactive "$other"
 	until_true "one leads" one_leads
 	asked=$(($(status_field "$other" pre_votes) + 3))
 	deaf=$other
 	until_true "it asks again and again, too" asks
 	put "$third" sixth 6 || fail "nothing can be written"
-	[ "$(elections_of "$leader")" = "$settled" ] || { heal; return 1; }
+	[ "$(elections_of "$leader")" = "$settled" ] || return
 	heal
 	until_true "all agree when the network is whole" agree a b c
 	[ "$(elections_of "$other")" = "$settled" ]
 }
-quietly "two that only hear a third elect nobody" two_are_parted
+check "two that only hear a third elect nobody" two_are_parted
 until_true "all are alive at last" all_see 3 alive a b c
 
 # A fifth of all packets is lost: it is slower, and that is all.
@@ -147,18 +138,16 @@ same "all that was written is there" "$(for name in a b c; do got b lossy/$name;
 failures() { cat "$work"/[abc].log | grep -c ':9189: failed$'; }
 failures_before=$(failures)
 [ "$failures_before" -gt 0 ] || fail "the logs do not show the failures of the earlier partitions"
-block_udp() { for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done; }
-block_udp
+for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done
 says_why() { of "$1" status -o json | grep -q "allow UDP traffic to"; }
 for name in a b c; do until_true "$name says that UDP is missing" says_why $name; done
 tcp_is_enough() {
-	block_udp # quietly heals the network between tries
 	agree a b c || return
 	settled=$(elections_of a)
 	same "and work is done all the same, once" "$(timeout=120s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
 	[ "$(elections_of a)" = "$settled" ]
 }
-quietly "there is no election without UDP" tcp_is_enough
+check "there is no election without UDP" tcp_is_enough
 until_true "all are alive without UDP" all_see 3 alive a b c
 same "no member was marked as failed without UDP" "$(failures)" "$failures_before"
 finish

@@ -50,9 +50,10 @@ waits=$(status_field "$leader" catalog_commit_waits)
 wal=$work/$leader/catalog.db-wal
 touch "$wal.stall"
 until_true "the leader's commit hangs" test -e "$wal.stalled"
-until_true "it still applies puts" applied_beyond "$leader" $(($(status_field "$leader" applied_index) + 20))
+stalled_at=$(status_field "$leader" applied_index)
+until_true "it still applies puts" applied_beyond "$leader" $((stalled_at + 20))
 
-of "$leader" sql "SELECT 'keys: ' || (count(*) > 0) FROM kv" >"$work/query" &
+of "$leader" sql "SELECT 'keys: ' || (count(*) > 0) FROM kv WHERE version > $stalled_at" >"$work/query" &
 requests=($!)
 while read -r -a command; do
 	of "$leader" "${command[@]}" >/dev/null </dev/null &
@@ -70,8 +71,8 @@ secret list
 token list
 END
 touch "$work/go"
-# Several election timeouts must pass.
-until=$((SECONDS + 3))
+# More than an election timeout must pass.
+until=$((SECONDS + 4))
 while [ $SECONDS -lt $until ]; do
 	[ "$(status_field "$leader" state)" = primary ] || fail_with "$leader" "the leader does not report that it leads"
 	sleep 0.2
@@ -83,7 +84,7 @@ for request in "${requests[@]}"; do
 done
 until_true "the watch sees its key" grep -q late "$work/watch"
 same "the event loop never waited for a commit" "$(status_field "$leader" catalog_commit_waits)" "$waits"
-has "the query then sees the puts" "$(cat "$work/query")" "keys: 1"
+has "the query then sees the puts made during the stall" "$(cat "$work/query")" "keys: 1"
 same "the put is in the file when its client has exited" \
 	"$(sqlite3 -readonly "$work/$leader/catalog.db" "SELECT value FROM kv WHERE key = 'late'")" value
 for name in a b c; do

@@ -21,17 +21,9 @@ done
 
 # A server that can open no file for a while leaves it out.
 files=$(prlimit --pid "${pid_of[c]}" --nofile --output SOFT --noheadings)
-skipped() { grep -q "skipping this replica consistency check" "$work/c.log"; }
-# After an election it cannot store the new term either, and applies nothing. It then gets its descriptors back to catch up.
-skips_without_descriptors() {
-	local deadline=$((SECONDS + 5))
-	of c kv get color >/dev/null || return
-	prlimit --pid "${pid_of[c]}" --nofile=3:
-	until skipped || [ $SECONDS -ge $deadline ]; do sleep 0.05; done
-	prlimit --pid "${pid_of[c]}" --nofile="$((files)):"
-	skipped
-}
-patience=40 until_true "tables that cannot be read now are not compared" skips_without_descriptors
+prlimit --pid "${pid_of[c]}" --nofile=3:
+until_true "tables that cannot be read now are not compared" grep -q "skipping this replica consistency check" "$work/c.log"
+prlimit --pid "${pid_of[c]}" --nofile="$((files)):"
 until_true "they are the next time" compared_after c "$(number_of a compared_index)"
 
 # One byte, where SQLite finds nothing wrong with it.

@@ -4,7 +4,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 isolated=(unshare --pid --fork --kill-child --mount-proc)
 [ "$(id -u)" -eq 0 ] || isolated+=(--user --map-root-user)
-"${isolated[@]}" true 2>/dev/null || exit 77
+"${isolated[@]}" true 2>/dev/null || { echo "skipped: no right to create namespaces" && exit 77; }
 . "$(dirname "$0")/../lib/node.sh"
 . "$here/nodes.sh"
 . "$here/job_words.sh"

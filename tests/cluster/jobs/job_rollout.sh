@@ -2,7 +2,7 @@
 # An HTTP service on three nodes is updated, broken, reverted, restarted and drained, while a client resolves it by DNS
 # and requests it continuously. Usage: job_rollout.sh CLUSTERD CLUSTERCTL HTTP_SERVICE
 CLUSTERD=$1 CLUSTERCTL=$2 service=$3
-command -v dig >/dev/null || exit 77
+command -v dig >/dev/null || { echo "skipped: dig is not installed" && exit 77; }
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
 # shellcheck source=tests/cluster/lib/nodes.sh
@@ -36,19 +36,17 @@ get() { # ADDRESS PORT: prints the body of a successful response
 	response=$({ exec 3<>"/dev/tcp/$1/$2" && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && cat <&3; } 2>/dev/null) &&
 		[[ $response == "HTTP/1.0 200"* ]] && echo "${response##*$'\n'}"
 }
-# Tries the SRV records in order, as a client does. On a busy machine a rollout can replace all tasks between the lookup
-# and the request, so the request is repeated if none of the records is listed any more.
+records() { resolve _http._tcp.web.service.clusterd SRV; }
+# Requests every SRV record. One may fail only if it was withdrawn between the lookup and the request.
 request() {
-	local port target records
-	records=$(resolve _http._tcp.web.service.clusterd SRV)
-	while read -r _ _ port target; do
-		[ -n "$target" ] && get "$(resolve "$target" A)" "$port" && return
-	done <<<"$records"
-	if [ -z "$records" ] || resolve _http._tcp.web.service.clusterd SRV | grep -qxF "$records"; then
-		echo "no answer"
-	else
-		request
-	fi
+	local record port target listed
+	listed=$(records)
+	[ -n "$listed" ] || { echo "no records" && return; }
+	while read -r record; do
+		read -r _ _ port target <<<"$record"
+		get "$(resolve "$target" A)" "$port" && continue
+		if records | grep -qxF "$record"; then echo "dead endpoint $port"; fi
+	done <<<"$listed"
 }
 has_answered() { grep -qx "$1" "$work/answers"; }
 

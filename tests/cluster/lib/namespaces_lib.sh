@@ -18,7 +18,7 @@
 # it ended, the system throws everything away, processes included. Only IPv4 is cut.
 
 skip() {
-	echo "SKIPPED: $*"
+	echo "skipped: $*"
 	exit 77 # SKIP_RETURN_CODE of ctest
 }
 

@@ -64,11 +64,8 @@ until_true "a replayed connection is rejected" field_exceeds a connections_faile
 of a kv get once >/dev/null 2>&1 && fail "the replayed write was applied"
 
 set_mode client alter
-altered_is_rejected() { # On a busy machine, the client may time out before it has sent the request.
-	via client --timeout 300ms kv put altered 1 >/dev/null 2>&1 && fail "an altered request was answered"
-	grep -q "closed: received an invalid TLS record" "$work/a.log"
-}
-until_true "an altered request is rejected" altered_is_rejected
+via client --timeout 2s kv put altered 1 >/dev/null 2>&1 && fail "an altered request was answered"
+until_true "an altered request is rejected" grep -q "closed: received an invalid TLS record" "$work/a.log"
 of a kv get altered >/dev/null 2>&1 && fail "the altered write was applied"
 
 set_mode client downgrade
