@@ -34,7 +34,7 @@ struct dispatch *dispatch_create(void)
 	struct dispatch *dispatch = mem_zero(sizeof *dispatch);
 	dispatch->deadlines = (struct heap){.before = deadline_before, .moved = deadline_moved};
 	dispatch->runnable = (struct heap){.before = queue_before, .moved = queue_moved};
-	TAILQ_INIT(&dispatch->throttled);
+	limits_init(dispatch);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
 	return dispatch;
@@ -73,46 +73,20 @@ static void queue_unlink(struct waiting *queue, const struct place *place)
 	}
 }
 
-static struct work *queue_first(const struct waiting *queue)
+void dispatch_queue_enter(struct dispatch *dispatch, struct waiting *queue, enum queue_state state)
 {
-	return (struct work *)fair_queue_first(&queue->works);
-}
-
-static void queue_enter(struct dispatch *dispatch, struct waiting *queue, enum queue_state state)
-{
+	const struct lane *first = heap_top(&queue->lanes);
 	if (queue->state == QUEUE_RUNNABLE)
 		heap_remove(&dispatch->runnable, queue->heap_index);
 	else if (queue->state == QUEUE_BLOCKED)
 		TAILQ_REMOVE(&dispatch->blocked, queue, link);
-	else if (queue->state == QUEUE_THROTTLED)
-		TAILQ_REMOVE(&dispatch->throttled, queue, link);
-	queue->state = queue_first(queue) != NULL ? state : QUEUE_EMPTY;
+	queue->state = first != NULL ? state : QUEUE_EMPTY;
 	if (queue->state == QUEUE_RUNNABLE) {
-		queue->priority = queue_first(queue)->options.priority;
+		queue->priority = first->priority;
 		heap_insert(&dispatch->runnable, queue);
 	} else if (queue->state == QUEUE_BLOCKED) {
 		TAILQ_INSERT_TAIL(&dispatch->blocked, queue, link);
-	} else if (queue->state == QUEUE_THROTTLED) {
-		TAILQ_INSERT_TAIL(&dispatch->throttled, queue, link);
 	}
-}
-
-/* Gives another try to the throttled queues that use `throttle`, or, if it is NULL, to those whose wait ends by `now`. */
-static void throttled_wake(struct dispatch *dispatch, const struct throttle *throttle, msec now)
-{
-	struct waiting *next;
-	for (struct waiting *queue = TAILQ_FIRST(&dispatch->throttled); queue != NULL; queue = next) {
-		next = TAILQ_NEXT(queue, link);
-		if (throttle != NULL ? queue->throttle == throttle : queue->throttled_until <= now)
-			queue_enter(dispatch, queue, QUEUE_RUNNABLE);
-	}
-}
-
-static void throttle_release(struct dispatch *dispatch, struct throttle *throttle)
-{
-	assert(throttle->running > 0);
-	throttle->running--;
-	throttled_wake(dispatch, throttle, 0);
 }
 
 /* The place can take a call, or takes none any more: whoever waits for one like it has another try. */
@@ -122,11 +96,11 @@ static void place_wake(struct dispatch *dispatch, const struct place *place)
 	for (struct waiting *queue = TAILQ_FIRST(&dispatch->blocked); queue != NULL; queue = next) {
 		next = TAILQ_NEXT(queue, link);
 		if (place_serves(place, queue->process))
-			queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+			dispatch_queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 	}
 }
 
-static struct waiting *queue_of(struct dispatch *dispatch, const struct definition *process)
+struct waiting *dispatch_queue_of(struct dispatch *dispatch, const struct definition *process)
 {
 	struct waiting *queue;
 	HASH_FIND_PTR(dispatch->queues, &process, queue);
@@ -134,8 +108,7 @@ static struct waiting *queue_of(struct dispatch *dispatch, const struct definiti
 		return queue;
 	queue = mem_zero(sizeof *queue);
 	queue->process = process;
-	queue->throttle = throttle_of(&dispatch->throttles, process->name);
-	fair_queue_init(&queue->works);
+	limits_attach(dispatch, queue);
 	HASH_ADD_PTR(dispatch->queues, process, queue);
 	struct place *place;
 	TAILQ_FOREACH(place, &dispatch->places, link) {
@@ -168,7 +141,7 @@ void dispatch_review_secrets(struct dispatch *dispatch)
 			if (place_accepts(dispatch, place, queue->process))
 				queue_link(queue, place);
 		}
-		queue_enter(dispatch, queue, QUEUE_RUNNABLE);
+		dispatch_queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 	}
 }
 
@@ -233,7 +206,7 @@ static void work_enter(struct dispatch *dispatch, struct work *work, struct plac
 	if (place->site != NULL)
 		place->site->running++;
 	dispatch->running_count++;
-	work->queue->throttle->running++;
+	share_take(dispatch, work);
 }
 
 static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
@@ -241,21 +214,15 @@ static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
 	struct waiting *queue = work->queue;
 	msec start_timeout = queue->process->settings.start_timeout;
 	work->since = now;
-	fair_queue_add(&queue->works, &work->entry, work->key.instance, work->options.priority);
+	lane_add(dispatch, work);
 	if (start_timeout != 0)
 		work_set_deadline(dispatch, work, now + start_timeout, EXPIRY_START);
-	if (queue->state == QUEUE_EMPTY)
-		queue->turn = ++dispatch->turns;
-	if (queue->state != QUEUE_RUNNABLE || work->options.priority > queue->priority)
-		queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 }
 
 static void work_dequeue(struct dispatch *dispatch, struct work *work)
 {
-	if (work->entry.owner == NULL)
-		return;
-	fair_queue_remove(&work->queue->works, &work->entry, false);
-	queue_enter(dispatch, work->queue, QUEUE_RUNNABLE);
+	if (work->lane != NULL)
+		lane_remove(dispatch, work, false);
 }
 
 /* Out of its queue, or out of its place. */
@@ -269,7 +236,7 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 		if (place->site != NULL)
 			place->site->running--;
 		dispatch->running_count--;
-		throttle_release(dispatch, work->queue->throttle);
+		share_release(dispatch, &work->share);
 		place_wake(dispatch, place);
 		return;
 	}
@@ -339,7 +306,7 @@ static struct work *work_create(struct dispatch *dispatch, struct call_id call, 
 	work->key.instance = call.instance;
 	work->key.ref = call.ref;
 	work->attempt = call.attempt;
-	work->queue = queue_of(dispatch, process);
+	work->queue = dispatch_queue_of(dispatch, process);
 	work->heap_index = HEAP_OUT;
 	work->deadline = MSEC_NEVER;
 	WORD_HASH_ADD(dispatch->works, key, work);
@@ -372,24 +339,14 @@ void dispatch_pause(struct dispatch *dispatch, msec now, uint64_t instance, uint
 	}
 }
 
-/* When the limits of the queue's process allow another attempt; MSEC_NEVER if that depends on an event. */
-static msec queue_allowed_at(const struct dispatch *dispatch, const struct waiting *queue, msec now)
-{
-	const struct process_settings *settings = &queue->process->settings;
-	if (!throttle_applies(settings))
-		return now;
-	if (dispatch->recovering || throttle_is_full(queue->throttle, settings))
-		return MSEC_NEVER;
-	return throttle_next_start(queue->throttle, settings, now);
-}
-
 /* The first call that has a place; NULL: none has one. Where all calls fail at once is always room: one that has failed there does not go
  * there again, but waits for another node. */
-static struct work *queue_next(const struct waiting *queue, struct place **ret_place)
+static struct work *lane_next(const struct lane *lane, struct place **ret_place)
 {
 	size_t seen = 0;
-	for (struct work *work = queue_first(queue); work != NULL; work = (struct work *)fair_queue_next(&work->entry)) {
-		struct place *place = best_place(queue, work->options.before);
+	for (struct fair_entry *entry = fair_queue_first(&lane->works); entry != NULL; entry = fair_queue_next(entry)) {
+		struct work *work = (struct work *)entry;
+		struct place *place = best_place(lane->queue, work->options.before);
 		if (place != NULL) {
 			*ret_place = place;
 			return work;
@@ -424,29 +381,26 @@ static void watch_over(struct dispatch *dispatch, struct work *work, msec now, m
 bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment)
 {
 	struct waiting *queue;
-	throttled_wake(dispatch, NULL, now);
+	lanes_wake(dispatch, now);
 	while ((queue = heap_top(&dispatch->runnable)) != NULL) {
 		struct place *place;
-		queue->throttled_until = queue_allowed_at(dispatch, queue, now);
-		if (queue->throttled_until > now) {
-			queue_enter(dispatch, queue, QUEUE_THROTTLED);
+		struct lane *lane = heap_top(&queue->lanes);
+		if (!lane_admits(dispatch, lane, now))
 			continue;
-		}
-		struct work *work = queue_next(queue, &place);
+		struct work *work = lane_next(lane, &place);
 		if (work == NULL) {
-			queue_enter(dispatch, queue, QUEUE_BLOCKED);
+			dispatch_queue_enter(dispatch, queue, QUEUE_BLOCKED);
 			continue;
 		}
-		queue_enter(dispatch, queue, QUEUE_EMPTY);
-		fair_queue_remove(&queue->works, &work->entry, true);
-		dispatch->waiting_count--;
-		throttle_note_start(queue->throttle, &queue->process->settings, now);
+		/* To the end of the line: definitions take turns. */
+		dispatch_queue_enter(dispatch, queue, QUEUE_EMPTY);
+		queue->turn = ++dispatch->turns;
 		work_enter(dispatch, work, place);
+		share_note_start(&work->share, now);
+		lane_remove(dispatch, work, true);
+		dispatch->waiting_count--;
 		work->since = now;
 		watch_over(dispatch, work, now, 0);
-		/* To the end of the line: definitions take turns. */
-		queue->turn = ++dispatch->turns;
-		queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 		*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused};
 		return true;
 	}
@@ -465,30 +419,10 @@ void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, co
 	watch_over(dispatch, work, now, elapsed);
 }
 
-void dispatch_reserve(struct dispatch *dispatch, const struct definition *process)
-{
-	queue_of(dispatch, process)->throttle->running++;
-}
-
-void dispatch_unreserve(struct dispatch *dispatch, const struct definition *process)
-{
-	throttle_release(dispatch, queue_of(dispatch, process)->throttle);
-}
-
-void dispatch_note_start(struct dispatch *dispatch, const struct definition *process, msec time)
-{
-	throttle_note_start(queue_of(dispatch, process)->throttle, &process->settings, time);
-}
-
-bool dispatch_has_starts(struct dispatch *dispatch, const struct definition *process)
-{
-	return queue_of(dispatch, process)->throttle->period != 0;
-}
-
 void dispatch_set_recovering(struct dispatch *dispatch, bool recovering)
 {
 	if (dispatch->recovering && !recovering)
-		throttled_wake(dispatch, NULL, MSEC_NEVER);
+		lanes_wake(dispatch, MSEC_NEVER);
 	dispatch->recovering = recovering;
 }
 
@@ -502,9 +436,8 @@ enum dispatch_obstacle dispatch_obstacle(const struct dispatch *dispatch, msec n
 	const struct waiting *queue = work->queue;
 	if (queue->place_count == 0)
 		return OBSTACLE_NO_PLACE;
-	if (throttle_is_full(queue->throttle, &queue->process->settings))
-		return OBSTACLE_CONCURRENCY;
-	return throttle_next_start(queue->throttle, &queue->process->settings, now) > now ? OBSTACLE_RATE : OBSTACLE_CAPACITY;
+	enum dispatch_obstacle limit = work->lane != NULL ? lane_obstacle(work->lane, now) : OBSTACLE_NONE;
+	return limit != OBSTACLE_NONE ? limit : OBSTACLE_CAPACITY;
 }
 
 bool dispatch_knows(const struct dispatch *dispatch, uint64_t instance, uint32_t ref, uint64_t *ret_attempt)
@@ -574,11 +507,8 @@ msec dispatch_deadline(const struct dispatch *dispatch)
 
 msec dispatch_next_start(const struct dispatch *dispatch)
 {
-	const struct waiting *queue;
-	msec next = MSEC_NEVER;
-	TAILQ_FOREACH(queue, &dispatch->throttled, link)
-		next = msec_earlier(next, queue->throttled_until);
-	return next;
+	const struct lane *first = heap_top(&dispatch->throttled);
+	return first != NULL ? first->throttled_until : MSEC_NEVER;
 }
 
 bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_call, enum expiry *ret_expiry,
@@ -603,12 +533,13 @@ void dispatch_clear(struct dispatch *dispatch)
 	HASH_ITER(hh, dispatch->works, work, next_work)
 		work_release(dispatch, work);
 	HASH_ITER(hh, dispatch->queues, queue, next_queue) {
-		queue_enter(dispatch, queue, QUEUE_EMPTY);
+		dispatch_queue_enter(dispatch, queue, QUEUE_EMPTY);
 		HASH_DELETE(hh, dispatch->queues, queue);
+		heap_finish(&queue->lanes);
 		mem_free(queue->places);
 		mem_free(queue);
 	}
-	throttles_finish(&dispatch->throttles);
+	limits_clear(dispatch);
 }
 
 uint32_t dispatch_waiting(const struct dispatch *dispatch)
@@ -640,7 +571,7 @@ msec dispatch_oldest_queued(const struct dispatch *dispatch)
 struct slice dispatch_unserved(const struct dispatch *dispatch)
 {
 	for (const struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {
-		if (queue_first(queue) != NULL && queue->place_count == 0)
+		if (queue->count != 0 && queue->place_count == 0)
 			return queue->process->name;
 	}
 	return SLICE("");

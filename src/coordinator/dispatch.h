@@ -6,8 +6,8 @@
  * that runs the fewest calls, and to one that is not the `last`. Nodes where several have failed one after another come behind all others.
  * A call that has failed goes to another node than before; where several have, it waits for another one, if there is one that takes it.
  *
- * Calls of a higher priority go first. Among equal priorities the definitions take turns, and so do the instances that wait for one
- * definition (fair_queue.h). The settings `concurrency` and `rate` hold calls back (throttle.h). */
+ * Calls of a higher priority go first. Among equal priorities the definitions take turns, then the values of `limit_by`, and then
+ * the instances (fair_queue.h). The settings `concurrency` and `rate` hold calls back (dispatch_limits.c). */
 #ifndef CLUSTERD_COORDINATOR_DISPATCH_H
 #define CLUSTERD_COORDINATOR_DISPATCH_H
 
@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 struct dispatch;
+struct dispatch_share;
 struct place;
 
 struct call_id {
@@ -51,6 +52,18 @@ struct offer {
 
 struct dispatch *dispatch_create(void);
 void dispatch_destroy(struct dispatch *dispatch);
+
+/* Where the dispatcher finds what it needs for limits. Without a source, a process keeps the limits of the first
+ * version that it sees, and `limit_by` has no effect. */
+struct dispatch_source {
+	/* The definition whose limits apply to the calls of `process`. */
+	const struct definition *(*limits)(void *context, const struct definition *process);
+	struct slice (*arguments)(void *context, uint64_t instance, uint32_t ref); /* "{}" if the call is gone */
+	void *context;
+};
+void dispatch_set_source(struct dispatch *dispatch, struct dispatch_source source);
+/* Asks the source again, after a registration. Changed limits apply to all waiting and running calls. */
+void dispatch_review_limits(struct dispatch *dispatch);
 
 /* `context` is the caller's; `only` for PLACE_POOL. `site`: of the node whose tags count; NULL for workers, which serve what they
  * offer wherever they are. */
@@ -101,10 +114,10 @@ void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, co
 
 /* Counts an attempt against `concurrency` although it is at no place, because it may still run on an unreachable node. All
  * reservations must end before dispatch_clear. */
-void dispatch_reserve(struct dispatch *dispatch, const struct definition *process);
-void dispatch_unreserve(struct dispatch *dispatch, const struct definition *process);
-/* Counts an attempt that an earlier leader started against `rate`. Report the oldest first. */
-void dispatch_note_start(struct dispatch *dispatch, const struct definition *process, msec time);
+struct dispatch_share *dispatch_reserve(struct dispatch *dispatch, struct call_id call, const struct definition *process);
+void dispatch_unreserve(struct dispatch *dispatch, struct dispatch_share *take_share);
+/* Counts an attempt that an earlier leader started against `rate`. Report the oldest first. `value`: limit_value.h. */
+void dispatch_note_start(struct dispatch *dispatch, const struct definition *process, uint64_t value, msec time);
 /* Whether any start of a process of this name has been counted against `rate`. */
 bool dispatch_has_starts(struct dispatch *dispatch, const struct definition *process);
 /* While a new leader does not yet know all running attempts, no process with a limit is dispatched. */

@@ -1,4 +1,4 @@
-/* The dispatcher's data structures, private to dispatch.c and dispatch_targets.c. */
+/* The dispatcher's data structures, private to dispatch.c, dispatch_limits.c and dispatch_targets.c. */
 #ifndef CLUSTERD_COORDINATOR_DISPATCH_INTERNAL_H
 #define CLUSTERD_COORDINATOR_DISPATCH_INTERNAL_H
 
@@ -6,6 +6,29 @@
 #include "coordinator/dispatch.h"
 #include "coordinator/fair_queue.h"
 #include "coordinator/throttle.h"
+
+#include <uthash.h>
+
+/* An attempt that counts against `concurrency`. */
+struct dispatch_share {
+	uint64_t instance;
+	uint32_t ref;
+	struct bucket *bucket;
+	LIST_ENTRY(dispatch_share) link; /* in its process's limits */
+};
+
+/* The waiting calls of one definition that have the same value of `limit_by`. It exists only while there are some. */
+struct lane {
+	struct waiting *queue;
+	struct bucket *bucket;
+	struct fair_queue works;
+	bool throttled;       /* it is in the dispatcher's `throttled`, not in its queue's `lanes` */
+	msec throttled_until; /* MSEC_NEVER if it waits for an attempt to finish */
+	int32_t priority;     /* of its first call */
+	uint64_t turn;        /* among lanes of equal priority, the lowest is served first */
+	size_t heap_index;
+	LIST_ENTRY(lane) link; /* in its bucket */
+};
 
 /* A call that waits in its queue, is paused, or runs at a place. */
 struct work {
@@ -16,7 +39,9 @@ struct work {
 	} key;
 	uint64_t attempt;
 	struct waiting *queue;
-	struct place *place; /* NULL: it does not run */
+	struct lane *lane;           /* NULL: it is not queued */
+	struct place *place;         /* NULL: it does not run */
+	struct dispatch_share share; /* while it runs */
 	struct ready_options options;
 	msec since; /* when it entered its queue or its place */
 	msec finish_deadline;
@@ -29,26 +54,25 @@ struct work {
 };
 
 enum queue_state {
-	QUEUE_EMPTY,
-	QUEUE_RUNNABLE,  /* it may have a call to dispatch */
-	QUEUE_BLOCKED,   /* no place had free capacity */
-	QUEUE_THROTTLED, /* its concurrency or rate limit is reached */
+	QUEUE_EMPTY,    /* or all its lanes are throttled */
+	QUEUE_RUNNABLE, /* it may have a call to dispatch */
+	QUEUE_BLOCKED,  /* no place had free capacity */
 };
 
 /* The waiting calls of one definition, and the places that serve it. */
 struct waiting {
 	const struct definition *process; /* the key */
-	struct fair_queue works;
-	struct throttle *throttle;
+	struct heap lanes;                /* those that are not throttled */
+	size_t count;                     /* calls in all its lanes */
+	struct limits *limits;
 	struct place **places;
 	size_t place_count;
 	size_t place_capacity;
 	enum queue_state state;
 	int32_t priority;          /* QUEUE_RUNNABLE: of its first call */
 	uint64_t turn;             /* among queues of equal priority, the lowest is served first */
-	msec throttled_until;      /* QUEUE_THROTTLED: MSEC_NEVER if it waits for an attempt to finish */
 	size_t heap_index;         /* in `runnable` */
-	TAILQ_ENTRY(waiting) link; /* in `blocked` or `throttled` */
+	TAILQ_ENTRY(waiting) link; /* in `blocked` */
 	UT_hash_handle hh;
 };
 
@@ -68,9 +92,11 @@ struct place {
 struct dispatch {
 	struct work *works;
 	struct waiting *queues;
-	struct throttle *throttles;
+	struct limits *limits; /* by process name */
+	struct dispatch_source source;
 	struct heap runnable;
-	TAILQ_HEAD(, waiting) blocked, throttled;
+	struct heap throttled; /* lanes, by `throttled_until` */
+	TAILQ_HEAD(, waiting) blocked;
 	TAILQ_HEAD(, place) places;
 	struct heap deadlines;
 	uint64_t turns;
@@ -80,6 +106,27 @@ struct dispatch {
 	uint32_t waiting_count;
 	uint32_t running_count;
 };
+
+/* dispatch.c */
+struct waiting *dispatch_queue_of(struct dispatch *dispatch, const struct definition *process);
+/* Call it whenever the queue's lanes have changed. */
+void dispatch_queue_enter(struct dispatch *dispatch, struct waiting *queue, enum queue_state state);
+
+/* dispatch_limits.c */
+void limits_init(struct dispatch *dispatch);
+void limits_attach(struct dispatch *dispatch, struct waiting *queue); /* a new queue */
+void limits_clear(struct dispatch *dispatch);                         /* no call or reservation is left */
+void lane_add(struct dispatch *dispatch, struct work *work);
+void lane_remove(struct dispatch *dispatch, struct work *work, bool served);
+/* Returns false, and takes the lane out of its queue, if its limits allow no attempt now. */
+bool lane_admits(struct dispatch *dispatch, struct lane *lane, msec now);
+void lanes_wake(struct dispatch *dispatch, msec now); /* those whose wait ends by then */
+/* Counts a call that begins to run: against `concurrency`, and with share_note_start against `rate`. */
+void share_take(struct dispatch *dispatch, struct work *work);
+void share_note_start(const struct dispatch_share *share, msec now);
+void share_release(struct dispatch *dispatch, struct dispatch_share *share);
+/* OBSTACLE_CONCURRENCY, OBSTACLE_RATE or OBSTACLE_NONE. */
+enum dispatch_obstacle lane_obstacle(const struct lane *lane, msec now);
 
 /* dispatch_targets.c */
 bool place_serves(const struct place *place, const struct definition *process);

@@ -3,6 +3,7 @@
 #include "coordinator/simulation_internal.h"
 
 #include "base/memory.h"
+#include "coordinator/state/call_limits.h"
 #include "coordinator/state/jobs.h"
 
 #include <stdio.h>
@@ -62,6 +63,11 @@ static void give_up_unwanted(struct simulation *simulation)
 		heap_insert(&simulation->events, event);
 		dispatch_withdraw(simulation->dispatch, SIMULATION_INSTANCE, call->ref);
 	}
+}
+
+static struct slice arguments_of(void *simulation, uint64_t instance, uint32_t ref)
+{
+	return machine_call_arguments(((struct simulation *)simulation)->machine, instance, ref);
 }
 
 static void take_effect(struct simulation *simulation, const struct effect *effect)
@@ -260,6 +266,7 @@ int simulation_run(struct catalog *catalog, const struct simulation_options *opt
 		.catalog = catalog, .events = {.before = event_before}, .now = START_MS, .error = error};
 	const char *stopped = NULL;
 	simulation.dispatch = dispatch_create();
+	dispatch_set_source(simulation.dispatch, (struct dispatch_source){NULL, arguments_of, &simulation});
 	dispatch_place_add(simulation.dispatch, PLACE_ANY, UINT32_MAX, NULL, NULL, NULL);
 	int code = machine_create(catalog, &simulation.machine, error);
 	if (code == 0)

@@ -1,31 +1,7 @@
-/* The table of throttles, and the sliding window of a rate limit. */
+/* The sliding window of a rate limit. */
 #include "coordinator/throttle.h"
 
 #include "base/memory.h"
-
-struct throttle *throttle_of(struct throttle **table, struct slice name)
-{
-	struct throttle *throttle;
-	HASH_FIND(hh, *table, name.data, name.size, throttle);
-	if (throttle != NULL)
-		return throttle;
-	throttle = mem_zero(sizeof *throttle + name.size);
-	memcpy(throttle->name, name.data, name.size);
-	HASH_ADD_KEYPTR(hh, *table, throttle->name, name.size, throttle);
-	return throttle;
-}
-
-void throttles_finish(struct throttle **table)
-{
-	struct throttle *throttle = *table;
-	HASH_CLEAR(hh, *table);
-	while (throttle != NULL) {
-		struct throttle *next = throttle->hh.next;
-		mem_free(throttle->starts);
-		mem_free(throttle);
-		throttle = next;
-	}
-}
 
 msec throttle_next_start(const struct throttle *throttle, const struct process_settings *settings, msec now)
 {

@@ -1,5 +1,5 @@
-/* The counters behind the process settings `concurrency` and `rate`. There is one throttle for each process name, so
- * that registering a new version does not reset a limit. Each call is checked against the settings of its own version.
+/* The counters behind the process settings `concurrency` and `rate`. dispatch_limits.c keeps one throttle for each
+ * process name and value of `limit_by`.
  *
  * The rate is a sliding window: an attempt may start if fewer than `rate_count` started in the last `rate_period`. */
 #ifndef CLUSTERD_COORDINATOR_THROTTLE_H
@@ -7,20 +7,18 @@
 
 #include "workflow/definition.h"
 
-#include <uthash.h>
-
 struct throttle {
 	uint32_t running; /* attempts that run, or may still run on an unreachable node; kept by the dispatcher */
 	msec period;      /* the longest rate period of any version */
 	msec *starts;     /* starts[first … end) are the recent start times, in ascending order */
 	size_t first, end, capacity;
-	UT_hash_handle hh;
-	char name[];
 };
 
-/* Finds the throttle of a process name in `table`, or adds one. */
-struct throttle *throttle_of(struct throttle **table, struct slice name);
-void throttles_finish(struct throttle **table);
+/* When the last start has left the window; 0 if there was none. */
+static inline msec throttle_window_end(const struct throttle *throttle)
+{
+	return throttle->end > throttle->first ? throttle->starts[throttle->end - 1] + throttle->period : 0;
+}
 
 static inline bool throttle_applies(const struct process_settings *settings)
 {

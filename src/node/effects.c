@@ -51,7 +51,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		calls_timers_changed(node, effect->instance == 0); /* 0: the timers command is through */
 		break;
 	case EFFECT_REGISTERED:
-		runner_definitions(node);
+		calls_registered(node);
 		break;
 	case EFFECT_SECRETS_CHANGED:
 		secrets_changed(node);

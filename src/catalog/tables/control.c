@@ -76,27 +76,32 @@ static int rate_statement(struct catalog *catalog, enum statement_id id, struct 
 	return 0;
 }
 
-int catalog_rate_add(struct catalog *catalog, struct slice process, msec now, msec period)
+int catalog_rate_add(struct catalog *catalog, struct slice process, uint64_t value, msec now, msec period)
 {
 	sqlite3_stmt *statement;
-	int result = rate_statement(catalog, STATEMENT_RATE_EXPIRE, process, now - period, &statement);
+	int result = rate_statement(catalog, value != 0 ? STATEMENT_VALUE_RATE_EXPIRE : STATEMENT_RATE_EXPIRE, process,
+	                            now - period, &statement);
 	if (result == 0)
 		result = statement_run(catalog, statement);
 	if (result == 0)
-		result = rate_statement(catalog, STATEMENT_RATE_ADD, process, now, &statement);
+		result = rate_statement(catalog, value != 0 ? STATEMENT_VALUE_RATE_ADD : STATEMENT_RATE_ADD, process,
+		                        now, &statement);
+	if (result == 0 && value != 0)
+		bind_number(statement, 3, value);
 	return result != 0 ? result : statement_run(catalog, statement);
 }
 
-int catalog_rate_starts(struct catalog *catalog, struct slice process, msec after,
-                        void (*each)(void *context, msec time), void *context)
+int catalog_rate_starts(struct catalog *catalog, struct slice process, bool by_value, msec after,
+                        void (*each)(void *context, uint64_t value, msec time), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = rate_statement(catalog, STATEMENT_RATE_STARTS, process, after, &statement);
+	int result = rate_statement(catalog, by_value ? STATEMENT_VALUE_RATE_STARTS : STATEMENT_RATE_STARTS, process,
+	                            after, &statement);
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
 		for (uint64_t starts = column_number(statement, 1); starts > 0; starts--)
-			each(context, (msec)column_number(statement, 0));
+			each(context, by_value ? column_number(statement, 2) : 0, (msec)column_number(statement, 0));
 	}
 	statement_end(statement);
 	return result;

@@ -22,10 +22,11 @@ int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *r
 /* Appends the arguments of a job, if it has any. */
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out);
 
-/* Records one start of a process, and deletes a few of its records that have left the window of length `period`. */
-int catalog_rate_add(struct catalog *catalog, struct slice process, msec now, msec period);
-/* Calls `each` for every recorded start after the time `after`, oldest first. */
-int catalog_rate_starts(struct catalog *catalog, struct slice process, msec after,
-                        void (*each)(void *context, msec time), void *context);
+/* Records one start of a process, and deletes a few of its records that have left the window of length `period`.
+ * `value` is from limit_value. */
+int catalog_rate_add(struct catalog *catalog, struct slice process, uint64_t value, msec now, msec period);
+/* Calls `each` for every recorded start after the time `after`, oldest first: those with a value, or those without. */
+int catalog_rate_starts(struct catalog *catalog, struct slice process, bool by_value, msec after,
+                        void (*each)(void *context, uint64_t value, msec time), void *context);
 
 #endif

@@ -7,6 +7,8 @@
 
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
+#include "coordinator/state/call_limits.h"
+#include "coordinator/limit_value.h"
 #include "workflow/operation.h"
 
 #include <inttypes.h>
@@ -145,9 +147,12 @@ int attempt_record(struct machine *machine, struct call *call, const struct comm
 	    assignment->attempt <= call->attempt)
 		return 0;
 	const struct process_settings *settings = &call->process->settings;
+	if (machine->version >= FEATURE_LIMIT_BY)
+		settings = &machine_limiting_version(machine, call->process)->settings;
 	int code = 0;
 	if (settings->rate_count != 0)
-		code = catalog_rate_add(machine->catalog, call->name, machine->now, settings->rate_period);
+		code = catalog_rate_add(machine->catalog, call->name, limit_value(settings, text_slice(call->args)),
+		                        machine->now, settings->rate_period);
 	/* While the call backs off, it is the new attempt that is lost: a late failure of its predecessor overtook it. */
 	bool replaces = call->state == CALL_RUNNING && !assignment->after_refusal;
 	if (code != 0 || !(replaces || call->state == CALL_BACKOFF))

@@ -4,7 +4,9 @@
 #include "base/memory.h"
 #include "base/word_hash.h"
 #include "catalog/tables/control.h"
+#include "coordinator/state/call_limits.h"
 #include "coordinator/state/jobs.h"
+#include "coordinator/limit_value.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -120,31 +122,34 @@ struct rate_loader {
 	msec log_time; /* the same moment on the clock of the log's timestamps */
 };
 
-static void start_loaded(void *context, msec time)
+static void start_loaded(void *context, uint64_t value, msec time)
 {
 	const struct rate_loader *loader = context;
-	dispatch_note_start(loader->dispatch, loader->process, loader->now - (loader->log_time - msec_earlier(time, loader->log_time)));
+	dispatch_note_start(loader->dispatch, loader->process, value,
+	                    loader->now - (loader->log_time - msec_earlier(time, loader->log_time)));
 }
 
 /* A new leader continues the rate window of its predecessors. */
 static void load_rate_window(struct node *node, const struct definition *process)
 {
-	if (process->settings.rate_count == 0 || dispatch_has_starts(node->calls->dispatch, process))
+	const struct process_settings *settings = &machine_limiting_version(node->machine, process)->settings;
+	if (settings->rate_count == 0 || dispatch_has_starts(node->calls->dispatch, process))
 		return;
 	struct rate_loader loader = {node->calls->dispatch, process, node->host->clock.now(node->context), node_time(node)};
 	struct error error = {0};
-	int code = catalog_rate_starts(node->catalog, process->name, loader.log_time - process->settings.rate_period,
-	                               start_loaded, &loader);
+	int code = catalog_rate_starts(node->catalog, process->name, settings->limit_by.size != 0,
+	                               loader.log_time - settings->rate_period, start_loaded, &loader);
 	if (code != 0) {
 		error_set(&error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 		node_fail(node, &error);
 	}
 }
 
-void node_calls_count_start(struct node *node, const struct definition *process)
+void node_calls_count_start(struct node *node, const struct call *call)
 {
-	load_rate_window(node, process);
-	dispatch_note_start(node->calls->dispatch, process, node->host->clock.now(node->context));
+	uint64_t value = limit_value(&machine_limiting_version(node->machine, call->process)->settings, text_slice(call->args));
+	load_rate_window(node, call->process);
+	dispatch_note_start(node->calls->dispatch, call->process, value, node->host->clock.now(node->context));
 }
 
 static void offer_attempt(struct node *node, const struct call *call, struct call_id id, bool refused)

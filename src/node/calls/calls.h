@@ -42,6 +42,7 @@ void calls_status_unserved(const struct node *node, struct buffer *out);
 /* calls_turn.c */
 void calls_create(struct node *node, const struct node_config *config);
 void calls_destroy(struct node *node);
+void calls_registered(struct node *node); /* definitions have been added */
 void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref);
 void calls_results_applied(struct node *node, uint64_t instance);
 /* The next timer must be looked up again. `may_propose`: no COMMAND_TIMERS is pending any more. */

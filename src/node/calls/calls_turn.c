@@ -3,10 +3,27 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
+#include "coordinator/state/call_limits.h"
 
 /* Entries that tell where calls run wait this long for others to share their sync with: nobody waits for them, and after a
  * crash before it the calls are simply handed out again. */
 #define ASSIGNED_DELAY_MS 5
+
+static const struct definition *limits_of(void *node, const struct definition *process)
+{
+	return machine_limiting_version(((struct node *)node)->machine, process);
+}
+
+static struct slice arguments_of(void *node, uint64_t instance, uint32_t ref)
+{
+	return machine_call_arguments(((struct node *)node)->machine, instance, ref);
+}
+
+void calls_registered(struct node *node)
+{
+	runner_definitions(node);
+	dispatch_review_limits(node->calls->dispatch);
+}
 
 void calls_create(struct node *node, const struct node_config *config)
 {
@@ -15,6 +32,7 @@ void calls_create(struct node *node, const struct node_config *config)
 	calls->sequencer = sequencer_create();
 	calls->dispatch = dispatch_create();
 	dispatch_check_secrets(calls->dispatch, secrets_reach, node);
+	dispatch_set_source(calls->dispatch, (struct dispatch_source){limits_of, arguments_of, node});
 	calls->next_timer = MSEC_NEVER;
 	runner_init(node, config->exec_slots, config->pool_calls);
 	runner_definitions(node);

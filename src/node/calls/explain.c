@@ -3,6 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
+#include "coordinator/state/call_limits.h"
 #include "coordinator/state/jobs.h"
 
 #include <inttypes.h>
@@ -29,9 +30,15 @@ static const char *explain_no_place(const struct node *node, const struct call *
 	return "no_node";
 }
 
+static void explain_limit_by(const struct process_settings *settings, struct buffer *message)
+{
+	if (settings->limit_by.size != 0)
+		buffer_format(message, " for this %.*s", SLICE_ARGS(settings->limit_by));
+}
+
 static const char *explain_dispatch(const struct node *node, const struct call *call, struct buffer *message)
 {
-	const struct process_settings *settings = &call->process->settings;
+	const struct process_settings *settings = &machine_limiting_version(node->machine, call->process)->settings;
 	enum dispatch_obstacle obstacle = dispatch_obstacle(node->calls->dispatch, node->host->clock.now(node->context),
 	                                                    call->owner->id, call->ref);
 	if (obstacle == OBSTACLE_NONE)
@@ -51,10 +58,12 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		return explain_no_place(node, call, message);
 	case OBSTACLE_CONCURRENCY:
 		buffer_format(message, "concurrency limit of %u reached", settings->concurrency);
+		explain_limit_by(settings, message);
 		return "concurrency";
 	case OBSTACLE_RATE:
 		buffer_format(message, "rate limit of %u per %.10g s reached", settings->rate_count,
 		              (double)settings->rate_period / 1000);
+		explain_limit_by(settings, message);
 		return "rate";
 	case OBSTACLE_CAPACITY:
 		buffer_append_string(message, "no free slot on the nodes or workers that can run it");

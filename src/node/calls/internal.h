@@ -83,7 +83,7 @@ const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_
 /* The call waits to be handed out, with an attempt above all that it has had. `refused`: its last attempt never started. */
 void node_calls_offer(struct node *node, const struct call *call, bool refused);
 /* Counts an attempt that an earlier leader started, but did not record, against the rate of its process. */
-void node_calls_count_start(struct node *node, const struct definition *process);
+void node_calls_count_start(struct node *node, const struct call *call);
 /* When a rate limit next lets a call start, or MSEC_NEVER. */
 msec node_calls_next_start(const struct node *node);
 /* It is to be written down that it runs there. */

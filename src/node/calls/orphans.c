@@ -15,8 +15,8 @@ struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t 
 
 void orphan_remove(struct node *node, struct orphan *orphan)
 {
-	if (orphan->process != NULL)
-		dispatch_unreserve(node->calls->dispatch, orphan->process);
+	if (orphan->share != NULL)
+		dispatch_unreserve(node->calls->dispatch, orphan->share);
 	TAILQ_REMOVE(&orphan->list->head, orphan, link);
 	HASH_DELETE(hh, node->calls->sites.orphans, orphan);
 	mem_free(orphan);
@@ -39,9 +39,8 @@ struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct ca
 	HASH_ADD(hh, node->calls->sites.orphans, key, sizeof orphan->key, orphan);
 	/* A node that has stopped leading may have replaced its state machine, and with it the definitions. */
 	const struct call *call = node->calls->sites.leading ? machine_call(node->machine, id.instance, id.ref) : NULL;
-	orphan->process = call != NULL ? call->process : NULL;
-	if (orphan->process != NULL)
-		dispatch_reserve(node->calls->dispatch, orphan->process);
+	if (call != NULL && call->process != NULL)
+		orphan->share = dispatch_reserve(node->calls->dispatch, id, call->process);
 	return orphan;
 }
 

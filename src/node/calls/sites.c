@@ -322,7 +322,7 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 	bool recorded = call->state == CALL_RUNNING && call->attempt == run->call.attempt && call->node != NULL &&
 	                slice_equal(text_slice(call->node), slice_of(site->name));
 	if (run->call.attempt > call->attempt)
-		node_calls_count_start(node, call->process);
+		node_calls_count_start(node, call);
 	if (!recorded)
 		node_calls_note(node, site, run->call, false);
 }

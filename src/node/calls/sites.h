@@ -39,7 +39,7 @@ struct orphan {
 	} key;
 	uint64_t attempt;
 	msec until;               /* of those that were refused */
-	const struct definition *process; /* whose concurrency limit it counts against; NULL: none */
+	struct dispatch_share *share; /* of a concurrency limit; NULL: none */
 	struct orphan_list *list;
 	TAILQ_ENTRY(orphan) link;
 	UT_hash_handle hh;

@@ -8,6 +8,8 @@
 
 #include "base/memory.h"
 
+#include <stdio.h>
+
 /* Definitions are made by hand: the dispatcher looks at names, signatures and settings only. */
 
 struct fixture {
@@ -539,11 +541,78 @@ static void limited_process_waits_until_the_leader_has_recovered(void **state)
 	ready_many(fixture, 1, 3, &fixture->alpha, 0);
 	ready_many(fixture, 2, 1, &fixture->beta, 0);
 	assert_order(fixture, 0, "2");
-	dispatch_reserve(fixture->dispatch, &fixture->alpha);
+	struct dispatch_share *share = dispatch_reserve(fixture->dispatch, call(9), &fixture->alpha);
 	dispatch_set_recovering(fixture->dispatch, false);
 	assert_order(fixture, 0, "1");
-	dispatch_unreserve(fixture->dispatch, &fixture->alpha);
+	dispatch_unreserve(fixture->dispatch, share);
 	assert_order(fixture, 0, "1");
+}
+
+/* `beta` is the newest version of Alpha. Instances 1 to 3 have one tenant, and every later instance its own. */
+static const struct definition *newest(void *context, const struct definition *process)
+{
+	struct fixture *fixture = context;
+	return slice_equal(fixture->beta.name, process->name) ? &fixture->beta : process;
+}
+
+static struct slice tenant_of(void *context, uint64_t instance, uint32_t ref)
+{
+	static char text[40];
+	(void)context;
+	(void)ref;
+	snprintf(text, sizeof text, "{\"tenant\":%s%u}", instance == 2 ? "0.1e" : "", instance <= 3 ? 1 : (unsigned)instance);
+	return slice_of(text);
+}
+
+static struct fixture *with_tenants(void **state, uint32_t credit)
+{
+	struct fixture *fixture = *state;
+	dispatch_set_source(fixture->dispatch, (struct dispatch_source){newest, tenant_of, fixture});
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, credit, NULL, NULL, NULL);
+	return fixture;
+}
+
+static void values_take_turns_whatever_their_number_of_instances(void **state)
+{
+	struct fixture *fixture = with_tenants(state, 100);
+	fixture->alpha.settings.limit_by = SLICE("tenant");
+	for (uint64_t instance = 1; instance <= 4; instance++)
+		ready_many(fixture, instance, 2, &fixture->alpha, 0);
+	assert_order(fixture, 0, "14243123");
+}
+
+static void each_value_has_its_own_limits(void **state)
+{
+	struct fixture *fixture = with_tenants(state, 100);
+	fixture->alpha.settings.limit_by = SLICE("tenant");
+	fixture->alpha.settings.concurrency = 1;
+	fixture->alpha.settings.rate_count = 1;
+	fixture->alpha.settings.rate_period = 1000;
+	for (uint64_t instance = 1; instance <= 5; instance++)
+		ready(fixture, 0, instance, &fixture->alpha);
+	assert_order(fixture, 0, "145");
+	assert_int_equal(dispatch_obstacle(fixture->dispatch, 0, 2, 1), OBSTACLE_CONCURRENCY);
+	dispatch_close(fixture->dispatch, call(1));
+	dispatch_close(fixture->dispatch, call(4));
+	ready(fixture, 0, 4, &fixture->alpha); /* its value was idle in between */
+	assert_order(fixture, 999, "");
+	assert_int_equal(dispatch_next_start(fixture->dispatch), 1000);
+	assert_order(fixture, 1000, "24");
+}
+
+static void new_limits_apply_to_calls_of_the_old_version(void **state)
+{
+	struct fixture *fixture = with_tenants(state, 100);
+	fixture->alpha.settings.concurrency = 1;
+	for (uint64_t instance = 1; instance <= 5; instance++)
+		ready(fixture, 0, instance, &fixture->alpha);
+	assert_order(fixture, 0, "1");
+	fixture->beta = fixture->alpha;
+	fixture->beta.settings.limit_by = SLICE("tenant");
+	dispatch_review_limits(fixture->dispatch);
+	assert_order(fixture, 0, "45");
+	dispatch_close(fixture->dispatch, call(1));
+	assert_order(fixture, 0, "2");
 }
 
 static void paused_call_neither_starts_nor_times_out(void **state)
@@ -570,6 +639,9 @@ int main(void)
 		TEST(concurrency_covers_all_places_and_versions),
 		TEST(rate_is_a_sliding_window),
 		TEST(limited_process_waits_until_the_leader_has_recovered),
+		TEST(values_take_turns_whatever_their_number_of_instances),
+		TEST(each_value_has_its_own_limits),
+		TEST(new_limits_apply_to_calls_of_the_old_version),
 		TEST(paused_call_neither_starts_nor_times_out),
 		TEST(definition_that_nobody_serves_holds_up_no_other),
 		TEST(place_with_the_most_room_is_chosen),

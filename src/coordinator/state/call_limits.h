@@ -1,0 +1,21 @@
+/* What the dispatcher needs from the state machine to apply `concurrency`, `rate` and `limit_by`. */
+#ifndef CLUSTERD_COORDINATOR_STATE_CALL_LIMITS_H
+#define CLUSTERD_COORDINATOR_STATE_CALL_LIMITS_H
+
+#include "coordinator/state/machine.h"
+
+/* The definition whose limits apply to the calls of `process`: the newest version of its name. */
+static inline const struct definition *machine_limiting_version(struct machine *machine,
+                                                                const struct definition *process)
+{
+	const struct definition *newest = registry_find(machine_registry(machine), process->name, 0);
+	return newest != NULL && newest->kind == DEFINITION_PROCESS ? newest : process;
+}
+
+static inline struct slice machine_call_arguments(const struct machine *machine, uint64_t instance, uint32_t ref)
+{
+	const struct call *call = machine_call(machine, instance, ref);
+	return call != NULL ? text_slice(call->args) : SLICE("{}");
+}
+
+#endif
