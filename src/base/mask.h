@@ -7,6 +7,9 @@
 #include "base/buffer.h"
 
 #define MASK_REPLACEMENT "***"
+/* For an error about a result that contains the replacement. */
+#define MASKING_HINT \
+	" (it contains " MASK_REPLACEMENT ": masking a secret, or one line of a secret, may have broken it)"
 #define MASK_LINE_MIN 8 /* bytes, without the white space around the line */
 
 struct mask;

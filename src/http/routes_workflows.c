@@ -16,7 +16,7 @@
 	"error:string?,detail:any}"
 #define LOGS_SHAPE                                                                                         \
 	"{items:[{ref:integer,attempt:integer,process:string,node:string,time_ms:integer,skipped:integer," \
-	"text:string}],next:string,more:boolean,unavailable:[string]}"
+	"text:string}],next:string,more:boolean,unavailable:[string],removed:[string]}"
 
 /* A start that waits is one native request, but the session cannot forget later responses while it is unanswered.
  * After this time it is therefore split into a start and a wait. */

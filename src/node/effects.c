@@ -33,6 +33,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		break;
 	case EFFECT_PAUSE_CHANGED:
 		node_calls_pause_changed(node, effect->instance);
+		placing_pause_changed(node, effect->instance);
 		break;
 	case EFFECT_FINISHED:
 		deliver_finished(node, effect);

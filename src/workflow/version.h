@@ -52,6 +52,7 @@ enum {
 	FEATURE_IMAGES = 4,
 	FEATURE_LIMIT_BY = 4, /* and the limits of the newest version apply to all calls */
 	FEATURE_OPTIONAL_TYPES = 4,
+	FEATURE_PAUSED_JOB_STEPS = 4,
 	FEATURE_QUEUES = 4,
 	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
 	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */

@@ -69,7 +69,8 @@ export function stepLogs(view, id, ref) {
       text: (item.skipped > 0 ? `[${bytes(item.skipped)} of earlier output were discarded]\n` : "") + item.text,
     }));
     const missing = page.unavailable.length > 0 && `Logs on ${page.unavailable.join(", ")} are unavailable.`;
-    return { pieces, more: page.more, status: missing || "Following." };
+    const removed = page.removed.length > 0 && `Some logs on ${page.removed.join(", ")} have been deleted.`;
+    return { pieces, more: page.more, status: missing || removed || "Following." };
   });
 }
 

@@ -27,9 +27,11 @@ static int set_paused(struct machine *machine, struct running *running, bool pau
 	int code = catalog_instance_pause(machine->catalog, running->id, paused);
 	if (code == 0)
 		code = history(machine, running->id, paused ? "paused" : "resumed", 0, SLICE("{}"));
-	for (struct call *call = running->calls; call != NULL && code == 0 && !paused; call = call->next) {
-		if (call->state == CALL_READY && call_has_job(call))
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (call->state == CALL_READY && call_has_job(call) && !paused)
 			code = job_call_begin(machine, call);
+		else if (call->state == CALL_RUNNING && call_has_job(call))
+			code = job_call_pause_changed(machine, call);
 	}
 	return code;
 }

@@ -305,6 +305,8 @@ void job_changed(struct machine *machine, struct job *job);
 /* job_calls.c */
 /* A call of a process that a job runs is ready: its job begins, and it runs. */
 int job_call_begin(struct machine *machine, struct call *call);
+/* For a running call: its job is not placed during a pause, so its start_timeout restarts afterwards. */
+int job_call_pause_changed(struct machine *machine, struct call *call);
 /* The call is over, or its attempt is: its job ends, should it still run. */
 int job_call_end(struct machine *machine, struct call *call);
 int job_call_expired(struct machine *machine, struct call *call, struct error *error); /* its timer is due */

@@ -128,6 +128,14 @@ int job_call_begin(struct machine *machine, struct call *call)
 	return code == 0 && settings->start_timeout > 0 ? set_timer(machine, call, settings->start_timeout) : code;
 }
 
+int job_call_pause_changed(struct machine *machine, struct call *call)
+{
+	msec start_timeout = call->process->settings.start_timeout;
+	if (machine->version < FEATURE_PAUSED_JOB_STEPS || call->started_ms != 0 || start_timeout == 0)
+		return 0;
+	return set_timer(machine, call, call->owner->paused ? 0 : start_timeout);
+}
+
 int job_call_end(struct machine *machine, struct call *call)
 {
 	int code = call->state == CALL_RUNNING && call->due_ms != 0 ? set_timer(machine, call, 0) : 0;

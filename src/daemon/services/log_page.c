@@ -24,6 +24,7 @@ struct log_page {
 	const char *node_name;
 	size_t room;
 	uint64_t last;
+	bool removed; /* a log of the instance has been deleted */
 	struct source *sources;
 	size_t count;
 	size_t capacity;
@@ -49,8 +50,10 @@ static void add_source(struct log_page *page, const struct step_logs *logs, cons
 	if (entry->allocation != 0) {
 		char path[PATH_MAX];
 		bool ended;
-		if (allocations_find_output(allocations, entry->allocation, path, sizeof path, &ended, NULL) != 0)
+		if (allocations_find_output(allocations, entry->allocation, path, sizeof path, &ended, NULL) != 0) {
+			page->removed = true;
 			return;
+		}
 		source.entry.open = !ended;
 		source.name = entry->standard_output ? "stdout" : "stderr";
 		source.directory = arena_string(&page->arena, slice_of(path));
@@ -72,6 +75,7 @@ struct log_page *log_page_create(const struct step_logs *logs, const struct allo
 	const struct step_log_entry *entries = step_logs_list(logs, &count);
 	page->node_name = arena_string(&page->arena, slice_of(query->node_name));
 	page->room = query->size;
+	page->removed = step_logs_removed(logs, query->instance);
 	page->last = take_number(&cursor);
 	uint64_t listed = 0;
 	uint64_t offset = 0;
@@ -174,6 +178,7 @@ void log_page_read(struct log_page *page, struct buffer *out)
 	char *next = page->last != 0 ? mem_format("%" PRIu64 "%s", page->last, buffer_string(&listed)) : mem_string("");
 	json_write_string(&json, "next", next);
 	json_write_bool(&json, "more", more);
+	json_write_bool(&json, "removed", page->removed);
 	json_end_object(&json);
 	mem_free(next);
 	buffer_finish(&listed);

@@ -28,6 +28,7 @@ struct member {
 	bool live;
 	bool answered;
 	bool available;
+	bool removed; /* it has deleted a log of the instance */
 };
 
 struct item {
@@ -205,6 +206,7 @@ static bool take_page(struct collection *collection, struct member *member, stru
 	    !json_member(page, SLICE("more"), &more) || json_kind(items) != JSON_ARRAY ||
 	    json_kind(next) != JSON_STRING)
 		return false;
+	member->removed = json_member(page, SLICE("removed"), &item) && json_kind(item) == JSON_TRUE;
 	if (collection->items_size > ITEMS_SIZE_MAX) {
 		collection->more = true;
 		return true;
@@ -261,6 +263,12 @@ static void respond_collected(const struct log_service *service, struct collecti
 	json_begin_array(&json, "items");
 	for (size_t i = 0; i < collection->item_count; i++)
 		json_write_raw(&json, NULL, collection->items[i].json);
+	json_end_array(&json);
+	json_begin_array(&json, "removed");
+	for (size_t i = 0; i < collection->member_count; i++) {
+		if (collection->members[i].removed)
+			json_write_string(&json, NULL, collection->members[i].name);
+	}
 	json_end_array(&json);
 	json_begin_array(&json, "unavailable");
 	for (size_t i = 0; i < collection->member_count; i++) {

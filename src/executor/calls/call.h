@@ -26,6 +26,7 @@ struct call {
 	struct text *args;
 	struct secret_values *secrets; /* NULL: none */
 	bool abandoned;          /* not in by_key any more; `finished` is not called */
+	bool failed;             /* it has failed or timed out, so its log is evidence */
 	bool isolated;           /* it has a user or a sandbox */
 	bool dying;              /* in the executor's `dying` */
 	char *failure;           /* not NULL: in the executor's `failed`, to be told of by the loop */

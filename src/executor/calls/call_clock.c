@@ -76,6 +76,7 @@ static void time_out(struct call *call, msec now)
 		buffer_format(&message, "no heartbeat came for %lld ms", (long long)call->clock.heartbeat);
 	output_stderr(&message, piped_complaints(call->running_in));
 	result.value = buffer_slice(&message);
+	call->failed = true;
 	executor_abandon(executor, result.key);
 	executor->handler.finished(executor->context, &result);
 	buffer_finish(&message);

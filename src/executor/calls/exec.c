@@ -20,7 +20,7 @@ struct exec_call {
 	struct buffer printed;
 	bool too_much;
 	char *name;              /* in the log */
-	struct buffer complaint; /* a line of stderr that is not complete */
+	struct complaints complaints;
 };
 
 static struct exec_call *exec_call_of(struct call *call)
@@ -29,6 +29,13 @@ static struct exec_call *exec_call_of(struct call *call)
 }
 
 /* ---- The end ---- */
+
+/* What a failed step has printed is no result, but it often says what went wrong. */
+static void log_printed(struct exec_call *call)
+{
+	call_log(&call->call, call->call.process->name, buffer_slice(&call->printed));
+	buffer_finish(&call->printed);
+}
 
 static void describe_failure(const struct exec_call *call, const struct child_exit *how, struct buffer *message)
 {
@@ -65,8 +72,10 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 	if (call->too_much || how->code != 0) {
 		bool fatal = !how->not_started && process_exit_is_fatal(&call->call.process->settings, how->code);
 		describe_failure(call, how, &scratch);
+		log_printed(call);
 		call_fail(&call->call, fatal, buffer_slice(&scratch));
 	} else if (read_value(call, &scratch, &value, &error) != 0) {
+		log_printed(call);
 		call_fail(&call->call, false, slice_of(error.text));
 	} else if (call_collect_files(&call->call, call->call.process->result_files, value, SLICE(""), NULL)) {
 		told = false;
@@ -83,7 +92,7 @@ static void stop_running(struct exec_call *call)
 	executor->exec_running_count--;
 	piped_destroy(call->child);
 	buffer_finish(&call->printed);
-	buffer_finish(&call->complaint);
+	buffer_finish(&call->complaints.line);
 	mem_free(call->name);
 	call->child = NULL;
 	call->call.running_in = NULL;
@@ -111,7 +120,7 @@ static void on_ended(void *context, const struct child_exit *how)
 {
 	struct exec_call *call = context;
 	struct executor *executor = call->call.executor;
-	complaints_end(&call->complaint, call->name, &executor->exec_complaints, loop_now(executor->loop));
+	complaints_end(&call->complaints, call->name, &executor->exec_complaints, loop_now(executor->loop));
 	msec again = how->refused ? call_again(&call->call) : MSEC_NEVER;
 	bool over = true;
 	TAILQ_REMOVE(&executor->exec_running, &call->call, waiting);
@@ -135,7 +144,7 @@ static void on_ended(void *context, const struct child_exit *how)
 static void on_printed(void *context, struct buffer *input)
 {
 	struct exec_call *call = context;
-	if (call->stdout_form == STDOUT_NONE)
+	if (call->stdout_form == STDOUT_NONE || call->call.failed)
 		call_log(&call->call, call->call.process->name, buffer_slice(input));
 	else if (!call->too_much)
 		buffer_append_slice(&call->printed, buffer_slice(input));
@@ -143,7 +152,7 @@ static void on_printed(void *context, struct buffer *input)
 	if (call->too_much || call->printed.size <= call->call.executor->options.output_max)
 		return;
 	call->too_much = true;
-	buffer_finish(&call->printed);
+	log_printed(call);
 	piped_kill(call->child);
 }
 
@@ -152,7 +161,7 @@ static void on_complained(void *context, struct slice bytes)
 	struct exec_call *call = context;
 	struct executor *executor = call->call.executor;
 	call_log(&call->call, call->call.process->name, bytes);
-	complaints_take(&call->complaint, bytes, call->name, &executor->exec_complaints, loop_now(executor->loop));
+	complaints_take(&call->complaints, bytes, call->name, &executor->exec_complaints, loop_now(executor->loop));
 }
 
 /* ---- The start ---- */
@@ -281,6 +290,8 @@ void exec_abandon(struct call *call)
 		mem_free(call);
 		return;
 	}
+	if (call->failed)
+		log_printed(running);
 	piped_terminate(running->child);
 	call_start_grace(call);
 }

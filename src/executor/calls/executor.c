@@ -33,7 +33,7 @@ void call_forget(struct call *call)
 {
 	struct executor *executor = call->executor;
 	call_clock_stop(call);
-	step_log_close(call->log);
+	step_log_close(call->log, call->failed);
 	call->log = NULL;
 	workdirs_remove(executor->workdirs, call->directory);
 	call->directory = NULL;
@@ -74,6 +74,7 @@ static void tell(struct call *call, struct executor_result *result)
 {
 	struct executor *executor = call->executor;
 	bool abandoned = call->abandoned;
+	call->failed |= result->failed;
 	result->pool_calls = call->pool_calls;
 	call_forget(call);
 	if (!abandoned)

@@ -68,8 +68,11 @@ static int refuse_json(const char *source, int result, struct slice printed, str
 			text.size--;
 	}
 	output_plain(&excerpt, text);
+	const char *hint = plain ? " (for plain text, set stdout = text)" : "";
+	if (memmem(printed.data, printed.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL)
+		hint = MASKING_HINT;
 	error_set(error, result, "%s is not a single JSON value: %s. Output: %s%s%s", source, cause.text,
-	          buffer_string(&excerpt), cut ? "…" : "", plain ? " (for plain text, set stdout = text)" : "");
+	          buffer_string(&excerpt), cut ? "…" : "", hint);
 	buffer_finish(&excerpt);
 	return result;
 }

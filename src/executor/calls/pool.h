@@ -33,7 +33,7 @@ struct pool_child {
 	msec idle_since;
 	msec kill_at;             /* ending, but still there then */
 	bool warned;              /* of an answer that nobody waits for */
-	struct buffer complaint;  /* a line of stderr that is not complete */
+	struct complaints complaint;
 	struct complaints_rate complaints;
 	struct secret_values *secrets; /* that it was started with; NULL: none */
 	struct mask_stream *strays;    /* masks the lines of stdout that are not responses */

@@ -483,7 +483,7 @@ void pool_child_destroy(struct pool_child *child)
 	if (child->collecting > 0)
 		return;
 	workdirs_remove(executor_of(child)->workdirs, child->directory);
-	buffer_finish(&child->complaint);
+	buffer_finish(&child->complaint.line);
 	mask_stream_destroy(child->strays);
 	secret_values_release(child->secrets);
 	mem_free(child->breach);

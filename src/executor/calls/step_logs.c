@@ -1,5 +1,6 @@
 /* The logs of the workflow steps that ran on this node. Each is a directory named after its id. It holds the output, and
- * a file "call" that identifies the attempt, from which the index is rebuilt after a restart. */
+ * a file "call" that identifies the attempt, from which the index is rebuilt after a restart. The file
+ * "removed" has one bit for each instance, which is set when a log of that instance is deleted. */
 #include "executor/calls/step_logs.h"
 
 #include "base/json.h"
@@ -33,7 +34,8 @@ struct step_logs {
 	size_t capacity;
 	size_t compact_at;
 	uint64_t last_id;
-	bool failing; /* the last log could not be created, which was reported */
+	uint64_t last_removed; /* the instance whose bit was set last */
+	bool failing;          /* the last log could not be created, which was reported */
 };
 
 struct step_log {
@@ -62,15 +64,62 @@ static int compare_ids(const void *left, const void *right)
 	return (a->id > b->id) - (a->id < b->id);
 }
 
+/* Returns the byte of the file "removed" that has the instance's bit, after setting the bits of `set` in it. */
+static unsigned char removed_byte(const struct step_logs *logs, uint64_t instance, unsigned char set)
+{
+	unsigned char byte = 0;
+	off_t offset = (off_t)(instance / CHAR_BIT);
+	char *path = mem_format("%s/removed", logs->directory);
+	int file = open(path, (set != 0 ? O_RDWR | O_CREAT : O_RDONLY) | O_CLOEXEC, 0600);
+	mem_free(path);
+	if (file < 0)
+		return 0;
+	if (pread(file, &byte, 1, offset) >= 0 && (byte | set) != byte) {
+		byte |= set;
+		if (pwrite(file, &byte, 1, offset) != 1)
+			log_write(LOG_DEBUG, "executor", "cannot record that a step log was deleted: %s",
+			          strerror(errno));
+	}
+	close(file);
+	return byte;
+}
+
+static void note_removed(struct step_logs *logs, uint64_t instance)
+{
+	if (instance != logs->last_removed)
+		removed_byte(logs, instance, (unsigned char)(1U << instance % CHAR_BIT));
+	logs->last_removed = instance;
+}
+
+bool step_logs_removed(const struct step_logs *logs, uint64_t instance)
+{
+	return (removed_byte(logs, instance, 0) >> instance % CHAR_BIT & 1) != 0;
+}
+
+static struct step_log_entry *find_entry(const struct step_logs *logs, uint64_t id)
+{
+	const struct step_log_entry key = {.id = id};
+	return logs->count > 0 ? bsearch(&key, logs->entries, logs->count, sizeof key, compare_ids) : NULL;
+}
+
+static void on_removed(void *logs, uint64_t id)
+{
+	const struct step_log_entry *entry = find_entry(logs, id);
+	if (entry != NULL)
+		note_removed(logs, entry->instance);
+}
+
 static void compact(struct step_logs *logs)
 {
 	char path[PATH_MAX];
 	size_t kept = 0;
 	for (size_t i = 0; i < logs->count; i++) {
-		if (logs->entries[i].open || retention_has(logs->retention, logs->entries[i].id, path, sizeof path))
+		if (logs->entries[i].open || retention_has(logs->retention, logs->entries[i].id, path, sizeof path)) {
 			logs->entries[kept++] = logs->entries[i];
-		else
-			mem_free(logs->entries[i].process);
+			continue;
+		}
+		note_removed(logs, logs->entries[i].instance);
+		mem_free(logs->entries[i].process);
 	}
 	logs->count = kept;
 	logs->compact_at = kept + COMPACT_EVERY;
@@ -179,18 +228,18 @@ void step_log_write(struct step_log *log, struct slice bytes)
 		output_keep(&log->output, bytes.data, bytes.size);
 }
 
-void step_log_close(struct step_log *log)
+void step_log_close(struct step_log *log, bool failed)
 {
 	if (log == NULL)
 		return;
 	struct step_logs *logs = log->logs;
 	if (log->directory != NULL) {
-		const struct step_log_entry key = {.id = log->id};
-		struct step_log_entry *entry = bsearch(&key, logs->entries, logs->count, sizeof key, compare_ids);
-		entry->open = false;
+		find_entry(logs, log->id)->open = false;
 		if (log->output.file >= 0)
 			close(log->output.file);
 		retention_add(logs->retention, log->id, log->directory, loop_now(logs->loop));
+		if (failed)
+			retention_mark_failed(logs->retention, log->id);
 	}
 	mem_free(log->directory);
 	mem_free(log->name);
@@ -213,11 +262,28 @@ void step_logs_add_task(struct step_logs *logs, const struct allocation_order *o
 		.allocation = order->id,
 		.process = mem_format("%.*s", SLICE_ARGS(call->process)),
 	};
-	step_log_close(step_log_open(logs, &entry));
+	step_log_close(step_log_open(logs, &entry), false);
 	entry.standard_output = true;
 	if (order->output == TASK_OUTPUT_UNIT || call->result_path.size != 0)
-		step_log_close(step_log_open(logs, &entry));
+		step_log_close(step_log_open(logs, &entry), false);
 	mem_free(entry.process);
+}
+
+void step_logs_task_failed(struct step_logs *logs, uint64_t allocation)
+{
+	struct step_log_entry last = {0};
+	for (size_t i = 0; i < logs->count; i++) {
+		if (logs->entries[i].allocation != allocation)
+			continue;
+		last = logs->entries[i];
+		retention_mark_failed(logs->retention, last.id);
+	}
+	if (last.id == 0 || last.standard_output)
+		return;
+	last.standard_output = true;
+	last.process = mem_string(last.process); /* opening a log can compact the index */
+	step_log_close(step_log_open(logs, &last), true);
+	mem_free(last.process);
 }
 
 static void on_prune(void *context)
@@ -246,18 +312,20 @@ static void load_index(struct step_logs *logs)
 int step_logs_create(struct loop *loop, const char *directory, struct workdirs *workdirs, struct step_logs **ret_logs,
                      struct error *error)
 {
-	struct retention *retention;
-	int code = retention_create(directory, workdirs, KEPT_MS, KEPT_BYTES, loop_now(loop), loop_wall(loop),
-	                            &retention, error);
-	if (code != 0)
-		return code;
 	struct step_logs *logs = mem_zero(sizeof *logs);
 	logs->loop = loop;
 	logs->directory = mem_string(directory);
-	logs->retention = retention;
 	logs->prune = loop_timer_create(loop, on_prune, logs);
+	load_index(logs); /* first, so that compact notices the logs that have expired since the last run */
+	int code = retention_create(directory, workdirs, KEPT_MS, KEPT_BYTES, loop_now(loop), loop_wall(loop),
+	                            &logs->retention, error);
+	if (code != 0) {
+		step_logs_destroy(logs);
+		return code;
+	}
+	retention_watch(logs->retention, on_removed, logs);
+	compact(logs);
 	loop_timer_set(logs->prune, loop_now(loop) + PRUNE_MS);
-	load_index(logs);
 	*ret_logs = logs;
 	return 0;
 }

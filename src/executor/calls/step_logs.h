@@ -35,9 +35,14 @@ void step_logs_destroy(struct step_logs *logs); /* all logs are closed; NULL is 
 /* Starts the log of an attempt. `id` and `open` of the entry are ignored, and `process` is copied. */
 struct step_log *step_log_open(struct step_logs *logs, const struct step_log_entry *entry);
 void step_log_write(struct step_log *log, struct slice bytes);
-void step_log_close(struct step_log *log); /* NULL is fine */
+/* The log of a failed attempt is kept longer than others. NULL is fine. */
+void step_log_close(struct step_log *log, bool failed);
 /* If the task runs a workflow call, records that its output is the log of that attempt. Repeating it has no effect. */
 void step_logs_add_task(struct step_logs *logs, const struct allocation_order *order);
+/* The task has failed. If it ran a call, its log is kept longer, and includes its standard output. */
+void step_logs_task_failed(struct step_logs *logs, uint64_t allocation);
+/* Whether a log of the instance has been deleted. */
+bool step_logs_removed(const struct step_logs *logs, uint64_t instance);
 
 /* All entries in the order of their ids, valid until the next change. The directories of some may have expired. */
 const struct step_log_entry *step_logs_list(const struct step_logs *logs, size_t *ret_count);

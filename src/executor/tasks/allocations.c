@@ -171,6 +171,8 @@ static void put_by(struct task *task)
 	task_secrets_remove(task);
 	if (!task->put_by)
 		retention_add(allocations->retention, task->id, task->directory, loop_now(allocations->loop));
+	if (task->exit_code != 0 && !task->stopping)
+		retention_mark_failed(allocations->retention, task->id);
 	set_forgotten(task, false);
 	drop(task);
 }

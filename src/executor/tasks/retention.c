@@ -14,12 +14,14 @@
 #include <unistd.h>
 
 #define KEPT_COUNT 2000           /* directories */
+#define FAILED_MARK "failed"      /* a file in the directory of something that has failed */
 #define DIRECTORY_COST (16 << 10) /* bytes that one takes beside its output */
 
 struct kept {
 	uint64_t id;
 	msec since; /* on the loop's clock; below 0: before the machine was started */
 	uint64_t size;
+	bool failed;
 };
 
 struct retention {
@@ -28,10 +30,13 @@ struct retention {
 	msec kept_for;
 	uint64_t size_max;
 	uint64_t size;
-	struct kept *all; /* the oldest first, from `first` on */
-	size_t first;
+	uint64_t failed_size;
+	size_t failed_count;
+	struct kept *all; /* the oldest first */
 	size_t count;
 	size_t capacity;
+	void (*removed)(void *context, uint64_t id);
+	void *context;
 };
 
 static uint64_t directory_size(const char *path)
@@ -53,12 +58,8 @@ static uint64_t directory_size(const char *path)
 
 static void push(struct retention *retention, struct kept one)
 {
-	if (retention->first > KEPT_COUNT) {
-		memmove(retention->all, retention->all + retention->first,
-		        (retention->count - retention->first) * sizeof *retention->all);
-		retention->count -= retention->first;
-		retention->first = 0;
-	}
+	retention->failed_count += one.failed;
+	retention->failed_size += one.failed ? one.size : 0;
 	mem_grow(retention->all, retention->capacity, retention->count + 1);
 	retention->all[retention->count++] = one;
 	retention->size += one.size;
@@ -69,17 +70,58 @@ static char *path_of(const struct retention *retention, uint64_t id)
 	return mem_format("%s/%llu", retention->directory, (unsigned long long)id);
 }
 
+/* Failures go last, unless they take more than three quarters of the room: new output must be kept for a while, too. */
+static size_t least_valuable(const struct retention *retention)
+{
+	bool failed = retention->failed_count > (size_t)KEPT_COUNT / 4 * 3 || retention->failed_size > retention->size_max / 4 * 3;
+	for (size_t i = 0; i < retention->count; i++) {
+		if (retention->all[i].failed == failed)
+			return i;
+	}
+	return 0;
+}
+
+static void remove_at(struct retention *retention, size_t index)
+{
+	struct kept one = retention->all[index];
+	retention->size -= one.size;
+	retention->failed_count -= one.failed;
+	retention->failed_size -= one.failed ? one.size : 0;
+	memmove(retention->all + index, retention->all + index + 1, (--retention->count - index) * sizeof one);
+	workdirs_remove(retention->workdirs, path_of(retention, one.id));
+	if (retention->removed != NULL)
+		retention->removed(retention->context, one.id);
+}
+
 void retention_prune(struct retention *retention, msec now)
 {
-	while (retention->first < retention->count) {
-		const struct kept *oldest = &retention->all[retention->first];
-		if (now - oldest->since < retention->kept_for && retention->size <= retention->size_max &&
-		    retention->count - retention->first <= KEPT_COUNT)
-			break;
-		retention->size -= oldest->size;
-		retention->first++;
-		workdirs_remove(retention->workdirs, path_of(retention, oldest->id));
-	}
+	while (retention->count > 0 && now - retention->all[0].since >= retention->kept_for)
+		remove_at(retention, 0);
+	while (retention->size > retention->size_max || retention->count > KEPT_COUNT)
+		remove_at(retention, least_valuable(retention));
+}
+
+void retention_watch(struct retention *retention, void (*removed)(void *context, uint64_t id), void *context)
+{
+	retention->removed = removed;
+	retention->context = context;
+}
+
+void retention_mark_failed(struct retention *retention, uint64_t id)
+{
+	size_t after = retention->count;
+	while (after > 0 && retention->all[after - 1].id != id)
+		after--;
+	if (after == 0 || retention->all[after - 1].failed)
+		return;
+	retention->all[after - 1].failed = true;
+	retention->failed_count++;
+	retention->failed_size += retention->all[after - 1].size;
+	char *path = mem_format("%s/%llu/" FAILED_MARK, retention->directory, (unsigned long long)id);
+	int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (file >= 0)
+		close(file);
+	mem_free(path);
 }
 
 void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now)
@@ -91,7 +133,7 @@ void retention_add(struct retention *retention, uint64_t id, const char *directo
 	else
 		mem_free(work);
 	if (rename(directory, path) == 0)
-		push(retention, (struct kept){id, now, directory_size(path)});
+		push(retention, (struct kept){id, now, directory_size(path), false});
 	else
 		log_write(LOG_WARNING, "jobs", "cannot move %s to %s: %s", directory, path, strerror(errno));
 	mem_free(path);
@@ -120,8 +162,11 @@ static void look_through(struct retention *retention, DIR *directory, msec now, 
 		if (id == 0)
 			continue;
 		char *path = path_of(retention, id);
+		char *mark = mem_format("%s/" FAILED_MARK, path);
 		if (stat(path, &status) == 0)
-			push(retention, (struct kept){id, now - (wall - (msec)status.st_mtime * 1000), directory_size(path)});
+			push(retention, (struct kept){id, now - (wall - (msec)status.st_mtime * 1000), directory_size(path),
+			                              access(mark, F_OK) == 0});
+		mem_free(mark);
 		mem_free(path);
 	}
 	if (retention->count > 0)

@@ -23,6 +23,10 @@ int retention_create(const char *directory, struct workdirs *workdirs, msec kept
 void retention_destroy(struct retention *retention);
 /* Takes over a directory, which becomes ID in the retention's own. */
 void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now);
+/* When room is needed, this directory goes after those of successes. An unknown id is ignored. */
+void retention_mark_failed(struct retention *retention, uint64_t id);
+/* From now on, `removed` is called for each directory that is deleted. */
+void retention_watch(struct retention *retention, void (*removed)(void *context, uint64_t id), void *context);
 void retention_prune(struct retention *retention, msec now);
 bool retention_has(const struct retention *retention, uint64_t id, char *ret_path, size_t size);
 

@@ -1,6 +1,7 @@
 #include "node/calls/internal.h"
 
 #include "base/json.h"
+#include "base/mask.h"
 #include "base/memory.h"
 #include "base/word_hash.h"
 #include "catalog/tables/control.h"
@@ -377,8 +378,9 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 		                 value.size, limit);
 	buffer_clear(&node->scratch);
 	int code = type_accept(call->process->result, value, TYPE_OUTPUT, &node->scratch, error);
+	bool masked = code != 0 && memmem(value.data, value.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL;
 	if (code != 0)
-		error_prefix(error, "its output is not of the declared type");
+		error_prefix(error, "its output is not of the declared type%s", masked ? MASKING_HINT : "");
 	return code != 0 ? ERR_TYPE : 0;
 }
 

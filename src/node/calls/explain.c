@@ -101,6 +101,10 @@ static const char *explain_call(const struct node *node, const struct call *call
 	const struct job *job = machine_job_of(node->machine, call);
 	if (job == NULL)
 		return explain_dispatch(node, call, message);
+	if (call->owner->paused && job->live == 0) {
+		buffer_append_string(message, "the workflow is paused");
+		return "paused";
+	}
 	if (call->started_ms != 0)
 		return NULL;
 	const char *secrets = secrets_explain_call(node, call, message);

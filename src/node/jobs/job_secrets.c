@@ -20,7 +20,7 @@ void placing_secrets_changed(struct node *node)
 		return;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
 		if (job_placed_definition(job)->job->secrets.count > 0)
-			scheduler_job_hold(placing->scheduler, job->id, job_lacks_secrets(node, job));
+			job_review_hold(node, job);
 		for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 			if (may_wait_for_secrets(one) && group_is_placed(job) && !allocation_is_unwanted(one))
 				ids_add(&tenant_of(placing, one->node)->orders, one->id);

@@ -22,6 +22,7 @@ void placing_peer_up(struct node *node, uint64_t member);
 void placing_peer_down(struct node *node, uint64_t member);
 /* What is written down of it, or what it says of itself. */
 void placing_member_changed(struct node *node, uint64_t member);
+void placing_pause_changed(struct node *node, uint64_t instance);
 void placing_effect(struct node *node, const struct effect *effect);
 void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports,
                      struct slice payload);

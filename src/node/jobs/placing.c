@@ -175,7 +175,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	tell_tasks(placing, job, job->next_task);
 	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
 		scheduler_task_waits(placing->scheduler, job->id, waiting->task, anew ? 0 : monotonic(node, waiting->due_ms));
-	scheduler_job_hold(placing->scheduler, job->id, job_lacks_secrets(node, job));
+	job_review_hold(node, job);
 }
 
 struct known_job *job_known(const struct placing *placing, uint64_t id)

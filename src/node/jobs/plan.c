@@ -174,6 +174,10 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 		waiting = scheduler_waiting(scheduler, id);
 		delayed = scheduler_delayed(scheduler, id);
 		reason = job_explain_secrets(node, job, &why);
+		if (reason == NULL && waiting > 0 && job_is_paused_step(node, job)) {
+			reason = "paused";
+			buffer_append_string(&why, "its workflow is paused");
+		}
 		if (reason == NULL)
 			scheduler_explain(scheduler, id, &why);
 	}

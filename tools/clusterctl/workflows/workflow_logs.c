@@ -12,9 +12,10 @@
 
 struct printer {
 	struct context *context;
-	bool labelled;      /* each line starts with its call */
-	bool in_line;       /* the last line is incomplete */
-	bool printed;       /* by the last page */
+	bool labelled; /* each line starts with its call */
+	bool in_line;  /* the last line is incomplete */
+	bool printed;  /* by the last page */
+	bool told_removed;
 	size_t count;       /* items so far */
 	struct buffer last; /* identifies the log that was printed last */
 	struct buffer cursor;
@@ -94,6 +95,14 @@ static void print_page(struct printer *printer, struct slice page)
 	if (json_count(missing) > 0 && !slice_equal(missing, buffer_slice(&printer->missing)))
 		fprintf(stderr, "clusterctl: the logs of these nodes are unavailable: %.*s\n", (int)missing.size - 2,
 		        missing.data + 1);
+	struct slice removed = member(page, "removed");
+	if (!printer->told_removed && json_kind(removed) == JSON_ARRAY && json_count(removed) > 0) {
+		fprintf(stderr,
+		        "clusterctl: logs of this workflow are missing: these nodes no longer retain all of them: "
+		        "%.*s\n",
+		        (int)removed.size - 2, removed.data + 1);
+		printer->told_removed = true;
+	}
 	buffer_clear(&printer->missing);
 	buffer_append_slice(&printer->missing, missing);
 	buffer_clear(&printer->cursor);

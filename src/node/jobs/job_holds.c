@@ -1,0 +1,30 @@
+/* Decides whether the scheduler may place the tasks of a job. It may not while the job lacks a secret, or while the
+ * workflow whose step it runs is paused. A task that was placed just before the pause still starts. */
+#include "node/jobs/placing_internal.h"
+
+bool job_is_paused_step(const struct node *node, const struct job *job)
+{
+	struct catalog_instance row;
+	if (job->call.of.ref == 0)
+		return false;
+	const struct running *running = machine_find(node->machine, job->call.of.instance);
+	if (running != NULL)
+		return running->paused;
+	return catalog_instance_read(node->catalog, job->call.of.instance, &row) == 0 && slice_is(row.state, "paused");
+}
+
+void job_review_hold(struct node *node, const struct job *job)
+{
+	scheduler_job_hold(node->placing->scheduler, job->id,
+	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job));
+}
+
+void placing_pause_changed(struct node *node, uint64_t instance)
+{
+	const struct running *running = node->placing->leading ? machine_find(node->machine, instance) : NULL;
+	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next) {
+		const struct job *job = machine_job_of(node->machine, call);
+		if (job != NULL)
+			job_review_hold(node, job);
+	}
+}
