@@ -1,8 +1,14 @@
-# What the first release offered and stored keeps working. generate.sh wrote the files in released/; upgrade.sh runs in tools/check.
+# What the releases offered and stored keeps working. generate.sh wrote the files in released/; upgrade.sh runs in tools/check.
 add_executable(compat_refusals refusals.c)
 target_link_libraries(compat_refusals PRIVATE clusterd_example_flags libclusterd)
+clusterd_extension(older TEST SOURCES extension_0.2.c) # only for its warnings: the test compiles it against older headers
 
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
-add_test(NAME compat/interfaces COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/interfaces.sh ${programs} $<TARGET_FILE:libclusterd>
-  ${CMAKE_C_COMPILER})
-add_test(NAME compat/stored_data COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${programs})
+foreach(release 0.1 0.2)
+  add_test(NAME compat/interfaces_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/interfaces.sh ${release} ${programs}
+    $<TARGET_FILE:libclusterd> ${CMAKE_C_COMPILER})
+  add_test(NAME compat/stored_data_${release}
+    COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs})
+endforeach()
+add_test(NAME compat/typescript_names_0.2 COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/typescript_names.sh 0.2)
+set_tests_properties(compat/typescript_names_0.2 PROPERTIES SKIP_RETURN_CODE 77)

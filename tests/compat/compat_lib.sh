@@ -1,15 +1,17 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh.
-: "${work:?}" "${here:?}"
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to 0.1 or 0.2.
+: "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
-released=$compat/released
+released=$compat/released/$release
 
 # The steps of fixture.flow call compat-gate, so that the stored definitions contain no path. Without arguments it blocks until
 # open_gate. With --probe it fails until the file $work/repaired exists. With --serve it runs until the test is over.
+# With --record it appends a word to $work/recorded.
 mkdir "$work/bin"
 cat >"$work/bin/compat-gate" <<END
 #!/bin/sh
 [ "\$1" != --probe ] || exec test -e "$work/repaired"
+[ "\$1" != --record ] || exec echo "\$2" >>"$work/recorded"
 while [ -d "$work" ] && { [ "\$1" = --serve ] || [ ! -e "$work/open" ]; }; do sleep 0.2; done
 END
 chmod +x "$work/bin/compat-gate"
@@ -36,14 +38,28 @@ same_rows() { # WHAT EXPECTED_FILE ACTUAL_FILE
 
 sql_is() { [ "$(sql "$2")" = "$1" ]; } # EXPECTED QUERY
 
+all_remain() { # WHAT LIST COMMAND...
+	[ -s "$released/$2" ] || fail "$2 is empty"
+	"${@:3}" >"$work/present" || fail "cannot list the $1"
+	same "no $1 are missing" "$(grep -vxFf "$work/present" "$released/$2")" ""
+}
+
 # These print one interface of the node that start_node started, one item per line.
-list_columns() {
+list_columns() { # The guard's tables are private to a node, and describe its own schema.
 	sql "SELECT t.name || ' ' || c.name FROM sqlite_master t, pragma_table_info(t.name) c
-		WHERE t.type IN ('table', 'view') ORDER BY t.name, c.cid"
+		WHERE t.type IN ('table', 'view') AND t.name NOT GLOB 'guard_*' ORDER BY t.name, c.cid"
 }
 list_status_keys() {
 	local status
 	status=$(ctl status -o json)
 	sqlite3 :memory: "SELECT replace(fullkey, '\"', '') FROM json_tree('${status//\'/\'\'}') WHERE key NOTNULL ORDER BY 1"
 }
+list_member_keys() { ctl member list -o jsonl | python3 -c 'import json; print(*json.loads(input()), sep="\n")'; }
+http_get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat "${data:?}/token")" "$(head -n 1 "$data/http-endpoint")$1"; }
+list_http() { http_get /openapi.json | python3 "$compat/list_http.py"; }
+list_metrics() { http_get /metrics | sed -n 's/^# TYPE //p; s/^\([a-z_]*{.*}\) .*/\1/p'; }
+
+list_python() { PYTHONPATH=$1/sdk/python python3 -B "$compat/list_python.py" | LC_ALL=C sort -u; } # SOURCE
+list_typescript() { command node "$compat/list_typescript.js" "$1/sdk/typescript/src/index.ts" | LC_ALL=C sort -u; } # SOURCE
+list_extension_symbols() { list_symbols "$1" | grep '^clusterd_'; } # CLUSTERD
 list_symbols() { nm -D --defined-only "$1" | awk '$2 != "A" { print $3 }' | LC_ALL=C sort; } # LIBRARY

@@ -1,19 +1,14 @@
 #!/bin/bash
-# Every interface of the first release still exists: library symbols, declarations and struct layouts, commands and options,
-# status keys, tables, views and columns. Additions are allowed.
-#   interfaces.sh CLUSTERD CLUSTERCTL LIBCLUSTERD CC
-CLUSTERD=$1 CLUSTERCTL=$2 library=$3 cc=$4
+# Every interface of a release still exists: library symbols, declarations and struct layouts, commands and options, status
+# keys, tables, views and columns; since 0.2 also HTTP routes, metrics, the Python SDK and extensions. Additions are allowed.
+#   interfaces.sh RELEASE CLUSTERD CLUSTERCTL LIBCLUSTERD CC
+release=$1 CLUSTERD=$2 CLUSTERCTL=$3 library=$4 cc=$5
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
 
-all_remain() { # WHAT LIST COMMAND...
-	[ -s "$released/$2" ] || fail "$2 is empty"
-	"${@:3}" >"$work/present" || fail "cannot list the $1"
-	same "no $1 are missing" "$(grep -vxFf "$work/present" "$released/$2")" ""
-}
-
 all_remain symbols symbols.txt list_symbols "$library"
-"$cc" -std=c11 -fsyntax-only -I"$compat/../../src/client" -I"$released" -x c - <<'END' || fail "the public headers have changed incompatibly"
+"$cc" -std=c11 -fsyntax-only -I"$compat/../../src/client" -I"$compat/../../src/extension" -I"$released" -x c - <<'END' ||
+#include <clusterd_extension.h>
 #include <clusterd_streams.h>
 #include <stddef.h>
 #define VALUE(condition) _Static_assert(condition, #condition)
@@ -21,12 +16,15 @@ all_remain symbols symbols.txt list_symbols "$library"
 #define MEMBER_SIZE(type, member) sizeof(((type *)0)->member)
 #include "declarations.inc"
 END
+	fail "the public headers have changed incompatibly"
 ok "function types, enum values and struct layouts are unchanged"
 
 # Valid values of the options that do not accept "1".
 declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=127.0.0.1:1 [--join]=127.0.0.1:1 [--role]=server
 	[--tag]=a=b [--task-ports]=20000-20001 [--drain-timeout]=1s [--kill-grace]=1s [--program-kept]=1s [--log-level]=info
 	[--connections]=100 [--log-tail]=1000 [--program-max]=1048576
+	[--dns]=127.0.0.1:1 [--http]=off [--http-insecure]=false [--sandbox]=false [--sandbox-strict]=false [--log-format]=text
+	[--sandbox-read-only]=/ [--sandbox-writable]=/ [--sandbox-user]=nobody [--extension-option]=1.a=b
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 
@@ -41,16 +39,31 @@ done <"$released/clusterctl.txt"
 ok "clusterctl accepts all commands and options"
 
 "$CLUSTERD" --unknown 1 --help >/dev/null 2>&1 && fail "--help hides an unknown option of clusterd"
+# Some options are valid only together with others.
 while IFS='=' read -r option _; do
-	"$CLUSTERD" "$option" "${value_of[$option]:-1}" --help >/dev/null || fail "clusterd does not accept $option"
+	"$CLUSTERD" --tls-cert 1 --tls-key 1 --sandbox-strict true --extension 1 "$option" "${value_of[$option]:-1}" --help >/dev/null || fail "clusterd does not accept $option"
 done <"$released/clusterd.txt"
 for option in --version --man; do
 	"$CLUSTERD" $option >/dev/null || fail "clusterd does not accept $option"
 done
 ok "clusterd accepts all options"
 
-start_node
+if [ "$release" != 0.1 ]; then
+	tar -C "$work" -x --no-same-owner -f "$released/headers.tar.xz" || fail "cannot unpack the headers"
+	"$cc" -shared -fPIC -I"$work" "$compat/extension_0.2.c" -o "$work/bin/older.so" || fail "cannot compile the extension"
+fi
+
+start_node --extension-dir "$work/bin"
 all_remain "status keys" status_keys.txt list_status_keys
 all_remain columns columns.txt list_columns
+if [ "$release" != 0.1 ]; then
+	all_remain "keys of a member" member_keys.txt list_member_keys
+	all_remain "HTTP routes, parameters or members" http.txt list_http
+	all_remain metrics metrics.txt list_metrics
+	all_remain "names of the Python SDK" python.txt list_python "$compat/../.."
+	all_remain "symbols for extensions" extension_symbols.txt list_extension_symbols "$CLUSTERD"
+	ctl extension load older || fail "an extension built against the released headers does not load"
+	same "an extension built against the released headers works" "$(ctl rpc call older greet hello)" "greet hello from test, 1 of 1"
+fi
 stop_node
 finish

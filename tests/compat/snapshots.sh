@@ -1,6 +1,9 @@
 #!/bin/bash
-# Snapshots between servers of the first release and of this build, in both directions.
-# Usage: snapshots.sh NEW_BUILD OLD_BUILD
+# Snapshots between servers of a release and of this build, in both directions.
+# Usage: snapshots.sh RELEASE NEW_BUILD OLD_BUILD
+declare -A refusals=([0.1]="has a schema of version" [0.2]="which is too new")
+refusal=${refusals[$1]}
+shift
 new=$1/src/daemon/clusterd old=$2/src/daemon/clusterd
 CLUSTERD=$new CLUSTERCTL=$1/tools/clusterctl/clusterctl
 # shellcheck source=/dev/null
@@ -58,7 +61,7 @@ of c kv put phase 2 >/dev/null
 outrun c "$index"
 said=$(timeout 60 "$old" --data-dir "$work/b" --name b --listen "$(address_of b)" --secret-file "$secret" 2>&1)
 same "an old server that is offered a new leader's snapshot exits" $? 1
-has "and says why" "$said" "has a schema of version"
+has "and says why" "$said" "$refusal"
 same "its catalog is unchanged" "$(read_file b .dump | cksum)" "$before"
 restart b
 until_true "the upgraded server starts" is_up b

@@ -1,10 +1,11 @@
 #!/bin/bash
-# A data directory and a backup that the first release wrote (see generate.sh) open with all their rows, and the work that was
+# A data directory and a backup that a release wrote (see generate.sh) open with all their rows, and the work that was
 # in progress in them finishes correctly.
-#   stored_data.sh CLUSTERD CLUSTERCTL
-CLUSTERD=$1 CLUSTERCTL=$2
+#   stored_data.sh RELEASE CLUSTERD CLUSTERCTL
+release=$1 CLUSTERD=$2 CLUSTERCTL=$3
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
+[ "$release" = 0.1 ] || . "$(dirname "$0")/stored_0.2_lib.sh"
 tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
 open_gate
 touch "$work/repaired"
@@ -33,7 +34,7 @@ final_rows() {
 id_of() { sql "SELECT id FROM pi_instance WHERE key = '$1'"; }
 result_is() { same "the workflow '$1' finishes" "$(ctl workflow wait "$(id_of "$1")")" "$2"; }
 
-check_work_finishes() { # ROWS_BEFORE
+check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	local worker
 	start_node
 	"$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- \
@@ -59,7 +60,7 @@ check_work_finishes() { # ROWS_BEFORE
 	until_true "the batch job completes" sql_is 'completed|2' "SELECT state, completed FROM job WHERE name = 'batch'"
 	until_true "the service runs again" sql_is 1 "SELECT count(*) FROM allocation a JOIN job ON job.id = a.job
 		WHERE name = 'service' AND a.state = 'running' AND a.attempt > 1"
-	until_true "the periodic job is scheduled" sql_is 1 "SELECT next_ms > 1000 * unixepoch() FROM job WHERE type = 'periodic'"
+	until_true "the periodic job is scheduled" sql_is 1 "SELECT next_ms > 1000 * unixepoch() FROM job WHERE name = 'yearly'"
 
 	same "a text value is intact" "$(ctl kv get text)" 'grüße "quoted"'
 	same "a binary value is intact" "$(ctl kv get binary | od -An -tx1)" ' 00 01 ff'
@@ -77,11 +78,12 @@ check_work_finishes() { # ROWS_BEFORE
 	same "a stored definition starts a new workflow" "$(ctl workflow start Completed 1 --wait)" 4
 	ctl job stop "$(sql "SELECT id FROM job WHERE name = 'service'")" >/dev/null
 	until_true "the service stops" sql_is stopped "SELECT state FROM job WHERE name = 'service'"
+	[ "$release" = 0.1 ] || check_state_of_0_2 "$2"
 	stop_node
 }
 
 echo "# the data directory"
-check_work_finishes "$work/data.rows"
+check_work_finishes "$work/data.rows" false
 
 echo "# the backup"
 data=$work/restored
@@ -89,5 +91,5 @@ data=$work/restored
 released_rows "$work/backup.db" | grep -av "^'kv_change'," >"$work/backup.rows"
 "$CLUSTERCTL" snapshot inspect "$work/backup.db" >/dev/null || fail "cannot inspect the backup"
 "$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the backup"
-check_work_finishes "$work/backup.rows"
+check_work_finishes "$work/backup.rows" true
 finish

@@ -1,9 +1,11 @@
 #!/bin/bash
-# Upgrades three servers from the first release to this build, one at a time and under load. Old and new servers both lead in
+# Upgrades three servers from a release to this build, one at a time and under load. Old and new servers both lead in
 # each mixed phase, their tables must stay equal, and nothing that was acknowledged may be lost.
-#   upgrade.sh NEW_BUILD OLD_BUILD
+#   upgrade.sh RELEASE NEW_BUILD OLD_BUILD
 # Servers compare table hashes only with servers of the same schema version, so this script also compares the rows itself.
-new=$1 old=$2
+release=$1 new=$2 old=$3
+declare -A machine_version_of=([0.1]=2 [0.2]=3)
+old_version=${machine_version_of[$release]}
 CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/../cluster/lib/nodes.sh"
@@ -39,6 +41,10 @@ load() { # BUILD PREFIX
 		2) id=$("${client[@]}" job dispatch finished) && echo "$id|completed" >>"$work/jobs.acknowledged" ;;
 		3) id=$("${client[@]}" job dispatch failing) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
 		esac
+		if [ "$release" != 0.1 ]; then
+			workflow 'completed|"undone"' Undoing
+			[ $((n % 8)) != 0 ] || workflow 'completed|"text"' Stored
+		fi
 		sleep 0.05
 	done
 }
@@ -104,9 +110,13 @@ newest=$(sql "SELECT value FROM meta WHERE key = 'machine_version'")
 stop_node
 
 CLUSTERD=$old/src/daemon/clusterd three_nodes
-until_true "the released cluster uses state machine version 2" version_is 2
+until_true "the released cluster uses state machine version $old_version" version_is "$old_version"
 of a setting set compare_every 1s >/dev/null || fail "cannot set compare_every"
 of a process register "$compat/fixture.flow" >/dev/null || fail "cannot register the definitions"
+if [ "$release" != 0.1 ]; then
+	echo 'workflow Stored() -> Text { Read(Make("text")) }' | cat "$compat/fixture_0.2.flow" - >"$work/later.flow"
+	of a process register "$work/later.flow" >/dev/null || fail "cannot register the definitions of $release"
+fi
 job_file service "$(grep '^job service ' "$compat/fixture.flow")"
 service=$(run_job a service)
 until_true "a service runs" running_are a "$service" 1
@@ -122,14 +132,24 @@ for name in a b; do
 	lead_under_load $name
 	stop_load
 	compare_servers 2
-	version_is 2 || fail "the state machine version rose while an old server was left"
-	same "$name still accepts nodes without TLS" "$(status_field $name plaintext_peers_allowed)" true
+	version_is "$old_version" || fail "the state machine version rose while an old server was left"
+	has "$name shows the old server's version" "$(of $name member list -o jsonl | grep '"name":"c"')" "\"version\":\"$release\""
+	[ "$release" != 0.1 ] || same "$name still accepts nodes without TLS" "$(status_field $name plaintext_peers_allowed)" true
 done
+has "the status counts the versions" "$(of a status -o json)" "\"$release\":1"
+has "a new client finds a job on an old server" "$(of c job status service -o json)" '"state":"running"'
+has "and lists its nodes" "$(of c node status c -o json)" '"tasks":'
+has "and its definitions" "$(of c process list)" Signalled
 over_tcp() { # BUILD NAME COMMAND...
 	"$1/tools/clusterctl/clusterctl" --address "$(address_of "$2")" --token-file "$work/a/token" "${@:3}" 2>&1
 }
-has "a new client does not fall back to plain text" "$(over_tcp "$new" c status)" "older version without TLS; upgrade it, or use --plaintext"
-same "unless it is told to" "$(over_tcp "$new" c --plaintext kv get old-client/a/1)" 1
+if [ "$release" = 0.1 ]; then
+	has "a new client does not fall back to plain text" "$(over_tcp "$new" c status)" \
+		"older version without TLS; upgrade it, or use --plaintext"
+	same "unless it is told to" "$(over_tcp "$new" c --plaintext kv get old-client/a/1)" 1
+else
+	same "a new client reaches an old server" "$(over_tcp "$new" c kv get old-client/a/1)" 1
+fi
 
 echo "# upgrading c"
 start_load c
@@ -144,13 +164,21 @@ for name in a b c; do
 	until_true "$name talks to other nodes only with TLS" tls_only $name
 done
 CLUSTERD=$old/src/daemon/clusterd start late --role agent --join "$(address_of a)"
-until_true "an old node is refused" grep -q "accepts only nodes that use TLS" "$work/late.log"
-kill_member late
+if [ "$release" = 0.1 ]; then
+	until_true "an old node is refused" grep -q "accepts only nodes that use TLS" "$work/late.log"
+	kill_member late
+else
+	of late status --wait >/dev/null || fail "an old agent cannot join"
+	same "an old agent still serves requests" "$(of late kv get old-client/a/1)" 1
+	stop_member late || fail "the old agent did not stop cleanly"
+fi
 same "an old client still works" "$(over_tcp "$old" a kv get old-client/a/1)" 1
-has "and is pointed out" "$(of a status)" "clusterctl at 127.0.0.1:"
-of a setting set require_tls true >/dev/null
-shut_out() { [[ $(over_tcp "$old" a status) == *"requires TLS"* ]]; }
-until_true "require_tls shuts it out" shut_out
+if [ "$release" = 0.1 ]; then
+	has "and is pointed out" "$(of a status)" "clusterctl at 127.0.0.1:"
+	of a setting set require_tls true >/dev/null
+	shut_out() { [[ $(over_tcp "$old" a status) == *"requires TLS"* ]]; }
+	until_true "require_tls shuts it out" shut_out
+fi
 
 of a workflow signal "$signalled" second '"after"' >/dev/null
 echo "$signalled|completed|[\"before\",\"after\"]" >>"$work/workflows"

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import unittest
+from pathlib import Path
 from typing import Any
 
 from harness import Node, NodeTest, until
 
+SDK = Path(__file__).parents[2] / "sdk"
 FLOWS = """
 job nap { parameters = {seconds: 1}  exec = ["sleep", seconds]  stop_grace = 1s }
 job twin { exec = ["sleep", "600"]  stop_grace = 1s }
@@ -86,6 +88,8 @@ class OneAnswer(NodeTest):
     def test_versions(self) -> None:
         version = self.node.ctl("--version").stdout.split()[1]
         self.assertRegex(version, r"^\d+\.\d+\.\d+$")
+        self.assertIn(f'version = "{version}"', (SDK / "python/pyproject.toml").read_text())
+        self.assertEqual(json.loads((SDK / "typescript/package.json").read_text())["version"], version)
         self.agree("member list", "/v1/members", "name", "version")
         self.assertEqual(self.node.get("/v1/members")["items"][0]["version"], version)
         status = self.node.get("/v1/status")

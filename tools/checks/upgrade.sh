@@ -1,12 +1,16 @@
 #!/bin/bash
-# A rolling upgrade of three servers under load, from the first release to this tree.
-# The release is built from the git history, unless CLUSTERD_RELEASED_BUILD names an existing build directory of it.
+# Rolling upgrades of three servers under load, from releases 0.1 and 0.2 to this tree.
+# Each release is built from the git history, unless CLUSTERD_BUILD_0_1 or CLUSTERD_BUILD_0_2 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
-old=$(tools/released-build)
 build dev clusterd clusterctl compat_refusals extension_probe
-bash tests/compat/upgrade.sh "$PWD/build/dev" "$old"
-bash tests/compat/snapshots.sh "$PWD/build/dev" "$old"
+for release in 0.2 0.1; do
+	old=$(tools/released-build $release)
+	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
+	bash tests/compat/snapshots.sh $release "$PWD/build/dev" "$old"
+done
+
+# The rest is about what release 0.1 lacks: encryption, RPC, and most of the language.
 for test in gossip_encryption stream_encryption; do
 	CLUSTERD_RELEASED_BUILD=$old bash tests/cluster/*/$test.sh "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl"
