@@ -62,6 +62,8 @@ int address_check(const char *address, struct error *error)
 {
 	char host[HOST_SIZE];
 	const char *port = NULL;
+	if (strstr(address, "://") != NULL)
+		return error_set(error, ERR_INVALID, "address \"%s\" is a URL; write only HOST:PORT", address);
 	if (address_is_file(address))
 		return error_set(error, ERR_INVALID, "address \"%s\" is a path, not HOST:PORT", address);
 	return split(address, host, &port, error);

@@ -47,6 +47,7 @@ advises 2 'did you mean --data-dir?' ctl --data_dir x status
 advises 2 'did you mean --data-dir?' "$CLUSTERD" --data_dir x
 advises 2 'did you mean --listen?' "$CLUSTERD" --lisen=x
 advises 2 'did you mean --version?' "$CLUSTERD" version
+advises 2 "is a URL; write only HOST:PORT" "$CLUSTERD" --listen http://127.0.0.1:0
 for key in DATA_DIR Data-Dir CLUSTERD_DATA_DIR; do
 	echo "$key = x" >"$key.conf"
 	advises 2 "did you mean \`data_dir\`?" "$CLUSTERD" --config "$key.conf"
@@ -61,6 +62,7 @@ echo 'job once { exec = ["true"] }' >job.flow
 advises 2 "clusterctl job run" ctl run job.flow
 advises 0 "3600 means milliseconds: 3.6s; for seconds, write 3600s" ctl setting set compare_every 3600
 echo 'workflow Echo(time: Duration) -> Duration { time }' >echo.flow
+advises 1 "clusterctl run FILE" ctl job run echo.flow
 advises 0 "argument 1 (time) has no unit, so 5 means milliseconds: 5ms" ctl run echo.flow 5
 same "the number keeps its meaning" "$(ctl run echo.flow 5 2>/dev/null)" 5
 same "a unit causes no warning" "$(ctl run echo.flow 5s 2>&1)" 5000

@@ -95,7 +95,10 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 		return code;
 	if (register_files(context, arguments->values, arguments->value_count, REGISTRATION_RUN, &json) != 0) {
 		buffer_finish(&json);
-		return report(context);
+		code = report(context);
+		if (strstr(context->error.text, "declare no job") != NULL)
+			fprintf(stderr, "To run a workflow, use `clusterctl run FILE`.\n");
+		return code;
 	}
 	print_warnings(buffer_slice(&json));
 	if (json_member(buffer_slice(&json), SLICE("jobs"), &rows)) {
