@@ -96,6 +96,7 @@ struct syntax_member {
 
 struct syntax_type {
 	enum syntax_type_kind kind;
+	bool optional; /* a question mark follows it */
 	struct span span;
 	union {
 		struct slice name;
@@ -150,6 +151,7 @@ struct syntax_block {
 	struct syntax_binding *bindings;
 	uint32_t binding_count;
 	struct syntax_expr *result;
+	bool sequential; /* do {…}. A line that binds nothing is a binding to _ */
 };
 
 /* label [pattern] -> expr */
@@ -281,7 +283,8 @@ struct syntax_expr {
 			uint32_t count;
 		} record;
 		struct {
-			/* The operator or function as written; "[]" for an index, "f" for the parts of an f-string. */
+			/* The operator or function as written, "finally" and "..." included; "[]" for an index, "[:]" for
+			 * a slice, whose missing bounds are (), and "f" for the parts of an f-string. */
 			struct syntax_name name;
 			struct syntax_expr **operands;
 			uint32_t count;
@@ -328,6 +331,7 @@ struct syntax_file {
 	struct syntax_declaration *declarations; /* in the order of the text */
 	uint32_t declaration_count;
 	struct span file_import; /* of `import File`; without a source if there is none */
+	struct span directory_import;
 };
 
 /* The tree of several sources together. */

@@ -387,7 +387,6 @@ static const struct slip {
 	{"^", TOKEN_BAD, "there is no power operator", "let a process compute it"},
 	{"\xE2\x80\x9C", TOKEN_BAD, "strings are written in plain double quotes", "write \" instead of \xE2\x80\x9C"},
 	{"\xE2\x80\x9D", TOKEN_BAD, "strings are written in plain double quotes", "write \" instead of \xE2\x80\x9D"},
-	{"?", TOKEN_BAD, "there are no optional values", "give a default with =, or use the type A + ()"},
 };
 
 static enum token_kind mark_kind(char mark)
@@ -406,7 +405,7 @@ static enum token_kind mark_kind(char mark)
 /* Nothing that is longer begins with it. */
 static bool stands_alone(enum token_kind mark)
 {
-	return mark != TOKEN_BAD && mark != TOKEN_COLON && mark != TOKEN_EQUAL && mark != TOKEN_BAR;
+	return mark != TOKEN_BAD && mark != TOKEN_COLON && mark != TOKEN_EQUAL && mark != TOKEN_BAR && mark != TOKEN_DOT;
 }
 
 static const struct operator_token {
@@ -416,7 +415,7 @@ static const struct operator_token {
 	{"->", TOKEN_ARROW},     {"==", TOKEN_COMPARISON}, {"!=", TOKEN_COMPARISON}, {"<=", TOKEN_COMPARISON},
 	{">=", TOKEN_COMPARISON}, {"<", TOKEN_COMPARISON},  {">", TOKEN_COMPARISON},  {"&&", TOKEN_AND},
 	{"||", TOKEN_OR},        {"!", TOKEN_NOT},         {"-", TOKEN_MINUS},       {"/", TOKEN_SLASH},
-	{"%", TOKEN_PERCENT},
+	{"%", TOKEN_PERCENT},    {"??", TOKEN_OTHERWISE},  {"?", TOKEN_QUESTION},    {"...", TOKEN_SPREAD},
 };
 
 static struct token read_mark(struct lexer *lexer)

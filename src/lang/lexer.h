@@ -57,6 +57,9 @@ enum token_kind {
 	TOKEN_AND,
 	TOKEN_OR,
 	TOKEN_COMPARISON, /* == != < <= > >= */
+	TOKEN_QUESTION,
+	TOKEN_OTHERWISE, /* ?? */
+	TOKEN_SPREAD,    /* ... */
 	TOKEN_ANY, /* _ */
 };
 

@@ -14,6 +14,7 @@ struct parser {
 	struct arena *arena;
 	struct diagnostics *diagnostics;
 	struct span file_import;
+	struct span directory_import;
 	struct token *tokens;
 	uint32_t count;      /* tokens[count] is TOKEN_END */
 	uint32_t at;
@@ -26,6 +27,7 @@ struct parser {
 	bool end_faulty;     /* an error was reported at the end */
 	bool hopeless;       /* too deep: nothing more is reported of it */
 	bool basic;          /* the grammar without expressions, see parser_parse */
+	bool plain_words;    /* the grammar in which do, finally, now and number are always names */
 	struct buffer scratch; /* a stack of siblings of unknown number */
 };
 
@@ -129,6 +131,8 @@ struct syntax_pattern *parse_pattern(struct parser *p);
 /* What is at `index` is `pattern "="`, right or nearly so. */
 bool parse_starts_binding(const struct parser *p, uint32_t index);
 struct syntax_block *parse_block(struct parser *p, const char *expected);
+bool parse_starts_do(const struct parser *p);
+struct syntax_expr *parse_do(struct parser *p);
 /* The name is a word of another language ("let", "if") that block has something to say about. */
 bool parse_is_habit(struct slice name);
 /* {arm} and {rarm} with their braces. */
@@ -146,6 +150,8 @@ bool parse_expr_item(struct parser *p, void *context);
 
 /* parse_operation.c */
 struct syntax_expr *parse_expr(struct parser *p);
+struct syntax_expr *parse_before_finally(struct parser *p); /* an expression that ends at a `finally` */
+struct syntax_expr *parse_spread(struct parser *p);
 bool parse_starts_if(const struct parser *p);
 struct syntax_expr *parse_if(struct parser *p);
 bool parse_starts_function(const struct parser *p);

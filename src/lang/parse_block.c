@@ -178,7 +178,8 @@ static bool report_trailing(struct parser *p, uint32_t first, const struct synta
 		diagnostics_hint(p->diagnostics, diagnostic, "a record is written {a: a, b: b}, a pair (a, b)");
 	else if (diagnostic->hint == NULL)
 		diagnostics_hint(p->diagnostics, diagnostic,
-		                 "a block ends with its value; bind earlier expressions to names: a = …");
+		                 "a block ends with its value; write do { … } to run lines one after another, or bind "
+		                 "earlier expressions to names: a = …");
 	return true;
 }
 
@@ -203,6 +204,24 @@ static bool refuse_comma(struct parser *p, const char *message, const char *hint
 	diagnostics_hint(p->diagnostics, diagnostic, "%s", hint);
 	p->at++;
 	return true;
+}
+
+/* In `do`, an expression that is not the last line is bound to _. */
+static bool parse_line(struct parser *p, struct syntax_block *block, uint32_t close)
+{
+	uint32_t first = p->at;
+	struct syntax_binding line = {.value = parse_expr(p)};
+	bool habit = line.value != NULL && line.value->kind == SYNTAX_EXPR_NAME && parse_is_habit(line.value->name);
+	if (line.value == NULL || p->at == close || habit || parse_kind(p, 0) == TOKEN_EQUAL) {
+		block->result = line.value;
+		return line.value != NULL;
+	}
+	if (parse_accept(p, TOKEN_UNDO) && (line.undo = parse_expr(p)) == NULL)
+		return false;
+	line.span = parse_span(p, first);
+	line.pattern = pattern_make(p, SYNTAX_PATTERN_ANY, line.value->span);
+	buffer_append(&p->scratch, &line, sizeof line);
+	return !refuse_comma(p, "the lines of do are not separated by commas", "leave it out");
 }
 
 /* A binding, or the value of the block. */
@@ -236,7 +255,8 @@ static void parse_statements(struct parser *p, const struct scope *scope, struct
 		}
 		if (good) {
 			start = p->at;
-			good = parse_statement(p, block, &binding);
+			good = block->sequential && !parse_starts_binding(p, p->at) ? parse_line(p, block, close)
+			                                                            : parse_statement(p, block, &binding);
 		}
 		if (!good) {
 			parse_resync(p, start, close, parse_starts_binding);
@@ -248,10 +268,11 @@ static void parse_statements(struct parser *p, const struct scope *scope, struct
 	block->bindings = parse_collect(p, mark, sizeof *block->bindings, &block->binding_count);
 }
 
-struct syntax_block *parse_block(struct parser *p, const char *expected)
+static struct syntax_block *parse_lines(struct parser *p, const char *expected, bool sequential)
 {
 	struct scope scope;
 	struct syntax_block *block = arena_alloc(p->arena, sizeof *block);
+	block->sequential = sequential;
 	if (!parse_open(p, TOKEN_BRACE_OPEN, expected, &scope) || !parse_enter(p))
 		return NULL;
 	parse_statements(p, &scope, block);
@@ -261,12 +282,35 @@ struct syntax_block *parse_block(struct parser *p, const char *expected)
 	return block;
 }
 
+struct syntax_block *parse_block(struct parser *p, const char *expected)
+{
+	return parse_lines(p, expected, false);
+}
+
+bool parse_starts_do(const struct parser *p)
+{
+	return !p->plain_words && parse_is_word(p, 0, "do") && parse_kind(p, 1) == TOKEN_BRACE_OPEN;
+}
+
+struct syntax_expr *parse_do(struct parser *p)
+{
+	uint32_t first = p->at++;
+	struct syntax_block *block = parse_lines(p, "\"{\"", true);
+	if (block == NULL)
+		return NULL;
+	struct syntax_expr *expr = parse_new_expr(p, SYNTAX_EXPR_BLOCK, first);
+	expr->block = block;
+	block->span = expr->span;
+	return expr;
+}
+
 static bool parse_arm(struct parser *p, struct syntax_arm *ret_arm)
 {
 	uint32_t first = p->at;
 	enum token_kind kind = parse_kind(p, 0);
 	ret_arm->any = kind == TOKEN_ANY;
-	if (ret_arm->any || kind == TOKEN_LEFT || kind == TOKEN_RIGHT || kind == TOKEN_TRUE || kind == TOKEN_FALSE) {
+	if (ret_arm->any || kind == TOKEN_LEFT || kind == TOKEN_RIGHT || kind == TOKEN_TRUE || kind == TOKEN_FALSE ||
+	    kind == TOKEN_NULL) {
 		ret_arm->label = (struct syntax_name){parse_token_text(p, p->at), parse_token_span(p, p->at)};
 		p->at++;
 	} else if (!p->basic && (kind == TOKEN_STRING || kind == TOKEN_NUMBER)) {

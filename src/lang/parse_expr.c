@@ -308,6 +308,8 @@ static struct syntax_expr *parse_primary(struct parser *p)
 	uint32_t first = p->at;
 	switch (parse_kind(p, 0)) {
 	case TOKEN_LOWER:
+		if (parse_starts_do(p))
+			return parse_do(p);
 		return parse_starts_function(p) ? parse_function(p) : parse_lower(p);
 	case TOKEN_FORMAT:
 		return parse_format(p);
@@ -439,7 +441,7 @@ static struct syntax_expr *parse_try(struct parser *p)
 		pattern = parse_pattern(p);
 		if (pattern == NULL || !parse_expect(p, TOKEN_ARROW, "\"->\""))
 			return NULL;
-		handler = parse_expr(p);
+		handler = parse_before_finally(p);
 		if (handler == NULL)
 			return NULL;
 	}

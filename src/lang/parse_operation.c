@@ -4,7 +4,7 @@
 
 #include "lang/literal.h"
 
-enum precedence { NOT_BINARY, OR, AND, COMPARISON, SUM, PRODUCT, UNARY };
+enum precedence { NOT_BINARY, FINALLY, OR, AND, COMPARISON, OTHERWISE, SUM, PRODUCT, UNARY };
 
 static struct syntax_name token_name(const struct parser *p, uint32_t index)
 {
@@ -35,6 +35,13 @@ static struct syntax_expr *new_operation(struct parser *p, struct syntax_name na
 static enum precedence next_precedence(const struct parser *p)
 {
 	switch (p->basic ? TOKEN_END : parse_kind(p, 0)) {
+	case TOKEN_LOWER:
+		/* Before = it is the name of the next binding, and before -> the label of the next arm. */
+		if (p->plain_words || !parse_is_word(p, 0, "finally"))
+			return NOT_BINARY;
+		return parse_kind(p, 1) == TOKEN_EQUAL || parse_kind(p, 1) == TOKEN_ARROW ? NOT_BINARY : FINALLY;
+	case TOKEN_OTHERWISE:
+		return OTHERWISE;
 	case TOKEN_OR:
 		return OR;
 	case TOKEN_AND:
@@ -97,7 +104,23 @@ static struct syntax_expr *parse_binary(struct parser *p, enum precedence lowest
 
 struct syntax_expr *parse_expr(struct parser *p)
 {
+	return parse_binary(p, FINALLY);
+}
+
+struct syntax_expr *parse_before_finally(struct parser *p)
+{
 	return parse_binary(p, OR);
+}
+
+struct syntax_expr *parse_spread(struct parser *p)
+{
+	uint32_t first = p->at;
+	if (!parse_enter(p))
+		return NULL;
+	p->at++;
+	struct syntax_expr *list = parse_expr(p);
+	parse_leave(p);
+	return list != NULL ? new_operation(p, token_name(p, first), first, list, NULL) : NULL;
 }
 
 /* --- if --- */
@@ -164,7 +187,7 @@ bool parse_starts_function(const struct parser *p)
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
 		if (parse_is_word(p, 0, names[i]))
 			return true;
-	return false;
+	return !p->plain_words && (parse_is_word(p, 0, "now") || parse_is_word(p, 0, "number"));
 }
 
 struct syntax_expr *parse_function(struct parser *p)
@@ -184,15 +207,30 @@ bool parse_starts_index(const struct parser *p)
 	return !p->basic && parse_kind(p, 0) == TOKEN_BRACKET_OPEN && parse_touches(p, p->at);
 }
 
+static struct syntax_expr *parse_bound(struct parser *p, bool missing)
+{
+	return missing ? parse_new_expr(p, SYNTAX_EXPR_UNIT, p->at) : parse_expr(p);
+}
+
 struct syntax_expr *parse_index(struct parser *p, struct syntax_expr *list, uint32_t first)
 {
 	struct syntax_name name = {SLICE("[]"), parse_token_span(p, p->at)};
 	struct scope scope = parse_begin(p);
-	struct syntax_expr *index = parse_expr(p);
-	if (index != NULL && p->at != scope.close)
+	struct syntax_expr *operands[] = {list, parse_bound(p, parse_kind(p, 0) == TOKEN_COLON), NULL};
+	bool sliced = operands[1] != NULL && parse_accept(p, TOKEN_COLON);
+	if (sliced) {
+		name.text = SLICE("[:]");
+		operands[2] = parse_bound(p, p->at == scope.close);
+	}
+	bool good = operands[sliced ? 2 : 1] != NULL;
+	if (good && p->at != scope.close)
 		parse_unexpected(p, "\"]\"");
 	parse_close(p, &scope);
-	return index != NULL ? new_operation(p, name, first, list, index) : NULL;
+	if (!good)
+		return NULL;
+	size_t mark = p->scratch.size;
+	buffer_append(&p->scratch, operands, sliced ? sizeof operands : sizeof operands - sizeof operands[0]);
+	return collect_operation(p, name, first, mark);
 }
 
 /* --- f-strings --- */
@@ -247,6 +285,7 @@ static void push_hole(struct parser *p, struct span hole)
 	size_t errors = p->diagnostics->error_count;
 	parse_init(&inner, p->source, hole.offset, hole.offset + hole.size, false, p->arena, p->diagnostics);
 	inner.depth = inner.deepest = p->depth;
+	inner.plain_words = p->plain_words;
 	parse_begin_segment(&inner, inner.count);
 	if (parse_open(&inner, TOKEN_BRACE_OPEN, "\"{\"", &scope))
 		expr = parse_expr(&inner);

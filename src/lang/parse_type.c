@@ -97,6 +97,18 @@ static struct syntax_type *parse_atom(struct parser *p)
 	}
 }
 
+static struct syntax_type *parse_optional(struct parser *p)
+{
+	uint32_t first = p->at;
+	struct syntax_type *type = parse_atom(p);
+	if (type == NULL || !parse_accept(p, TOKEN_QUESTION))
+		return type;
+	type->optional = true;
+	type->span = parse_span(p, first);
+	p->new_spelling = type->span;
+	return type;
+}
+
 /* Both operators take their right side as long as it goes: `higher` is the production of the left side. */
 static struct syntax_type *parse_operator(struct parser *p, enum token_kind operator, enum syntax_type_kind kind,
                                           struct syntax_type *(*higher)(struct parser *),
@@ -126,7 +138,7 @@ static struct syntax_type *parse_operator(struct parser *p, enum token_kind oper
 
 static struct syntax_type *parse_product(struct parser *p)
 {
-	return parse_operator(p, TOKEN_STAR, SYNTAX_TYPE_PAIR, parse_atom, parse_product);
+	return parse_operator(p, TOKEN_STAR, SYNTAX_TYPE_PAIR, parse_optional, parse_product);
 }
 
 struct syntax_type *parse_type(struct parser *p)

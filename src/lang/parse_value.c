@@ -138,10 +138,12 @@ static struct syntax_value *parse_size(struct parser *p)
 	return value;
 }
 
-/* r.name, xs[0] or f"…" */
+/* r.name, xs[0], f"…", (e) or ...e */
 static bool starts_word_expr(const struct parser *p)
 {
 	enum token_kind next = parse_kind(p, 1);
+	if (!p->basic && (parse_kind(p, 0) == TOKEN_PAREN_OPEN || parse_kind(p, 0) == TOKEN_SPREAD))
+		return true;
 	if (p->basic || parse_kind(p, 0) != TOKEN_LOWER)
 		return parse_kind(p, 0) == TOKEN_FORMAT;
 	return next == TOKEN_DOT || (next == TOKEN_BRACKET_OPEN && parse_touches(p, p->at + 1));
@@ -150,7 +152,7 @@ static bool starts_word_expr(const struct parser *p)
 static struct syntax_value *parse_word_expr(struct parser *p)
 {
 	uint32_t first = p->at;
-	struct syntax_expr *expr = parse_postfix(p);
+	struct syntax_expr *expr = parse_kind(p, 0) == TOKEN_SPREAD ? parse_spread(p) : parse_postfix(p);
 	if (expr == NULL)
 		return NULL;
 	struct syntax_value *value = value_make(p, SYNTAX_VALUE_EXPR, first);

@@ -213,8 +213,10 @@ static bool parse_import(struct parser *p)
 	p->at += 2;
 	if (slice_is(parse_token_text(p, first + 1), "File"))
 		p->file_import = parse_span(p, first);
+	else if (slice_is(parse_token_text(p, first + 1), "Directory"))
+		p->directory_import = parse_span(p, first);
 	else
-		diagnostics_hint(p->diagnostics, parse_error(p, first + 1, "only `File` can be imported"),
+		diagnostics_hint(p->diagnostics, parse_error(p, first + 1, "only `File` and `Directory` can be imported"),
 		                 "files that are registered together see each other's names");
 	return true;
 }
@@ -323,6 +325,7 @@ static void parse_file(struct parser *p, struct syntax_file *file)
 	}
 	file->source = p->source;
 	file->file_import = p->file_import;
+	file->directory_import = p->directory_import;
 	file->declarations = parse_collect(p, 0, sizeof *file->declarations, &file->declaration_count);
 }
 
@@ -350,13 +353,26 @@ void parse_finish(struct parser *p)
 	mem_free(p->tokens);
 }
 
-static void parse_source(const struct source *source, bool basic, struct arena *arena, struct diagnostics *diagnostics,
-                         struct syntax_file *ret_file)
+enum grammar { GRAMMAR_BASIC, GRAMMAR_PLAIN_WORDS, GRAMMAR_FULL };
+
+static void parse_source(const struct source *source, enum grammar grammar, struct arena *arena,
+                         struct diagnostics *diagnostics, struct syntax_file *ret_file)
 {
 	struct parser p;
-	parse_init(&p, source, 0, (uint32_t)source->text.size, basic, arena, diagnostics);
+	parse_init(&p, source, 0, (uint32_t)source->text.size, grammar == GRAMMAR_BASIC, arena, diagnostics);
+	p.plain_words = grammar != GRAMMAR_FULL;
 	parse_file(&p, ret_file);
 	parse_finish(&p);
+}
+
+static bool is_valid_in(const struct source *source, enum grammar grammar, struct arena *arena,
+                        struct syntax_file *ret_file)
+{
+	struct diagnostics found = {.count = 0};
+	parse_source(source, grammar, arena, &found, ret_file);
+	bool valid = found.error_count == 0;
+	diagnostics_finish(&found);
+	return valid;
 }
 
 static int check_size(const struct source *source, struct error *error)
@@ -388,12 +404,11 @@ int parser_parse(const struct source *sources, size_t source_count, struct synta
 	ret_syntax->files = arena_alloc(&ret_syntax->arena, source_count * sizeof *ret_syntax->files);
 	for (size_t i = 0; i < source_count; i++) {
 		/* Nothing separates bindings, so { a = x[1] } and { a = f"b" } were valid before there were expressions:
-		 * a binding followed by the value of the block. A file that is valid that way keeps its meaning. */
-		struct diagnostics basic = {.count = 0};
-		parse_source(&sources[i], true, &ret_syntax->arena, &basic, &ret_syntax->files[i]);
-		if (basic.error_count > 0)
-			parse_source(&sources[i], false, &ret_syntax->arena, diagnostics, &ret_syntax->files[i]);
-		diagnostics_finish(&basic);
+		 * a binding followed by the value of the block. A file that is valid that way keeps its meaning, and so
+		 * does one that is valid with `do` as a name, as in `if do { … }`. */
+		if (!is_valid_in(&sources[i], GRAMMAR_BASIC, &ret_syntax->arena, &ret_syntax->files[i]) &&
+		    !is_valid_in(&sources[i], GRAMMAR_PLAIN_WORDS, &ret_syntax->arena, &ret_syntax->files[i]))
+			parse_source(&sources[i], GRAMMAR_FULL, &ret_syntax->arena, diagnostics, &ret_syntax->files[i]);
 	}
 	return result_of(diagnostics, errors_before, error);
 }

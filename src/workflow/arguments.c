@@ -28,6 +28,7 @@ int argument_from_word(const struct type *type, struct slice word, const char *w
                        struct buffer *warning, struct error *error)
 {
 	struct error syntax = {0};
+	type = type_required(type);
 	if (type->kind == TYPE_TEXT) {
 		json_quote(out, word);
 		return 0;

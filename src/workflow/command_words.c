@@ -3,26 +3,30 @@
 #include "base/buffer.h"
 #include "base/json.h"
 #include "workflow/types/file_value.h"
+#include "workflow/types/normal_text.h"
 #include "workflow/engine/instance.h"
 
 #define WORD_VALUE_SIZE_MAX (8u << 20) /* the largest value_max: a node does not know the setting */
 
-/* A Text as its characters, all else as JSON. */
+/* A Text as its characters, a File as its path, all else as JSON in its normal form. */
 static const char *word_of(const struct type *type, struct slice value, struct arena *arena)
 {
+	struct buffer paths = BUFFER_EMPTY;
 	struct buffer characters = BUFFER_EMPTY;
-	if (type->kind == TYPE_TEXT && json_kind(value) == JSON_STRING) {
+	type = type_required(type);
+	if (file_inputs_of_type(type, value, &paths))
+		value = buffer_slice(&paths);
+	if ((type->kind == TYPE_TEXT || type_is_stored(type)) && json_kind(value) == JSON_STRING)
 		json_unquote(&characters, value);
-		value = buffer_slice(&characters);
-	} else if (file_value_word(type, value, &characters)) {
-		value = buffer_slice(&characters);
-	}
-	const char *word = arena_string(arena, value);
+	else
+		normal_text_append(value, &characters);
+	const char *word = arena_string(arena, buffer_slice(&characters));
+	buffer_finish(&paths);
 	buffer_finish(&characters);
 	return word;
 }
 
-static int evaluate(const struct command_word *word, struct slice args, struct arena *arena, const char **ret_word,
+static int evaluate(const struct command_word *word, struct slice args, struct arena *arena, struct slice *ret_value,
                     struct error *error)
 {
 	const struct instance_limits limits = {.value_size = WORD_VALUE_SIZE_MAX};
@@ -34,7 +38,7 @@ static int evaluate(const struct command_word *word, struct slice args, struct a
 	text_release(held);
 	if (step.state == INSTANCE_COMPLETED) {
 		held = instance_result(instance);
-		*ret_word = word_of(word->expression->result, text_slice(held), arena);
+		*ret_value = slice_of(arena_string(arena, text_slice(held)));
 		text_release(held);
 	} else {
 		if (!instance_failure_message(instance, &reason))
@@ -46,12 +50,17 @@ static int evaluate(const struct command_word *word, struct slice args, struct a
 	return step.state == INSTANCE_COMPLETED ? 0 : ERR_INVALID;
 }
 
-int command_word(const struct definition *definition, const struct command_word *word, struct slice args,
-                 struct arena *arena, const char **ret_word, struct error *error)
+/* `args` is arranged. */
+static int one_word(const struct definition *definition, const struct command_word *word, struct slice args,
+                    struct arena *arena, const char **ret_word, struct error *error)
 {
 	struct slice value;
-	if (word->param == COMMAND_WORD_EXPRESSION)
-		return evaluate(word, args, arena, ret_word, error);
+	if (word->param == COMMAND_WORD_EXPRESSION) {
+		int result = evaluate(word, args, arena, &value, error);
+		if (result == 0)
+			*ret_word = word_of(word->expression->result, value, arena);
+		return result;
+	}
 	if (word->param < 0) {
 		*ret_word = arena_string(arena, word->literal);
 		return 0;
@@ -63,17 +72,61 @@ int command_word(const struct definition *definition, const struct command_word 
 	return 0;
 }
 
+int command_word(const struct definition *definition, const struct command_word *word, struct slice args,
+                 struct arena *arena, const char **ret_word, struct error *error)
+{
+	return one_word(definition, word, file_inputs_arrange(definition->argument_files, args, arena), arena, ret_word, error);
+}
+
+static void add_word(struct buffer *words, const char *word)
+{
+	buffer_append(words, &word, sizeof word);
+}
+
+/* Null gives no word, as the value or as an item. */
+static void spread(const struct type *type, struct slice value, struct arena *arena, struct buffer *words)
+{
+	struct json_iterator items;
+	struct slice key;
+	struct slice item;
+	if (json_kind(value) == JSON_NULL)
+		return;
+	type = type_required(type);
+	if (type->kind != TYPE_LIST) {
+		add_word(words, word_of(type, value, arena));
+		return;
+	}
+	for (json_iterate(&items, value); json_next(&items, &key, &item);)
+		if (json_kind(item) != JSON_NULL)
+			add_word(words, word_of(type->parts[0], item, arena));
+}
+
 int command_words(const struct definition *definition, const struct command_word *exec, uint32_t count, struct slice args,
                        struct arena *arena, const char *const **ret_words, struct error *error)
 {
-	const char **words = arena_alloc(arena, (count + 1) * sizeof *words);
-	for (uint32_t i = 0; i < count; i++) {
-		int result = command_word(definition, &exec[i], args, arena, &words[i], error);
-		if (result != 0)
-			return result;
+	struct buffer words = BUFFER_EMPTY;
+	int result = 0;
+	args = file_inputs_arrange(definition->argument_files, args, arena);
+	for (uint32_t i = 0; i < count && result == 0; i++) {
+		const char *word = NULL;
+		struct slice list;
+		bool spreads = command_word_spreads(&exec[i]);
+		if (!spreads && (result = one_word(definition, &exec[i], args, arena, &word, error)) == 0)
+			add_word(&words, word);
+		else if (spreads && (result = evaluate(&exec[i], args, arena, &list, error)) == 0)
+			spread(exec[i].expression->result, list, arena, &words);
 	}
-	*ret_words = words;
-	return 0;
+	if (result == 0 && count > 0 && words.size == 0)
+		result = error_set(error, ERR_INVALID, "the command has no words, because its lists are empty");
+	if (result == 0 && words.size / sizeof(char *) > count + COMMAND_SPREAD_MAX)
+		result = error_set(error, ERR_INVALID,
+		                   "the lists of the command have more than %u items; read them from standard input instead",
+		                   COMMAND_SPREAD_MAX);
+	add_word(&words, NULL);
+	if (result == 0)
+		*ret_words = memcpy(arena_alloc(arena, words.size), words.data, words.size);
+	buffer_finish(&words);
+	return result;
 }
 
 int command_variables(const struct definition *definition, const struct process_variable *env, uint32_t count,

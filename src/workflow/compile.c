@@ -221,6 +221,9 @@ static uint32_t lower_body(struct compiler *compiler, struct block_draft *block,
 		lower_pattern(root, from.pattern, element);
 	lower_to(compiler, root, from.value, result);
 	draft_close(root);
+	bool only_params = true;
+	for (const struct capture *capture = root->captures; capture != NULL; capture = capture->hh.next)
+		only_params = only_params && capture->outer->param;
 	draft_capture_params(block, root);
 	struct program *program = body.full ? NULL : draft_program(&body, result);
 	draft_finish(&body);
@@ -229,6 +232,8 @@ static uint32_t lower_body(struct compiler *compiler, struct block_draft *block,
 		return 0;
 	}
 	program->is_timer = from.pattern == NULL && from.value->kind == CORE_SLEEP;
+	program->is_cleanup = strcmp(word, "finally") == 0;
+	program->reads_only_params = only_params;
 	return draft_body(block->draft, program);
 }
 
@@ -253,8 +258,8 @@ static void lower_scopes(struct compiler *compiler, struct block_draft *block, c
 	if (core->scopes.list != NULL)
 		draft_operand(draft, list);
 	for (uint32_t i = 0; i < core->scopes.count; i++) {
-		const char *word = core->scopes.kind == TERM_TRY ? "try" : core->scopes.kind != TERM_UNDO ? "arm"
-		                   : i == 0                      ? "do"  : "undo";
+		const char *word = core->scopes.kind == TERM_TRY ? "try" : core->scopes.kind < TERM_UNDO ? "arm"
+		                   : i == 0                      ? "do"  : core->scopes.kind == TERM_UNDO ? "undo" : "finally";
 		lower_body(compiler, block, word, ++compiler->scope_count, core->scopes.bodies[i]);
 	}
 	draft_term(block, core->scopes.kind, out, index, first);
@@ -270,6 +275,9 @@ static void lower_operation(struct compiler *compiler, struct block_draft *block
 		shown.size = (size_t)(line_end - shown.data);
 	if (shown.size < source.size)
 		shown = slice_of(check_format(compiler->checker, "%.*s…", SLICE_ARGS(json_trim(shown))));
+	if (core->operation.kind == OPERATION_CONVERT)
+		core->operation.operands[1]->json =
+			slice_of(check_format(compiler->checker, "%u", draft_type(block->draft, core->operation.target)));
 	lower_items(compiler, block, TERM_OPERATION,
 	            term_operation_index(core->operation.kind, draft_name(block->draft, shown)), core->operation.operands,
 	            core->operation.count, out);
@@ -341,7 +349,8 @@ static void lower_to(struct compiler *compiler, struct block_draft *block, const
 		lower_each(compiler, block, core, out);
 		break;
 	case CORE_SLEEP:
-		lower_items(compiler, block, TERM_SLEEP, 0, &core->operand, 1, out);
+	case CORE_NOW:
+		lower_items(compiler, block, TERM_SLEEP, core->kind == CORE_NOW ? SLEEP_CLOCK : 0, &core->operand, 1, out);
 		break;
 	case CORE_SIGNAL:
 		lower_items(compiler, block, TERM_SIGNAL, draft_name(draft, core->signal.name), &core->signal.key,

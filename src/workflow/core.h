@@ -45,6 +45,7 @@ enum core_kind {
 	CORE_CALL,
 	CORE_EACH,
 	CORE_SLEEP,
+	CORE_NOW,
 	CORE_SIGNAL,
 	CORE_BLOCK,
 	CORE_OPERATION,
@@ -130,7 +131,7 @@ struct core {
 			struct core *body;
 			uint32_t limit;
 		} each;
-		struct core *operand; /* SLEEP */
+		struct core *operand; /* SLEEP, NOW */
 		struct {
 			struct slice name;
 			struct core *key; /* NULL: none */
@@ -142,6 +143,7 @@ struct core {
 		} block;
 		struct {
 			enum operation kind;
+			const struct type *target; /* OPERATION_CONVERT */
 			struct core **operands;
 			uint32_t count;
 		} operation;

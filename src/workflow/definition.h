@@ -24,9 +24,16 @@ struct command_word {
 	const struct definition *expression; /* if param is COMMAND_WORD_EXPRESSION: a workflow that makes no calls */
 };
 
+/* `...e`, which gives a word for each item of a list. The literal of an expression is its source. */
+static inline bool command_word_spreads(const struct command_word *word)
+{
+	return word->param == COMMAND_WORD_EXPRESSION && word->literal.data[0] == '.';
+}
+
 struct process_file {
 	struct slice path; /* relative, plain, no ".."; its content is the attachment of that path */
 	struct slice hash; /* of the content, 32 lower-case hex digits (XXH128); from the attachments */
+	uint32_t mode;     /* of a File argument; 0: the usual one */
 };
 
 /* Its content is in the nodes' stores instead of the catalog, and its hash is "SHA256:SIZE". */
@@ -60,7 +67,7 @@ struct process_settings {
 	msec timeout;       /* of an attempt, from its start; default 1 h */
 	msec start_timeout; /* from ready to started; 0: none */
 	msec heartbeat;     /* longest silence while running; 0: none */
-	uint32_t retries;   /* further attempts; default 2 */
+	uint32_t retries;   /* further attempts; default 2. UINT32_MAX: unlimited */
 	msec backoff;       /* before the second attempt, doubles; default 1 s */
 	msec backoff_max;   /* default 1 min */
 	uint32_t concurrency; /* attempts that may run at the same time in the whole cluster; 0: no limit */
@@ -115,6 +122,8 @@ struct definition {
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;
 	bool scoped;                      /* workflows: it, or one that it calls, has try, race, undo or with */
+	bool decides;                     /* workflows: it, or one that it calls, has a fail, signal or sleep of its own */
+	const struct definition *newer;   /* the next version, once that is registered */
 };
 
 /* A process with the settings of a `with` has the number of those in the upper bits of its version, so that every node

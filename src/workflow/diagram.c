@@ -74,6 +74,13 @@ static uint32_t add_gate(struct builder *builder, uint32_t from, struct slice la
 	return gate;
 }
 
+static uint32_t add_gate_to(struct builder *builder, uint32_t to, struct slice label)
+{
+	uint32_t gate = add_point(builder, label);
+	add_link(builder, gate, to);
+	return gate;
+}
+
 static uint32_t add_channels(struct builder *builder, const struct program *program)
 {
 	uint32_t base = (uint32_t)builder->point_count;
@@ -127,6 +134,11 @@ static void add_scopes(struct builder *builder, const struct frame *frame, const
 		end = add_body(builder, frame, bodies[0], NULL, NONE, &captured);
 		ungated.gate = add_gate(builder, end, SLICE("undo"));
 		add_body(builder, &ungated, bodies[1], NULL, ungated.gate, &captured);
+	} else if (term->kind == TERM_FINALLY) {
+		end = add_body(builder, frame, bodies[0], NULL, NONE, &captured);
+		ungated.gate = add_gate(builder, end, SLICE("finally"));
+		add_link(builder, add_body(builder, &ungated, bodies[1], "finally", NONE, &captured),
+		         add_gate_to(builder, frame->base + operands[0], SLICE("after")));
 	} else {
 		const char *kind = term->kind == TERM_TRY ? "try" : "race";
 		const char *label = term->kind == TERM_TRY ? "try" : term->kind == TERM_RACE ? "race arm" : "race each";
@@ -136,7 +148,7 @@ static void add_scopes(struct builder *builder, const struct frame *frame, const
 	}
 	/* The outcome and the value reach the rest of the workflow through the case that follows. */
 	add_link(builder, end, frame->base + term->subject);
-	if (term->kind == TERM_UNDO)
+	if (term->kind >= TERM_UNDO)
 		add_link(builder, end, frame->base + operands[0]);
 }
 
@@ -165,8 +177,8 @@ static void add_case(struct builder *builder, const struct frame *frame, const s
 	for (uint32_t arm = 0; arm < term->count / 3; arm++, arms += 3) {
 		struct frame inner = *frame;
 		struct slice name = arms[0] == TERM_ANY_LABEL ? SLICE("_") : frame->program->names[arms[0]];
-		/* An undo does not delay or choose anything. */
-		if (scope == NULL || scope->kind != TERM_UNDO)
+		/* An undo or a cleanup does not choose anything. */
+		if (scope == NULL || scope->kind < TERM_UNDO)
 			inner.gate = add_gate(builder, branch, arm_label(builder, scope, arm, name));
 		if (arms[1] != TERM_NO_CHANNEL)
 			add_link(builder, inner.gate, frame->base + arms[1]);
@@ -183,7 +195,7 @@ static uint32_t add_producer(struct builder *builder, const struct frame *frame,
 		node = add_node(builder, frame, definition_kind_name(program->callees[term->index]->kind),
 		                program->callees[term->index]->name);
 	else if (term->kind == TERM_SLEEP)
-		node = add_node(builder, frame, "sleep", SLICE("sleep"));
+		node = add_node(builder, frame, "sleep", term->index == SLEEP_CLOCK ? SLICE("now") : SLICE("sleep"));
 	else if (term->kind == TERM_SIGNAL)
 		node = add_node(builder, frame, "signal", program->names[term->index]);
 	else if (term->kind == TERM_OPERATION && term_operation(term) == OPERATION_FAIL)

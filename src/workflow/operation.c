@@ -24,9 +24,10 @@ struct evaluation {
 const char *operation_name(enum operation operation)
 {
 	static const char *const names[] = {
-		"+",     "-",    "*",       "/",    "%",     "negate", "duration", "concatenate", "==",
-		"!=",    "<",    "<=",      ">",    ">=",    "!",      "len",      "range",       "contains",
-		"split", "join", "flatten", "text", "match", "paths",  "len",      "index",       "fail",
+		"+",      "-",        "*",        "/",         "%",       "negate", "duration", "concatenate",
+		"==",     "!=",       "<",        "<=",        ">",       ">=",     "!",        "len",
+		"range",  "contains", "split",    "join",      "flatten", "text",   "match",    "paths",
+		"number", "slice",    "presence", "exit_code", "as",      "len",    "index",    "fail",
 	};
 	_Static_assert(sizeof names / sizeof names[0] == OPERATION_FAIL + 1, "one name for each operation");
 	return names[operation];
@@ -266,13 +267,23 @@ static void give_flattened(struct evaluation *evaluation)
 	buffer_append_char(evaluation->out, ']');
 }
 
+static bool starts_character(char byte)
+{
+	return ((unsigned char)byte & 0xC0) != 0x80;
+}
+
+static int64_t character_count(struct slice text)
+{
+	int64_t count = 0;
+	for (size_t i = 0; i < text.size; i++)
+		count += starts_character(text.data[i]);
+	return count;
+}
+
 static void give_length(struct evaluation *evaluation)
 {
-	struct slice text = characters(evaluation->operands[0], &evaluation->first);
-	int64_t length = 0;
-	for (size_t i = 0; i < text.size; i++)
-		length += ((unsigned char)text.data[i] & 0xC0) != 0x80;
-	buffer_append_decimal(evaluation->out, length);
+	buffer_append_decimal(evaluation->out,
+	                      character_count(characters(evaluation->operands[0], &evaluation->first)));
 }
 
 static void give_split(struct evaluation *evaluation)
@@ -312,7 +323,107 @@ static void give_joined(struct evaluation *evaluation)
 
 static void give_paths(struct evaluation *evaluation)
 {
-	file_values_as_paths(evaluation->operands[1], evaluation->operands[0], "", evaluation->out);
+	file_inputs_as_paths(evaluation->operands[1], evaluation->operands[0], evaluation->out);
+}
+
+static void give_number(struct evaluation *evaluation)
+{
+	struct slice text = json_trim(characters(evaluation->operands[0], &evaluation->first));
+	bool negative = text.size > 0 && text.data[0] == '-';
+	size_t from = negative || (text.size > 1 && text.data[0] == '+' && text.data[1] != '-');
+	while (from + 1 < text.size && text.data[from] == '0' && text.data[from + 1] >= '0' &&
+	       text.data[from + 1] <= '9')
+		from++;
+	buffer_append_string(evaluation->out, negative ? "-" : "");
+	buffer_append(evaluation->out, text.data + from, text.size - from);
+	struct slice json = buffer_slice(evaluation->out);
+	if (json_check(json, NULL) != 0 || json_trim(json).size != json.size || json_kind(json) != JSON_NUMBER)
+		evaluation->failure = "the text is not a number";
+}
+
+/* Where a bound of a slice lies among `count` items. A negative one counts from the end. */
+static int64_t slice_bound(struct evaluation *evaluation, uint32_t operand, int64_t count)
+{
+	int64_t bound = operand == 1 ? 0 : count;
+	struct slice json = evaluation->operands[operand];
+	if (json_kind(json) != JSON_NULL && !number_to_integer(number_parse(json), &bound))
+		evaluation->failure = "a bound is not a 64-bit integer";
+	if (bound < 0)
+		return bound < -count ? 0 : count + bound;
+	return bound < count ? bound : count;
+}
+
+static void slice_list(struct evaluation *evaluation)
+{
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	int64_t count = (int64_t)json_count(evaluation->operands[0]);
+	int64_t from = slice_bound(evaluation, 1, count);
+	int64_t to = slice_bound(evaluation, 2, count);
+	buffer_append_char(evaluation->out, '[');
+	json_iterate(&iterator, evaluation->operands[0]);
+	for (int64_t i = 0; i < to && json_next(&iterator, &key, &item); i++) {
+		if (i > from)
+			buffer_append_char(evaluation->out, ',');
+		if (i >= from)
+			buffer_append_slice(evaluation->out, item);
+	}
+	buffer_append_char(evaluation->out, ']');
+}
+
+static size_t character_offset(struct slice text, int64_t index)
+{
+	size_t at = 0;
+	while (at < text.size && (!starts_character(text.data[at]) || index-- > 0))
+		at++;
+	return at;
+}
+
+static void give_slice(struct evaluation *evaluation)
+{
+	if (json_kind(evaluation->operands[0]) == JSON_ARRAY) {
+		slice_list(evaluation);
+		return;
+	}
+	struct slice text = characters(evaluation->operands[0], &evaluation->first);
+	int64_t count = character_count(text);
+	size_t from = character_offset(text, slice_bound(evaluation, 1, count));
+	size_t to = character_offset(text, slice_bound(evaluation, 2, count));
+	json_quote(evaluation->out, (struct slice){text.data + from, to > from ? to - from : 0});
+}
+
+/* --- optional values --- */
+
+static void give_presence(struct evaluation *evaluation)
+{
+	if (json_kind(evaluation->operands[0]) == JSON_NULL)
+		buffer_append_string(evaluation->out, "\"null\"");
+	else
+		buffer_format(evaluation->out, "{\"some\":%.*s}", SLICE_ARGS(evaluation->operands[0]));
+}
+
+/* Failure is a structural type that programs spell out, compare and pass on, so it cannot gain a member. The code is
+ * read from the message, which starts with it; that of a job first names the task and the node. */
+static void give_exit_code(struct evaluation *evaluation)
+{
+	static const char prefix[] = "exit code ";
+	struct slice cause = SLICE("\"\"");
+	struct slice quoted = SLICE("\"\"");
+	long long code;
+	json_member(evaluation->operands[0], SLICE("cause"), &cause);
+	json_member(evaluation->operands[0], SLICE("message"), &quoted);
+	const char *message = characters(quoted, &evaluation->first).data;
+	const char *colon = strncmp(message, "task ", 5) == 0 ? strstr(message, ": ") : NULL;
+	if (colon != NULL)
+		message = colon + 2;
+	const char *digits = strncmp(message, prefix, sizeof prefix - 1) == 0 ? message + sizeof prefix - 1 : "";
+	struct slice number = {digits, strspn(digits, "0123456789")};
+	if (json_key_equal(inside(cause), SLICE("error")) && number.size > 0 &&
+	    json_integer(number, 0, 255, &code) == 0)
+		buffer_append_decimal(evaluation->out, code);
+	else
+		buffer_append_string(evaluation->out, "null");
 }
 
 /* --- dispatch --- */
@@ -349,6 +460,8 @@ int operation_apply(enum operation operation, const struct slice *operands, uint
 		[OPERATION_SPLIT] = give_split,       [OPERATION_JOIN] = give_joined,
 		[OPERATION_FLATTEN] = give_flattened, [OPERATION_FORMAT] = give_format,
 		[OPERATION_MATCH] = give_match,       [OPERATION_PATHS] = give_paths,
+		[OPERATION_NUMBER] = give_number,     [OPERATION_SLICE] = give_slice,
+		[OPERATION_PRESENCE] = give_presence, [OPERATION_EXIT_CODE] = give_exit_code,
 	};
 	struct evaluation evaluation = {.operands = operands, .count = count, .limit = limit, .out = out};
 	if (operation <= OPERATION_REMAINDER)

@@ -31,8 +31,13 @@ enum operation {
 	OPERATION_FORMAT, /* any number of values as one text: the characters of strings, the JSON of all others */
 	OPERATION_MATCH, /* a value and a list: the position of the first equal item as a label ("0", "1", …), or "_" */
 	OPERATION_PATHS, /* a value and its shape (file_value.h): the value with each File replaced by its path */
+	OPERATION_NUMBER,
+	OPERATION_SLICE,     /* a text or list, and two bounds, which may be null */
+	OPERATION_PRESENCE,  /* an optional value as a choice: "null", or {"some": value} */
+	OPERATION_EXIT_CODE, /* of a Failure */
 	/* The engine evaluates these itself. */
-	OPERATION_COUNT, /* the length of a list */
+	OPERATION_CONVERT, /* a value, and the index of a type among those of the program */
+	OPERATION_COUNT,   /* the length of a list */
 	OPERATION_INDEX,
 	OPERATION_FAIL,
 };

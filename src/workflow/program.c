@@ -182,12 +182,18 @@ static void print_each(struct printer *printer, const struct term *term)
 
 uint32_t program_body_count(const struct program *program, const struct term *term)
 {
-	return term->kind == TERM_RACE ? program->operands[term->first + 1] : term->kind == TERM_UNDO ? 2 : 1;
+	return term->kind == TERM_RACE ? program->operands[term->first + 1] : term->kind >= TERM_UNDO ? 2 : 1;
+}
+
+struct slice program_workflow(const struct program *program)
+{
+	const char *slash = memchr(program->name.data, '/', program->name.size);
+	return slash != NULL ? (struct slice){program->name.data, (size_t)(slash - program->name.data)} : program->name;
 }
 
 const char *program_scope_word(const struct term *term)
 {
-	static const char *const words[] = {"Try", "Race", "RaceEach", "Undo"};
+	static const char *const words[] = {"Try", "Race", "RaceEach", "Undo", "Finally"};
 	return words[term->kind - TERM_TRY];
 }
 
@@ -209,7 +215,7 @@ static void print_scopes(struct printer *printer, const struct term *term)
 static void print_served(struct printer *printer, const struct term *term)
 {
 	if (term->kind == TERM_SLEEP) {
-		buffer_append_string(printer->out, "Sleep(");
+		buffer_append_string(printer->out, term->index == SLEEP_CLOCK ? "Now(" : "Sleep(");
 		print_channels(printer, term, 0, "");
 	} else if (term->kind == TERM_OPERATION) {
 		buffer_format(printer->out, "Op(%s", operation_name(term_operation(term)));
@@ -280,6 +286,7 @@ static void print_term(struct printer *printer, const struct term *term, uint32_
 	case TERM_RACE:
 	case TERM_RACE_EACH:
 	case TERM_UNDO:
+	case TERM_FINALLY:
 		print_scopes(printer, term);
 		break;
 	default:

@@ -32,6 +32,7 @@
  *   Race(body …, a, …; w, v)      TERM_RACE       run each body in a scope; send the number of the winner on w, its value on v
  *   RaceEach(body, c, a, …; w, v) TERM_RACE_EACH  the same, with one scope for each element of the list on c
  *   Undo(body undo, a, …; w, v)   TERM_UNDO       run the body, record the undo for its value, send "0" on w and the value on v
+ *   Finally(body cleanup, a, …; w, v) TERM_FINALLY run the body, then the cleanup however the body ends; send as Undo does
  *
  * `left` and `right` are labels. `true` and `false` are labels without payload as far as TERM_CASE goes.
  */
@@ -64,7 +65,7 @@ enum term_kind {
 	TERM_EACH,       /* subject = c; index: body (of ->bodies); operands: o, limit (0: none given), then the captured
 	                    channels. Body program: parameter 0 is the element, then the captured ones. Captured channels
 	                    are shared by all elements (copied) */
-	TERM_SLEEP,      /* subject = o; operands: d (a Duration). The result is unit */
+	TERM_SLEEP,      /* subject = o; operands: d (a Duration). The result is unit; with index SLEEP_CLOCK, the time */
 	TERM_SIGNAL,     /* subject = o; index: name; operands: none, or the channel of the key; see signal_types */
 	TERM_OPERATION,  /* subject = o; index: see term_operation_index; operands: channels */
 	/* These have subject = w; index: the first body; operands: v, a number, then the captured channels of each body. */
@@ -72,8 +73,10 @@ enum term_kind {
 	TERM_RACE,       /* the number: how many bodies */
 	TERM_RACE_EACH,  /* the number: the limit (0: none given). The first channel is the list; parameter 0 is an element */
 	TERM_UNDO,       /* two bodies. Parameter 0 of the second is the value of the first */
+	TERM_FINALLY,    /* two bodies */
 };
 
+#define SLEEP_CLOCK 1u /* now() is a sleep of no duration, so that its result is recorded like that of any call */
 #define TERM_NO_CHANNEL UINT32_MAX
 #define TERM_ANY_LABEL UINT32_MAX
 
@@ -143,12 +146,18 @@ struct program {
 	struct program **bodies;    /* of TERM_EACH and of scopes */
 	uint32_t body_count;
 	bool is_timer;              /* an arm of a race that is only a sleep */
+	bool is_cleanup;            /* what follows `finally` */
+	bool reads_only_params;     /* a body that captures nothing but parameters of its workflow */
+	const struct type **types;  /* that OPERATION_CONVERT checks */
 	struct slice *channel_names; /* what the source calls channel i; empty where it has no name; may be NULL */
 };
 
 /* How many bodies a term with scopes has. */
 uint32_t program_body_count(const struct program *program, const struct term *term);
-/* "Try", "Race", "RaceEach" or "Undo". */
+/* The name of the workflow that a program is a part of. */
+struct slice program_workflow(const struct program *program);
+
+/* "Try", "Race", "RaceEach", "Undo" or "Finally". */
 const char *program_scope_word(const struct term *term);
 
 /* Prints as the table above writes it, one parallel term a line, guarded blocks indented, bodies after it. */

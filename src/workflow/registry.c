@@ -6,6 +6,7 @@
 #include "workflow/check/check.h"
 #include "workflow/compile.h"
 #include "workflow/fingerprint.h"
+#include "workflow/latest.h"
 #include "base/suggest.h"
 #include "workflow/overrides.h"
 #include "workflow/unit.h"
@@ -125,22 +126,12 @@ const struct definition *registry_find(const struct registry *registry, struct s
 	return named->versions[version == 0 ? named->count - 1 : version - 1];
 }
 
-static bool can_stand_for(const struct definition *definition, const struct definition *other)
-{
-	bool can = definition->kind == other->kind && definition->param_count == other->param_count &&
-	           type_equal(definition->result, other->result);
-	for (uint32_t i = 0; i < other->param_count && can; i++)
-		can = slice_equal(definition->params[i].name, other->params[i].name) &&
-		      type_equal(definition->params[i].type, other->params[i].type);
-	return can;
-}
-
 const struct definition *registry_newest_of(const struct registry *registry, const struct definition *process)
 {
 	const struct named *named = find_named(registry, process->name);
 	size_t version = named->count;
 	assert(process->kind == DEFINITION_PROCESS && process->version <= named->count);
-	while (version > process->version && !can_stand_for(named->versions[version - 1], process))
+	while (version > process->version && !latest_has_signature(named->versions[version - 1], process))
 		version--;
 	return named->versions[version - 1];
 }
@@ -181,6 +172,8 @@ static void add_definition(struct registry *registry, const struct definition *d
 		named->name = definition->name;
 		HASH_ADD_KEYPTR(hh, registry->names, named->name.data, named->name.size, named);
 	}
+	if (named->count > 0)
+		((struct definition *)(uintptr_t)named->versions[named->count - 1])->newer = definition;
 	mem_grow(named->versions, named->capacity, named->count + 1);
 	named->versions[named->count++] = definition;
 }

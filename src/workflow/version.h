@@ -51,6 +51,9 @@ enum {
 	FEATURE_DIRECTORIES = 4, /* as values */
 	FEATURE_IMAGES = 4,
 	FEATURE_LIMIT_BY = 4, /* and the limits of the newest version apply to all calls */
+	FEATURE_LATEST_WORKFLOWS = 4,
+	FEATURE_MORE_EXPRESSIONS = 4, /* `now`, `number`, slices, conversions, exit codes and spread words */
+	FEATURE_NORMAL_TEXT = 4,      /* `text` does not depend on the layout of its operand */
 	FEATURE_OPTIONAL_TYPES = 4,
 	FEATURE_PAUSED_JOB_STEPS = 4,
 	FEATURE_QUEUES = 4,
@@ -59,6 +62,7 @@ enum {
 	FEATURE_SIGNAL_KEY_VALUES = 4,
 	FEATURE_STOP_FIRST = 4,
 	FEATURE_TEMPLATES = 4,
+	FEATURE_UNLIMITED_RETRIES = 4, /* of a process */
 	FEATURE_VOLUMES = 4,
 };
 

@@ -24,8 +24,11 @@ enum node_kind {
 	NODE_IF,         /* if a % 2 == 0 sign b < 500 { c } else { d }, where the sign is && or || */
 	NODE_CASE,       /* case a % 3 { 0 -> b  1 -> c  _ -> d } */
 	NODE_LET,        /* v = a  v + b */
+	NODE_DO,         /* do { a  b } */
+	NODE_OPTIONAL,   /* a if that is even and null if not, by way of a text and of Json, ?? b */
 	NODE_ASIDE,      /* _ = a  b, where a is a call */
 	NODE_UNDO,       /* v = P(key, a) undo U(key, v)  b, where a is a constant or a variable */
+	NODE_FINALLY,    /* do { v = P(key, a)  b finally U(key, v) }, with the same a */
 	NODE_FAIL,       /* fail after a, where a is a call */
 	NODE_DIVIDE,     /* 12 / (a % 3), where a is a call */
 	NODE_TRY,        /* try a else f -> b; without b, fail f */

@@ -193,6 +193,37 @@ static struct timed evaluate_try(const struct node *node, const struct environme
 	return evaluate(node->b, environment, body.failure.time, scope);
 }
 
+/* The body is no scope of the language: it stops with its parent, and its failure is the parent's. */
+static struct timed evaluate_finally(const struct node *node, const struct environment *environment, int64_t start,
+                                     struct scope *scope)
+{
+	struct environment inner = *environment;
+	struct scope body;
+	int64_t key = node->id + environment->key_offset;
+	struct timed bound = call(scope, CALLEE_PROCESS, key, evaluate(node->a, environment, start, scope),
+	                          scope->kill_at);
+	if (bound.time >= scope->stop_at)
+		return nothing;
+	inner.variables[node->number] = bound;
+	struct timed value = evaluate_body(node->b, 0, &inner, bound.time, &body, scope->stop_at, scope->kill_at);
+	int64_t complete = later(value.time, body.busy_until);
+	merge(scope, &body);
+	scope->blocked = scope->blocked || body.blocked;
+	fail_at(scope, body.failure.value, body.failure.time);
+	if (body.blocked || body.failure.time != NEVER || complete >= scope->stop_at) {
+		assert(scope->undo_count < UNDOS_MAX);
+		scope->undos[scope->undo_count++] = (struct undo){key, bound};
+		return nothing;
+	}
+	struct behaviour cleanup = behaviour_of(CALLEE_UNDO, key, bound.value);
+	int64_t end = complete + cleanup.duration;
+	scope->calls += call_digest(CALLEE_UNDO, key, bound.value, complete, end);
+	scope->busy_until = later(scope->busy_until, end);
+	if (cleanup.fails && end > scope->stop_at)
+		scope->undo_failed = earlier(scope->undo_failed, end);
+	return cleanup.fails ? fail_at(scope, key, end) : (struct timed){value.value, end};
+}
+
 static struct timed sum(struct timed first, struct timed second)
 {
 	return (struct timed){first.value + second.value, later(first.time, second.time)};
@@ -314,6 +345,13 @@ static struct timed evaluate(const struct node *node, const struct environment *
 	case NODE_ASIDE:
 	case NODE_UNDO:
 		return evaluate_binding(node, environment, start, scope);
+	case NODE_DO:
+		return evaluate(node->b, environment, evaluate(node->a, environment, start, scope).time, scope);
+	case NODE_OPTIONAL:
+		a = evaluate(node->a, environment, start, scope);
+		return a.value % 2 == 0 ? a : evaluate(node->b, environment, a.time, scope);
+	case NODE_FINALLY:
+		return evaluate_finally(node, environment, start, scope);
 	case NODE_TRY:
 		return evaluate_try(node, environment, start, scope);
 	case NODE_RACE:

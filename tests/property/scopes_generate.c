@@ -32,12 +32,13 @@ static struct node *leaf(struct generator *generator, struct context context)
 
 static struct node *any(struct generator *generator, struct context context)
 {
-	static const enum node_kind favourites[] = {NODE_CALL, NODE_UNDO, NODE_UNDO, NODE_TRY, NODE_TRY, NODE_RACE};
+	static const enum node_kind favourites[] = {NODE_CALL, NODE_UNDO, NODE_UNDO,   NODE_TRY,
+	                                            NODE_TRY,  NODE_RACE, NODE_FINALLY};
 	if (context.depth <= 0)
 		return draw(generator, 2) == 0 ? leaf(generator, context) : generate(generator, context, NODE_CALL);
 	enum node_kind kind = (enum node_kind)(NODE_CALL + draw(generator, NODE_KIND_COUNT - NODE_CALL));
 	if (draw(generator, 3) == 0 || (context.in_each && kind >= NODE_EACH))
-		kind = favourites[draw(generator, 6)];
+		kind = favourites[draw(generator, sizeof favourites / sizeof favourites[0])];
 	return generate(generator, context, kind);
 }
 
@@ -46,13 +47,13 @@ static void generate_parts(struct generator *generator, struct context outer, st
 	struct context context = {outer.depth - 1, outer.variables, outer.in_each || node->kind >= NODE_EACH};
 	struct context bound = {context.depth, context.variables + 1, context.in_each};
 	enum node_kind kind = node->kind;
-	if (kind == NODE_UNDO || (kind == NODE_CALL && context.depth < 0))
+	if (kind == NODE_UNDO || kind == NODE_FINALLY || (kind == NODE_CALL && context.depth < 0))
 		node->a = leaf(generator, context);
 	else if (kind == NODE_ASIDE || kind == NODE_FAIL || kind == NODE_DIVIDE || kind >= NODE_RACE)
 		node->a = generate(generator, context, NODE_CALL);
 	else
 		node->a = any(generator, context);
-	if (kind == NODE_LET || kind == NODE_UNDO)
+	if (kind == NODE_LET || kind == NODE_UNDO || kind == NODE_FINALLY)
 		node->b = any(generator, bound);
 	else if (kind == NODE_RACE)
 		node->b = generate(generator, context, NODE_CALL);
@@ -91,6 +92,10 @@ static const char *template_of(const struct node *node)
 		[NODE_IF] = "(if @a % 2 == 0 @s@s @b < 500 { @c } else { @d })",
 		[NODE_CASE] = "(case @a % 3 { 0 -> @b  1 -> @c  _ -> @d })",
 		[NODE_LET] = "({ v@n = @a  v@n + @b })",
+		[NODE_DO] = "(do { @a\n @b })",
+		[NODE_OPTIONAL] = "({ t@i = @a  o@i = number(f\"x{t@i}\"[1:]) as Json as Number  "
+				  "((if o@i % 2 == 0 { o@i } else { null }) as Number?) ?? @b })",
+		[NODE_FINALLY] = "(do { v@n = P(@k, @a)  @b finally U(@k, v@n) })",
 		[NODE_ASIDE] = "({ _ = @a  @b })",
 		[NODE_UNDO] = "({ v@n = P(@k, @a) undo U(@k, v@n)  @b })",
 		[NODE_FAIL] = "((fail text(@k)) as Number after @a)",

@@ -143,7 +143,8 @@ static void read_outcome(struct run *run)
 		instance_error(run->instance, &run->text);
 		const char *error = buffer_string(&run->text);
 		run->outcome.ending = ENDING_FAILED;
-		run->outcome.value = strstr(error, "an undo failed") == error ? -1
+		bool unwinding = strstr(error, "an undo failed") == error || strstr(error, "a cleanup failed") == error;
+		run->outcome.value = unwinding ? -1
 		                     : strstr(error, "division by zero") != NULL
 		                             ? DIVISION_CODE
 		                             : number_of(slice_of(strrchr(error, ' ') + 1));

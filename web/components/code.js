@@ -11,7 +11,7 @@ const SHOWN_CHARACTERS = 20_000;
 const HIGHLIGHTED_CHARACTERS = 8000;
 const SHOWN_FILES = 20;
 const KEYWORDS = new Set(
-  "process workflow type job import case each in limit race try else fail undo after with as if left right sleep signal".split(
+  "process workflow type job import case each in limit race try else fail undo after with as if do finally left right sleep signal".split(
     " ",
   ),
 );

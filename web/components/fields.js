@@ -244,6 +244,7 @@ function required(field, type, label) {
 
 /** What an empty field means. @param {Type} type @returns {string | null} */
 function emptyValue(type) {
+  if (type.optional) return "null";
   if (type.kind === "list") return "[]";
   if (type.kind !== "pair") return type.text === "Text" ? '""' : type.text === "()" ? "null" : null;
   const parts = type.parts.map(emptyValue);

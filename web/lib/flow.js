@@ -4,11 +4,12 @@
 /** @typedef {{kind: string, text: string, at: number}} Token */
 /** @typedef {{name: string, type: Type, fallback: string | null}} Member `fallback` is the default, as source text. */
 /**
- * @typedef {{kind: "name", text: string}
+ * An optional type is its required one with `optional` set.
+ * @typedef {({kind: "name", text: string}
  *   | {kind: "list", text: string, item: Type}
  *   | {kind: "pair" | "sum", text: string, parts: [Type, Type]}
  *   | {kind: "record", text: string, members: Member[]}
- *   | {kind: "choice", text: string, labels: {name: string, type: Type | null}[]}} Type
+ *   | {kind: "choice", text: string, labels: {name: string, type: Type | null}[]}) & {optional?: boolean}} Type
  */
 
 const TOKEN =
@@ -78,7 +79,7 @@ class Parser {
       const key = this.next();
       this.expect(":");
       const type = this.type();
-      const fallback = this.accept("=") ? this.value() : null;
+      const fallback = this.accept("=") ? this.value() : type.optional ? "null" : null;
       members.push({ name: key.kind === "string" ? JSON.parse(key.text) : key.text, type, fallback });
       this.accept(",");
     }
@@ -107,6 +108,12 @@ class Parser {
 
   /** @returns {Type} */
   atom() {
+    const type = this.required();
+    return this.accept("?") ? { ...type, optional: true } : type;
+  }
+
+  /** @returns {Type} */
+  required() {
     const start = this.position;
     const { text } = this.next();
     if (text === "{") {
@@ -141,7 +148,7 @@ function parameterList(text) {
 export function parametersOf({ kind, signature, source }) {
   const declared = kind === "job" ? jobDefaults(source ?? "") : (parameterList(source ?? "") ?? []);
   const defaults = new Map(declared.map(({ name, fallback }) => [name, fallback]));
-  return parameterList(signature)?.map((p) => ({ ...p, fallback: defaults.get(p.name) ?? null })) ?? null;
+  return parameterList(signature)?.map((p) => ({ ...p, fallback: defaults.get(p.name) ?? p.fallback })) ?? null;
 }
 
 /** A job's `parameters` gives each one either a type or a default. @param {string} source */

@@ -266,6 +266,9 @@ static int reopen_call(void *context, const struct catalog_call *row)
 	enum instance_stop_kind stop = INSTANCE_STOP_NONE;
 	if (state != CALL_FAILED && state != CALL_CANCELLED)
 		return 0;
+	/* An instance that has run its cleanups first returns to the state in which this call was open. */
+	if (reopening->running->workflow->scoped && instance_retry_undos(reopening->running->engine))
+		reopening->running->must_checkpoint = true;
 	/* Not one whose failure was caught, or that has lost a race. */
 	if (reopening->running->workflow->scoped && !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
 		return 0;
@@ -402,7 +405,7 @@ static int go_on_after_retry(struct machine *machine, struct running *running, s
 	int code = running_need_engine(machine, running, error);
 	if (code != 0)
 		return code;
-	running->must_checkpoint = instance_retry_undos(running->engine);
+	running->must_checkpoint = running->must_checkpoint || instance_retry_undos(running->engine);
 	bool posted = running->pending || running->must_checkpoint;
 	if (!posted && running->workflow->scoped && (code = scopes_take_signal(machine, running, &posted)) != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));

@@ -1,4 +1,5 @@
 #include "coordinator/state/internal.h"
+#include "workflow/types/file_value.h"
 
 #include "base/memory.h"
 
@@ -112,8 +113,11 @@ int job_call_begin(struct machine *machine, struct call *call)
 	call->owner->running_count++;
 	call_dirty(machine, call);
 	/* They were checked against the process, whose parameters are the job's. */
-	int fits = definition_accept_args(settings->job, text_slice(call->args), &args, NULL);
-	assert(fits == 0);
+	/* But a workflow can write an invalid File as a record. Its task then fails. */
+	if (definition_accept_args(settings->job, text_slice(call->args), &args, NULL) != 0)
+		buffer_append_slice(&args, text_slice(call->args));
+	if (machine->version < FEATURE_DIRECTORIES)
+		file_values_drop_modes(settings->job->argument_files, &args);
 	const struct job_origin origin = {
 		.args = buffer_slice(&args),
 		.call = {call->owner->id, call->ref},

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "workflow/types/file_value.h"
 #include "catalog/tables/job_rollouts.h"
 
 #include <assert.h>
@@ -306,6 +307,8 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 	else if (definition_accept_args(definition, command->dispatch_job.args, &args, &refused) != 0)
 		*ret_answer = answer_error(ERR_TYPE, "job %.*s: %s", SLICE_ARGS(name), refused.text);
 	else {
+		if (machine->version < FEATURE_DIRECTORIES)
+			file_values_drop_modes(definition->argument_files, &args);
 		code = periodic != NULL ? job_run_begin(machine, periodic, definition, buffer_slice(&args), key, &job)
 		                        : job_create(machine, definition,
 		                                     &(struct job_origin){.key = key, .args = buffer_slice(&args)}, &job);

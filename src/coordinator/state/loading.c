@@ -45,13 +45,18 @@ struct instance_limits machine_limits(const struct machine *machine)
 		.reductions = machine->settings.reductions_max,
 		.each_window = machine->settings.each_window,
 		.value_size = machine->settings.value_max,
+		.text_keeps_layout = machine->version < FEATURE_NORMAL_TEXT,
 	};
 }
 
+/* The fourth number of an instance's limits, which is left out if it is 0. */
+enum { LIMITS_RENEWED = 1, LIMITS_NORMAL_TEXT = 2 };
+
 void limits_print(const struct instance_limits *limits, bool renewed, struct buffer *out)
 {
-	uint32_t numbers[] = {limits->reductions, limits->each_window, limits->value_size, 1};
-	for (size_t i = 0; i < (renewed ? 4 : 3); i++) {
+	uint32_t flags = (renewed ? LIMITS_RENEWED : 0) | (limits->text_keeps_layout ? 0 : LIMITS_NORMAL_TEXT);
+	uint32_t numbers[] = {limits->reductions, limits->each_window, limits->value_size, flags};
+	for (size_t i = 0; i < (flags != 0 ? 4 : 3); i++) {
 		buffer_append_char(out, i == 0 ? '[' : ',');
 		buffer_append_decimal(out, numbers[i]);
 	}
@@ -63,7 +68,7 @@ bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *r
 	struct json_iterator numbers;
 	struct slice key;
 	struct slice number;
-	long long value[4];
+	long long value[4] = {0};
 	size_t count = 0;
 	if (text.data == NULL || json_check(text, NULL) != 0 || json_kind(text) != JSON_ARRAY)
 		return false;
@@ -74,9 +79,10 @@ bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *r
 	}
 	if (count < 3)
 		return false;
-	*ret_renewed = count == 4;
+	*ret_renewed = (value[3] & LIMITS_RENEWED) != 0;
 	*ret_limits = (struct instance_limits){
 		.reductions = (uint32_t)value[0], .each_window = (uint32_t)value[1], .value_size = (uint32_t)value[2]};
+	ret_limits->text_keeps_layout = (value[3] & LIMITS_NORMAL_TEXT) == 0;
 	return true;
 }
 

@@ -5,6 +5,7 @@
 #include "catalog/tables/replay.h"
 #include "coordinator/state/signals.h"
 #include "coordinator/state/starts.h"
+#include "workflow/engine/timers.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -463,7 +464,10 @@ static int fire(struct machine *machine, const struct catalog_timer *timer, stru
 			return catalog_failed(machine, code, error);
 		code = signals_return_early(machine, running, call->ref);
 	} else {
-		code = call_return(machine, call, text_create(SLICE("null")), SLICE(""));
+		struct text *result = running->workflow->program != NULL
+		                              ? instance_timer_result(running->engine, call->ref, call->called_ms)
+		                              : text_create(SLICE("null"));
+		code = call_return(machine, call, result, SLICE(""));
 	}
 	if (code != 0)
 		return catalog_failed(machine, code, error);

@@ -230,7 +230,9 @@ int attachments_link(const struct process_file *files, uint32_t count, const cha
 	for (uint32_t i = 0; i < count && result == 0; i++) {
 		char *from = mem_format("%s/%.*s", staging, SLICE_ARGS(files[i].path));
 		const char *path = from + strlen(staging) + 1;
-		if (process_file_is_stored(&files[i]) && file_link_below(from, handle, path) != 0)
+		bool is_directory = from[strlen(from) - 1] == '/';
+		if (process_file_is_stored(&files[i]) &&
+		    (is_directory ? file_make_parents(handle, path) : file_link_below(from, handle, path)) != 0)
 			result = io_error(error, "link", path);
 		mem_free(from);
 	}

@@ -38,8 +38,11 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	struct arena arena = {0};
 	uint32_t input_count = 0;
 	struct transfer *transfer = transfer_create(call->directory, on_placed, call);
-	const struct process_file *inputs = file_values_as_attachments(call->process->argument_files,
-	                                                               text_slice(call->args), &arena, &input_count);
+	struct process_file *inputs = file_values_as_attachments(call->process->argument_files, text_slice(call->args),
+	                                                         &arena, &input_count);
+	/* The child of an isolated pool may be another user, who does not own the files of its calls. */
+	for (uint32_t i = 0; i < input_count && call->isolated && call->kind != CALL_EXEC; i++)
+		inputs[i].mode |= (inputs[i].mode & 0500) >> 3 | (inputs[i].mode & 0500) >> 6;
 	transfer->isolated = call->isolated;
 	transfer_add_attachments(transfer, attachments, count);
 	transfer_add_attachments(transfer, inputs, input_count);

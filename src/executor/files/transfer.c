@@ -3,7 +3,12 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "executor/calls/directory_listing.h"
+#include "executor/files/file_io.h"
 #include "workflow/check/check.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
 
 static char *keep(struct transfer *transfer, struct slice text)
 {
@@ -33,13 +38,27 @@ static struct transfer_item *add_item(struct transfer *transfer, struct slice pa
 	return &transfer->items[transfer->count++];
 }
 
+static void make_empty_directory(struct transfer *transfer, struct slice path)
+{
+	char *whole = mem_format("%s/%.*s", transfer->directory, SLICE_ARGS(path));
+	if (check_path_fault(check_attachment_path(path)) != NULL || file_make_parents(AT_FDCWD, whole) != 0)
+		transfer->failure = "cannot create an empty directory of a Directory argument";
+	mem_free(whole);
+}
+
 void transfer_add_attachments(struct transfer *transfer, const struct process_file *files, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {
 		if (!process_file_is_stored(&files[i]))
 			continue;
+		if (files[i].path.size > 0 && files[i].path.data[files[i].path.size - 1] == '/') {
+			make_empty_directory(transfer, files[i].path);
+			continue;
+		}
 		struct transfer_item *item = add_item(transfer, files[i].path);
 		item->mode = strncmp(item->path, FILE_INPUTS, strlen(FILE_INPUTS)) == 0 ? 0444 : 0755;
+		if (files[i].mode != 0)
+			item->mode = files[i].mode & 0555;
 		if (!file_id_parse(files[i].hash, &item->id) || check_path_fault(files[i].path) != NULL)
 			transfer->failure = "a File argument has an invalid name, size or SHA-256";
 	}
@@ -49,11 +68,16 @@ void transfer_add_attachments(struct transfer *transfer, const struct process_fi
 static int add_result(void *context, struct slice value, struct buffer *out)
 {
 	struct buffer path = BUFFER_EMPTY;
+	struct transfer *transfer = context;
+	struct stat status;
 	(void)out;
 	if (json_kind(value) != JSON_STRING)
 		return 0;
 	json_unquote(&path, value);
-	add_item(context, buffer_slice(&path));
+	struct transfer_item *item = add_item(transfer, buffer_slice(&path));
+	char *whole = mem_format("%s/%s", item->path[0] == '/' ? "" : transfer->directory, item->path);
+	item->mode = stat(whole, &status) == 0 ? status.st_mode : FILE_MODE_USUAL;
+	mem_free(whole);
 	buffer_finish(&path);
 	return 0;
 }
@@ -61,9 +85,16 @@ static int add_result(void *context, struct slice value, struct buffer *out)
 void transfer_add_results(struct transfer *transfer, struct slice shape, struct slice value, const char *other,
                           bool disposable)
 {
+	struct buffer listed = BUFFER_EMPTY;
+	struct error error;
+	int directories = directories_list(shape, value, transfer->directory, other, &listed, &error);
+	if (directories < 0)
+		transfer->failure = keep(transfer, slice_of(error.text));
+	transfer->has_directories = directories != 0;
 	transfer->collects = true;
 	transfer->shape = slice_of(keep(transfer, shape));
-	transfer->value = slice_of(keep(transfer, value));
+	transfer->value = slice_of(keep(transfer, directories > 0 ? buffer_slice(&listed) : value));
+	buffer_finish(&listed);
 	transfer->other = other != NULL ? keep(transfer, slice_of(other)) : NULL;
 	transfer->disposable = disposable;
 	file_values_map(transfer->shape, transfer->value, add_result, transfer, NULL);
@@ -71,7 +102,8 @@ void transfer_add_results(struct transfer *transfer, struct slice shape, struct 
 
 struct transfer *transfer_start(struct transfer *take_transfer, const struct file_store *store)
 {
-	if (take_transfer->count == 0 || store->start == NULL) {
+	bool idle = take_transfer->count == 0 && !take_transfer->has_directories && take_transfer->failure == NULL;
+	if (idle || store->start == NULL) {
 		destroy(take_transfer);
 		return NULL;
 	}
@@ -94,7 +126,7 @@ static int write_result(void *context, struct slice value, struct buffer *out)
 	}
 	const struct transfer_item *item = (*next)++;
 	const char *slash = strrchr(item->path, '/');
-	file_value_write(out, slice_of(slash != NULL ? slash + 1 : item->path), &item->id);
+	file_value_write_mode(out, slice_of(slash != NULL ? slash + 1 : item->path), &item->id, item->mode);
 	return 0;
 }
 

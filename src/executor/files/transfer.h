@@ -13,7 +13,7 @@ typedef void transfer_done(void *owner, const char *failure, struct slice value)
 struct transfer_item {
 	struct file_id id; /* when collecting, the store fills it in */
 	const char *path;
-	mode_t mode; /* when placing */
+	mode_t mode; /* its permissions */
 	bool linked; /* for the store: it is placed as a hard link */
 };
 
@@ -28,6 +28,7 @@ struct transfer {
 	bool isolated;         /* the step must not share a file with the store, so files are always copied */
 	const char *failure;   /* known from the start; the store only reports it */
 	struct slice shape;
+	bool has_directories; /* so the result changes even if there is no file to move */
 	struct slice value;
 	transfer_done *done; /* NULL: cancelled */
 	void *owner;

@@ -74,7 +74,8 @@ static int start_placing(struct move *move, const struct transfer_item *item, co
 	if (move->directory < 0 || move->from < 0)
 		return fail(move, "read the content of");
 	move->left = 0;
-	if (item->linked && file_link_below(stored, move->directory, item->path) == 0)
+	/* A link would have the store's permissions, which let everybody read. */
+	if (item->linked && (item->mode & S_IROTH) != 0 && file_link_below(stored, move->directory, item->path) == 0)
 		return 0;
 	move->to = file_create_below(move->directory, item->path, item->mode);
 	if (move->to < 0 || fchmod(move->to, item->mode) != 0)
@@ -253,11 +254,12 @@ void programs_transfer(struct programs *programs, struct transfer *take_transfer
 	move->end = take_transfer->collects ? take_transfer->count : 0;
 	move->directory = move->from = move->to = -1;
 	TAILQ_INSERT_TAIL(&programs->moves, move, link);
-	if (take_transfer->failure == NULL) {
+	if (take_transfer->failure == NULL && take_transfer->count > 0) {
 		proceed(move);
 		return;
 	}
-	error_set(&move->error, ERR_INVALID, "%s", take_transfer->failure);
+	if (take_transfer->failure != NULL)
+		error_set(&move->error, ERR_INVALID, "%s", take_transfer->failure);
 	jobs_give(programs->movers, &move->job);
 }
 

@@ -37,7 +37,8 @@ static void keep_lists(struct arena *arena, const struct allocation_order *order
 	for (uint32_t i = 0; i < order->env_count; i++)
 		env[i] = (struct process_variable){keep(arena, order->env[i].name), keep(arena, order->env[i].value), NULL};
 	for (uint32_t i = 0; i < order->file_count; i++)
-		files[i] = (struct process_file){keep(arena, order->files[i].path), keep(arena, order->files[i].hash)};
+		files[i] = (struct process_file){keep(arena, order->files[i].path), keep(arena, order->files[i].hash),
+		                                 order->files[i].mode};
 	for (uint32_t i = 0; i < order->port_count; i++)
 		ports[i] = (struct job_port){keep(arena, order->ports[i].name), order->ports[i].number};
 	kept->env = env;

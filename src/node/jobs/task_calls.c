@@ -24,6 +24,7 @@ static void add_inputs(const struct allocation *allocation, Clusterd__Wire__Task
 		clusterd__wire__task_file__init(file);
 		file->path = to_bytes(inputs[i].path);
 		file->hash = to_bytes(inputs[i].hash);
+		file->mode = inputs[i].mode;
 	}
 }
 

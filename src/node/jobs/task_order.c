@@ -38,7 +38,10 @@ static void pack_command(const struct allocation *allocation, Clusterd__Wire__Ta
 	const struct process_variable *env = settings->env;
 	if (command_variables(definition, settings->env, settings->env_count, args, arena, &env, error) == 0)
 		command_words(definition, settings->exec, settings->exec_count, args, arena, &words, error);
-	order->argv = arena_alloc(arena, (settings->exec_count + sizeof report / sizeof *report) * sizeof *order->argv);
+	size_t word_count = 0;
+	while (words[word_count] != NULL)
+		word_count++;
+	order->argv = arena_alloc(arena, word_count * sizeof *order->argv);
 	for (; words[order->n_argv] != NULL; order->n_argv++)
 		order->argv[order->n_argv] = to_bytes(slice_of(words[order->n_argv]));
 	order->n_env = settings->env_count;
@@ -311,7 +314,8 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 	for (size_t i = 0; i < packed->n_env; i++)
 		env[i] = (struct process_variable){to_slice(packed->env[i]->name), to_slice(packed->env[i]->value), NULL};
 	for (size_t i = 0; i < packed->n_files; i++)
-		files[i] = (struct process_file){to_slice(packed->files[i]->path), to_slice(packed->files[i]->hash)};
+		files[i] = (struct process_file){to_slice(packed->files[i]->path), to_slice(packed->files[i]->hash),
+		                                 packed->files[i]->mode};
 	for (size_t i = 0; i < packed->n_ports; i++) {
 		if (packed->ports[i]->number > UINT16_MAX)
 			return ERR_INVALID;

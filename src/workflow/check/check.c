@@ -176,6 +176,10 @@ static bool check_param(struct checker *checker, const struct syntax_param *from
 	if (from->default_value != NULL)
 		param->has_default = check_default(checker, from->default_value, param->type, param->name,
 		                                   &param->default_json);
+	if (from->default_value == NULL && param->type->kind == TYPE_OPTIONAL) {
+		param->has_default = true;
+		param->default_json = SLICE("null");
+	}
 	return from->default_value == NULL || param->has_default;
 }
 
@@ -338,7 +342,9 @@ static void check_body(struct checker *checker, struct declared *declared)
 		.why = check_format(checker, "the result of `%.*s`", SLICE_ARGS(definition->name)),
 		.span = syntax->result->span,
 	};
+	checker->decision_count = 0;
 	declared->body = check_block(checker, syntax->body, &expected);
+	declared->definition->decides = checker->decision_count > 0;
 	check_scope_leave(checker, 0);
 	check_unused(checker, checker->diagnostics->error_count == errors);
 	checker->current = NULL;
@@ -382,6 +388,10 @@ void checker_run(struct checker *checker, const struct syntax *syntax)
 			check_body(checker, &checker->declared[i]);
 	check_recursion(checker);
 	check_signals(checker);
+	if (checker->version >= FEATURE_SEQUENCES && checker->diagnostics->error_count == 0) {
+		check_idle_guards(checker);
+		check_loops_follow(checker);
+	}
 	if (checker->version >= FEATURE_SOURCE_HINTS)
 		warn_of_empty_files(checker, syntax);
 }

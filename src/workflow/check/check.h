@@ -9,6 +9,9 @@
  *   check_call.c        calls, sleep, signal, after
  *   check_choice.c      case, if
  *   check_failure.c     try, race, undo, fail
+ *   check_optional.c    optional values, and conversions from Json
+ *   check_order.c       do; warnings about lines whose order or undo has no effect
+ *   check_latest.c      warnings about versions that `@latest` will not take up
  *   check_operation.c   operators, functions, f-strings
  *   check_word.c        expressions in `exec` and `env`; `with`
  *   check_graph.c       rules about workflows that call one another */
@@ -46,6 +49,7 @@ struct declared {
 	uint32_t index;
 	enum declared_state state;     /* of its signature */
 	bool broken;                   /* its signature is not known */
+	bool called_latest;            /* a workflow that the unit calls with `@latest` */
 	uint32_t variant_depth;        /* how many variants it is away from a process that is none */
 	struct definition *definition;
 	struct variable **params;      /* workflows */
@@ -73,6 +77,7 @@ struct alias;
 struct expected;
 struct type_info;
 struct type_class;
+struct idle_guard;
 
 struct checker {
 	struct unit *unit;
@@ -107,6 +112,10 @@ struct checker {
 	size_t unused_count;
 	size_t unused_capacity;
 	uint32_t guards; /* how many arms, bodies, … are around */
+	uint32_t call_count;     /* calls so far */
+	uint32_t decision_count; /* `fail`, `signal` and `sleep` so far, except those that `after` waits for */
+	struct idle_guard *idle_guards;
+	struct idle_guard *open_guards; /* those whose block is still being checked */
 	bool in_word;    /* in a word of `exec` or `env`, which cannot make calls */
 	uint32_t foreign_types; /* one bit for each type name of another language that was warned about */
 };
@@ -142,6 +151,7 @@ bool check_same(struct checker *checker, const struct type *left, const struct t
 const struct type *check_pair_type(struct checker *checker, const struct type *left, const struct type *right);
 const struct type *check_sum_type(struct checker *checker, const struct type *left, const struct type *right);
 const struct type *check_list_type(struct checker *checker, const struct type *item);
+const struct type *check_optional_type(struct checker *checker, const struct type *type);
 /* A type as a message shows it; long ones are cut. In the checker's arena. */
 const char *check_show(struct checker *checker, const struct type *type);
 size_t check_type_size(struct checker *checker, const struct type *type);
@@ -243,6 +253,7 @@ void check_unknown_member(struct checker *checker, const struct type *type, cons
 /* check_call.c */
 struct core *check_call(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 struct core *check_sleep(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+struct core *check_now(struct checker *checker, const struct syntax_expr *expr);
 struct core *check_signal(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 struct core *check_after(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 struct checked_signal *check_signal_find(const struct declared *declared, struct slice name);
@@ -260,6 +271,41 @@ struct core *check_race(struct checker *checker, const struct syntax_expr *expr,
 struct core *check_fail(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 /* Binds the pattern of a binding with an `undo`, whose value is checked already. False after an error. */
 bool check_undo(struct checker *checker, const struct syntax_binding *from, struct core_binding *binding);
+
+struct core *check_finally(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+
+/* check_optional.c */
+/* An expression that puts a value together, or is null, where an optional one is expected. */
+bool check_builds_optional(const struct syntax_expr *expr, const struct expected *expected);
+struct core *check_optional(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+/* Whether every value of `type` is one of `wanted`, because `wanted` is the same but for more question marks. */
+bool check_widens(struct checker *checker, const struct type *type, const struct type *wanted);
+/* An optional value as the choice `null | some(A)`. */
+struct core *check_presence(struct checker *checker, struct core *optional);
+struct core *check_otherwise(struct checker *checker, const struct syntax_expr *expr);
+/* A member of a record, of an optional record, or the exit code of a Failure. */
+struct core *check_member_of(struct checker *checker, struct core *operand, const struct syntax_expr *expr);
+struct core *check_as(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
+
+/* check_order.c */
+/* What the checker had seen before a line of a block. */
+struct line_start {
+	uint32_t decision_count;
+	struct link **links;
+};
+struct line_start check_line_start(const struct checker *checker);
+/* After a binding of a block is checked. */
+void check_line_end(struct checker *checker, const struct syntax_block *block, const struct syntax_binding *line,
+                    struct line_start start);
+/* After the value of a block is checked. */
+void check_lines_end(struct checker *checker, const struct syntax_block *block);
+/* Makes each line of a block wait for the one before it. */
+void check_sequence(struct checker *checker, struct core *block);
+/* Once all workflows are checked. */
+void check_idle_guards(struct checker *checker);
+
+/* check_latest.c */
+void check_loops_follow(struct checker *checker);
 
 /* check_operation.c */
 struct core *check_operation(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);

@@ -112,10 +112,13 @@ static void fill_args(struct checker *checker, struct call_args *args, const str
 
 static void take_latest(struct checker *checker, const struct syntax_ref *ref, struct core *call)
 {
-	if (call->call.target.definition->kind != DEFINITION_PROCESS)
-		diagnostics_hint(checker->diagnostics,
-		                 diagnostics_error(checker->diagnostics, ref->span, "`@latest` applies to processes only"),
-		                 "an instance keeps the versions of its workflows, because recovery replays them");
+	if (call->call.target.definition->kind != DEFINITION_PROCESS) {
+		check_needs_version(checker, FEATURE_LATEST_WORKFLOWS, ref->span, "`@latest` on a workflow");
+		/* A later version may have scopes. */
+		checker->current->definition->scoped = true;
+		if (call->call.target.declared != NULL)
+			call->call.target.declared->called_latest = true;
+	}
 	call->call.options = arena_alloc(&checker->unit->arena, sizeof *call->call.options);
 	call->call.options->latest = true;
 }
@@ -145,6 +148,7 @@ struct core *check_call(struct checker *checker, const struct syntax_expr *expr,
 	if (args.callee == NULL)
 		return NULL;
 	fill_args(checker, &args, expr);
+	checker->call_count++;
 	struct core *core = check_new(checker, CORE_CALL, args.callee->result, expr->span);
 	core->call.target = target;
 	core->call.args = args.values;
@@ -163,7 +167,21 @@ struct core *check_sleep(struct checker *checker, const struct syntax_expr *expr
 		return NULL;
 	struct core *core = check_new(checker, CORE_SLEEP, &check_type_unit, expr->span);
 	core->operand = operand;
+	checker->decision_count++;
 	return check_conform(checker, core, expected);
+}
+
+struct core *check_now(struct checker *checker, const struct syntax_expr *expr)
+{
+	if (expr->operation.count != 0 || checker->in_word) {
+		diagnostics_error(checker->diagnostics, expr->span,
+		                  checker->in_word ? "a word of a command cannot contain `now`; pass the time as an argument"
+		                                   : "`now` takes no arguments");
+		return NULL;
+	}
+	struct core *core = check_new(checker, CORE_NOW, &check_type_number, expr->span);
+	core->operand = check_constant(checker, &check_type_duration, SLICE("0"), expr->span);
+	return core;
 }
 
 struct checked_signal *check_signal_find(const struct declared *declared, struct slice name)
@@ -227,6 +245,7 @@ struct core *check_signal(struct checker *checker, const struct syntax_expr *exp
 	                : key->type->kind == TYPE_TEXT   ? SIGNAL_KEY_TEXT
 	                : key->type->kind == TYPE_NUMBER ? SIGNAL_KEY_NUMBER
 	                                                 : SIGNAL_KEY_OTHER;
+	checker->decision_count++;
 	if (expected->type != NULL && !check_same(checker, expected->type, signal->type)) {
 		struct diagnostic *diagnostic = diagnostics_error(
 			checker->diagnostics, expr->span,
@@ -244,7 +263,11 @@ struct core *check_after(struct checker *checker, const struct syntax_expr *expr
 	checker->guards++;
 	struct core *operand = check_expression(checker, expr->after.operand, expected);
 	checker->guards--;
+	uint32_t decisions = checker->decision_count;
 	struct core *gate = check_expression(checker, expr->after.gate, EXPECTED_NONE);
+	/* `x after sleep(d)` only delays a value, but `P(x) after sleep(d)` is there to delay the call. */
+	if (operand != NULL && operand->kind == CORE_CALL)
+		checker->decision_count = decisions;
 	if (operand == NULL || gate == NULL)
 		return NULL;
 	struct core *core = check_new(checker, CORE_AFTER, operand->type, expr->span);

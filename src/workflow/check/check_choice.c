@@ -229,6 +229,8 @@ static struct core *check_subject(struct checker *checker, struct case_check *ch
 		return check_expression(checker, expr->choice.subject, &condition);
 	}
 	struct core *subject = check_expression(checker, expr->choice.subject, EXPECTED_NONE);
+	if (subject != NULL && subject->type->kind == TYPE_OPTIONAL)
+		return check_presence(checker, subject);
 	check->literals = subject != NULL && expr->choice.arms[0].literal != NULL &&
 	                  (subject->type->kind == TYPE_TEXT || subject->type->kind == TYPE_NUMBER ||
 	                   check_takes_anything(subject->type));

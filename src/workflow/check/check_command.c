@@ -12,8 +12,9 @@ static bool take_param(const struct setting_context *context, const struct synta
 	suggestion_init(&suggestion, value->text);
 	for (uint32_t i = 0; i < definition->param_count; i++) {
 		if (slice_equal(definition->params[i].name, value->text)) {
+			const struct type *type = definition->params[i].type;
 			word->param = (int)i;
-			return true;
+			return type == NULL || setting_word_fits(context->checker, type, false, value->span);
 		}
 		suggestion_try(&suggestion, definition->params[i].name);
 	}
@@ -115,7 +116,12 @@ static bool take_variable(const struct setting_context *context, const struct sy
 		check_needs_version(context->checker, FEATURE_EXPRESSIONS, value->span, "a parameter in `env`");
 	variable->value = value->text;
 	variable->word = word;
-	return take_word(context, key, value, true, word);
+	if (!take_word(context, key, value, true, word))
+		return false;
+	if (command_word_spreads(word))
+		diagnostics_error(context->checker->diagnostics, value->span,
+		                  "a variable has one value, so `...` cannot be used in `env`");
+	return !command_word_spreads(word);
 }
 
 void settings_check_pool_env(const struct setting_context *context)

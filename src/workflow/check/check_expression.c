@@ -59,7 +59,11 @@ void check_mismatch(struct checker *checker, struct span span, const struct expe
 	if (expected->why != NULL && expected->span.source != NULL)
 		diagnostics_note(checker->diagnostics, diagnostic, expected->span, "%s is %s", expected->why,
 		                 check_show(checker, expected->type));
-	if (!hint_open_type(checker, diagnostic, type) && !hint_open_type(checker, diagnostic, expected->type) &&
+	if (type != NULL && type->kind == TYPE_OPTIONAL && check_same(checker, type->parts[0], expected->type))
+		diagnostics_hint(checker->diagnostics, diagnostic, "it may be null; give a value for that case with `??`");
+	else if (type != NULL && type->kind == TYPE_JSON && checker->version >= FEATURE_MORE_EXPRESSIONS)
+		diagnostics_hint(checker->diagnostics, diagnostic, "convert it with `as`, which checks the value");
+	else if (!hint_open_type(checker, diagnostic, type) && !hint_open_type(checker, diagnostic, expected->type) &&
 	    expected->why != NULL && expected->span.source == NULL)
 		diagnostics_hint(checker->diagnostics, diagnostic, "%s is %s", expected->why,
 		                 check_show(checker, expected->type));
@@ -82,7 +86,7 @@ struct core *check_conform(struct checker *checker, struct core *core, const str
 	if (core == NULL || core->type == NULL)
 		return NULL;
 	if (expected->type == NULL || expected->type->kind == TYPE_JSON ||
-	    check_same(checker, core->type, expected->type))
+	    check_widens(checker, core->type, expected->type))
 		return core;
 	check_mismatch(checker, core->span, expected, core->type, NULL);
 	return NULL;
@@ -157,39 +161,7 @@ static struct core *check_member(struct checker *checker, const struct syntax_ex
                                  const struct expected *expected)
 {
 	struct core *operand = check_expression(checker, expr->member.operand, EXPECTED_NONE);
-	if (operand == NULL)
-		return NULL;
-	if (operand->type->kind != TYPE_RECORD) {
-		diagnostics_error(checker->diagnostics, expr->member.key.span, "%s has no members",
-		                  check_show(checker, operand->type));
-		return NULL;
-	}
-	const struct type_member *member = check_find_member(operand->type, expr->member.key.text);
-	if (member == NULL) {
-		check_unknown_member(checker, operand->type, &expr->member.key);
-		return NULL;
-	}
-	struct core *core = check_new(checker, CORE_MEMBER, member->type, expr->span);
-	core->member.operand = operand;
-	core->member.key = member->name;
-	return check_conform(checker, core, expected);
-}
-
-static struct core *check_as(struct checker *checker, const struct syntax_expr *expr,
-                             const struct expected *expected)
-{
-	struct expected said = {.type = check_type(checker, expr->as.type), .why = "the type after `as`"};
-	said.unknown = said.type == NULL;
-	said.span = expr->as.type->span;
-	struct core *operand = check_expression(checker, expr->as.operand, &said);
-	if (operand == NULL || said.unknown)
-		return NULL;
-	/* What checks against Json keeps a type of its own; from here on it is Json. */
-	struct core *core = arena_alloc(&checker->arena, sizeof *core);
-	*core = *operand;
-	core->type = said.type;
-	core->span = expr->span;
-	return check_conform(checker, core, expected);
+	return operand != NULL ? check_conform(checker, check_member_of(checker, operand, expr), expected) : NULL;
 }
 
 static struct core *check_each(struct checker *checker, const struct syntax_expr *expr,
@@ -240,18 +212,22 @@ static bool delays_nothing(const struct syntax_binding *binding)
 	return binding->pattern->kind == SYNTAX_PATTERN_ANY && value->kind == SYNTAX_EXPR_SLEEP;
 }
 
-static bool check_binding(struct checker *checker, const struct syntax_binding *from, struct core_binding *binding)
+static bool check_binding(struct checker *checker, bool sequential, const struct syntax_binding *from,
+                          struct core_binding *binding)
 {
+	const struct expected anything = {.type = &check_type_json};
+	bool untyped = sequential && from->pattern->kind == SYNTAX_PATTERN_ANY && !check_synthesizes(checker, from->value);
 	bool fine = true;
-	if (delays_nothing(from)) {
+	if (!sequential && delays_nothing(from)) {
 		struct diagnostic *diagnostic =
 			diagnostics_error(checker->diagnostics, from->span,
 		                          "this has no effect: the other steps do not wait for it");
-		diagnostics_hint(checker->diagnostics, diagnostic, "append `after %.*s` to the step that should wait",
+		diagnostics_hint(checker->diagnostics, diagnostic,
+		                 "append `after %.*s` to the step that should wait, or put the lines in `do { … }`",
 		                 SLICE_ARGS(span_text(from->value->span)));
 		fine = false;
 	}
-	binding->value = check_expression(checker, from->value, EXPECTED_NONE);
+	binding->value = check_expression(checker, from->value, untyped ? &anything : EXPECTED_NONE);
 	if (from->undo != NULL)
 		return check_undo(checker, from, binding) && fine;
 	binding->pattern = check_pattern(checker, from->pattern, binding->value != NULL ? binding->value->type : NULL);
@@ -265,13 +241,24 @@ struct core *check_block(struct checker *checker, const struct syntax_block *blo
 	struct core *core = check_new(checker, CORE_BLOCK, NULL, block->span);
 	core->block.bindings = arena_alloc(&checker->arena, (block->binding_count + 1) * sizeof *core->block.bindings);
 	core->block.count = block->binding_count;
-	for (uint32_t i = 0; i < block->binding_count; i++)
-		fine = check_binding(checker, &block->bindings[i], &core->block.bindings[i]) && fine;
+	uint32_t guards = checker->guards;
+	if (block->sequential)
+		check_needs_version(checker, FEATURE_SEQUENCES, check_head(block->span, 2), "`do`");
+	for (uint32_t i = 0; i < block->binding_count; i++) {
+		struct line_start start = check_line_start(checker);
+		fine = check_binding(checker, block->sequential, &block->bindings[i], &core->block.bindings[i]) && fine;
+		check_line_end(checker, block, &block->bindings[i], start);
+		checker->guards = guards + block->sequential;
+	}
 	core->block.result = check_expression(checker, block->result, expected);
+	checker->guards = guards;
+	check_lines_end(checker, block);
 	check_scope_leave(checker, mark);
 	if (!fine || core->block.result == NULL)
 		return NULL;
 	core->type = core->block.result->type;
+	if (block->sequential && block->binding_count > 0)
+		check_sequence(checker, core);
 	return block->binding_count == 0 ? core->block.result : core;
 }
 
@@ -299,6 +286,9 @@ bool check_synthesizes(struct checker *checker, const struct syntax_expr *expr)
 		return some;
 	case SYNTAX_EXPR_EACH:
 		return check_synthesizes(checker, expr->each.body->result);
+	case SYNTAX_EXPR_OPERATION:
+		return !slice_is(expr->operation.name.text, "finally") ||
+		       check_synthesizes(checker, expr->operation.operands[0]);
 	case SYNTAX_EXPR_WITH:
 		return check_synthesizes(checker, expr->with.operand);
 	case SYNTAX_EXPR_AFTER:
@@ -346,6 +336,8 @@ struct core *check_expression(struct checker *checker, const struct syntax_expr 
 	if (expected->type != NULL && expected->type->kind == TYPE_OPEN &&
 	    (expr->kind == SYNTAX_EXPR_LIST || expr->kind == SYNTAX_EXPR_PAIR || expr->kind == SYNTAX_EXPR_RECORD))
 		return check_open(checker, expr, expected);
+	if (check_builds_optional(expr, expected))
+		return check_optional(checker, expr, expected);
 	switch (expr->kind) {
 	case SYNTAX_EXPR_LEFT:
 	case SYNTAX_EXPR_RIGHT:

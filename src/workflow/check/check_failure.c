@@ -1,6 +1,6 @@
-/* Checks the failure handling of the language: try, race, undo and fail. The first three become the same two things: a
- * term that runs bodies in scopes and reports which outcome there was, and a `case` on that outcome, which runs outside
- * the scopes. */
+/* Checks the failure handling of the language: try, race, undo, finally and fail. The first four become the same two
+ * things: a term that runs bodies in scopes and reports which outcome there was, and a `case` on that outcome, which
+ * runs outside the scopes. */
 #include "workflow/check/check.h"
 
 /* Returns the `case`. The caller fills in the bodies of its subject, and its arms. */
@@ -252,11 +252,36 @@ bool check_undo(struct checker *checker, const struct syntax_binding *from, stru
 	return true;
 }
 
+struct core *check_finally(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
+{
+	const struct syntax_expr *cleanup = expr->operation.operands[1];
+	const struct expected anything = {.type = &check_type_json};
+	check_needs_version(checker, FEATURE_SEQUENCES, expr->operation.name.span, "`finally`");
+	if (checker->in_word) {
+		diagnostics_error(checker->diagnostics, expr->operation.name.span,
+		                  "a word of a command cannot contain `finally`");
+		return NULL;
+	}
+	struct core *core = new_scopes(checker, TERM_FINALLY, 2, 1, expr->span);
+	struct core_body *bodies = bodies_of(core);
+	bodies[0].value = check_expression(checker, expr->operation.operands[0], expected);
+	checker->guards++;
+	bodies[1].value = check_expression(checker, cleanup,
+	                                   check_synthesizes(checker, cleanup) ? EXPECTED_NONE : &anything);
+	checker->guards--;
+	if (bodies[0].value == NULL || bodies[1].value == NULL)
+		return NULL;
+	core->choice.arms[0].body = outcome_of(checker, core);
+	core->type = bodies[0].value->type;
+	return core;
+}
+
 struct core *check_fail(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)
 {
 	const struct expected failure = {.type = &check_type_failure};
 	bool typed = expr->operand->kind != SYNTAX_EXPR_RECORD && check_synthesizes(checker, expr->operand);
 	check_needs_version(checker, FEATURE_SCOPES, check_head(expr->span, 4), "`fail`");
+	checker->decision_count++;
 	struct core *reason = check_expression(checker, expr->operand, typed ? EXPECTED_NONE : &failure);
 	if (reason != NULL && reason->type->kind != TYPE_TEXT &&
 	    !check_same(checker, reason->type, &check_type_failure)) {

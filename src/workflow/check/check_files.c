@@ -1,34 +1,46 @@
-/* Checks `import File`, and the setting `files`, whose entries name attachments or directories of them. */
+/* Checks `import`, and the setting `files`, whose entries name attachments or directories of them. */
 #include "base/memory.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/types/file_value.h"
 
 #define DIRECTORY_FILES_MAX 200000U /* entries that directories add to all `files` of one registration */
 
+static void check_import(struct checker *checker, const struct syntax_file *file, struct span import,
+                         const struct type *type)
+{
+	if (import.source == NULL)
+		return;
+	if (type == &file_type)
+		check_needs_version(checker, FEATURE_IMPORTS, import, "`import`");
+	else
+		check_needs_version(checker, FEATURE_DIRECTORIES, import, "`import Directory`");
+	for (uint32_t i = 0; i < file->declaration_count; i++) {
+		const struct syntax_declaration *declaration = &file->declarations[i];
+		if (declaration->kind == SYNTAX_TYPE && slice_equal(declaration->name.text, type->name))
+			diagnostics_error(checker->diagnostics, declaration->name.span,
+			                  "`%.*s` is imported in this file, so it cannot be declared",
+			                  SLICE_ARGS(type->name));
+	}
+}
+
 void check_imports(struct checker *checker, const struct syntax *syntax)
 {
 	checker->syntax = syntax;
 	for (size_t i = 0; i < syntax->file_count; i++) {
-		const struct syntax_file *file = &syntax->files[i];
-		if (file->file_import.source == NULL)
-			continue;
-		check_needs_version(checker, FEATURE_IMPORTS, file->file_import, "`import`");
-		for (uint32_t k = 0; k < file->declaration_count; k++) {
-			const struct syntax_declaration *declaration = &file->declarations[k];
-			if (declaration->kind == SYNTAX_TYPE && slice_is(declaration->name.text, "File"))
-				diagnostics_error(checker->diagnostics, declaration->name.span,
-				                  "`File` is imported in this file, so it cannot be declared");
-		}
+		check_import(checker, &syntax->files[i], syntax->files[i].file_import, &file_type);
+		check_import(checker, &syntax->files[i], syntax->files[i].directory_import, &directory_type);
 	}
 }
 
 const struct type *check_imported(const struct checker *checker, const struct syntax_type *name)
 {
-	if (checker->syntax == NULL || !slice_is(name->name, "File"))
+	bool directory = slice_equal(name->name, directory_type.name);
+	if (checker->syntax == NULL || (!directory && !slice_equal(name->name, file_type.name)))
 		return NULL;
 	for (size_t i = 0; i < checker->syntax->file_count; i++) {
-		if (checker->syntax->files[i].file_import.source == name->span.source)
-			return &file_type;
+		const struct syntax_file *file = &checker->syntax->files[i];
+		if ((directory ? file->directory_import : file->file_import).source == name->span.source)
+			return directory ? &directory_type : &file_type;
 	}
 	return NULL;
 }
@@ -50,6 +62,7 @@ static void add_file(struct checker *checker, struct file_list *list, size_t ind
 	list->use[index] = IN_DIRECTORY;
 	mem_grow(list->all, list->capacity, list->count + 1);
 	struct process_file *file = &list->all[list->count++];
+	file->mode = 0;
 	file->path = (struct slice){arena_string(&checker->unit->arena, attachment->path), attachment->path.size};
 	file->hash = (struct slice){arena_string(&checker->unit->arena, attachment->hash), attachment->hash.size};
 	if (process_file_is_stored(file))

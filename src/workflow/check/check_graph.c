@@ -130,18 +130,24 @@ static void merge_component(struct checker *checker, const struct components *co
 	}
 }
 
-/* A workflow is scoped if any workflow that runs in its instances is. */
+/* A workflow is scoped if any workflow that runs in its instances is. The same goes for `decides`. */
 static void inherit_scoped(struct checker *checker, const struct components *components, uint32_t component)
 {
 	bool scoped = false;
+	bool decides = false;
 	for (uint32_t i = components->first[component]; i < components->first[component + 1]; i++) {
 		const struct declared *member = &checker->declared[components->members[i]];
 		scoped = scoped || member->definition->scoped;
-		for (const struct link *link = member->links; link != NULL; link = link->next)
+		decides = decides || member->definition->decides;
+		for (const struct link *link = member->links; link != NULL; link = link->next) {
 			scoped = scoped || link->target.definition->scoped;
+			decides = decides || link->target.definition->decides;
+		}
 	}
-	for (uint32_t i = components->first[component]; i < components->first[component + 1]; i++)
+	for (uint32_t i = components->first[component]; i < components->first[component + 1]; i++) {
 		checker->declared[components->members[i]].definition->scoped = scoped;
+		checker->declared[components->members[i]].definition->decides = decides;
+	}
 }
 
 void check_signals(struct checker *checker)

@@ -49,6 +49,7 @@ static const struct signature {
 	{"join", "Tt", 't', OPERATION_JOIN},
 	{"flatten", "L", 'A', OPERATION_FLATTEN},
 	{"text", "a", 't', OPERATION_FORMAT},
+	{"number", "t", 'n', OPERATION_NUMBER},
 };
 
 #define SIGNATURE_COUNT (sizeof signatures / sizeof signatures[0])
@@ -92,11 +93,15 @@ static const struct type *type_of(struct checker *checker, char letter, const st
 /* Whether a type fits a letter. The first one that says what `a` is sets `*any`. */
 static bool fits(struct checker *checker, char letter, const struct type *type, const struct type **any)
 {
+	if (letter == 'A' && *any != NULL && (*any)->kind != TYPE_JSON)
+		return type->kind == TYPE_LIST && check_widens(checker, type->parts[0], *any);
 	if (letter == 'A' || letter == 'L')
 		return type->kind == TYPE_LIST && fits(checker, letter == 'L' ? 'A' : 'a', type->parts[0], any);
 	if (letter == 'a' && *any == NULL)
 		*any = type;
-	return (letter == 'a' && (*any)->kind == TYPE_JSON) ||
+	/* A value can be compared with an optional one. */
+	return (letter == 'a' && ((*any)->kind == TYPE_JSON || check_widens(checker, type, *any) ||
+	                          check_widens(checker, *any, type))) ||
 	       check_same(checker, type, type_of(checker, letter, *any));
 }
 
@@ -241,6 +246,32 @@ static struct core *check_logical(struct checker *checker, const struct syntax_e
 	return core;
 }
 
+static struct core *check_slice(struct checker *checker, const struct syntax_expr *expr)
+{
+	const struct expected bound = {.type = &check_type_number, .why = "a bound of a slice"};
+	struct core **operands = arena_alloc(&checker->arena, 3 * sizeof *operands);
+	bool fine = true;
+	for (uint32_t i = 0; i < 3; i++) {
+		const struct syntax_expr *from = expr->operation.operands[i];
+		operands[i] = check_expression(checker, from,
+		                               i > 0 && from->kind != SYNTAX_EXPR_UNIT ? &bound : EXPECTED_NONE);
+		fine = fine && operands[i] != NULL;
+	}
+	if (!fine)
+		return NULL;
+	const struct type *type = operands[0]->type;
+	if (type->kind != TYPE_TEXT && type->kind != TYPE_LIST) {
+		diagnostics_error(checker->diagnostics, operands[0]->span,
+		                  "a slice is taken of a Text or a list, and this is %s", check_show(checker, type));
+		return NULL;
+	}
+	struct core *core = check_new(checker, CORE_OPERATION, type, expr->span);
+	core->operation.kind = OPERATION_SLICE;
+	core->operation.operands = operands;
+	core->operation.count = 3;
+	return core;
+}
+
 /* In a word of a command a File stands for its path, as it does when it is the whole word. */
 static struct core *check_hole(struct checker *checker, const struct syntax_expr *expr)
 {
@@ -276,14 +307,24 @@ struct core *check_operation(struct checker *checker, const struct syntax_expr *
 {
 	const struct syntax_name *name = &expr->operation.name;
 	bool f_string = slice_is(name->text, "f");
+	bool newer = slice_is(name->text, "now") || slice_is(name->text, "number") || slice_is(name->text, "[:]") ||
+	             slice_is(name->text, "??");
 	struct core *core;
-	check_needs_version(checker, FEATURE_EXPRESSIONS, name->span,
+	if (slice_is(name->text, "finally"))
+		return check_finally(checker, expr, expected);
+	check_needs_version(checker, newer ? FEATURE_MORE_EXPRESSIONS : FEATURE_EXPRESSIONS, name->span,
 	                    f_string ? "an f-string" : check_format(checker, "`%.*s`", SLICE_ARGS(name->text)));
 	if (f_string)
 		core = check_f_string(checker, expr);
 	else if (slice_is(name->text, "&&") || slice_is(name->text, "||"))
 		core = check_logical(checker, expr, name->text.data[0] == '&');
+	else if (slice_is(name->text, "??"))
+		core = check_otherwise(checker, expr);
+	else if (slice_is(name->text, "[:]"))
+		core = check_slice(checker, expr);
+	else if (slice_is(name->text, "now"))
+		core = check_now(checker, expr);
 	else
-		core = check_by_signature(checker, expr, expected->type);
+		core = check_by_signature(checker, expr, expected->type != NULL ? type_required(expected->type) : NULL);
 	return check_conform(checker, core, expected);
 }

@@ -95,10 +95,10 @@ static void apply_on(struct setting_context *context, const struct syntax_settin
 	              &settings_of(context)->on, &settings_of(context)->on_count);
 }
 
-/* A step returns a File by its path. */
+/* A step returns a File or a Directory by its path. */
 static bool is_written_as_text(const struct type *type)
 {
-	return type->kind == TYPE_TEXT || type_is_file(type);
+	return type_required(type)->kind == TYPE_TEXT || type_is_stored(type_required(type));
 }
 
 static void apply_stdout(struct setting_context *context, const struct syntax_setting *setting)
@@ -158,7 +158,13 @@ static void apply_backoff_max(struct setting_context *context, const struct synt
 
 static void apply_retries(struct setting_context *context, const struct syntax_setting *setting)
 {
-	setting_integer(context, &setting->key, setting->value, 0, SETTING_RETRIES_MAX, &settings_of(context)->retries);
+	const struct syntax_value *value = setting->value;
+	if (value->kind != SYNTAX_VALUE_LOWER || !slice_is(value->text, "unlimited")) {
+		setting_integer(context, &setting->key, value, 0, SETTING_RETRIES_MAX, &settings_of(context)->retries);
+		return;
+	}
+	check_needs_version(context->checker, FEATURE_UNLIMITED_RETRIES, value->span, "`retries = unlimited`");
+	settings_of(context)->retries = UINT32_MAX;
 }
 
 static void apply_fatal_exit_codes(struct setting_context *context, const struct syntax_setting *setting)

@@ -53,7 +53,11 @@ void check_unused(struct checker *checker, bool give)
 		struct diagnostic *diagnostic = diagnostics_warning(
 			checker->diagnostics, variable->span, WORDING(checker->version, "`%.*s` is used nowhere",
 			        "`%.*s` is never used"), SLICE_ARGS(variable->name));
-		if (!variable->param)
+		if (!variable->param && checker->version >= FEATURE_SEQUENCES)
+			diagnostics_hint(checker->diagnostics, diagnostic,
+			                 "to make other lines wait for it, use `do { … }` or `after %.*s`; otherwise write `_`",
+			                 SLICE_ARGS(variable->name));
+		else if (!variable->param)
 			diagnostics_hint(checker->diagnostics, diagnostic,
 			                 WORDING(checker->version, "`_` in its place says that this is meant",
 			                         "write `_` instead if this is intended"));

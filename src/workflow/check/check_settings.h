@@ -103,6 +103,8 @@ void job_secrets(struct setting_context *context, const struct syntax_setting *s
 /* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */
 bool setting_expression(const struct setting_context *context, const struct syntax_value *value,
                         struct command_word *ret_word);
+/* Whether a value of this type can be a word, or be spread into words. Reports it if not. */
+bool setting_word_fits(struct checker *checker, const struct type *type, bool spreads, struct span span);
 
 /* check_process.c */
 extern const struct setting_rule process_rules[];

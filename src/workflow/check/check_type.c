@@ -228,6 +228,11 @@ const struct type *check_list_type(struct checker *checker, const struct type *i
 	return new_compound(checker, TYPE_LIST, item, NULL);
 }
 
+const struct type *check_optional_type(struct checker *checker, const struct type *type)
+{
+	return type->kind == TYPE_OPTIONAL ? type : new_compound(checker, TYPE_OPTIONAL, type, NULL);
+}
+
 const char *check_show(struct checker *checker, const struct type *type)
 {
 	struct buffer out = BUFFER_EMPTY;
@@ -383,6 +388,9 @@ static const struct type *resolve_members(struct checker *checker, const struct 
 			member->has_default = check_default(checker, from->default_value, member->type, member->name,
 			                                    &member->default_json);
 			fine = fine && member->has_default;
+		} else if (type->kind == TYPE_RECORD && member->type->kind == TYPE_OPTIONAL) {
+			member->has_default = true;
+			member->default_json = SLICE("null");
 		}
 	}
 	return fine ? type : NULL;
@@ -428,6 +436,10 @@ static const struct type *resolve(struct checker *checker, const struct syntax_t
 		break;
 	}
 	checker->type_depth--;
+	if (type != NULL && syntax->optional) {
+		check_needs_version(checker, FEATURE_OPTIONAL_TYPES, syntax->span, "an optional type");
+		type = check_optional_type(checker, type);
+	}
 	if (type != NULL && !check_type_fits(checker, type, syntax->span))
 		return NULL;
 	return type;

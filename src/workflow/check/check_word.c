@@ -28,16 +28,42 @@ static struct core *check_over_params(struct checker *checker, const struct defi
 	return core;
 }
 
+static bool is_spread(const struct syntax_expr *expr)
+{
+	return expr->kind == SYNTAX_EXPR_OPERATION && slice_is(expr->operation.name.text, "...");
+}
+
+bool setting_word_fits(struct checker *checker, const struct type *type, bool spreads, struct span span)
+{
+	const struct type *item = spreads ? type_required(type) : type;
+	if (spreads && item == type && type->kind != TYPE_LIST) {
+		diagnostics_error(checker->diagnostics, span, "`...` takes a list or an optional value, and this is %s",
+		                  check_show(checker, type));
+		return false;
+	}
+	if (spreads || type->kind != TYPE_OPTIONAL)
+		return true;
+	diagnostics_hint(checker->diagnostics, diagnostics_error(checker->diagnostics, span, "this word may be null"),
+	                 "write (%.*s ?? DEFAULT), or in a command ...%.*s to leave the word out",
+	                 SLICE_ARGS(span_text(span)), SLICE_ARGS(span_text(span)));
+	return false;
+}
+
 bool setting_expression(const struct setting_context *context, const struct syntax_value *value,
                         struct command_word *ret_word)
 {
 	struct checker *checker = context->checker;
 	const struct definition *owner = context->definition;
 	struct variable **params = arena_alloc(&checker->arena, (owner->param_count + 1) * sizeof *params);
-	if (value->expr->kind != SYNTAX_EXPR_OPERATION)
+	bool spreads = is_spread(value->expr);
+	if (spreads || value->text.data[0] == '(')
+		check_needs_version(checker, FEATURE_MORE_EXPRESSIONS, value->span, "this kind of word");
+	else if (value->expr->kind != SYNTAX_EXPR_OPERATION)
 		check_needs_version(checker, FEATURE_EXPRESSIONS, value->span, "a member as a word");
-	struct core *core = check_over_params(checker, owner, value->expr, params);
-	if (core == NULL || checker->diagnostics->error_count > 0)
+	struct core *core = check_over_params(checker, owner,
+	                                      spreads ? value->expr->operation.operands[0] : value->expr, params);
+	if (core == NULL || !setting_word_fits(checker, core->type, spreads, value->span) ||
+	    checker->diagnostics->error_count > 0)
 		return false;
 	struct definition *word = arena_alloc(&checker->unit->arena, sizeof *word);
 	word->kind = DEFINITION_WORKFLOW;

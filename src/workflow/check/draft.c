@@ -45,6 +45,7 @@ void draft_finish(struct draft *draft)
 	mem_free(draft->channels);
 	mem_free(draft->operands);
 	mem_free(draft->constants);
+	mem_free(draft->types);
 	mem_free(draft->bodies);
 	mem_free(draft->params);
 }
@@ -106,6 +107,13 @@ uint32_t draft_constant(struct draft *draft, struct text *text)
 	mem_grow(draft->constants, draft->constant_capacity, draft->constant_count + 1);
 	draft->constants[draft->constant_count] = text;
 	return (uint32_t)draft->constant_count++;
+}
+
+uint32_t draft_type(struct draft *draft, const struct type *type)
+{
+	mem_grow(draft->types, draft->type_capacity, draft->type_count + 1);
+	draft->types[draft->type_count] = type;
+	return (uint32_t)draft->type_count++;
 }
 
 uint32_t draft_body(struct draft *draft, struct program *body)
@@ -295,6 +303,7 @@ static void each_channel(struct draft *draft, struct term *term, void (*change)(
 	case TERM_RACE:
 	case TERM_RACE_EACH:
 	case TERM_UNDO:
+	case TERM_FINALLY:
 		for (uint32_t i = 0; i < term->count; i++)
 			if (i != 1)
 				change(draft, &operands[i]);
@@ -387,6 +396,7 @@ static void copy_tables(struct draft *draft, struct program *program)
 	}
 	program->constant_count = (uint32_t)draft->constant_count;
 	program->constants = copy_array(draft, draft->constants, draft->constant_count, sizeof *draft->constants);
+	program->types = copy_array(draft, draft->types, draft->type_count, sizeof *draft->types);
 	program->body_count = (uint32_t)draft->body_count;
 	program->bodies = copy_array(draft, draft->bodies, draft->body_count, sizeof *draft->bodies);
 }

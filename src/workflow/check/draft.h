@@ -65,6 +65,9 @@ struct draft {
 	struct text **constants;
 	size_t constant_count;
 	size_t constant_capacity;
+	const struct type **types;
+	size_t type_count;
+	size_t type_capacity;
 	struct program **bodies;
 	size_t body_count;
 	size_t body_capacity;
@@ -84,6 +87,7 @@ uint32_t draft_param(struct draft *draft, struct slice name);
 uint32_t draft_name(struct draft *draft, struct slice name);
 uint32_t draft_callee(struct draft *draft, const struct definition *definition, const struct call_options *options);
 uint32_t draft_constant(struct draft *draft, struct text *text);
+uint32_t draft_type(struct draft *draft, const struct type *type);
 uint32_t draft_body(struct draft *draft, struct program *body);
 
 /* Adds a term to a block. Its operands were added with draft_operand just before; the first of them is `first`. */

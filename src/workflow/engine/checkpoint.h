@@ -9,6 +9,7 @@
 #include "workflow/engine/state.h"
 
 #define CHECKPOINT_FORMAT 1u
+#define CHECKPOINT_FORMAT_ADOPTED 2u /* the same, with a list of adopted versions after the hash of the programs */
 
 /* Numbers for pointers, from 0 on in the order in which they were added. Start with {0}. */
 struct numbering {
@@ -22,7 +23,10 @@ struct numbering {
 uint32_t numbering_add(struct numbering *numbering, const void *pointer);
 void numbering_finish(struct numbering *numbering);
 
-/* Numbers all programs that an instance of the workflow can run. Returns a hash of their terms. */
+/* Reads a checkpoint of this process into an instance of the same workflow that holds nothing. */
+void checkpoint_reload(struct instance *instance, struct slice saved);
+
+/* Numbers all programs that the workflow can run and that have no number yet. Returns a hash of their terms. */
 uint64_t checkpoint_programs(const struct definition *workflow, struct numbering *ret_programs);
 
 #endif

@@ -333,20 +333,64 @@ static bool is_intact(struct slice saved)
 	return checksum == XXH3_64bits(saved.data, saved.size - CHECKSUM_SIZE);
 }
 
+/* An adopted version follows one that a program which is numbered already calls. */
+static const struct definition *find_called(const struct reader *reader, struct slice name, uint32_t version)
+{
+	for (size_t i = 0; i < reader->programs.count; i++) {
+		const struct program *program = reader->programs.pointers[i];
+		for (uint32_t j = 0; j < program->callee_count; j++)
+			if (slice_equal(program->callees[j]->name, name) && program->callees[j]->version < version)
+				return program->callees[j];
+	}
+	return NULL;
+}
+
+static bool get_adopted(struct reader *reader)
+{
+	for (uint32_t count = get_u32(reader); count > 0; count--) {
+		struct text *name = get_text(reader);
+		uint32_t version = get_u32(reader);
+		const struct definition *called = find_called(reader, text_slice(name), version);
+		text_release(name);
+		if (called == NULL ||
+		    get(reader) !=
+		            checkpoint_programs(timers_adopt(reader->instance, called, version), &reader->programs))
+			return false;
+	}
+	return true;
+}
+
+static bool load(struct instance *instance, struct slice saved)
+{
+	struct reader reader = {.instance = instance, .rest = {saved.data, saved.size - CHECKSUM_SIZE}};
+	uint64_t format = get(&reader);
+	bool fits = (format == CHECKPOINT_FORMAT || format == CHECKPOINT_FORMAT_ADOPTED) &&
+	            get(&reader) == checkpoint_programs(instance->workflow, &reader.programs) &&
+	            (format == CHECKPOINT_FORMAT || get_adopted(&reader));
+	if (fits)
+		get_instance(&reader);
+	numbering_finish(&reader.programs);
+	mem_free(reader.leaves);
+	mem_free(reader.elements);
+	return fits;
+}
+
+void checkpoint_reload(struct instance *instance, struct slice saved)
+{
+	bool fits = load(instance, saved);
+	assert(fits);
+}
+
 int instance_restore(const struct definition *workflow, const struct instance_limits *limits, struct slice saved,
                      struct instance **ret_instance, struct error *error)
 {
 	if (!is_intact(saved))
 		return error_set(error, ERR_CORRUPT, "the checkpoint has a wrong checksum");
-	struct reader reader = {.rest = {saved.data, saved.size - CHECKSUM_SIZE}};
-	bool fits = get(&reader) == CHECKPOINT_FORMAT &&
-	            get(&reader) == checkpoint_programs(workflow, &reader.programs);
-	if (fits) {
-		*ret_instance = reader.instance = instance_alloc(workflow, limits);
-		get_instance(&reader);
+	struct instance *instance = instance_alloc(workflow, limits);
+	if (!load(instance, saved)) {
+		instance_destroy(instance);
+		return error_set(error, ERR_CORRUPT, "the checkpoint has another format or is of another program");
 	}
-	numbering_finish(&reader.programs);
-	mem_free(reader.leaves);
-	mem_free(reader.elements);
-	return fits ? 0 : error_set(error, ERR_CORRUPT, "the checkpoint has another format or is of another program");
+	*ret_instance = instance;
+	return 0;
 }

@@ -43,8 +43,9 @@ void numbering_finish(struct numbering *numbering)
 uint64_t checkpoint_programs(const struct definition *workflow, struct numbering *ret_programs)
 {
 	uint64_t hash = 0;
+	size_t known = ret_programs->count;
 	numbering_add(ret_programs, workflow->program);
-	for (size_t i = 0; i < ret_programs->count; i++) {
+	for (size_t i = known; i < ret_programs->count; i++) {
 		const struct program *program = ret_programs->pointers[i];
 		for (uint32_t j = 0; j < program->body_count; j++)
 			numbering_add(ret_programs, program->bodies[j]);
@@ -249,13 +250,27 @@ static void put_scope(struct writer *writer, const struct scope *scope)
 		put_scope(writer, scope->undoing);
 }
 
+static void put_adopted(struct writer *writer, const struct instance *instance)
+{
+	put(writer, instance->adopted_count);
+	for (size_t i = 0; i < instance->adopted_count; i++) {
+		const struct definition *adopted = instance->adopted[i];
+		put(writer, adopted->name.size);
+		buffer_append_slice(writer->out, adopted->name);
+		put(writer, adopted->version);
+		put(writer, checkpoint_programs(adopted, &writer->programs));
+	}
+}
+
 void instance_save(const struct instance *instance, struct buffer *out)
 {
 	struct writer writer = {.out = out};
 	size_t start = out->size;
 	assert(instance->queue.count == 0 && TAILQ_EMPTY(&instance->dying));
-	put(&writer, CHECKPOINT_FORMAT);
+	put(&writer, instance->adopted_count > 0 ? CHECKPOINT_FORMAT_ADOPTED : CHECKPOINT_FORMAT);
 	put(&writer, checkpoint_programs(instance->workflow, &writer.programs));
+	if (instance->adopted_count > 0)
+		put_adopted(&writer, instance);
 	put_scope(&writer, &instance->root);
 	put_undos(&writer, &instance->failed_undos);
 	put_failure(&writer, instance->undo_failure);

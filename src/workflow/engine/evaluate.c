@@ -1,5 +1,6 @@
 /* Evaluates TERM_OPERATION once its operands are ground. An operation that has no result fails its scope. */
 #include "base/memory.h"
+#include "workflow/types/normal_text.h"
 #include "workflow/types/number.h"
 #include "workflow/engine/state.h"
 
@@ -21,25 +22,60 @@ static int take_item(struct instance *instance, struct value list, struct value 
 	return 0;
 }
 
-static int compute(struct instance *instance, enum operation operation, const struct value *values, uint32_t count,
+static int convert(struct instance *instance, const struct task *task, const struct value *values, struct buffer *out,
+                   struct error *error)
+{
+	const struct type *type = task->frame->program->types[number_parse(value_slice(values[1])).integer];
+	int code = type_accept(type, value_slice(values[0]), TYPE_OUTPUT, out, error);
+	reduce_weigh(instance, OPERATION_WEIGHT * (values[0].size + out->size));
+	if (code == 0 && out->size > instance->limits.value_size)
+		return error_set(error, ERR_LIMIT, "the result is larger than %u bytes (setting value_max)",
+		                 instance->limits.value_size);
+	return code;
+}
+
+/* Stops when the operands so far are too large for a result. */
+static void normalize(const struct instance *instance, struct slice *operands, uint32_t count, struct arena *arena)
+{
+	struct buffer normal = BUFFER_EMPTY;
+	size_t size = 0;
+	for (uint32_t i = 0; i < count && size <= instance->limits.value_size; i++) {
+		if (json_kind(operands[i]) == JSON_STRING)
+			continue;
+		buffer_clear(&normal);
+		normal_text_append(operands[i], &normal);
+		operands[i] = (struct slice){arena_string(arena, buffer_slice(&normal)), normal.size};
+		size += normal.size;
+	}
+	buffer_finish(&normal);
+}
+
+static int compute(struct instance *instance, const struct task *task, const struct value *values, uint32_t count,
                    struct value *ret_result, struct error *error)
 {
+	enum operation operation = term_operation(task->term);
 	struct buffer result = BUFFER_EMPTY;
 	int code = 0;
 	if (operation == OPERATION_INDEX)
 		return take_item(instance, values[0], values[1], ret_result, error);
 	if (operation == OPERATION_COUNT) {
 		buffer_append_decimal(&result, value_item_count(instance, values[0]));
+	} else if (operation == OPERATION_CONVERT) {
+		code = convert(instance, task, values, &result, error);
 	} else {
+		struct arena arena = {0};
 		struct slice *operands = mem_array((size_t)count + 1, sizeof *operands);
 		size_t size = 0;
 		for (uint32_t i = 0; i < count; i++) {
 			operands[i] = value_slice(values[i]);
 			size += operands[i].size;
 		}
+		if (operation == OPERATION_FORMAT && !instance->limits.text_keeps_layout)
+			normalize(instance, operands, count, &arena);
 		code = operation_apply(operation, operands, count, instance->limits.value_size, &result, error);
 		reduce_weigh(instance, OPERATION_WEIGHT * (size + result.size));
 		mem_free(operands);
+		arena_finish(&arena);
 	}
 	if (code == 0)
 		*ret_result = value_copy(instance, buffer_slice(&result));
@@ -69,8 +105,8 @@ static void fail_by_error(struct instance *instance, const struct task *task, co
 	struct buffer message = BUFFER_EMPTY;
 	buffer_format(&message, "%s in `%.*s`", error->text,
 	              SLICE_ARGS(program->names[term_operation_source(task->term)]));
-	scope_raise(instance, task_scope(task), program, error->code == ERR_LIMIT ? "limit" : "error",
-	            buffer_slice(&message));
+	const char *cause = error->code == ERR_LIMIT ? "limit" : error->code == ERR_TYPE ? "type" : "error";
+	scope_raise(instance, task_scope(task), program, cause, buffer_slice(&message));
 	buffer_finish(&message);
 	/* Without scopes nothing has depended on the failure, so a retry under a higher limit can go on from here. */
 	if (error->code == ERR_LIMIT && !instance->workflow->scoped)
@@ -95,7 +131,7 @@ void evaluate_task(struct instance *instance, struct task *task)
 		fail_by_error(instance, task, &error);
 	} else if (operation == OPERATION_FAIL) {
 		fail_with(instance, task, value_slice(values[0]));
-	} else if (compute(instance, operation, values, count, &result, &error) != 0) {
+	} else if (compute(instance, task, values, count, &result, &error) != 0) {
 		fail_by_error(instance, task, &error);
 	}
 	while (taken > 0)

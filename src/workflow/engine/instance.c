@@ -208,6 +208,8 @@ void instance_destroy(struct instance *instance)
 	scope_clear(instance, &instance->root);
 	undos_discard(instance, &instance->failed_undos);
 	text_release(instance->undo_failure.json);
+	resume_discard(instance);
+	mem_free(instance->adopted);
 	mem_free(instance->stops);
 	calls_forget(instance);
 	text_release(instance->result);
@@ -232,6 +234,7 @@ int instance_post(struct instance *instance, uint32_t ref, struct text *result)
 int instance_fail(struct instance *instance, uint32_t ref, struct text *failure)
 {
 	struct task *task = calls_find(instance, ref);
+	resume_prepare(instance, task);
 	int code = instance_drop(instance, ref);
 	if (code == 0)
 		scope_fail(instance, task_scope(task), (struct failure){failure, ref});
@@ -255,7 +258,8 @@ bool instance_must_unwind(const struct instance *instance)
 
 bool instance_wants_checkpoint(const struct instance *instance)
 {
-	return instance->state == INSTANCE_RUNNING && instance->replay_cost >= CHECKPOINT_COST_MIN + instance->size;
+	return instance->state == INSTANCE_RUNNING && instance->resume == NULL &&
+	       instance->replay_cost >= CHECKPOINT_COST_MIN + instance->size;
 }
 
 void instance_set_each_allowance(struct instance *instance, bool allowed)

@@ -63,6 +63,7 @@ struct instance_limits {
 	uint32_t each_window; /* elements that one `each` has at work at most; default 256 */
 	uint32_t value_size;  /* bytes of one value (arguments, result); default 1 MiB */
 	size_t state_size;    /* bytes of all that the instance holds, and of all arguments of one step; default 64 MiB */
+	bool text_keeps_layout; /* as before version 4: `text` and f-strings show a value as it was written */
 	bool no_each_allowance; /* as before version 3: the elements of a long `each` do not raise the limit on reductions */
 };
 
@@ -107,7 +108,8 @@ int instance_drop(struct instance *instance, uint32_t ref);
 bool instance_must_unwind(const struct instance *instance);
 /* Stops all calls and runs the undos, from the next instance_reduce on. Returns false if it is cancelled already. */
 bool instance_cancel(struct instance *instance);
-/* In a FAILED instance, runs the undos that failed again, from the next instance_reduce on. False: there are none. */
+/* In a FAILED instance, runs the undos that failed again, from the next instance_reduce on. One that has run nothing but
+ * cleanups returns to where its call failed, so that the calls of that time are open again. False: neither applies. */
 bool instance_retry_undos(struct instance *instance);
 /* Appends why it is FAILED, or which expression caused an OVERFLOW. Returns false if there is no such failure. */
 bool instance_error(const struct instance *instance, struct buffer *out);

@@ -12,6 +12,12 @@ struct channel task_operand(const struct task *task, uint32_t index)
 	return frame_channel(task->frame, task->frame->program->operands[task->term->first + index]);
 }
 
+/* It leaves its arguments to the workflow that runs afterwards. */
+static bool chooses_version(const struct task *task)
+{
+	return task->term->kind == TERM_CALL && !term_calls_process(task->frame->program, task->term);
+}
+
 void calls_release(struct instance *instance, struct frame *frame, const struct term *term)
 {
 	instance->waiting_count++;
@@ -23,7 +29,7 @@ void calls_watch(struct instance *instance, struct task *task)
 	const struct term *term = task->term;
 	task->watch.kind = WATCH_ARGUMENT;
 	struct watch *watch = &task->watch;
-	for (uint32_t i = 0; i < term->count; i++) {
+	for (uint32_t i = 0; i < term->count && !chooses_version(task); i++) {
 		if (watch == NULL) {
 			watch = watch_create(instance, WATCH_ARGUMENT);
 			watch->task = task;
@@ -103,6 +109,11 @@ static int call_describe(struct instance *instance, const struct task *task, str
 	buffer_clear(scratch);
 	switch (task->term->kind) {
 	case TERM_CALL:
+		if (chooses_version(task)) {
+			call.kind = INSTANCE_CALL_SLEEP;
+			buffer_append_char(scratch, '0');
+			break;
+		}
 		call.kind = INSTANCE_CALL_PROCESS;
 		call.process = program->callees[task->term->index];
 		call.options = options_of(task);
@@ -130,7 +141,7 @@ static int call_describe(struct instance *instance, const struct task *task, str
 
 static bool is_undoable(const struct task *task)
 {
-	return task->term->kind == TERM_CALL && task_scope(task)->in_binding;
+	return task_scope(task)->in_binding && term_calls_process(task->frame->program, task->term);
 }
 
 void calls_enter(struct instance *instance, struct task *task)
@@ -161,7 +172,7 @@ void calls_sort(struct instance *instance)
 
 static void call_opened(struct instance *instance, struct task *task, struct instance_call *call)
 {
-	for (uint32_t i = 0; i < task->term->count; i++)
+	for (uint32_t i = 0; i < task->term->count && !chooses_version(task); i++)
 		state_discard(instance, task_operand(task, i));
 	call->ref = task->ref = ++instance->last_ref;
 	instance->waiting_count--;
@@ -191,7 +202,8 @@ int calls_open(struct instance *instance)
 	size_t opened_size = 0;
 	int code = 0;
 	order_ready(instance);
-	instance->calls = mem_resize(instance->calls, (instance->call_count + instance->ready_count + 1) * sizeof *instance->calls);
+	instance->calls = mem_resize(instance->calls,
+	                             (instance->call_count + instance->ready_count + 1) * sizeof *instance->calls);
 	for (size_t i = 0; i < instance->ready_count && code == 0; i++) {
 		struct task *task = instance->ready[i];
 		struct instance_call *call = &instance->calls[instance->call_count];
@@ -277,10 +289,19 @@ void calls_close(struct instance *instance, struct task *task)
 
 void calls_return(struct instance *instance, struct task *task, struct text *result)
 {
+	long long version = 0;
+	resume_note_result(instance, task->ref, result);
 	calls_close(instance, task);
 	if (task_scope(task)->state == SCOPE_STOPPED)
 		return;
-	state_send(instance, frame_channel(task->frame, task->term->subject), value_text(instance, result));
+	if (chooses_version(task)) {
+		const struct definition *called = task->frame->program->callees[task->term->index];
+		json_integer(text_slice(result), 1, UINT32_MAX, &version);
+		reduce_composite(instance, task->frame, task->term,
+		                 timers_adopt(instance, called, (uint32_t)version)->program);
+	} else {
+		state_send(instance, frame_channel(task->frame, task->term->subject), value_text(instance, result));
+	}
 	task_destroy(instance, task);
 }
 
@@ -298,7 +319,7 @@ void calls_stop(struct instance *instance, struct task *task, enum instance_stop
 		instance->waiting_count--;
 		task->state = TASK_DROPPED;
 	}
-	if (task->term->kind != TERM_CALL)
+	if (!term_calls_process(task->frame->program, task->term))
 		kind = INSTANCE_STOP_KILL;
 	if (task->state != TASK_OPEN || (task->stop != INSTANCE_STOP_NONE && kind != INSTANCE_STOP_KILL))
 		return;

@@ -176,8 +176,8 @@ static void copy(struct instance *instance, struct frame *frame, const struct te
 	state_link(instance, subject_channel(frame, term), frame_channel(frame, operands[term->count - 1]));
 }
 
-static void call_composite(struct instance *instance, struct frame *frame, const struct term *term,
-                           const struct program *program)
+void reduce_composite(struct instance *instance, struct frame *frame, const struct term *term,
+                      const struct program *program)
 {
 	const uint32_t *operands = term_operands(frame, term);
 	struct frame *callee = state_frame(instance, frame->place.scope, program, frame->element);
@@ -245,12 +245,13 @@ static void release_input(struct instance *instance, struct frame *frame, const 
 static void release_call(struct instance *instance, struct frame *frame, const struct term *term)
 {
 	const struct definition *callee = frame->program->callees[term->index];
-	if (callee->kind == DEFINITION_PROCESS) {
+	const struct call_options *options = frame->program->options != NULL ? frame->program->options[term->index] : NULL;
+	if (callee->kind == DEFINITION_PROCESS || (options != NULL && options->latest)) {
 		calls_release(instance, frame, term);
 		return;
 	}
 	reduce_count(instance);
-	call_composite(instance, frame, term, callee->program);
+	reduce_composite(instance, frame, term, callee->program);
 }
 
 static void release_term(struct instance *instance, struct frame *frame, const struct term *term)
@@ -272,6 +273,7 @@ static void release_term(struct instance *instance, struct frame *frame, const s
 	case TERM_RACE:
 	case TERM_RACE_EACH:
 	case TERM_UNDO:
+	case TERM_FINALLY:
 		group_begin(instance, frame, term);
 		break;
 	case TERM_CALL:

@@ -3,7 +3,10 @@
  * Stopping a scope is immediate: it opens no more calls. Everything else happens in scope_advance_next, when no reduction
  * is queued, so that no queued work can refer to a scope that is freed. A stopped scope first waits for its calls and its
  * children. If it was stopped for its own sake it then runs its undos, each in a child scope; if it was stopped with its
- * parent it passes them on, so that the parent runs all of them in one order. */
+ * parent it passes them on, so that the parent runs all of them in one order.
+ *
+ * The cleanup of a `finally` is an undo that is recorded before its body starts, so whatever stops the body also runs it.
+ * A body that completes runs it itself. */
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -205,7 +208,7 @@ static void stop(struct instance *instance, struct scope *scope, enum instance_s
 
 static struct scope *enclosing(struct scope *scope)
 {
-	while (scope->kind == SCOPE_BINDING)
+	while (scope->kind == SCOPE_BINDING || scope->kind == SCOPE_GUARDED)
 		scope = scope->parent;
 	return scope;
 }
@@ -242,11 +245,7 @@ struct text *instance_failure(struct slice process, const char *cause, struct sl
 void scope_raise(struct instance *instance, struct scope *scope, const struct program *program, const char *cause,
                  struct slice message)
 {
-	struct slice workflow = program->name;
-	const char *slash = memchr(workflow.data, '/', workflow.size);
-	if (slash != NULL)
-		workflow.size = (size_t)(slash - workflow.data);
-	struct text *failure = instance_failure(workflow, cause, message);
+	struct text *failure = instance_failure(program_workflow(program), cause, message);
 	scope_fail(instance, scope, (struct failure){failure, 0});
 	text_release(failure);
 }
@@ -300,14 +299,17 @@ static void escalate(struct instance *instance, struct scope *scope)
 static void scope_end(struct instance *instance, struct scope *scope)
 {
 	struct scope *parent = scope->parent;
-	if (scope->kind == SCOPE_UNDO && scope->state == SCOPE_STOPPED)
+	bool failed = scope->kind == SCOPE_UNDO && scope->state == SCOPE_STOPPED;
+	if (failed && parent->state == SCOPE_RUNNING) /* a cleanup after success fails like any other step */
+		scope_fail(instance, parent, scope->failure);
+	else if (failed)
 		note_failed_undo(instance, scope);
 	else if (scope->kind != SCOPE_UNDO)
 		TAILQ_CONCAT(&parent->undos, &scope->undos, link);
 	scope_unlink(scope);
 	if (scope->undo_failed && scope->kind != SCOPE_UNDO)
 		escalate(instance, scope);
-	if (parent->state == SCOPE_STOPPED)
+	if (parent->state == SCOPE_STOPPED || scope->kind == SCOPE_UNDO)
 		scope_touch(instance, parent);
 	else
 		group_scope_ended(instance, scope->group, scope);
@@ -332,11 +334,22 @@ static void advance_stopped(struct instance *instance, struct scope *scope)
 		                                                                             : INSTANCE_FAILED;
 }
 
-/* A binding passes its value on as soon as it has one. The other scopes also wait until nothing is left open in them. */
+static bool has_cleanup_to_run(const struct scope *scope)
+{
+	return scope->kind == SCOPE_GUARDED && !TAILQ_EMPTY(&scope->undos) &&
+	       TAILQ_FIRST(&scope->undos)->program->is_cleanup;
+}
+
+/* A binding passes its value on as soon as it has one. The other scopes also wait until nothing is left open in them,
+ * and for their cleanup, unless a stopped binding around them needs the value in order to undo it. */
 static void advance_live(struct instance *instance, struct scope *scope)
 {
 	bool complete = scope->result_ground && TAILQ_EMPTY(&scope->tasks);
-	bool has_value = complete || (scope->result_ground && scope->kind == SCOPE_BINDING);
+	if (complete && has_cleanup_to_run(scope))
+		start_undo(instance, scope);
+	bool cleans_up = scope->undoing != NULL;
+	bool has_value = (complete && (!cleans_up || scope->state == SCOPE_DRAINING)) ||
+	                 (scope->result_ground && scope->kind == SCOPE_BINDING);
 	if (has_value && scope->kind != SCOPE_UNDO && !scope->delivered) {
 		struct value value;
 		scope->delivered = true;
@@ -347,7 +360,7 @@ static void advance_live(struct instance *instance, struct scope *scope)
 		}
 		group_deliver(instance, scope, value);
 	}
-	if (complete)
+	if (complete && !cleans_up)
 		scope_end(instance, scope);
 	else if (scope->state == SCOPE_DRAINING && scope->parent->state == SCOPE_STOPPED && scope->open_count == 0)
 		list_scope(scope, &instance->drained);
@@ -376,12 +389,15 @@ bool instance_cancel(struct instance *instance)
 	if (instance->cancelled)
 		return false;
 	instance->cancelled = true;
+	resume_discard(instance);
 	scope_cancel(instance, &instance->root);
 	return true;
 }
 
 bool instance_retry_undos(struct instance *instance)
 {
+	if (instance->state == INSTANCE_FAILED && resume_apply(instance))
+		return true;
 	if (instance->state != INSTANCE_FAILED || TAILQ_EMPTY(&instance->failed_undos))
 		return false;
 	TAILQ_CONCAT(&instance->root.undos, &instance->failed_undos, link);
@@ -421,7 +437,9 @@ bool instance_error(const struct instance *instance, struct buffer *out)
 			append_failure(out, first);
 		return first.json != NULL;
 	}
-	buffer_append_string(out, "an undo failed: ");
+	const struct undo *failed = TAILQ_FIRST(&instance->failed_undos);
+	buffer_append_string(out,
+	                     failed != NULL && failed->program->is_cleanup ? "a cleanup failed: " : "an undo failed: ");
 	append_failure(out, undo);
 	if (first.json == NULL) {
 		buffer_append_string(out, "; it ran because the workflow was cancelled");

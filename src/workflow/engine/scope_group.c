@@ -1,6 +1,6 @@
-/* The terms that run scopes: try, race, race each and undo. Each is a task of the enclosing scope, called a group. It
- * passes the captured values to its scopes as they become ground, and sends the outcome. It stays until its last scope
- * has ended, so that the enclosing scope also waits for the losers of a race to clean up. */
+/* The terms that run scopes: try, race, race each, undo and finally. Each is a task of the enclosing scope, called a
+ * group. It passes the captured values to its scopes as they become ground, and sends the outcome. It stays until its
+ * last scope has ended, so that the enclosing scope also waits for the losers of a race to clean up. */
 #include "workflow/engine/state.h"
 
 #include <stdio.h>
@@ -151,6 +151,17 @@ static bool undo_is_possible(const struct group *group)
 	return true;
 }
 
+/* `value` is NULL for a cleanup, which does not take one. */
+static void record_undo(struct instance *instance, struct scope *scope, const struct value *value)
+{
+	const struct group *group = scope->group;
+	struct undo *undo = undo_alloc(instance, body_of(group, 1));
+	const struct input *captured = &group->inputs[body_of(group, 0)->param_count];
+	for (uint32_t i = 0; i < undo->program->param_count; i++)
+		undo->args[i] = value_hold(i == 0 && value != NULL ? *value : (captured++)->value);
+	TAILQ_INSERT_TAIL(&scope->undos, undo, link);
+}
+
 static void start_scopes(struct instance *instance, struct group *group)
 {
 	const struct term *term = group->task->term;
@@ -164,6 +175,9 @@ static void start_scopes(struct instance *instance, struct group *group)
 		uint32_t count = program_body_count(group->task->frame->program, term);
 		for (uint32_t i = 0, first = 0; i < count; first += body_of(group, i++)->param_count)
 			start_scope(instance, group, SCOPE_ARM, first);
+	} else if (term->kind == TERM_FINALLY && undo_is_possible(group)) {
+		start_scope(instance, group, SCOPE_GUARDED, 0);
+		record_undo(instance, TAILQ_FIRST(&group->scopes), NULL);
 	} else if (term->kind == TERM_TRY || undo_is_possible(group)) {
 		start_scope(instance, group, term->kind == TERM_TRY ? SCOPE_TRY : SCOPE_BINDING, 0);
 	}
@@ -206,21 +220,10 @@ static void send_outcome(struct instance *instance, struct group *group, uint32_
 	state_send(instance, frame_channel(task->frame, task->term->subject), value_copy(instance, slice_of(label)));
 }
 
-static void record_undo(struct instance *instance, struct scope *scope, struct value value)
-{
-	const struct group *group = scope->group;
-	struct undo *undo = undo_alloc(instance, body_of(group, 1));
-	const struct input *captured = &group->inputs[body_of(group, 0)->param_count];
-	undo->args[0] = value_hold(value);
-	for (uint32_t i = 1; i < undo->program->param_count; i++)
-		undo->args[i] = value_hold(captured[i - 1].value);
-	TAILQ_INSERT_TAIL(&scope->undos, undo, link);
-}
-
 void group_deliver(struct instance *instance, struct scope *scope, struct value take_value)
 {
 	if (scope->kind == SCOPE_BINDING)
-		record_undo(instance, scope, take_value);
+		record_undo(instance, scope, &take_value);
 	decide(instance, scope->group, scope);
 	send_outcome(instance, scope->group, scope->kind == SCOPE_ARM ? scope->index : OUTCOME_VALUE, take_value);
 }

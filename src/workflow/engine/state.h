@@ -8,7 +8,9 @@
  *   value.c           values: JSON, or an object with parts; rendering
  *   evaluate.c        TERM_OPERATION
  *   scope.c           scopes: how they fail, stop, undo and end
- *   scope_group.c     the terms that run scopes: try, race and undo
+ *   scope_group.c     the terms that run scopes: try, race, undo and finally
+ *   resume.c          retrying a call after its failure has run cleanups
+ *   timers.c          what now() and W@latest get from their timers
  *   checkpoint_*.c    the state as bytes
  *   instance_print.c  the state for a person
  *
@@ -206,7 +208,8 @@ enum scope_kind {
 	SCOPE_TRY,
 	SCOPE_ARM,
 	SCOPE_BINDING, /* the value of a binding with an undo. Not a scope of the language: its failures are its parent's */
-	SCOPE_UNDO,
+	SCOPE_UNDO,    /* also runs the cleanup of a `finally`, which is recorded as an undo */
+	SCOPE_GUARDED, /* what precedes `finally`. Its failures are its parent's, too; its first undo is the cleanup */
 };
 
 enum scope_state {
@@ -319,6 +322,10 @@ struct instance {
 	uint32_t undoable_count;  /* open calls of processes in bindings */
 	struct undo_list failed_undos;
 	struct failure undo_failure; /* the first */
+	struct resume *resume;    /* NULL: none */
+	const struct definition **adopted; /* the newer versions that W@latest has called */
+	size_t adopted_count;
+	size_t adopted_capacity;
 	struct text *result;
 	uint64_t last_place;
 	uint64_t last_release;
@@ -348,6 +355,12 @@ static inline struct scope *task_scope(const struct task *task)
 static inline bool term_is_call(const struct term *term)
 {
 	return term->kind == TERM_CALL || term->kind == TERM_SLEEP || term->kind == TERM_SIGNAL;
+}
+
+/* W@latest waits for a timer, whose result is the version to run. */
+static inline bool term_calls_process(const struct program *program, const struct term *term)
+{
+	return term->kind == TERM_CALL && program->callees[term->index]->kind == DEFINITION_PROCESS;
 }
 
 /* instance.c */
@@ -438,6 +451,22 @@ void reduce_weigh(struct instance *instance, size_t scanned); /* what a scan of 
 bool reduce_exhausted(const struct instance *instance);
 /* Lets a task that takes from its subject, or an `after`, wait for it. */
 void reduce_watch(struct instance *instance, struct task *task);
+
+/* Runs a workflow for a TERM_CALL. */
+void reduce_composite(struct instance *instance, struct frame *frame, const struct term *term,
+                      const struct program *program);
+
+/* resume.c */
+/* Before the failure of a call is taken: remembers the state, if a retry could go on from it. */
+void resume_prepare(struct instance *instance, const struct task *failed);
+void resume_note_result(struct instance *instance, uint32_t ref, struct text *result);
+/* Returns a FAILED instance to the state that was remembered. False: there is none. */
+bool resume_apply(struct instance *instance);
+void resume_discard(struct instance *instance);
+
+/* timers.c */
+/* The version of `called` with this number, which is then among the adopted ones. */
+const struct definition *timers_adopt(struct instance *instance, const struct definition *called, uint32_t version);
 
 /* evaluate.c */
 void evaluate_task(struct instance *instance, struct task *task);

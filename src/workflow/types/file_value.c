@@ -4,9 +4,10 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "base/path.h"
 #include "base/utf8.h"
 
-#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define HASH_DIGITS (FILE_HASH_SIZE - 1)
@@ -20,6 +21,22 @@ static struct type_member file_members[] = {
 	{.name = {"sha256", 6}, .type = &text_type},
 };
 const struct type file_type = {.kind = TYPE_RECORD, .name = {"File", 4}, .members = file_members, .member_count = 3};
+
+static struct type_member entry_members[] = {
+	{.name = {"path", 4}, .type = &text_type},
+	{.name = {"file", 4}, .type = &file_type},
+};
+static const struct type entry_type = {.kind = TYPE_RECORD, .members = entry_members, .member_count = 2};
+static const struct type entries_type = {.kind = TYPE_LIST, .parts = {&entry_type}};
+static const struct type texts_type = {.kind = TYPE_LIST, .parts = {&text_type}};
+static struct type_member directory_members[] = {
+	{.name = {"name", 4}, .type = &text_type},
+	{.name = {"files", 5}, .type = &entries_type},
+	{.name = {"empty", 5}, .type = &texts_type, .has_default = true, .default_json = {"[]", 2}},
+};
+
+const struct type directory_type = {
+	.kind = TYPE_RECORD, .name = {"Directory", 9}, .members = directory_members, .member_count = 3};
 
 /* ---- Shapes ---- */
 
@@ -37,6 +54,8 @@ static void write_shape(struct json_writer *json, const char *key, const struct 
 {
 	if (!has_file(type)) {
 		json_write_null(json, key);
+	} else if (type->kind == TYPE_OPTIONAL) {
+		write_shape(json, key, type->parts[0]);
 	} else if (type_is_file(type)) {
 		json_write_bool(json, key, true);
 	} else if (type->kind == TYPE_LIST || type->kind == TYPE_PAIR) {
@@ -47,6 +66,8 @@ static void write_shape(struct json_writer *json, const char *key, const struct 
 		json_end_array(json);
 	} else {
 		json_begin_object(json, key);
+		if (type_is_stored(type))
+			json_write_bool(json, "name", false);
 		for (int i = 0; i < 2 && type->kind == TYPE_SUM; i++)
 			write_shape(json, i == 0 ? "left" : "right", type->parts[i]);
 		for (uint32_t i = 0; i < type->member_count; i++) {
@@ -96,6 +117,7 @@ void file_shapes_set(struct definition *definition, struct arena *arena)
 
 struct walk {
 	file_visitor *visit;
+	file_visitor *visit_directory; /* NULL: the walk goes into directories */
 	void *context;
 	struct buffer *out;
 	const char *copied; /* the JSON before this is in `out` */
@@ -134,14 +156,24 @@ static int walk_object(struct walk *walk, struct slice shape, struct slice objec
 	return code;
 }
 
+bool shape_is_directory(struct slice shape)
+{
+	struct slice mark;
+	return json_kind(shape) == JSON_OBJECT && json_member(shape, SLICE("name"), &mark) &&
+	       json_kind(mark) == JSON_FALSE;
+}
+
 static int walk_value(struct walk *walk, struct slice shape, struct slice value)
 {
 	enum json_kind kind = json_kind(shape);
-	if (kind == JSON_TRUE) {
+	file_visitor *visit = kind == JSON_TRUE ? walk->visit : NULL;
+	if (walk->visit_directory != NULL && shape_is_directory(shape))
+		visit = walk->visit_directory;
+	if (visit != NULL && json_kind(value) != JSON_NULL) {
 		if (walk->out != NULL)
 			buffer_append(walk->out, walk->copied, (size_t)(value.data - walk->copied));
 		walk->copied = value.data + value.size;
-		return walk->visit(walk->context, value, walk->out);
+		return visit(walk->context, value, walk->out);
 	}
 	if (kind != json_kind(value))
 		return 0;
@@ -152,8 +184,18 @@ static int walk_value(struct walk *walk, struct slice shape, struct slice value)
 
 int file_values_map(struct slice shape, struct slice json, file_visitor *visit, void *context, struct buffer *out)
 {
+	return stored_values_map(shape, json, visit, NULL, context, out);
+}
+
+int stored_values_map(struct slice shape, struct slice json, file_visitor *visit_file, file_visitor *visit_directory,
+                      void *context, struct buffer *out)
+{
 	json = json_trim(json);
-	struct walk walk = {.visit = visit, .context = context, .out = out, .copied = json.data};
+	struct walk walk = {.visit = visit_file,
+	                    .visit_directory = visit_directory,
+	                    .context = context,
+	                    .out = out,
+	                    .copied = json.data};
 	int code = shape.size != 0 ? walk_value(&walk, shape, json) : 0;
 	if (code == 0 && out != NULL)
 		buffer_append(out, walk.copied, (size_t)(json.data + json.size - walk.copied));
@@ -202,15 +244,105 @@ bool file_value_read(struct slice json, struct file_id *ret_id, struct buffer *r
 	return valid;
 }
 
-/* catalog/tables/file_references.c relies on this order of the members. */
+static uint32_t normal_mode(uint32_t mode)
+{
+	return (mode & 0555) | 0600;
+}
+
+uint32_t file_value_mode(struct slice json)
+{
+	struct slice mode;
+	uint32_t bits = 0;
+	if (!json_member(json, SLICE("mode"), &mode) || json_kind(mode) != JSON_STRING || mode.size != 5)
+		return FILE_MODE_USUAL;
+	for (size_t i = 1; i <= 3; i++) {
+		if (mode.data[i] < '0' || mode.data[i] > '7')
+			return FILE_MODE_USUAL;
+		bits = bits * 8 + (uint32_t)(mode.data[i] - '0');
+	}
+	return normal_mode(bits);
+}
+
 void file_value_write(struct buffer *out, struct slice name, const struct file_id *id)
 {
+	file_value_write_mode(out, name, id, FILE_MODE_USUAL);
+}
+
+/* catalog/tables/file_references.c relies on this order of the members. */
+void file_value_write_mode(struct buffer *out, struct slice name, const struct file_id *id, uint32_t mode)
+{
+	char octal[16];
 	struct json_writer json = {.out = out};
 	json_begin_object(&json, NULL);
 	json_write_slice(&json, "name", name);
 	json_write_uint(&json, "size", id->size);
 	json_write_string(&json, "sha256", id->hash);
+	snprintf(octal, sizeof octal, "%o", normal_mode(mode));
+	if (normal_mode(mode) != FILE_MODE_USUAL)
+		json_write_string(&json, "mode", octal);
 	json_end_object(&json);
+}
+
+static int drop_mode(void *context, struct slice value, struct buffer *out)
+{
+	struct buffer name = BUFFER_EMPTY;
+	struct file_id id;
+	(void)context;
+	if (file_value_read(value, &id, &name))
+		file_value_write(out, buffer_slice(&name), &id);
+	else
+		buffer_append_slice(out, value);
+	buffer_finish(&name);
+	return 0;
+}
+
+void file_values_drop_modes(struct slice shape, struct buffer *json)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	file_values_map(shape, buffer_slice(json), drop_mode, NULL, &plain);
+	buffer_finish(json);
+	*json = plain;
+}
+
+static int visit_entry(struct slice quoted, struct slice file, directory_visitor *visit, void *context)
+{
+	struct buffer path = BUFFER_EMPTY;
+	if (json_kind(quoted) != JSON_STRING)
+		return ERR_INVALID;
+	json_unquote(&path, quoted);
+	int code = path.size > 0 && path_stays_inside(buffer_slice(&path)) ? 0 : ERR_INVALID;
+	if (code == 0 && visit != NULL)
+		code = visit(context, buffer_slice(&path), file);
+	buffer_finish(&path);
+	return code;
+}
+
+static void iterate_member(struct json_iterator *iterator, struct slice object, const char *name)
+{
+	struct slice list;
+	bool found = json_member(object, slice_of(name), &list) && json_kind(list) == JSON_ARRAY;
+	json_iterate(iterator, found ? list : SLICE("[]"));
+}
+
+int directory_value_read(struct slice json, struct buffer *ret_name, directory_visitor *visit, void *context)
+{
+	struct json_iterator entries;
+	struct slice name, key, entry, path, file;
+	int code = 0;
+	if (json_kind(json) != JSON_OBJECT || !json_member(json, SLICE("name"), &name) ||
+	    json_kind(name) != JSON_STRING)
+		return ERR_INVALID;
+	json_unquote(ret_name, name);
+	if (!file_name_is_valid(buffer_slice(ret_name)))
+		return ERR_INVALID;
+	for (iterate_member(&entries, json, "files"); code == 0 && json_next(&entries, &key, &entry);) {
+		bool whole = json_kind(entry) == JSON_OBJECT && json_member(entry, SLICE("path"), &path) &&
+		             json_member(entry, SLICE("file"), &file);
+		code = whole ? visit_entry(path, file, visit, context) : ERR_INVALID;
+	}
+	for (iterate_member(&entries, json, "empty"); code == 0 && json_next(&entries, &key, &path);)
+		code = visit_entry(path, SLICE(""), visit, context);
+	return code;
 }
 
 bool file_id_parse(struct slice text, struct file_id *ret_id)
@@ -267,98 +399,4 @@ void file_ids_finish(struct file_ids *ids)
 {
 	mem_free(ids->all);
 	*ids = (struct file_ids){0};
-}
-
-/* ---- Paths ---- */
-
-static bool append_path(struct slice value, struct file_id *ret_id, struct buffer *path)
-{
-	struct buffer name = BUFFER_EMPTY;
-	bool valid = file_value_read(value, ret_id, &name);
-	if (valid)
-		buffer_format(path, FILE_INPUTS "%s/%s", ret_id->hash, buffer_string(&name));
-	buffer_finish(&name);
-	return valid;
-}
-
-static int write_path(void *context, struct slice value, struct buffer *out)
-{
-	struct buffer path = BUFFER_EMPTY;
-	struct file_id id;
-	buffer_append_string(&path, *(const char **)context);
-	if (append_path(value, &id, &path))
-		json_quote(out, buffer_slice(&path));
-	else
-		buffer_append_slice(out, value);
-	buffer_finish(&path);
-	return 0;
-}
-
-void file_values_as_paths(struct slice shape, struct slice json, const char *prefix, struct buffer *out)
-{
-	file_values_map(shape, json, write_path, &prefix, out);
-}
-
-bool file_value_word(const struct type *type, struct slice json, struct buffer *out)
-{
-	struct buffer shape = BUFFER_EMPTY;
-	struct file_id id;
-	if (type_is_file(type))
-		return append_path(json, &id, out);
-	file_shape_of(type, &shape);
-	bool found = shape.size != 0;
-	if (found)
-		file_values_as_paths(buffer_slice(&shape), json, "", out);
-	buffer_finish(&shape);
-	return found;
-}
-
-struct attachment_list {
-	struct arena *arena;
-	struct process_file *all;
-	size_t count;
-	size_t capacity;
-};
-
-/* A workflow can write a File as a record. If that is not valid, it gets a hash that placing the file rejects. */
-static int add_attachment(void *context, struct slice value, struct buffer *out)
-{
-	struct attachment_list *list = context;
-	struct buffer text = BUFFER_EMPTY;
-	struct process_file file = {SLICE(FILE_INPUTS), SLICE(":")};
-	struct file_id id;
-	(void)out;
-	if (append_path(value, &id, &text)) {
-		file.path = keep(list->arena, &text);
-		buffer_clear(&text);
-		buffer_format(&text, "%s:%" PRIu64, id.hash, id.size);
-		file.hash = keep(list->arena, &text);
-	}
-	mem_grow(list->all, list->capacity, list->count + 1);
-	list->all[list->count++] = file;
-	buffer_finish(&text);
-	return 0;
-}
-
-static int compare_paths(const void *left, const void *right)
-{
-	return slice_compare(((const struct process_file *)left)->path, ((const struct process_file *)right)->path);
-}
-
-struct process_file *file_values_as_attachments(struct slice shape, struct slice json, struct arena *arena,
-                                                uint32_t *ret_count)
-{
-	struct attachment_list list = {.arena = arena};
-	uint32_t count = 0;
-	file_values_map(shape, json, add_attachment, &list, NULL);
-	struct process_file *files = arena_alloc(arena, (list.count + 1) * sizeof *files);
-	if (list.count > 0)
-		qsort(list.all, list.count, sizeof *list.all, compare_paths);
-	for (size_t i = 0; i < list.count; i++) {
-		if (count == 0 || !slice_equal(files[count - 1].path, list.all[i].path))
-			files[count++] = list.all[i];
-	}
-	mem_free(list.all);
-	*ret_count = count;
-	return files;
 }

@@ -1,8 +1,11 @@
 /* File values. A File is the record {"name", "size", "sha256"}; its content is in the nodes' content-addressed store.
+ * It also has "mode" if its permissions are not the usual ones. A Directory is a record that lists its Files, so whatever
+ * looks for Files finds those of a Directory, too.
  *
  * A *shape* says where the values of a type contain Files, so that a node or client needs no types to find them. It is
  * JSON: true for a File, null for no File, [S] for a list, [S, S] for a pair, and {"key": S} for a record, a sum, a
- * choice, or the arguments of a definition. The shape of a type without any File is the empty text. */
+ * choice, or the arguments of a definition. The shape of a type without any File is the empty text. That of a
+ * Directory is a record's, marked by "name": false. */
 #ifndef CLUSTERD_WORKFLOW_FILE_VALUE_H
 #define CLUSTERD_WORKFLOW_FILE_VALUE_H
 
@@ -10,7 +13,9 @@
 
 #define FILE_HASH_SIZE 65 /* 64 lowercase hex digits and a NUL */
 #define FILE_NAME_MAX 255
-#define FILE_INPUTS ".inputs/" /* a step finds a File at .inputs/SHA256/NAME in its working directory */
+#define FILE_INPUTS ".inputs" /* a step finds a File at .inputs/NAME, and others of that name in .inputs-2 and so on */
+#define FILE_MODE_USUAL 0644u
+#define DIRECTORY_ENTRIES_MAX 5000u /* so that its value fits the default of value_max */
 
 struct file_id {
 	char hash[FILE_HASH_SIZE];
@@ -25,10 +30,17 @@ struct file_ids {
 };
 
 extern const struct type file_type;
+extern const struct type directory_type;
+
+/* A File or a Directory. */
+static inline bool type_is_stored(const struct type *type)
+{
+	return type->kind == TYPE_RECORD && type->name.size != 0;
+}
 
 static inline bool type_is_file(const struct type *type)
 {
-	return type->kind == TYPE_RECORD && type->name.size != 0;
+	return type_is_stored(type) && slice_is(type->name, "File");
 }
 
 /* Appends the shape of a type. */
@@ -42,11 +54,31 @@ typedef int file_visitor(void *context, struct slice value, struct buffer *out);
  * `out`, which may be NULL. Parts that do not fit the shape are left alone. Returns the first result that is not 0. */
 int file_values_map(struct slice shape, struct slice json, file_visitor *visit, void *context, struct buffer *out);
 
+/* The same, but a Directory goes to `visit_directory` as a whole. A visitor that is NULL leaves its values alone. */
+int stored_values_map(struct slice shape, struct slice json, file_visitor *visit_file, file_visitor *visit_directory,
+                      void *context, struct buffer *out);
+
+bool shape_is_directory(struct slice shape);
+
 /* One component of a path: not empty, ".", ".." or too long, and UTF-8. */
 bool file_name_is_valid(struct slice name);
 /* False if the JSON is not a File value. The name is appended to `ret_name` unless that is NULL. */
 bool file_value_read(struct slice json, struct file_id *ret_id, struct buffer *ret_name);
 void file_value_write(struct buffer *out, struct slice name, const struct file_id *id);
+
+/* The same with permissions. Only those to read and execute count, and the owner may always read and write. */
+void file_value_write_mode(struct buffer *out, struct slice name, const struct file_id *id, uint32_t mode);
+uint32_t file_value_mode(struct slice json);
+
+/* Removes "mode" from the Files of valid JSON, as state machine version 3 does. */
+void file_values_drop_modes(struct slice shape, struct buffer *json);
+
+/* For an entry of a Directory. `file` is empty for an empty directory. */
+typedef int directory_visitor(void *context, struct slice path, struct slice file);
+
+/* Appends the name of a Directory, and then visits its entries. Returns the first result that is not 0, or ERR_INVALID
+ * for a name or path that could lead elsewhere. `visit` may be NULL. */
+int directory_value_read(struct slice json, struct buffer *ret_name, directory_visitor *visit, void *context);
 /* Reads "SHA256:SIZE", the hash of an attachment whose content is in the store. */
 bool file_id_parse(struct slice text, struct file_id *ret_id);
 
@@ -55,11 +87,22 @@ void file_ids_add_values(struct file_ids *ids, struct slice shape, struct slice 
 void file_ids_unique(struct file_ids *ids); /* sorts them and removes duplicates */
 void file_ids_finish(struct file_ids *ids);
 
-/* Appends the JSON with each File replaced by the path that a step finds it at, after `prefix`. */
+/* ---- Inputs (file_inputs.c) ---- */
+
+/* Returns arguments in which each File and Directory knows its path in a step's working directory. */
+struct slice file_inputs_arrange(struct slice shape, struct slice args, struct arena *arena);
+
+/* Appends a part of arranged arguments with each File and Directory replaced by its path. */
+void file_inputs_as_paths(struct slice shape, struct slice json, struct buffer *out);
+
+/* The same by its type. False: the type has neither, and nothing is appended. */
+bool file_inputs_of_type(const struct type *type, struct slice json, struct buffer *out);
+
+/* Appends all arguments of a step with each File and Directory replaced by its path, after `prefix`. */
 void file_values_as_paths(struct slice shape, struct slice json, const char *prefix, struct buffer *out);
-/* Appends a value as a word of a command: a File as its path, anything else as JSON with paths. False: its type has no File. */
-bool file_value_word(const struct type *type, struct slice json, struct buffer *out);
-/* The Files of a value as attachments at those paths, each once. The list is in the arena. */
+
+/* The files of all arguments as attachments at those paths, each once. The path of an empty directory ends in a slash.
+ * The list is in the arena. */
 struct process_file *file_values_as_attachments(struct slice shape, struct slice json, struct arena *arena,
                                                 uint32_t *ret_count);
 

@@ -47,11 +47,11 @@ static void print_record(const struct printer *printer, const struct type *type)
 		print_key(printer, member->name);
 		buffer_append_string(printer->out, ": ");
 		print(printer, member->type, PRECEDENCE_CHOICE);
-		if (!member->has_default)
+		if (!member->has_default || (member->type->kind == TYPE_OPTIONAL && slice_is(member->default_json, "null")))
 			continue;
 		buffer_append_string(printer->out, " = ");
 		buffer_append_slice(printer->out, member->default_json);
-		if (member->type->kind == TYPE_DURATION)
+		if (type_required(member->type)->kind == TYPE_DURATION)
 			buffer_append_string(printer->out, "ms");
 	}
 	buffer_append_char(printer->out, '}');
@@ -126,6 +126,10 @@ static void print_composite(const struct printer *printer, const struct type *ty
 		buffer_append_char(printer->out, '[');
 		print(printer, type->parts[0], PRECEDENCE_CHOICE);
 		buffer_append_char(printer->out, ']');
+		break;
+	case TYPE_OPTIONAL:
+		print(printer, type->parts[0], PRECEDENCE_ATOM);
+		buffer_append_char(printer->out, '?');
 		break;
 	case TYPE_RECORD:
 		if (type->name.size != 0)

@@ -24,6 +24,7 @@ enum type_kind {
 	TYPE_LIST,     /* parts[0] */
 	TYPE_RECORD,   /* members */
 	TYPE_CHOICE,   /* members: the labels; type NULL: without payload */
+	TYPE_OPTIONAL, /* parts[0]?, which is not optional itself: null, or a value of it */
 };
 
 struct type_member {
@@ -40,6 +41,12 @@ struct type {
 	struct type_member *members;
 	uint32_t member_count;
 };
+
+/* The type without its question mark, if it has one. */
+static inline const struct type *type_required(const struct type *type)
+{
+	return type->kind == TYPE_OPTIONAL ? type->parts[0] : type;
+}
 
 /* By structure; order of members and labels does not matter, nor do defaults. */
 bool type_equal(const struct type *left, const struct type *right);

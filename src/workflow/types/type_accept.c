@@ -493,7 +493,7 @@ static int accept_record(struct acceptance *acceptance, const struct type *type,
 	return result;
 }
 
-/* A File is always written in the same way, with nothing but its three members. */
+/* A File is always written in the same way, with nothing but its own members. */
 static int accept_file(struct acceptance *acceptance, const struct type *type, const struct place *place)
 {
 	struct slice value = value_here(acceptance);
@@ -504,14 +504,27 @@ static int accept_file(struct acceptance *acceptance, const struct type *type, c
 		                 " (the \"name\", without a directory, \"size\" and \"sha256\" of an uploaded file)");
 	acceptance->at += value.size;
 	leave_out(acceptance, value.data, acceptance->at);
-	file_value_write(acceptance->out, buffer_slice(&name), &id);
+	file_value_write_mode(acceptance->out, buffer_slice(&name), &id, file_value_mode(value));
 	buffer_finish(&name);
 	return 0;
+}
+
+static int accept_directory(struct acceptance *acceptance, const struct type *type, const struct place *place)
+{
+	struct buffer name = BUFFER_EMPTY;
+	int code = directory_value_read(value_here(acceptance), &name, NULL, NULL);
+	buffer_finish(&name);
+	if (code != 0)
+		return fail_kind(acceptance, type, place, " (a \"name\", and \"files\" whose paths stay inside it)");
+	return accept_record(acceptance, type, place);
 }
 
 static int accept_value(struct acceptance *acceptance, const struct type *type, const struct place *place)
 {
 	switch (type->kind) {
+	case TYPE_OPTIONAL:
+		return kind_here(acceptance) == JSON_NULL ? accept_leaf(acceptance, type, place)
+		                                          : accept_value(acceptance, type->parts[0], place);
 	case TYPE_DURATION:
 		return accept_duration(acceptance, type, place);
 	case TYPE_PAIR:
@@ -521,7 +534,9 @@ static int accept_value(struct acceptance *acceptance, const struct type *type, 
 	case TYPE_LIST:
 		return accept_list(acceptance, type, place);
 	case TYPE_RECORD:
-		return type_is_file(type) ? accept_file(acceptance, type, place) : accept_record(acceptance, type, place);
+		if (!type_is_stored(type))
+			return accept_record(acceptance, type, place);
+		return type_is_file(type) ? accept_file(acceptance, type, place) : accept_directory(acceptance, type, place);
 	case TYPE_CHOICE:
 		return accept_choice(acceptance, type, place);
 	default:

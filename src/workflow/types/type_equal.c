@@ -108,6 +108,7 @@ static bool is_equal(struct comparison *comparison, const struct type *left, con
 		       (is_equal(comparison, left->parts[0], right->parts[0]) &&
 		        is_equal(comparison, left->parts[1], right->parts[1]));
 	case TYPE_LIST:
+	case TYPE_OPTIONAL:
 		return is_known(comparison, left, right) || is_equal(comparison, left->parts[0], right->parts[0]);
 	case TYPE_RECORD:
 	case TYPE_CHOICE:

@@ -47,6 +47,8 @@ bool type_example(const struct type *type, size_t limit, struct buffer *out)
 	switch (type->kind) {
 	case TYPE_PAIR:
 		return array_example(type->parts, 2, limit, out);
+	case TYPE_OPTIONAL:
+		return type_example(type->parts[0], limit, out);
 	case TYPE_LIST:
 		return array_example(type->parts, 1, limit, out);
 	case TYPE_SUM:

@@ -178,8 +178,8 @@ static void task_is_stopped_before_its_program_is_here(void **state)
 static void files_are_placed_and_missing_ones_are_told(void **state)
 {
 	const struct slice argv[] = {SLICE("./bin/run")};
-	const struct process_file good[] = {{SLICE("bin/run"), SLICE("abc")}};
-	const struct process_file bad[] = {{SLICE("bin/run"), SLICE("none")}};
+	const struct process_file good[] = {{SLICE("bin/run"), SLICE("abc"), 0}};
+	const struct process_file bad[] = {{SLICE("bin/run"), SLICE("none"), 0}};
 	struct allocation_order order = order_of(1, argv, 1);
 	(void)state;
 	order.files = good;
@@ -234,7 +234,7 @@ static bool is_being_executed(uint64_t id)
 static void task_begins_when_the_machine_has_what_it_takes(void **state)
 {
 	const struct slice argv[] = {SLICE("./run.sh")};
-	const struct process_file file = {SLICE("run.sh"), SLICE("abc")};
+	const struct process_file file = {SLICE("run.sh"), SLICE("abc"), 0};
 	(void)state;
 	for (uint64_t id = 1; id <= 8; id++) {
 		struct allocation_order order = order_of(id, argv, 1);

@@ -71,8 +71,8 @@ static void files_are_fetched_once_and_copied_for_each_call(void **state)
 	(void)state;
 	open_executor();
 	init_exec(&process, (const char *const[]){"./run.sh", NULL});
-	process.files[0] = (struct process_file){SLICE("run.sh"), SLICE("script")};
-	process.files[1] = (struct process_file){SLICE("lib/deep/data.txt"), SLICE("data")};
+	process.files[0] = (struct process_file){SLICE("run.sh"), SLICE("script"), 0};
+	process.files[1] = (struct process_file){SLICE("lib/deep/data.txt"), SLICE("data"), 0};
 	process.definition.settings.file_count = 2;
 	for (uint32_t i = 1; i <= 3; i++) {
 		start(i, &process);
@@ -89,7 +89,7 @@ static void files_lie_where_the_definition_says(void **state)
 	(void)state;
 	open_executor();
 	init_exec(&process, (const char *const[]){"cat", "lib/deep/data.txt", NULL});
-	process.files[0] = (struct process_file){SLICE("lib/deep/data.txt"), SLICE("data")};
+	process.files[0] = (struct process_file){SLICE("lib/deep/data.txt"), SLICE("data"), 0};
 	process.definition.settings.file_count = 1;
 	process.definition.settings.stdout_form = STDOUT_TEXT;
 	start(1, &process);
@@ -103,7 +103,7 @@ static void file_that_nobody_has_fails_the_attempt(void **state)
 	(void)state;
 	open_executor();
 	init_exec(&process, (const char *const[]){"true", NULL});
-	process.files[0] = (struct process_file){SLICE("x"), SLICE("gone")};
+	process.files[0] = (struct process_file){SLICE("x"), SLICE("gone"), 0};
 	process.definition.settings.file_count = 1;
 	start(1, &process);
 	wait_for(1);
@@ -121,7 +121,7 @@ static void paths_out_of_the_directory_are_refused(void **state)
 	open_executor();
 	for (uint32_t i = 0; i < sizeof paths / sizeof *paths; i++) {
 		init_exec(&process, (const char *const[]){"true", NULL});
-		process.files[0] = (struct process_file){slice_of(paths[i]), SLICE("data")};
+		process.files[0] = (struct process_file){slice_of(paths[i]), SLICE("data"), 0};
 		process.definition.settings.file_count = 1;
 		start(i, &process);
 		wait_for(i + 1);
@@ -421,7 +421,7 @@ static void failure_can_be_abandoned_before_it_is_told(void **state)
 	(void)state;
 	open_executor();
 	init_shell(&process, ":");
-	process.files[0] = (struct process_file){SLICE("x"), SLICE("gone")};
+	process.files[0] = (struct process_file){SLICE("x"), SLICE("gone"), 0};
 	process.definition.settings.file_count = 1;
 	start(1, &process);
 	executor_abandon(fixture.executor, key_of(1));

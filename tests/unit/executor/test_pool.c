@@ -384,7 +384,7 @@ static void files_and_environment_reach_pool_children(void **state)
 	open_executor();
 	init_shell_pool(&pool, "echo \"{\\\"call\\\":$id,"
 	                       "\\\"output\\\":\\\"$(cat data) $CLUSTERD_PROCESS $CLUSTERD_NODE\\\"}\"");
-	pool.files[0] = (struct process_file){SLICE("data"), SLICE("data")};
+	pool.files[0] = (struct process_file){SLICE("data"), SLICE("data"), 0};
 	pool.definition.settings.file_count = 1;
 	start(1, &pool);
 	memset(&pool, 0xA5, sizeof pool); /* the pool outlives the definition */

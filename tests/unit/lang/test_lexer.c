@@ -17,7 +17,7 @@ static void print_tokens(struct slice text, struct diagnostics *diagnostics, str
 		"try",  "else", "fail",  "undo",  "after",  "with",   "as",       "left", "right", "true", "false",
 		"null", "sleep", "signal",
 		"{", "}", "(", ")", "[", "]", ",", ":", "=", "->", "|", "+", "*", ".", "@",
-		"-", "/", "%", "!", "&&", "||", "COMPARISON", "_",
+		"-", "/", "%", "!", "&&", "||", "COMPARISON", "?", "??", "...", "_",
 	};
 	struct source source = {SLICE("test.flow"), text, 0};
 	struct lexer lexer;

@@ -190,7 +190,8 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   Notify(x)\n"
 	 "    |   ^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"},
+	 "    = hint: a block ends with its value; write do { \342\200\246 } to run lines one after another, "
+	 "or bind earlier expressions to names: a = \342\200\246\n"},
 	{"let",
 	 "workflow W(x: X) -> Y {\n"
 	 "  let a = Hotel(x);\n"
@@ -705,7 +706,8 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   (a, (P(x:\n"
 	 "    |   ^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; write do { \342\200\246 } to run lines one after another, "
+	 "or bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:6:2: error: \"}\" is missing\n"
 	 "  6 | }\n"
@@ -865,7 +867,8 @@ static const struct mistake {
 	 "a.flow:2:3: note: this is the value of the block\n"
 	 "  2 |   Hotel(x)\n"
 	 "    |   ^^^^^^^^\n"
-	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; write do { \342\200\246 } to run lines one after another, "
+	 "or bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:4:3: error: expected \"}\" after the value of the block, found \"Color\"\n"
 	 "  4 |   Color.red\n"
@@ -873,7 +876,8 @@ static const struct mistake {
 	 "a.flow:3:3: note: this is the value of the block\n"
 	 "  3 |   Car(x) after x\n"
 	 "    |   ^^^^^^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; write do { \342\200\246 } to run lines one after another, "
+	 "or bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:5:3: error: expected \"}\" after the value of the block, found \"(\"\n"
 	 "  5 |   (a, b) = x\n"
@@ -881,7 +885,8 @@ static const struct mistake {
 	 "a.flow:4:3: note: this is the value of the block\n"
 	 "  4 |   Color.red\n"
 	 "    |   ^^^^^^^^^\n"
-	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"
+	 "    = hint: a block ends with its value; write do { \342\200\246 } to run lines one after another, "
+	 "or bind earlier expressions to names: a = \342\200\246\n"
 	 "\n"
 	 "a.flow:6:5: error: expected \"}\" after the value of the block, found \"c\"\n"
 	 "  6 |   b c\n"
@@ -889,7 +894,8 @@ static const struct mistake {
 	 "a.flow:6:3: note: this is the value of the block\n"
 	 "  6 |   b c\n"
 	 "    |   ^\n"
-	 "    = hint: a block ends with its value; bind earlier expressions to names: a = \342\200\246\n"},
+	 "    = hint: a block ends with its value; write do { \342\200\246 } to run lines one after another, "
+	 "or bind earlier expressions to names: a = \342\200\246\n"},
 	{"carriage_returns",
 	 "workflow W(x: X) -> Y {\r\n"
 	 "  $\r\n"

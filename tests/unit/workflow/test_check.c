@@ -109,7 +109,7 @@ static void unused_name_is_a_warning(void **state)
 	assert_workflow("workflow W(x: Number, y: Y) -> Bool { unused = Ok(x) _ = Ok(x) Ok(x) }",
 	                "23: warning: `y` is never used\n"
 	                "39: warning: `unused` is never used\n"
-	                "  hint: write `_` instead if this is intended\n");
+	                "  hint: to make other lines wait for it, use `do { … }` or `after unused`; otherwise write `_`\n");
 	assert_int_equal(fixture.registration.count, 5);
 }
 
@@ -118,7 +118,7 @@ static void sleep_that_delays_nothing_is_an_error(void **state)
 	(void)state;
 	assert_workflow("workflow W(x: Number) -> Bool { _ = sleep(3s) Ok(x) }",
 	                "33: error: this has no effect: the other steps do not wait for it\n"
-	                "  hint: append `after sleep(3s)` to the step that should wait\n");
+	                "  hint: append `after sleep(3s)` to the step that should wait, or put the lines in `do { … }`\n");
 	assert_workflow("workflow W(x: Number) -> Bool { Ok(x) after sleep(3s) }", "");
 }
 

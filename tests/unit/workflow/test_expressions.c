@@ -146,7 +146,7 @@ static void texts_and_lists_have_functions(void **state)
 		{"[split(\"a,,b\", \",\"), split(\"\", \",\")]", "[[\"a\",\"\",\"b\"],[\"\"]]"},
 		{"[join([\"a\", \"\\\"\"], \", \"), join([], \"-\")]", "[\"a, \\\"\",\"\"]"},
 		{"flatten([[1], [], [2, 3]])", "[1,2,3]"},
-		{"[text(1.50), text(\"a\"), text({a: \"b\"})]", "[\"1.50\",\"a\",\"{\\\"a\\\":\\\"b\\\"}\"]"},
+		{"[text(1.50), text(\"a\"), text({a: \"b\"})]", "[\"1.5\",\"a\",\"{\\\"a\\\":\\\"b\\\"}\"]"},
 		{"xs = each i in range(3) { {a: [i]} }  xs[2].a[0]", "2"},
 		{"xs = [1]  xs[1]", "index 1 is out of range for a list of 1 items in `xs[1]`"},
 		{"xs = [1]  xs[0.5]", "the index is not a 64-bit integer in `xs[0.5]`"},
@@ -239,7 +239,6 @@ static void mistakes_are_explained(void **state)
 		{"f\"\\q\"", "no such escape"},
 		{"fail 1", "`fail` takes a Text or a Failure, and this is Number"},
 		{"1 with { retries = 1 }", "`with` must directly follow a call of a process"},
-		{"Main@latest() after 1", "`@latest` applies to processes only"},
 	};
 	(void)state;
 	for (size_t i = 0; i < COUNT(examples); i++)
@@ -311,7 +310,7 @@ static void a_file_in_a_word_is_its_path(void **state)
 	const char *word;
 	(void)state;
 	assert_int_equal(command_word(process, process->settings.exec, args, &arena, &word, NULL), 0);
-	assert_string_equal(word, "--in=.inputs/" HASH "/a.png 3");
+	assert_string_equal(word, "--in=.inputs/a.png 3");
 	arena_finish(&arena);
 }
 

@@ -2,6 +2,7 @@
  * Also the commands `file put` and `file get`. */
 #include "base/json.h"
 #include "base/memory.h"
+#include "executor/calls/directory_listing.h"
 #include "files.h"
 
 #include <ctype.h>
@@ -50,11 +51,14 @@ int ask_file_shapes(struct context *context, const char *name, uint32_t version,
 static int upload_path(struct context *context, const char *path, struct buffer *out)
 {
 	struct file_id file;
+	struct stat status;
 	const char *slash = strrchr(path, '/');
 	struct slice name = slice_of(slash != NULL ? slash + 1 : path);
 	int code = upload_file(context, path, false, &file);
 	if (code == 0)
-		file_value_write(out, name, &file);
+		file_value_write_mode(out, name, &file,
+		                      stat(path, &status) == 0 && S_ISREG(status.st_mode) ? status.st_mode
+		                                                                          : FILE_MODE_USUAL);
 	return code;
 }
 
@@ -71,7 +75,17 @@ static int upload_value(void *context, struct slice value, struct buffer *out)
 	return code;
 }
 
-/* The word of a File parameter is a path, even if it looks like a number. What is malformed is left to the node. */
+static int upload_json(struct context *context, struct slice shape, struct slice json, struct buffer *out)
+{
+	struct buffer listed = BUFFER_EMPTY;
+	int code = directories_list(shape, json, NULL, NULL, &listed, &context->error);
+	if (code >= 0)
+		code = file_values_map(shape, buffer_slice(&listed), upload_value, context, out);
+	buffer_finish(&listed);
+	return code;
+}
+
+/* The word of a File or Directory parameter is a path, even if it looks like a number. What is malformed is left to the node. */
 static int upload_word(struct context *context, struct slice shape, struct arena *arena, const char *word,
                        char **ret_word)
 {
@@ -79,12 +93,17 @@ static int upload_word(struct context *context, struct slice shape, struct arena
 	bool is_json = json_check(slice_of(word), NULL) == 0;
 	enum json_kind kind = is_json ? json_kind(json_trim(slice_of(word))) : JSON_NULL;
 	int code = 0;
-	if (json_kind(shape) == JSON_TRUE && kind != JSON_OBJECT && kind != JSON_STRING)
-		code = upload_path(context, word, &out);
-	else if (is_json && json_kind(shape) != JSON_NULL)
-		code = file_values_map(shape, slice_of(word), upload_value, context, &out);
-	else
+	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && kind != JSON_OBJECT &&
+	    kind != JSON_STRING) {
+		struct buffer quoted = BUFFER_EMPTY;
+		json_quote(&quoted, slice_of(word));
+		code = upload_json(context, shape, buffer_slice(&quoted), &out);
+		buffer_finish(&quoted);
+	} else if (is_json && json_kind(shape) != JSON_NULL) {
+		code = upload_json(context, shape, slice_of(word), &out);
+	} else {
 		buffer_append_string(&out, word);
+	}
 	*ret_word = arena_string(arena, buffer_slice(&out));
 	buffer_finish(&out);
 	return code;
@@ -149,6 +168,7 @@ struct saving {
 	const char *directory;
 	struct arena *arena;
 	struct used_name *names;
+	const char *tree; /* the path of the Directory that is being saved */
 };
 
 /* The second out.png of a result is saved as out-2.png. */
@@ -172,18 +192,60 @@ static const char *unused_name(struct saving *saving, const char *wanted)
 	return name;
 }
 
-static int save_value(void *context, struct slice value, struct buffer *out)
+/* `path` NULL: under its own name. */
+static int save_file(struct saving *saving, struct slice value, const char *path)
 {
-	struct saving *saving = context;
 	struct buffer name = BUFFER_EMPTY;
 	struct file_id file;
-	(void)out;
 	if (!file_value_read(value, &file, &name))
 		return error_set(&saving->context->error, ERR_INVALID,
 		                 "a File of the result has an invalid name, size or SHA-256");
-	char *path = mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)));
-	int code = download_file(saving->context, file.hash, path, 0666);
+	char *own = path == NULL ? mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)))
+	                         : NULL;
+	uint32_t mode = file_value_mode(value);
+	int code = download_file(saving->context, file.hash, own != NULL ? own : path,
+	                         mode == FILE_MODE_USUAL ? 0666 : mode);
+	mem_free(own);
+	buffer_finish(&name);
+	return code;
+}
+
+static int save_value(void *context, struct slice value, struct buffer *out)
+{
+	(void)out;
+	return save_file(context, value, NULL);
+}
+
+static int save_entry(void *context, struct slice inner, struct slice file)
+{
+	struct saving *saving = context;
+	char *path = mem_format("%s/%.*s", saving->tree, SLICE_ARGS(inner));
+	char *parent = mem_format("%.*s", (int)(strrchr(path, '/') - path), path);
+	int code = make_directories(file.size > 0 ? parent : path, &saving->context->error);
+	if (code == 0 && file.size > 0)
+		code = save_file(saving, file, path);
+	mem_free(parent);
 	mem_free(path);
+	return code;
+}
+
+static int save_directory(void *context, struct slice value, struct buffer *out)
+{
+	struct saving *saving = context;
+	struct buffer name = BUFFER_EMPTY;
+	(void)out;
+	if (directory_value_read(value, &name, NULL, NULL) != 0) {
+		buffer_finish(&name);
+		return error_set(&saving->context->error, ERR_INVALID,
+		                 "a Directory of the result has an invalid name or path");
+	}
+	char *tree = mem_format("%s/%s", saving->directory, unused_name(saving, buffer_string(&name)));
+	saving->tree = tree;
+	buffer_clear(&name);
+	int code = make_directories(tree, &saving->context->error);
+	if (code == 0)
+		code = directory_value_read(value, &name, save_entry, saving);
+	mem_free(tree);
 	buffer_finish(&name);
 	return code;
 }
@@ -210,7 +272,7 @@ static int save_result(struct context *context, struct slice row, const char *di
 		fprintf(stderr, "clusterctl: the result of %s has no File, so nothing was downloaded\n",
 		        buffer_string(&name));
 	if (code == 0 && json_check(buffer_slice(&result), NULL) == 0)
-		code = file_values_map(shape, buffer_slice(&result), save_value, &saving, NULL);
+		code = stored_values_map(shape, buffer_slice(&result), save_value, save_directory, &saving, NULL);
 	HASH_CLEAR(hh, saving.names);
 	buffer_finish(&name);
 	buffer_finish(&result);
