@@ -31,6 +31,7 @@ add_executable(clusterd-sim
   sim_net.c
   sim_nodes.c
   sim_placing.c
+  sim_queues.c
   sim_replay.c
   sim_rollouts.c
   sim_scheduler.c
@@ -57,7 +58,7 @@ target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd
 # What sim_bugs.c and pages.c come between. Nothing does where calls are optimized across files (-flto): this one is linked without.
 target_link_options(clusterd-sim PRIVATE -fno-lto)
 foreach(function raft_step configuration_quorum cluster_number replica_applicable node_propose clock_raise clocks_heard
-    node_calls_offer
+    node_calls_offer catalog_queue_first catalog_queue_join
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set
     place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits

@@ -94,6 +94,7 @@ struct flow_run {
 	uint64_t x;
 	char key[24];        /* empty: none */
 	uint64_t id;         /* 0: no start was acknowledged */
+	bool may_wait;       /* the cluster had queues and delays when it was created */
 	bool cancel_wanted;
 	bool cancel_sent;
 	bool cancelled;      /* acknowledged */
@@ -135,6 +136,7 @@ struct server {
 	uint64_t cut_at;       /* host call in which the power goes or the process dies; 0: none */
 	enum sim_down cut_how;
 	bool cut_in_catalog;   /* an operation of SQLite is to fail because the power goes */
+	bool commit_may_fail;  /* they were when the last commit ran, whose result may come after they have ended */
 	bool may_break;        /* errors of the disk have been asked for */
 	uint32_t restarts_broken;
 

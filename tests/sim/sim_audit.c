@@ -1,5 +1,6 @@
 #include "sim/sim_audit.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_queues.h"
 #include "sim/sim_topics.h"
 
 #include <inttypes.h>
@@ -95,12 +96,12 @@ static const char *const always[] = {
 	"SELECT 'a timer for call ' || t.ref || ' of workflow ' || t.instance || ', which does not wait for it' FROM timer AS t"
 	" LEFT JOIN pi_call AS c ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
 	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind = 'sleep' OR c.process IN ('Fourfold', 'Hasty')))"
-	" WHERE c.instance IS NULL",
+	" WHERE c.instance IS NULL AND t.ref <> 0",
 	"SELECT 'call ' || c.ref || ' of workflow ' || c.instance || ' waits for no timer' FROM pi_call AS c"
 	" LEFT JOIN timer AS t ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
 	" WHERE (c.state = 'backoff' OR c.kind = 'sleep' AND c.state = 'running') AND t.instance IS NULL",
-	"SELECT 'a signal is kept for workflow ' || s.instance || ', which is finished' FROM signal AS s"
-	" LEFT JOIN pi_instance AS i ON i.id = s.instance WHERE i.state IS NULL OR i.state <> 'running'",
+	"SELECT 'a signal is kept for workflow ' || s.instance || ', which has completed' FROM signal AS s"
+	" LEFT JOIN pi_instance AS i ON i.id = s.instance WHERE i.state IS NULL OR i.state = 'completed'",
 	"SELECT 'workflow ' || min(id) || ' and ' || max(id) || ' have the same key' FROM pi_instance"
 	" WHERE key IS NOT NULL GROUP BY key HAVING count(*) > 1",
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' had ' || attempts || ' attempts, and ' ||"
@@ -125,7 +126,8 @@ static const char *const when_done[] = {
 	("SELECT 'workflow ' || id || ' had no checkpoint' FROM pi_instance WHERE process = 'Rounds' AND state = 'completed'"
 	 " AND id NOT IN (SELECT instance FROM pi_checkpoint)"),
 	"SELECT 'timers are left' FROM timer",
-	"SELECT 'signals are left for workflow ' || instance FROM signal",
+	("SELECT 'signals are left for workflow ' || instance FROM signal"
+	 " WHERE instance NOT IN (SELECT id FROM pi_instance WHERE state = 'cancelled')"),
 };
 
 /* --- against what the clients know --------------------------------------------------------------------------------- */
@@ -204,6 +206,7 @@ void audit_catalog(struct server *server)
 	sqlite3 *database = audit_open(server);
 	audit_expect_nothing(server->sim, database, always, COUNT(always));
 	check_calls(server->sim, database);
+	queues_audit(server->sim, database);
 	jobs_audit_always(server->sim, database);
 	topics_audit_always(server->sim, database);
 	sqlite3_close(database);
@@ -224,6 +227,7 @@ void audit_empty(struct server *server)
 		"SELECT 'a call of workflow ' || instance || ' is left' FROM pi_call",
 		"SELECT 'history of workflow ' || instance || ' is left' FROM pi_history",
 		"SELECT 'the checkpoint of workflow ' || instance || ' is left' FROM pi_checkpoint",
+		"SELECT 'a signal of workflow ' || instance || ' is left' FROM signal",
 		"SELECT 'job ' || id || ' is left' FROM job",
 		"SELECT 'allocation ' || id || ' is left' FROM allocation",
 		"SELECT 'task ' || task || ' of job ' || job || ' waits' FROM job_task",

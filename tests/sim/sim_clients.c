@@ -1,4 +1,5 @@
 #include "sim/sim_client.h"
+#include "sim/sim_queues.h"
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
@@ -183,6 +184,7 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 		clusterd__wire__start__init(message->start = &bodies->start);
 		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_START;
 		send_start(sim, request, message->start);
+		queues_fill(request->run, message);
 		break;
 	case REQUEST_SIGNAL:
 		clusterd__wire__signal__init(message->signal = &bodies->signal);
@@ -317,6 +319,7 @@ static void want_start(struct sim *sim, struct sim_client *client)
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
 		snprintf(run->key, sizeof run->key, "key-%" PRIu64, run->x);
 	run->cancel_wanted = !sim->sessions_short && sim_chance(sim, 12);
+	queues_choose(sim, run);
 	run->next = sim->runs;
 	sim->runs = run;
 	run->next_own = client->runs;

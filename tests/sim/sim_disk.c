@@ -396,6 +396,7 @@ void disk_commit_wait(struct server *server)
 	if (!server->commit_waits)
 		return;
 	server->commit_waits = false;
+	server->commit_may_fail = server->may_break;
 	catalog_commit_run(server->catalog);
 }
 
@@ -406,6 +407,7 @@ static void commit_done(void *subject, uint64_t unused1, uint64_t unused2)
 	(void)unused2;
 	server_trace(server, "disk: the catalog's commit is over");
 	node_committed(server->node);
+	server->commit_may_fail &= server->node != NULL && catalog_committing(server->catalog);
 }
 
 static void commit_run(void *subject, uint64_t unused1, uint64_t unused2)

@@ -76,7 +76,7 @@ void server_broken(struct server *server, const struct error *error)
 		server_go_down(server, DOWN_BROKEN);
 		return;
 	}
-	if (!server->may_break || (error->code != ERR_IO && error->code != ERR_NO_SPACE))
+	if (!(server->may_break || server->commit_may_fail) || (error->code != ERR_IO && error->code != ERR_NO_SPACE))
 		server_fail(server, "the node ended by itself: %s", error->text);
 	server_trace(server, "failed: %s", error->text);
 	server_go_down(server, DOWN_BROKEN);

@@ -40,6 +40,8 @@ enum sim_plant {
 	PLANT_LOG_REWRITTEN,   /* an entry is stored that does not say what it was to say */
 	PLANT_ENTRY_REPEATED,  /* an entry that is read from the log is given twice */
 	PLANT_SEQUENCE_RENEWED, /* a request that is sent again gets a new sequence number */
+	PLANT_QUEUE_IGNORED,   /* an instance begins although its queue is busy */
+	PLANT_QUEUE_REORDERED, /* the newest instance in a queue is next */
 	/* Of several servers (sim_bugs.c). */
 	PLANT_FIRST_OF_SEVERAL,
 	PLANT_VOTES_TWICE = PLANT_FIRST_OF_SEVERAL, /* a vote that was given is forgotten */

@@ -394,7 +394,7 @@ static int reopen_calls(struct machine *machine, struct running *running, struct
 	code = catalog_calls(machine->catalog, running->id, CATALOG_CALLS_BY_REF, reopen_call, &reopening);
 	if (code == 0 && reopening.early)
 		code = signals_return_early(machine, running, 0);
-	if (code == 0)
+	if (code == 0 && running->queue == NULL) /* else it was recorded before the instance joined its queue */
 		code = history(machine, running->id, "retried", 0, SLICE("{}"));
 	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
 }
@@ -438,6 +438,8 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 	limits_print(&running->limits, running->renewed, &machine->scratch);
 	row.limits = buffer_slice(&machine->scratch);
 	int code = catalog_instance_update(machine->catalog, &row);
+	if (code == 0 && running->queue != NULL)
+		code = history(machine, id, "retried", 0, SLICE("{}"));
 	if (code == 0)
 		code = running_join_queue(machine, running);
 	if (code != 0)
