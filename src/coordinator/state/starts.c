@@ -144,7 +144,7 @@ static int begin_or_wait(struct machine *machine, struct running *running)
 	return code != 0 ? code : running_flush(machine, running);
 }
 
-int instance_start(struct machine *machine, const struct instance_origin *origin, uint64_t *ret_id)
+int machine_start_instance(struct machine *machine, const struct instance_origin *origin, uint64_t *ret_id)
 {
 	struct running *running;
 	int code = insert_instance(machine, origin, &running);

@@ -15,7 +15,7 @@ struct instance_origin {
 };
 
 /* Creates an instance and, unless it has to wait, makes its first step, in which it may finish. */
-int instance_start(struct machine *machine, const struct instance_origin *origin, uint64_t *ret_id);
+int machine_start_instance(struct machine *machine, const struct instance_origin *origin, uint64_t *ret_id);
 /* Whether a child in `queue` could not begin before `parent` has finished, so that the parent must not await it. */
 bool queue_refuses_child(const struct running *parent, struct slice queue);
 
