@@ -19,6 +19,6 @@ quietly "$python" -m pip install --no-build-isolation --target from-git "git+fil
 ok "the package installs from a wheel and from a git URL"
 
 start_cluster
-PYTHONPATH=$work/from-wheel "$python" -m pytest -q -p no:cacheprovider "$tests" || fail "pytest"
+PYTHONPATH=$work/from-wheel "$python" -m pytest -q -p no:cacheprovider "$tests"/test_{sdk,safety}.py || fail "pytest"
 PYTHONPATH=$work/from-git run_example "$python" py
 finish

@@ -61,3 +61,12 @@ run_example() {
 	wait $worker || fail "the worker did not stop cleanly: $(cat "$work/worker.log")"
 	ok "the worker stops on SIGTERM"
 }
+
+# run_scenarios COMMAND: runs test_scenarios.py, which starts three nodes of its own, with COMMAND as the worker.
+run_scenarios() {
+	local python=${CLUSTERD_PYTHON:-/usr/bin/python3}
+	"$python" -c 'import pytest' 2>/dev/null || skip "run tools/bootstrap --python"
+	CLUSTERD_PROGRAM=$CLUSTERD SCENARIO_WORKER=$1 PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1 \
+		"$python" -m pytest -q -p no:cacheprovider "$tests/test_scenarios.py" || fail "the scenarios"
+	ok "the scenarios give the same results while workers and the leader are killed"
+}

@@ -1,5 +1,7 @@
 """Tests of the Python SDK against the cluster that python.sh has started."""
 
+import asyncio
+import datetime
 import json
 import os
 import signal
@@ -11,17 +13,11 @@ from pathlib import Path
 
 import clusterd
 import pytest
+from support import until
 
 HERE = Path(__file__).parent
 STEPS = (HERE / "steps.flow").read_text()
 URLS = os.environ["CLUSTERD_URL"].split(",")
-
-
-def until(condition):
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def start_worker():
@@ -67,6 +63,77 @@ def test_cancel_and_retry(client, tmp_path):
     (tmp_path / "late").write_text("here")
     client.retry(error.value.instance)
     assert client.wait(error.value.instance) == "here"
+
+
+def test_register_passes_on_warnings(client):
+    with pytest.warns(clusterd.DefinitionWarning, match=r"odd.flow:1:\d+: "):
+        client.register("workflow Odd(unused: String) -> Number { 1 }", path="odd.flow")
+
+
+def test_queues_delays_and_control(client):
+    first, second = (client.start("Answer", queue="one") for _ in range(2))
+    later = client.start("Answer", delay=datetime.timedelta(days=1))
+    timed = client.start("Answer", at=datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1))
+    assert [client.instance(each)["phase"] for each in (second, later, timed)] == ["queued", "delayed", "delayed"]
+    assert [row["id"] for row in client.instances(queue="one")] == [second, first]
+    assert [row["id"] for row in client.instances(workflow="Answer", state="running", limit=1)] == [timed]
+    client.pause(first)
+    assert client.instance(first)["state"] == "paused"
+    client.resume(first)
+    assert [call["kind"] for call in client.calls(first)] == ["signal"]
+    for each in first, second, later, timed:
+        client.terminate(each)
+    client.delete_instance(first)
+    with pytest.raises(clusterd.APIError) as error:
+        client.instance(first)
+    assert error.value.code == "not_found"
+
+
+def test_signal_with_start_and_idempotent_signals(client):
+    client.register('workflow Two() -> [Text] { a = signal("s") as Text  [a, (signal("s") as Text) after a] }')
+    instance = client.start("Two", key="two", signal=clusterd.Signal("s", "a"))
+    client.signal(instance, "s", "b", idempotency_key="event 1")
+    assert client.wait(instance) == ["a", "b"]
+    client.signal(instance, "s", "b", idempotency_key="event 1")  # A new signal would be refused by now.
+    assert client.start("Two", key="two") == instance
+    assert client.start("Two", key="two", reuse_key=True) != instance
+    with pytest.raises(TypeError, match=r"pass clusterd.Key\('two'\)"):
+        client.cancel("two")
+
+
+def test_jobs(client):
+    client.run_jobs('job greet { exec = ["echo", "hi"] }')
+    assert client.wait_job("greet", timeout=60)["state"] == "completed"
+    assert [client.task_logs(each["id"]) for each in client.allocations("greet")] == ["hi\n"]
+    client.register('job nap { parameters = {length: Text}  exec = ["sleep", length] }')
+    job = client.dispatch_job("nap", {"length": "600"})
+    with pytest.raises(TimeoutError):
+        client.wait_job(job, timeout=0.05)
+    client.run_jobs('job idle { type = service  exec = ["sleep", "600"] }')
+    client.scale_job("idle", 2)
+    assert [row["count"] for row in client.jobs(name="idle")] == [2]
+    for each in job, "idle":
+        client.stop_job(each)
+        assert client.wait_job(each, timeout=60)["state"] != "completed"
+
+
+def test_the_async_client(client):
+    async def main():
+        async with clusterd.AsyncClient() as other:
+            instance = await other.start("Answer")
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(other.wait(instance), 0.05)
+            results = await asyncio.gather(other.wait(instance), other.signal(instance, "an/swer?", "yes"))
+            assert results == ["yes", None]
+            assert [event async for event in other.events(instance)] == list(client.events(instance))
+            assert [row["id"] async for row in other.instances(limit=1)] == [instance]
+            assert await other.run("Answer", key="async", signal=clusterd.Signal("an/swer?", "too")) == "too"
+            async with other.lock("async") as lock:
+                assert lock.held
+
+    asyncio.run(main())
+    public = {name for name in vars(clusterd.Client) if not name.startswith("_")}
+    assert all(getattr(kind, name).__doc__ for name in public for kind in (clusterd.Client, clusterd.AsyncClient))
 
 
 def test_keys_and_sql(client):
@@ -162,21 +229,17 @@ def test_client_and_worker_follow_the_leader(client, tmp_path, monkeypatch):
                 until((tmp_path / "marker").exists)
                 calls = "SELECT node, attempts FROM pi_call WHERE instance = ?1 AND state = 'running'"
 
-                def leader():
-                    return client.transport.request("GET", "/v1/status")["leader"]
-
                 def is_at(name):
-                    if leader() != name:  # A busy node can lose the election that a transfer starts.
-                        client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
                     assert moving.run("Doubles", {"ns": list(range(20))}) == list(range(0, 40, 2))
                     rows = moving.sql(calls, blocked)
                     return moving.transport.node.url == urls[name] and rows == [{"node": name, "attempts": 1}]
 
                 for name in reversed(list(urls)[::2]):
+                    client.transport.write("POST", "/v1/cluster/transfer", json.dumps({"member": name}).encode())
                     until(lambda: is_at(name))
                 worker.send_signal(signal.SIGUSR2)
                 until((tmp_path / "returned").exists)
-                until(lambda: moving.sql(calls, blocked) == [{"node": leader(), "attempts": 1}])
+                until(lambda: moving.sql(calls, blocked) == [{"node": name, "attempts": 1}])
                 assert (tmp_path / "marker").read_text() == "started"
                 moving.cancel(blocked)
                 until(lambda: (tmp_path / "marker").read_text() == "cancelled")
@@ -223,7 +286,7 @@ def test_cancellation_reaches_the_function(client, mode, tmp_path):
 
 
 def test_a_bad_result_fails_only_its_own_call(client, mode):
-    good = client.start("RunSteady", {"ms": 300})
+    good = client.start("RunSlow", {"ms": 300})
     for instance in [client.start("RunBad", {"kind": kind}) for kind in ("nan", "nul", "huge")]:
         with pytest.raises(clusterd.WorkflowError):
             client.wait(instance, timeout=60)

@@ -1,20 +1,36 @@
-"""Client and worker for clusterd, over its HTTP API."""
+"""Durable workflows as Python functions, and a client for clusterd's HTTP API."""
 
+from .async_client import AsyncClient
 from .calls import Call, current_call
-from .client import Client, Entry, File
-from .errors import APIError, Error, NonRetryableError, UnavailableError, WorkflowError
+from .client import Client, Entry, File, Key, Signal
+from .context import Context
+from .errors import (
+    APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, StepError, UnavailableError,
+    WorkflowError,
+)
 from .lock import Lock
-from .worker import Worker
+from .operations import Child, Pending
+from .worker import Mismatch, Worker
 
 __all__ = [
     "APIError",
+    "AsyncClient",
     "Call",
+    "Child",
     "Client",
+    "Context",
+    "DefinitionWarning",
     "Entry",
     "Error",
     "File",
+    "Key",
     "Lock",
+    "Mismatch",
     "NonRetryableError",
+    "NondeterminismError",
+    "Pending",
+    "Signal",
+    "StepError",
     "UnavailableError",
     "Worker",
     "WorkflowError",

@@ -1,12 +1,26 @@
-"""The exceptions of this package."""
+"""The exceptions of this package. All of them can be pickled, so they can cross a process pool."""
 
 from __future__ import annotations
 
+import asyncio
+import traceback
 from typing import Any
+
+MESSAGE_CHARACTERS = 4000
+TRACEBACK_CHARACTERS = 12000
 
 
 class Error(Exception):
     """Base class of the errors that the client raises."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _restore, (type(self), self.args), self.__dict__
+
+
+def _restore(kind: type[Error], args: tuple[Any, ...]) -> Error:
+    error = kind.__new__(kind)
+    error.args = args
+    return error
 
 
 class APIError(Error):
@@ -32,5 +46,74 @@ class WorkflowError(Error):
         self.state = state
 
 
+class StepError(Error):
+    """Raised in a workflow function when a step has used up its retries, or a child workflow has no result.
+
+    `type`, `message` and `traceback` describe the exception of the last attempt. `step` is the name of the step.
+    `cause` is "error", "timeout", "type", "limit", "not_found" or "cancelled", and is the `type` if nothing raised.
+    """
+
+    def __init__(self, step: str, type: str, message: str, traceback: str | None = None, cause: str = "error") -> None:
+        super().__init__(f"{step} failed: {type}: {message}")
+        self.step = step
+        self.type = type
+        self.message = message
+        self.traceback = traceback or ""
+        self.cause = cause
+
+
+class NondeterminismError(Error):
+    """A workflow function did something that a replay cannot repeat."""
+
+
 class NonRetryableError(Exception):
-    """Raise this in a worker's function to fail the call without further attempts."""
+    """Raise this in a step to fail the call without further attempts."""
+
+
+class DefinitionWarning(UserWarning):
+    """The cluster accepted a definition, but found something in it that is probably a mistake."""
+
+
+class SignalTimeout(*{TimeoutError: 0, asyncio.TimeoutError: 0}):  # type: ignore[misc]
+    """Both kinds of TimeoutError, which are different classes before Python 3.11."""
+
+
+def leaves(error: BaseException) -> list[BaseException]:
+    """Returns the members of an exception group, at any depth, or else the exception itself."""
+    if any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__):
+        return [leaf for member in getattr(error, "exceptions") for leaf in leaves(member)]
+    return [error]
+
+
+def storable(text: str, limit: int) -> str:
+    """Shortens text in the middle, and replaces what the cluster cannot store."""
+    if len(text) > limit:
+        text = text[:limit // 2] + " [...] " + text[-(limit // 2 - 7):]
+    return text.replace("\0", "\ufffd").encode(errors="replace").decode()
+
+
+def _message(error: BaseException) -> str:
+    try:
+        return str(error)
+    except Exception:
+        return "(its __str__ method failed)"
+
+
+def describe(error: BaseException) -> dict[str, str]:
+    """Returns the `type`, `message` and `traceback` of an exception. The traceback includes the causes."""
+    message = _message(error)
+    members = leaves(error)
+    if members[0] is not error:
+        message += ": " + "; ".join(f"{type(leaf).__name__}: {_message(leaf)}" for leaf in members)
+    frames = error.__traceback__
+    while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
+        frames = frames.tb_next
+    text = "".join(traceback.format_exception(type(error), error, frames))
+    for leaf in members:
+        if isinstance(leaf, StepError) and leaf.traceback:
+            text = f"{leaf.traceback.rstrip()}\n\nThe above exception in {leaf.step} caused the following:\n\n{text}"
+    return {
+        "type": type(error).__name__,
+        "message": storable(message, MESSAGE_CHARACTERS),
+        "traceback": storable(text, TRACEBACK_CHARACTERS),
+    }

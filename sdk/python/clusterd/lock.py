@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import os
 import threading
 import time
+from typing import Any
 
 from .errors import Error
+from .threads import in_thread
 from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, quote, with_query
 
 POLL_SECONDS = 20.0
@@ -16,7 +20,8 @@ class Lock:
     """Waits in the same queue as `clusterctl lock`.
 
     A holder that is paused or partitioned for `ttl` seconds loses the lock. Check `held`, and pass the fencing `token`
-    to the resource that the lock protects.
+    to the resource that the lock protects. A forked child does not hold its parent's lock, and cannot release it.
+    Give each thread a Lock object of its own.
     """
 
     def __init__(self, transport: Transport, name: str, ttl: float, timeout: float | None) -> None:
@@ -27,30 +32,41 @@ class Lock:
         self._timeout = timeout
         self._lease: _Lease | None = None
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Lock, (self._transport, self.name, self._ttl, self._timeout)
+
     @property
     def held(self) -> bool:
+        """Whether this process is sure that it still holds the lock."""
         return self.token is not None and self._lease is not None and self._lease.is_valid()
 
     def acquire(self) -> None:
-        """Blocks until the lock is held. Raises TimeoutError after the lock's `timeout`."""
-        if self._lease is not None:
+        """Blocks until the lock is held.
+
+        Raises:
+            TimeoutError: Another client still holds it after the lock's `timeout`.
+            Error: This object has acquired it already.
+        """
+        if self._lease is not None and self._lease.process == os.getpid():
             raise Error(f"lock {self.name} is already acquired")
         deadline = time.monotonic() + (float("inf") if self._timeout is None else self._timeout)
-        self._lease = _Lease(self._transport, self._ttl)
+        lease = _Lease(self._transport, self._ttl)
         try:
-            while self.token is None:
+            while True:
                 wait = max(min(POLL_SECONDS, deadline - time.monotonic()), 0)
                 path = with_query(f"/v1/locks/{quote(self.name)}/acquire", wait=duration(wait))
-                response = self._transport.request("POST", path, encode({"lease": self._lease.id}), wait=wait)
+                response = self._transport.request("POST", path, encode({"lease": lease.id}), wait=wait)
                 if response["held"]:
-                    self.token = response["token"]
-                elif time.monotonic() >= deadline:
+                    self._lease, self.token = lease, response["token"]
+                    return
+                if time.monotonic() >= deadline:
                     raise TimeoutError(f"lock {self.name} is held by another client")
         except BaseException:
-            self.release()
+            lease.revoke()
             raise
 
     def release(self) -> None:
+        """Releases the lock, if it is held. If no node is available, the lock is free after its `ttl`."""
         lease, self._lease, self.token = self._lease, None, None
         if lease is not None:
             lease.revoke()
@@ -61,6 +77,18 @@ class Lock:
 
     def __exit__(self, *_: object) -> None:
         self.release()
+
+    async def __aenter__(self) -> Lock:
+        acquiring = in_thread(self.acquire)
+        try:
+            await asyncio.shield(acquiring)
+        except asyncio.CancelledError:  # The thread cannot be interrupted, so give up the lock when it arrives.
+            acquiring.add_done_callback(lambda _: acquiring.exception() or in_thread(self.release))
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await in_thread(self.release)
 
 
 def _now() -> float:
@@ -73,13 +101,14 @@ class _Lease:
         self._transport = transport
         self._ttl = ttl
         self._revoked = threading.Event()
+        self.process = os.getpid()
         # The cluster counts from the arrival of a request, so counting from its sending is safe.
         self._valid_until = _now() + ttl
         self.id: int = transport.write("POST", "/v1/leases", encode({"ttl": duration(ttl)}))["id"]
         threading.Thread(target=self._renew, name=f"clusterd lease {self.id}", daemon=True).start()
 
     def is_valid(self) -> bool:
-        return _now() < self._valid_until
+        return _now() < self._valid_until and self.process == os.getpid()
 
     def _renew(self) -> None:
         failures = 0
@@ -99,6 +128,8 @@ class _Lease:
                 failures += 1
 
     def revoke(self) -> None:
+        if self.process != os.getpid():
+            return
         self._revoked.set()
         with contextlib.suppress(Error):  # Then the lease has expired, or soon will.
             self._transport.write("DELETE", f"/v1/leases/{self.id}")

@@ -1,7 +1,8 @@
 """Serves calls as a connected worker, with POST /v1/workers/poll.
 
 One poll is always open. When there is something to report, a second poll is sent, and the node responds to the first.
-A result is kept until the node has committed it, and is sent again after a failure.
+A result is kept until the node has committed it, and is sent again after a failure. Large results travel in a third
+poll, so that heartbeats and small results do not wait behind them.
 
 To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
@@ -11,45 +12,73 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import functools
+import os
+import socket
 import time
 import uuid
-from typing import Any, Callable, Mapping
+from typing import Any, Mapping, NamedTuple
 
-from .calls import Runner, failure, in_thread, log
+from .activations import Workflows, read_journal
+from .calls import Result, Runner, failure, render
 from .client import Client
+from .definitions import Definition
 from .errors import APIError
+from .logs import log
+from .threads import in_thread
 from .transport import CHECK_SECONDS, FAILURES, Node, backoff, duration, encode, is_temporary, read_json
 
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
-BATCH_BYTES = 1 << 20
+BATCH_BYTES = 1 << 18
+SLOWEST_BYTES_PER_SECOND = 1 << 16
 
 
 @dataclasses.dataclass
 class _Held:
     heartbeat_every: float  # Infinite if the process needs no heartbeats.
     heartbeat_at: float
-    result: bytes | None = None
+    result: Result | None = None
     sent: bool = False
     alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
     replaced: bool = False  # The result itself was refused, and was replaced by an error.
 
 
+class _Poll(NamedTuple):
+    node: Node
+    batch: list[str]
+    may_be_last: bool
+    large: bool
+    detailed: bool
+
+
+def _size(result: Result) -> int:
+    return len(result) if isinstance(result, bytes) else len(result["error"]) + len(result.get("traceback", ""))
+
+
 class Poller:
-    def __init__(self, functions: Mapping[str, Callable[..., Any]], concurrency: int, client: Client) -> None:
-        self._runner = Runner(functions, concurrency, client, self._finished)
+    def __init__(self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client) -> None:
+        self._runner = Runner(definitions, concurrency, client, self._finished)
+        self._workflows = Workflows(self._runner, client, self._read_journal, cache)
+        self._runner.serve_workflow = self._workflows.serve
         self._transport = client.transport
         self._node = self._transport.node
         self._target: Node | None = None  # Where it is moving.
         self._preparation: asyncio.Future[Any] | None = None
-        self._offer = {"worker": uuid.uuid4().hex, "processes": list(functions), "concurrency": concurrency}
+        self._offer: dict[str, Any] = {
+            "worker": uuid.uuid4().hex, "processes": list(definitions), "concurrency": concurrency
+        }
+        processes = [definition.offer() for definition in definitions.values()]
+        self._details = {"processes": processes, "host": socket.gethostname(), "pid": os.getpid()}
+        self._old_node: Node | None = None  # It runs a release that refuses the details.
         self._held: dict[str, _Held] = {}
-        self._polls: dict[asyncio.Future[Any], tuple[Node, list[str], bool]] = {}
+        self._polls: dict[asyncio.Future[Any], _Poll] = {}
         self._wake = asyncio.Event()
         self._offer_changed = False
         self._stops = 0
         self._drained = False  # It is stopping, and no call can be on its way.
         self._failures = 0
+        self._logs_at = 0.0
 
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
@@ -58,15 +87,22 @@ class Poller:
         self._offer_changed = True
         self._wake.set()
 
-    def _finished(self, call_id: str, result: bytes) -> None:
+    def _finished(self, call_id: str, result: Result) -> None:
         if call_id in self._held:
             self._held[call_id].result = result
-            self._held[call_id].heartbeat_at = float("inf")
             self._wake.set()
+
+    def _read_journal(self, assignment: Mapping[str, Any], after: int) -> Any:
+        request = functools.partial(self._transport.request, "GET")
+        query = {"worker": self._offer["worker"], "call": assignment["call"]}
+        return read_journal(request, "/v1/workers/journal", after, **query)
+
+    def _has_work(self) -> bool:
+        return bool(self._held or self._workflows.unclaimed or not self._drained)
 
     async def serve(self) -> None:
         try:
-            while self._stops == 0 or (self._stops == 1 and (self._held or not self._drained)):
+            while self._stops == 0 or (self._stops == 1 and self._has_work()):
                 self._wake.clear()
                 delay = self._send_if_needed()
                 timer = asyncio.get_running_loop().call_later(min(delay, CHECK_SECONDS), self._wake.set)
@@ -76,6 +112,7 @@ class Poller:
                     await self._handle(poll)
         finally:
             self._runner.cancel_all()
+            self._workflows.close()
             self._forget_polls()
             await asyncio.wait([self._leave(self._node)])
 
@@ -105,13 +142,14 @@ class Poller:
 
         return in_thread(attempt)
 
-    def _next_batch(self) -> list[str]:
+    def _next_batch(self, large: bool) -> list[str]:
+        """Returns either one large result, or some small ones."""
         batch: list[str] = []
         size = 0
         for call_id, held in self._held.items():
-            if held.result is None or held.sent:
+            if held.result is None or held.sent or (_size(held.result) > BATCH_BYTES) != large:
                 continue
-            size += len(held.result)
+            size += _size(held.result)
             if batch and (held.alone or size > BATCH_BYTES):
                 break
             batch.append(call_id)
@@ -121,32 +159,45 @@ class Poller:
 
     def _send_if_needed(self) -> float:
         """Returns the seconds until a heartbeat is due."""
-        if len(self._polls) >= 2:
+        now = time.monotonic()
+        if not any(poll.large for poll in self._polls.values()) and (batch := self._next_batch(large=True)):
+            self._send(batch, now, large=True)
+        if sum(not poll.large for poll in self._polls.values()) >= 2:
             return WAIT_SECONDS
         leader = self._transport.leader
         if leader and leader is not self._node and not self._target and not self._preparation:
             self._prepare_move(leader)
-        now = time.monotonic()
-        batch = self._next_batch()
-        if batch or self._offer_changed or not self._polls or any(h.heartbeat_at <= now for h in self._held.values()):
-            self._send(batch, now)
-        return min((held.heartbeat_at - now for held in self._held.values()), default=WAIT_SECONDS)
+        batch = self._next_batch(large=False)
+        due = min((held.heartbeat_at for held in self._held.values()), default=now + WAIT_SECONDS)
+        has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
+        if batch or self._offer_changed or not self._polls or due <= now or has_logs:
+            self._send(batch, now, large=False)
+            due = min((held.heartbeat_at for held in self._held.values()), default=now + WAIT_SECONDS)
+        return due - now
 
-    def _send(self, batch: list[str], now: float) -> None:
+    def _send(self, batch: list[str], now: float, large: bool) -> None:
         heartbeats = [call_id for call_id, held in self._held.items() if held.heartbeat_at != float("inf")]
-        for call_id in heartbeats:
+        for call_id in () if large else heartbeats:
             self._held[call_id].heartbeat_at = now + self._held[call_id].heartbeat_every
         for call_id in batch:
             self._held[call_id].sent = True
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
-        wait = duration(0 if draining or self._next_batch() else WAIT_SECONDS)
-        offer = dict(self._offer, concurrency=0) if self._target else self._offer
-        head = encode({**offer, "wait": wait, "held": list(self._held), "heartbeats": heartbeats})
-        results = b",".join(self._held[call_id].result or b"" for call_id in batch)
-        poll = self._post(self._node, head[:-1] + b',"results":[' + results + b"]}", TIMEOUT_SECONDS)
+        # The node responds to a large poll at once, which frees its place for the next large result.
+        wait = 0 if large or draining or self._next_batch(large=False) else WAIT_SECONDS
+        members = dict(self._offer, wait=duration(wait), held=list(self._held), heartbeats=heartbeats)
+        detailed = self._node is not self._old_node
+        logs = self._runner.outbox.take() if self._runner.outbox else []
+        if detailed:
+            members.update(self._details, **({"logs": logs} if logs else {}))
+        if self._target:
+            members["concurrency"] = 0
+        results = b",".join(render(call_id, self._held[call_id].result or b"", detailed) for call_id in batch)
+        body = b'%b,"results":[%b]}' % (encode(members)[:-1], results)
+        poll = self._post(self._node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
         poll.add_done_callback(lambda _: self._wake.set())
-        self._polls[poll] = self._node, batch, draining and not self._polls
-        self._offer_changed = False
+        self._polls[poll] = _Poll(self._node, batch, draining and not self._polls, large, detailed)
+        self._offer_changed = self._offer_changed and large
+        self._logs_at = now + CHECK_SECONDS / 2
 
     def _forget_polls(self) -> None:
         for poll in self._polls:
@@ -161,16 +212,21 @@ class Poller:
     async def _handle(self, poll: asyncio.Future[Any]) -> None:
         if poll not in self._polls:
             return
-        node, batch, may_be_last = self._polls.pop(poll)
+        node, batch, may_be_last, _, detailed = self._polls.pop(poll)
         try:
             response = poll.result()
         except FAILURES as error:
             if is_temporary(error):
                 await self._recover(node, error)
+            elif detailed and isinstance(error, APIError) and error.status == 400 and _names_details(error):
+                self._old_node = node
+                self._send_results_again()
             elif not (isinstance(error, APIError) and self._isolate(batch, error)):
                 raise
             return
         self._failures = 0
+        for warning in response.get("warnings", []):
+            log.warning("%s: %s", warning["process"], warning["message"])
         if response["reset"]:
             self._send_results_again()
         for call_id in response["taken"] + response["cancel"]:
@@ -212,8 +268,9 @@ class Poller:
         for call_id, held in suspects.items():
             held.sent, held.alone = False, True
             if len(batch) == 1:
-                held.result, held.replaced = (
-                    failure(call_id, f"the node refused the result: {error}", retry=False),
-                    True,
-                )
+                held.result, held.replaced = failure(f"the node refused the result: {error}", retry=False), True
         return True
+
+
+def _names_details(error: APIError) -> bool:
+    return "host" in str(error).replace('"', " ").split()

@@ -6,17 +6,20 @@ import asyncio
 import json
 import os
 import sys
-from typing import Any, Callable, Mapping
+from typing import Any, Mapping
 
-from .calls import Runner, in_thread
+from .calls import Runner, render
+from .definitions import Definition
+from .threads import in_thread
 from .transport import encode
 
 HEARTBEAT_SECONDS = 0.2  # A pool program is not told the process's heartbeat setting.
 
 
 class PoolServer:
-    def __init__(self, functions: Mapping[str, Callable[..., Any]], concurrency: int) -> None:
-        self._runner = Runner(functions, concurrency, None, lambda _, result: self._send(result))
+    def __init__(self, definitions: Mapping[str, Definition], concurrency: int) -> None:
+        self._runner = Runner(definitions, concurrency, None, lambda call, done: self._send(render(call, done, False)))
+        del os.environ["CLUSTERD_POOL"]  # A worker in a child process is not the pool program.
         # The protocol gets private descriptors, so that the functions and their child processes cannot disturb it.
         sys.stdout.flush()
         self._input = os.fdopen(os.dup(0), "rb")

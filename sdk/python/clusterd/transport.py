@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import datetime
 import http.client
 import json
+import os
 import queue
 import random
 import socket
@@ -13,22 +15,52 @@ import threading
 import time
 import urllib.parse
 import uuid
-from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar
+import weakref
+from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
 
 from .errors import APIError, UnavailableError
+from .values import to_json
 
 T = TypeVar("T")
+Seconds = Union[float, datetime.timedelta]
 
 CONNECT_SECONDS = 3.0
 RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it responds.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
-IDLE_CONNECTIONS = 16
+IDLE_CONNECTIONS = 64
+VALUE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
+VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
+_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
+_jitter = random.SystemRandom()  # Leaves the program's own random sequence alone.
+_transports: weakref.WeakSet[Transport] = weakref.WeakSet()
+
 
 def encode(value: Any) -> bytes:
-    return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode()
+    return _encoder.encode(value).encode()
+
+
+def encode_value(value: Any) -> bytes:
+    """Also refuses what would make a node refuse the whole request that carries the value."""
+    text = encode(value)
+    if len(text) > VALUE_BYTES:
+        raise ValueError(f"it has {len(text)} bytes, and no cluster takes more than {VALUE_BYTES}; use a file")
+    if b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
+        raise ValueError("text cannot contain the character NUL; use bytes")
+    if text.count(b"[") + text.count(b"{") > VALUE_DEPTH:
+        level = [value]
+        for _ in range(VALUE_DEPTH):
+            groups = (each.values() if isinstance(each, dict) else each for each in level)
+            level = [inner for group in groups if not isinstance(group, str) for inner in group if _nests(inner)]
+        if level:
+            raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
+    return text
+
+
+def _nests(value: Any) -> bool:
+    return isinstance(value, (list, dict))
 
 
 def quote(segment: str | int) -> str:
@@ -40,19 +72,29 @@ def with_query(path: str, **parameters: Any) -> str:
     return f"{path}?{urllib.parse.urlencode(given, quote_via=urllib.parse.quote)}" if given else path
 
 
-def duration(seconds: float) -> str:
-    return f"{max(round(seconds * 1000), 0)}ms"
+def milliseconds(length: Seconds) -> int:
+    return max(round((length.total_seconds() if isinstance(length, datetime.timedelta) else length) * 1000), 0)
+
+
+def duration(length: Seconds) -> str:
+    return f"{milliseconds(length)}ms"
+
+
+def timestamp(time: datetime.datetime) -> int:
+    if time.utcoffset() is None:
+        raise ValueError(f"the time {time} has no time zone; give it one, such as timezone.utc")
+    return round(time.timestamp() * 1000)
 
 
 def is_temporary(error: Exception) -> bool:
     if isinstance(error, APIError):
-        return error.status in (429, 503)
+        return error.status in (408, 429, 502, 503, 504)  # A proxy sends 502 and 504.
     return isinstance(error, FAILURES) and not isinstance(error, ssl.SSLCertVerificationError)
 
 
 def backoff(failures: int) -> float:
     """Returns the seconds to wait after this number of consecutive failures."""
-    return min(0.02 * (1 << min(failures, 6)), 1.0) * random.uniform(0.5, 1.0)
+    return min(0.02 * (1 << min(failures, 6)), 1.0) * _jitter.uniform(0.5, 1.0)
 
 
 def read_json(response: http.client.HTTPResponse) -> Any:
@@ -109,6 +151,13 @@ class Node:
             while self._idle:
                 self._idle.pop()[0].close()
 
+    def disown(self) -> None:
+        """After a fork, closes this process's copies of the sockets. The parent goes on using them."""
+        for inherited in [connection.sock for connection, _ in self._idle] + list(self.busy):
+            with contextlib.suppress(OSError):
+                os.close(inherited.detach())
+        self._idle, self.busy, self._lock = [], set(), threading.Lock()
+
     def interrupt(self) -> None:
         """Makes the requests in progress fail, so that they are repeated elsewhere."""
         for busy in self.busy.copy():
@@ -117,7 +166,10 @@ class Node:
 
 
 class Transport:
-    """Safe for use by several threads. Requests go to one node until it fails or another is found to lead."""
+    """Requests go to one node until it fails or another is found to lead.
+
+    Threads may share a transport. A copy that is forked or pickled opens its own connections.
+    """
 
     def __init__(self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None) -> None:
         if not urls:
@@ -131,8 +183,25 @@ class Transport:
         self._used = False
         self._follower: threading.Thread | None = None
         self._lock = threading.Lock()
+        self._context = context
+        self._process = os.getpid()
+        _transports.add(self)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        if self._context is not None:
+            raise TypeError("a client with an ssl_context cannot be pickled; create the client in the other process")
+        return Transport, ([node.url for node in self._nodes], self._token, self.retry_for, None)
+
+    def notice_fork(self) -> None:
+        """Also called before each request, because a server written in C may fork without telling Python."""
+        if self._process != os.getpid():
+            self._lock, self._follower = threading.Lock(), None
+            for node in self._nodes:
+                node.disown()
+            self._process = os.getpid()
 
     def close(self) -> None:
+        self.notice_fork()
         self._used = False
         for node in self._nodes:
             node.close()
@@ -145,6 +214,7 @@ class Transport:
             self.node = self._nodes[(self._nodes.index(failed) + 1) % len(self._nodes)]
 
     def _note_use(self) -> None:
+        self.notice_fork()
         with self._lock:
             self._used = True
             if self._follows and not (self._follower and self._follower.is_alive()):
@@ -279,3 +349,12 @@ class Transport:
     ) -> Any:
         """Sends a request that changes something. Its idempotency key makes it take effect once."""
         return self.request(method, path, body, {"Idempotency-Key": uuid.uuid4().hex, **(headers or {})}, wait=wait)
+
+
+def _after_fork() -> None:
+    for transport in list(_transports):
+        transport.notice_fork()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)

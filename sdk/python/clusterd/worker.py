@@ -1,38 +1,143 @@
-"""The worker: Python functions that serve the processes of workflows."""
+"""The worker: Python functions that are workflows, their steps, or the processes of .flow files."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import functools
+import multiprocessing
 import os
-import signal
-import threading
-from typing import Any, Callable, TypeVar, overload
+from typing import Any, Awaitable, Callable, NamedTuple, TypeVar, overload
 
-from .client import Client
-from .errors import Error
+from . import logs, signals
+from .activations import read_journal
+from .client import Client, warn_about
+from .context import optional_ms
+from .definitions import ATTRIBUTE, Definition, derive_name
+from .errors import APIError, Error, UnavailableError
+from .execution import Blocked, replay
 from .poller import Poller
 from .pool import PoolServer
+from .threads import in_thread
+from .transport import Seconds, encode
 
 Function = TypeVar("Function", bound=Callable[..., Any])
+Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
+
+
+class Mismatch(NamedTuple):
+    """An unfinished instance that this code could not continue."""
+
+    instance: int
+    workflow: str
+    message: str
+
+
+class Loaded(BaseException):
+    """Ends a program that `python -m clusterd` is loading, at the point where it would begin to serve."""
+
+    expected = False
+
+    def __init__(self, worker: Worker) -> None:
+        self.worker = worker
 
 
 class Worker:
-    """Serves up to `concurrency` calls at a time.
+    """Serves workflow functions, steps and processes.
 
-    An async function runs on the event loop, and any other function in a thread. Both get the process's parameters as
-    keyword arguments. An exception fails the attempt. Heartbeats are sent automatically.
+    An async step runs on the event loop, and any other in a thread. An exception fails the attempt. Heartbeats are sent
+    automatically. When a node has started the program as a `pool`, the worker uses standard input and output.
 
-    When a node has started the program as a `pool`, the worker uses standard input and output instead of `client`.
+    Args:
+        client: The connection to the cluster. Default: Client(), created when it is needed.
+        concurrency: The number of steps that may run at a time. A workflow that waits does not count.
+        cache: The number of waiting workflow functions to keep in memory. The others are replayed when they continue.
     """
 
-    def __init__(self, client: Client | None = None, *, concurrency: int = 16) -> None:
+    def __init__(self, client: Client | None = None, *, concurrency: int = 16, cache: int = 1000) -> None:
         if concurrency < 1:
             raise ValueError("concurrency must be at least 1")
+        if cache < 0:
+            raise ValueError("cache must not be negative")
+        self.definitions: dict[str, Definition] = {}
         self._client = client
         self._concurrency = concurrency
-        self._functions: dict[str, Callable[..., Any]] = {}
+        self._cache = cache
         self._stop: Callable[[], object] | None = None
         self._stopped = False
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_stop": None}
+
+    def _decorate(self, kind: str, target: Any, settings: dict[str, Any] | None = None) -> Any:
+        def register(function: Any) -> Any:
+            name = target if isinstance(target, str) else derive_name(function)
+            if name in self.definitions:
+                raise ValueError(f"{name} already has a function")
+            self.definitions[name] = Definition(kind, name, function, settings)
+            with contextlib.suppress(AttributeError):  # A bound method takes no attributes.
+                setattr(function, ATTRIBUTE, self.definitions[name])
+            return function
+
+        return register(target) if callable(target) else register
+
+    @overload
+    def workflow(self, function: Workflow, /) -> Workflow:
+        ...
+
+    @overload
+    def workflow(self, name: str | None = None, /) -> Callable[[Workflow], Workflow]:
+        ...
+
+    def workflow(self, target: Any = None, /) -> Any:
+        """A decorator that makes an async function a workflow. Its first parameter is the Context.
+
+        Its other parameters and their annotations are the workflow's signature. Without a name, `place_order` becomes
+        `PlaceOrder`.
+
+        Raises:
+            TypeError: The function is not async, or has parameters without names.
+            ValueError: The name is invalid or in use.
+        """
+        return self._decorate("workflow", target)
+
+    @overload
+    def step(self, function: Function, /) -> Function:
+        ...
+
+    @overload
+    def step(
+        self, name: str | None = None, /, *, retries: int | None = ..., timeout: Seconds | None = ...,
+        start_timeout: Seconds | None = ..., heartbeat: Seconds | None = ..., backoff: Seconds | None = ...,
+        backoff_max: Seconds | None = ..., concurrency: int | None = ..., rate: str | None = ...,
+    ) -> Callable[[Function], Function]:
+        ...
+
+    def step(
+        self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
+        start_timeout: Seconds | None = None, heartbeat: Seconds | None = None, backoff: Seconds | None = None,
+        backoff_max: Seconds | None = None, concurrency: int | None = None, rate: str | None = None,
+    ) -> Any:
+        """A decorator that declares a function as a process, for `ctx.call`. It is named like a workflow.
+
+        Args:
+            retries: The number of attempts after the first. Default: 2.
+            timeout: The longest time for one attempt, in seconds or as a timedelta. Default: one hour.
+            start_timeout: The longest time that a call may wait for a worker.
+            heartbeat: The time after which a silent worker loses the call.
+            backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
+            concurrency: The most attempts that may run at a time in the whole cluster.
+            rate: The most attempts that may start in a period in the whole cluster, such as "10/s".
+
+        Raises:
+            TypeError: The function has parameters without names.
+            ValueError: The name is invalid or in use.
+        """
+        return self._decorate("step", target, {
+            "retries": retries, "concurrency": concurrency, "rate": rate, "timeout_ms": optional_ms(timeout),
+            "start_timeout_ms": optional_ms(start_timeout), "heartbeat_ms": optional_ms(heartbeat),
+            "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max),
+        })
 
     @overload
     def process(self, name: str, /) -> Callable[[Function], Function]:
@@ -42,52 +147,106 @@ class Worker:
     def process(self, function: Function, /) -> Function:
         ...
 
-    def process(self, target: str | Function, /) -> Function | Callable[[Function], Function]:
-        """A decorator that registers a function. Without a name, `resize_photo` serves the process `ResizePhoto`."""
-        if not isinstance(target, str):
-            return self.process("".join(word[:1].upper() + word[1:] for word in target.__name__.split("_")))(target)
-        name = target
+    def process(self, target: Any, /) -> Any:
+        """A decorator for a function that serves a process of a .flow file, with plain JSON as keyword arguments.
 
-        def register(function: Function) -> Function:
-            if name in self._functions:
-                raise ValueError(f"{name} already has a function")
-            self._functions[name] = function
-            return function
+        Without a name, `resize_photo` serves `ResizePhoto`. Raises ValueError if the name is in use.
+        """
+        return self._decorate("process", target)
 
-        return register
+    def _connect(self) -> Client:
+        self._client = self._client or Client()
+        return self._client
+
+    def register(self) -> list[dict[str, Any]]:
+        """Declares the workflows and steps, as `run` does. This needs the role `write`.
+
+        Returns:
+            The definitions, each with `name`, `version`, `kind`, `signature` and `is_new`.
+
+        Raises:
+            TypeError: An annotation or a default has no JSON form.
+            APIError: The cluster refused them, for example because a name belongs to a .flow file.
+        """
+        body = {
+            f"{kind}s": [each.declaration() for each in self.definitions.values() if each.kind == kind]
+            for kind in ("step", "workflow")
+        }
+        if not any(body.values()):
+            return []
+        response = self._connect().transport.request("POST", "/v1/declarations", encode(body))
+        warn_about(response)
+        return list(response["processes"])
+
+    def check(self) -> list[Mismatch]:
+        """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
+
+        Returns:
+            The instances that this code could not continue. Deploy it only if there are none.
+        """
+        client = self._connect()
+        found = []
+        for definition in [each for each in self.definitions.values() if each.kind == "workflow"]:
+            for state in "running", "paused":
+                for row in client.instances(workflow=definition.name, state=state):
+                    if message := _check(client, definition, row["id"]):
+                        found.append(Mismatch(row["id"], definition.name, message))
+        return sorted(found)
 
     def run(self) -> None:
-        """Serves calls until `stop` is called or, on the main thread, until SIGTERM or SIGINT."""
+        """Declares the workflows and steps, and serves until `stop` or, on the main thread, SIGTERM or SIGINT.
 
-        async def main() -> None:
-            if threading.current_thread() is threading.main_thread() and not _in_pool():
-                for number in signal.SIGTERM, signal.SIGINT:
-                    signal.signal(number, lambda *_: self.stop())
-            await self.serve()
+        It outlasts any unavailability of the cluster. It returns at once in a child process that multiprocessing has
+        spawned and that is only importing the main module.
 
-        handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
-        try:
-            asyncio.run(main())
-        finally:
-            for number, handler in handlers.items():
-                if signal.getsignal(number) is not handler:
-                    signal.signal(number, handler)
+        Raises:
+            APIError: The token is invalid or may not work, or a declaration was refused.
+            TypeError: An annotation or a default has no JSON form.
+        """
+        if getattr(multiprocessing.current_process(), "_inheriting", False):
+            return
+        if Loaded.expected:
+            raise Loaded(self)
+        with contextlib.nullcontext() if _in_pool() else signals.stopping(self.stop):
+            asyncio.run(self.serve())
 
     async def serve(self) -> None:
         """Like `run`, but on the caller's event loop and without signal handlers."""
-        if not self._functions:
-            raise Error("the worker has no functions; register one with @worker.process")
+        if Loaded.expected:
+            raise Loaded(self)
+        if not self.definitions:
+            raise Error("the worker has no functions; add one with @worker.workflow, @worker.step or @worker.process")
         if _in_pool():
-            await PoolServer(self._functions, self._concurrency).serve()
+            if any(each.kind == "workflow" for each in self.definitions.values()):
+                raise Error("a pool program cannot run workflow functions; start it as a worker of its own")
+            await PoolServer(self.definitions, self._concurrency).serve()
             return
-        poller = Poller(self._functions, self._concurrency, self._client or Client())
+        await self._declare()
+        poller = Poller(self.definitions, self._concurrency, self._cache, self._connect())
         loop = asyncio.get_running_loop()
         self._stop = lambda: loop.call_soon_threadsafe(poller.stop)
         try:
             if not self._stopped:
-                await poller.serve()
+                with logs.collecting():
+                    await poller.serve()
         finally:
             self._stop = None
+
+    async def _declare(self) -> None:
+        while not self._stopped:
+            declaring = in_thread(self.register)
+            while not declaring.done() and not self._stopped:
+                await asyncio.wait([declaring], timeout=0.2)
+            try:
+                if not declaring.cancel():
+                    declaring.result()
+                return
+            except UnavailableError as error:
+                logs.log.warning("cannot declare the worker's functions, retrying: %s", error)
+            except APIError as error:
+                if error.status == 403:  # The cluster warns about any function that nobody else has declared.
+                    return
+                raise
 
     def stop(self) -> None:
         """Stops accepting calls and lets the running ones finish. A second call abandons them. Safe from any thread."""
@@ -99,3 +258,27 @@ class Worker:
 
 def _in_pool() -> bool:
     return os.environ.get("CLUSTERD_POOL") == "1"
+
+
+def _check(client: Client, definition: Definition, instance: int) -> str | None:
+    try:
+        request = functools.partial(client.transport.request, "GET")
+        journal, answered = read_journal(request, f"/v1/instances/{instance}/journal", 0)
+    except APIError as error:
+        if error.status == 404:  # It has been deleted meanwhile.
+            return None
+        raise
+    execution, outcomes = replay(definition, instance, journal, answered)
+    try:
+        if outcomes:
+            definition.signature.bind(**outcomes[0]["args"])
+            for outcome in outcomes:
+                execution.deliver(outcome)
+            execution.conclude()
+    except TypeError as error:
+        return f"the function does not accept the instance's arguments: {error}"
+    except Blocked as error:
+        return str(error)
+    finally:
+        execution.drop()
+    return None

@@ -1,0 +1,255 @@
+"""Serves the activations and runs of workflow functions, and keeps suspended functions in a bounded cache.
+
+An activation takes its function out of the cache and puts it back with a new token, so a function whose answer was not
+recorded is never continued. Only one activation or replay of an instance proceeds at a time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextlib
+import functools
+import itertools
+import uuid
+from typing import Any, AsyncIterator, Callable, Mapping
+
+from .calls import Call, Runner, failure
+from .client import Client
+from .definitions import Definition
+from .errors import MESSAGE_CHARACTERS, Error, storable
+from .execution import Blocked, Command, Entry, Execution, replay
+from .logs import Log, log
+from .operations import Operation
+from .threads import in_thread
+from .transport import encode, encode_value, with_query
+from .values import to_json
+
+INLINE_SECONDS = 0.02
+UNCLAIMED_SECONDS = 30.0
+ANSWER_COMMANDS = 2000
+ANSWER_BYTES = 3 << 20
+OUTCOMES_PER_TURN = 100
+JournalReader = Callable[[Mapping[str, Any], int], Any]
+
+
+class _Attempt:
+    """The first attempt of a run, which began before the cluster knew of it."""
+
+    def __init__(self, name: str, call: Call, task: asyncio.Task[Any]) -> None:
+        self.name = name
+        self.call = call
+        self.task = task
+        self.expiry: asyncio.TimerHandle | None = None
+
+
+def encode_result(operation: Operation[Any], value: Any) -> bytes:
+    return encode_value(to_json(value, operation.tagged))
+
+
+class Workflows:
+    def __init__(self, runner: Runner, client: Client, read_journal: JournalReader, cache: int) -> None:
+        self.unclaimed: dict[tuple[int, int], _Attempt] = {}
+        self._runner = runner
+        self._client = client
+        self._read_journal = read_journal
+        self._capacity = cache
+        self._cache: collections.OrderedDict[int, Execution] = collections.OrderedDict()
+        self._busy: dict[int, asyncio.Event] = {}
+        self._tokens = (f"{prefix}-{n}" for prefix in [uuid.uuid4().hex[:16]] for n in itertools.count())
+
+    def close(self) -> None:
+        for key in list(self.unclaimed):
+            self._give_up(key)
+        while self._cache:
+            self._cache.popitem()[1].drop()
+
+    async def serve(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Any:
+        if "run" in assignment["input"]:
+            return await self._serve_run(definition, assignment, call)
+        try:
+            async with self._turn(call.instance):
+                return await self._activate(definition, assignment, call.log)
+        except (Blocked, Error) as error:
+            log.warning("%s cannot continue workflow %d: %s", definition.name, call.instance, error)
+            message = storable(str(error), MESSAGE_CHARACTERS)
+            return encode({"blocked": {"reason": getattr(error, "reason", "error"), "message": message}})
+
+    @contextlib.asynccontextmanager
+    async def _turn(self, instance: int) -> AsyncIterator[None]:
+        while instance in self._busy:
+            await self._busy[instance].wait()
+        self._busy[instance] = asyncio.Event()
+        try:
+            yield
+        finally:
+            self._busy.pop(instance).set()
+
+    def _keep(self, execution: Execution) -> None:
+        self._cache[execution.instance] = execution
+        while len(self._cache) > self._capacity:
+            self._cache.popitem(last=False)[1].drop()
+
+    # Activations
+
+    async def _activate(self, definition: Definition, assignment: Mapping[str, Any], output: Log) -> bytes:
+        instance, activation = assignment["instance"], assignment["input"]["activation"]
+        token, after, outcomes = activation.get("token"), activation["after"], activation.get("entries")
+        execution = self._cache.pop(instance, None)
+        try:
+            if execution is not None and (not token or execution.token != token):
+                execution.drop()
+                execution = None
+            if execution is None and outcomes and outcomes[0]["type"] == "start" and not token:
+                execution = Execution(definition, instance)
+            elif execution is None:
+                execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
+            elif outcomes is None:
+                outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
+            execution.log = output
+            await _deliver(execution, [each for each in outcomes if each["seq"] <= activation["until"]])
+            execution.conclude()
+            answer = await self._answer(execution, assignment["call"])
+            if execution.commands or not execution.ended:
+                self._keep(execution)
+                execution = None
+            return answer
+        finally:
+            if execution is not None:
+                execution.drop()
+
+    async def _journal(self, assignment: Mapping[str, Any], after: int) -> tuple[list[Entry], int]:
+        return await in_thread(functools.partial(self._read_journal, assignment, after))
+
+    async def _answer(self, execution: Execution, call_id: str) -> bytes:
+        commands = execution.commands[:ANSWER_COMMANDS]
+        started = []
+        for command in commands:
+            key = execution.instance, command.ref
+            if command.op == "cancel":
+                self._give_up(key)
+            elif command.op == "run" and command.ref in execution.open and not execution.ended:
+                operation = execution.open[command.ref]
+                if key in self.unclaimed and self.unclaimed[key].name != operation.name:
+                    self._give_up(key)
+                if key not in self.unclaimed and await self._runner.take_free_slot():
+                    started.append(self._start(execution, operation))
+        if started:
+            await asyncio.wait(started, timeout=INLINE_SECONDS)
+        texts: list[bytes] = []
+        size = 0
+        for command in commands:
+            text, finished = self._render(execution.instance, command)
+            size += len(text)
+            if texts and size > ANSWER_BYTES:
+                break
+            texts.append(text)
+            if finished:
+                self._claim((execution.instance, command.ref)).call.log.send_to({"call": call_id, "ref": command.ref})
+        execution.sent(len(texts))
+        execution.token = next(self._tokens)
+        more = b',"more":true' if execution.commands else b""
+        return b'{"token":"%b","commands":[%b]%b}' % (execution.token.encode(), b",".join(texts), more)
+
+    def _render(self, instance: int, command: Command) -> tuple[bytes, bool]:
+        """Adds how far a run has got. Also returns whether its attempt has ended."""
+        attempt = self.unclaimed.get((instance, command.ref)) if command.op == "run" else None
+        if attempt is None:
+            return command.text, False
+        if not attempt.task.done():
+            return command.text[:-1] + b',"started":true}', False
+        result = attempt.task.result()
+        members = b'"output":%b}' % result if isinstance(result, bytes) else encode(result)[1:]
+        return command.text[:-1] + b"," + members, True
+
+    # Runs
+
+    def _start(self, execution: Execution, operation: Operation[Any]) -> asyncio.Task[Any]:
+        key = execution.instance, operation.ref
+        described = {"process": operation.name, "instance": execution.instance, "ref": operation.ref, "attempt": 1}
+        call = Call(described, self._client, Log(self._runner.outbox))
+        task = self._attempt(execution, operation, call, has_slot=True)
+        self.unclaimed[key] = attempt = _Attempt(operation.name, call, task)
+        attempt.expiry = asyncio.get_running_loop().call_later(UNCLAIMED_SECONDS, self._give_up, key)
+        return task
+
+    def _attempt(
+        self, execution: Execution, operation: Operation[Any], call: Call, has_slot: bool
+    ) -> asyncio.Task[Any]:
+        convert = functools.partial(encode_result, operation)
+        task = self._runner.attempt(call, operation.function, convert, operation.timeout, has_slot)
+        execution.retain()
+        task.add_done_callback(lambda _: execution.release())
+        return task
+
+    def _claim(self, key: tuple[int, int]) -> _Attempt:
+        attempt = self.unclaimed.pop(key)
+        if attempt.expiry is not None:
+            attempt.expiry.cancel()
+        return attempt
+
+    def _give_up(self, key: tuple[int, int]) -> None:
+        if key in self.unclaimed:
+            attempt = self._claim(key)
+            attempt.call.cancelled.set()
+            attempt.task.cancel()
+
+    async def _serve_run(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Any:
+        key, name = (call.instance, call.ref), assignment["input"]["run"]["name"]
+        call.process = name
+        if key in self.unclaimed and self.unclaimed[key].name == name:
+            attempt = self._claim(key)
+            attempt.call.log.send_to(call.log.address)
+            return await attempt.task
+        try:
+            async with self._turn(call.instance):
+                task = await self._find_run(definition, assignment, call)
+        except (Blocked, Error) as error:
+            return {**failure(str(error)), "type": "Mismatch"}
+        return await task
+
+    async def _find_run(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> asyncio.Task[Any]:
+        def find(execution: Execution | None) -> Operation[Any] | None:
+            operation = execution.open.get(call.ref) if execution else None
+            return operation if operation and (operation.op, operation.name) == ("run", call.process) else None
+
+        if operation := find(self._cache.get(call.instance)):
+            return self._attempt(self._cache[call.instance], operation, call, has_slot=False)
+        journal, answered = await self._journal(assignment, 0)
+        execution, outcomes = replay(definition, call.instance, journal, answered)
+        try:
+            await _deliver(execution, [each for each in outcomes if each["seq"] <= answered])
+            for outcome in outcomes:
+                if not find(execution):
+                    execution.deliver(outcome)
+            operation = find(execution)
+            if operation is None:
+                raise Blocked("mismatch", f"the function does not reach the run \"{call.process}\" in this worker")
+        except BaseException:
+            execution.drop()
+            raise
+        task = self._attempt(execution, operation, call, has_slot=False)
+        if call.instance in self._cache:
+            self._cache.pop(call.instance).drop()
+        self._keep(execution)  # Without a token it serves only the instance's other runs.
+        return task
+
+
+async def _deliver(execution: Execution, outcomes: list[Entry]) -> None:
+    for count, outcome in enumerate(outcomes, 1):
+        execution.deliver(outcome)
+        if count % OUTCOMES_PER_TURN == 0:
+            await asyncio.sleep(0)  # Lets heartbeats and other instances through.
+
+
+def read_journal(request: Callable[[str], Any], path: str, after: int, **query: Any) -> tuple[list[Entry], int]:
+    """Returns the entries after a position, and the position up to which the outcomes have been answered."""
+    entries: list[Entry] = []
+    while True:
+        page = request(with_query(path, after=after, **query))
+        if page["entries"] and page["entries"][0]["type"] == "start":  # The instance may have restarted meanwhile.
+            entries.clear()
+        entries += page["entries"]
+        after = page["next"]
+        if not page["more"]:
+            return entries, page["answered"]

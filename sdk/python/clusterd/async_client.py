@@ -1,0 +1,249 @@
+"""The client for async programs. It runs the requests of a Client in threads."""
+
+from __future__ import annotations
+
+import datetime
+import functools
+import itertools
+import ssl
+import time
+from typing import (
+    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence, TypeVar, cast, overload
+)
+
+from .client import POLL_SECONDS, Client, Instance, Signal, StrPath, deadline_after, is_finished, result_of
+from .definitions import Arguments
+from .lock import Lock
+from .threads import in_thread
+from .transport import Seconds
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec
+
+    from .context import Context
+
+    P = ParamSpec("P")
+
+A = TypeVar("A")
+B = TypeVar("B")
+C = TypeVar("C")
+T = TypeVar("T")
+
+
+def _awaited(
+    method: Callable[Concatenate[Client, P], T]
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+    @functools.wraps(method)
+    async def call(self: AsyncClient, /, *args: P.args, **options: P.kwargs) -> T:
+        return await in_thread(lambda: method(self.blocking, *args, **options))
+
+    return call
+
+
+def _iterated(
+    method: Callable[Concatenate[Client, P], Iterator[T]]
+) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
+    @functools.wraps(method)
+    async def iterate(self: AsyncClient, /, *args: P.args, **options: P.kwargs) -> AsyncIterator[T]:
+        items = method(self.blocking, *args, **options)
+        while batch := await in_thread(lambda: list(itertools.islice(items, 1000))):
+            for item in batch:
+                yield item
+
+    return iterate
+
+
+class AsyncClient:
+    """Has the arguments and methods of Client, as coroutines and async iterators.
+
+    It belongs to no event loop, so it can be created when a module is imported. Each request in progress uses a thread.
+    Cancelling a write does not undo it. `blocking` is the Client that it uses.
+    """
+
+    def __init__(
+        self, urls: str | Sequence[str] | None = None, token: str | None = None, *, data_dir: StrPath | None = None,
+        retry_for: float = 30.0, ssl_context: ssl.SSLContext | None = None,
+    ) -> None:
+        self.blocking = Client(urls, token, data_dir=data_dir, retry_for=retry_for, ssl_context=ssl_context)
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.blocking.close()
+
+    close = _awaited(Client.close)
+    register = _awaited(Client.register)
+    instance = _awaited(Client.instance)
+    waiting = _awaited(Client.waiting)
+    published = _awaited(Client.published)
+    signal = _awaited(Client.signal)
+    cancel = _awaited(Client.cancel)
+    terminate = _awaited(Client.terminate)
+    pause = _awaited(Client.pause)
+    resume = _awaited(Client.resume)
+    retry = _awaited(Client.retry)
+    delete_instance = _awaited(Client.delete_instance)
+    workers = _awaited(Client.workers)
+    run_jobs = _awaited(Client.run_jobs)
+    dispatch_job = _awaited(Client.dispatch_job)
+    job = _awaited(Client.job)
+    scale_job = _awaited(Client.scale_job)
+    stop_job = _awaited(Client.stop_job)
+    task_logs = _awaited(Client.task_logs)
+    upload = _awaited(Client.upload)
+    download = _awaited(Client.download)
+    sql = _awaited(Client.sql)
+    get = _awaited(Client.get)
+    put = _awaited(Client.put)
+    delete = _awaited(Client.delete)
+    instances = _iterated(Client.instances)
+    calls = _iterated(Client.calls)
+    logs = _iterated(Client.logs)
+    jobs = _iterated(Client.jobs)
+    allocations = _iterated(Client.allocations)
+    entries = _iterated(Client.entries)
+
+    @overload
+    async def start(
+        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> int:
+        ...
+
+    @overload
+    async def start(
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> int:
+        ...
+
+    @overload
+    async def start(
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> int:
+        ...
+
+    @overload
+    async def start(
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> int:
+        ...
+
+    @overload
+    async def start(
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> int:
+        ...
+
+    @overload
+    async def start(
+        self, workflow: str, args: Arguments | None = None, *, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> int:
+        ...
+
+    async def start(self, workflow: Any, args: Any = ..., *more: Any, **options: Any) -> int:
+        """See Client.start."""
+        return cast(int, await in_thread(lambda: self.blocking.start(workflow, args, *more, **options)))
+
+    @overload
+    async def run(
+        self, workflow: Callable[[Context], Awaitable[T]], /, *, timeout: float | None = ..., key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> T:
+        ...
+
+    @overload
+    async def run(
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, timeout: float | None = ..., key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> T:
+        ...
+
+    @overload
+    async def run(
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
+        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
+        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
+        signal: Signal | None = ...
+    ) -> T:
+        ...
+
+    @overload
+    async def run(
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
+        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
+        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
+        signal: Signal | None = ...
+    ) -> T:
+        ...
+
+    @overload
+    async def run(
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
+        key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> T:
+        ...
+
+    @overload
+    async def run(
+        self, workflow: str, args: Arguments | None = None, *, timeout: float | None = ..., key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...
+    ) -> Any:
+        ...
+
+    async def run(
+        self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any
+    ) -> Any:
+        """See Client.run. Cancelling this ends the wait, but not the workflow."""
+        deadline = deadline_after(timeout)
+        wait = min(POLL_SECONDS, deadline - time.monotonic())
+        row, hint = await in_thread(lambda: self.blocking._start(workflow, (args, *more), wait, **options))
+        return await self._result(row, deadline, hint)
+
+    async def wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Any:
+        """See Client.wait. Cancelling this ends the wait, but not the workflow."""
+        deadline = deadline_after(timeout)
+        return await self._result(await in_thread(lambda: self.blocking._poll(instance, deadline)), deadline, type)
+
+    async def _result(self, row: dict[str, Any], deadline: float, hint: Any) -> Any:
+        while not is_finished(row, deadline):
+            row = await in_thread(functools.partial(self.blocking._poll, row["id"], deadline))
+        return result_of(row, hint)
+
+    async def wait_job(self, job: int | str, timeout: float | None = None) -> dict[str, Any]:
+        """See Client.wait_job."""
+        deadline = deadline_after(timeout)
+        while True:
+            row = await in_thread(functools.partial(self.blocking._poll_job, job, deadline))
+            if row["finished_ms"] is not None:
+                return row
+            job = row["id"]
+
+    async def events(
+        self, instance: Instance | None = None, *, after: int | None = None
+    ) -> AsyncIterator[dict[str, Any]]:
+        """See Client.events."""
+        events = self.blocking._events(instance, after)
+        while batch := await in_thread(lambda: list(itertools.islice(events, 1))):
+            if batch[0] is not None:
+                yield batch[0]
+
+    def lock(self, name: str, *, ttl: float = 10.0, timeout: float | None = None) -> Lock:
+        """See Client.lock. Use it with `async with`."""
+        return self.blocking.lock(name, ttl=ttl, timeout=timeout)

@@ -1,0 +1,271 @@
+"""The context: the durable operations that a workflow function can use."""
+
+from __future__ import annotations
+
+import datetime
+import functools
+import uuid
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NoReturn, Type, TypeVar, overload
+
+from .definitions import Arguments, Target, target_of
+from .operations import Child, Pending
+from .transport import Seconds, milliseconds, timestamp
+from .values import MILLISECOND, from_json, from_tagged, to_json
+
+if TYPE_CHECKING:
+    from typing_extensions import ParamSpec
+
+    from .execution import Execution
+
+    P = ParamSpec("P")
+
+A = TypeVar("A")
+B = TypeVar("B")
+C = TypeVar("C")
+T = TypeVar("T")
+
+EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+
+
+def optional_ms(length: Seconds | None) -> int | None:
+    return None if length is None else milliseconds(length)
+
+
+class Context:
+    """The first argument of a workflow function.
+
+    The function is run again from its start whenever a worker needs it and does not have it in memory. In such a
+    replay, each operation returns its recorded outcome. The function must therefore issue the same operations each
+    time, and leave clocks, random numbers, files and the network to this class and to steps.
+
+    An operation begins when its method is called, and can be awaited and cancelled. A method raises TypeError or
+    ValueError at once if an argument has no JSON form.
+    """
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution = execution
+
+    @property
+    def instance(self) -> int:
+        """The id of the instance."""
+        return self._execution.instance
+
+    def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Any:
+        given = {key: value for key, value in members.items() if value is not None}
+        operation = self._execution.issue(op, name, given, Child if op == "start" else Pending)
+        if hint is not Any:
+            where = f"the signal {name}" if op == "signal" else "the result"
+            operation.convert = functools.partial(from_json, hint=hint, where=where)
+        return operation
+
+    def _invoke(self, op: str, target: Target, **members: Any) -> Any:
+        if target.definition is not None:
+            self._execution.invoked[target.name] = target.definition
+        return self._issue(op, target.name, target.result, args=target.arguments, **members)
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[], Awaitable[T]], *, retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[], T], *, retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    def run(
+        self, name: str, function: Callable[[], Any], *, retries: int | None = None, timeout: Seconds = 3600,
+        backoff: Seconds | None = None, backoff_max: Seconds | None = None, type: Any = Any,
+    ) -> Any:
+        """Runs a function in this worker, at least once, and records its result.
+
+        Args:
+            name: Identifies the step in listings and in replays. It need not be unique.
+            function: Takes no arguments, and may be a closure. It runs in a thread unless it is async.
+            retries: The number of attempts after the first. Default: 2.
+            timeout: The longest time for one attempt, in seconds or as a timedelta.
+            backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
+            type: Record plain JSON and convert it to this type. Default: record the names of classes with the value.
+
+        Returns:
+            An operation that gives a copy of the result, or raises StepError after the last attempt.
+        """
+        if not callable(function):
+            raise TypeError(f"ctx.run({name!r}, ...) needs a function, not its result; put `lambda:` before the call")
+        if retries is not None and not (isinstance(retries, int) and retries >= 0):
+            raise ValueError(f"retries must be a whole number that is not negative, but is {retries!r}")
+        seconds = milliseconds(timeout) / 1000
+        operation = self._issue(
+            "run", name, type, retries=retries, backoff_ms=optional_ms(backoff), backoff_max_ms=optional_ms(backoff_max)
+        )
+        operation.function, operation.timeout, operation.tagged = function, seconds, type is Any
+        if type is Any:
+            scope = getattr(self._execution.definition.function, "__globals__", {})
+            operation.convert = functools.partial(from_tagged, scope=scope)
+        return operation
+
+    @overload
+    def call(self, step: Callable[P, Coroutine[Any, Any, T]], /, *args: P.args, **named: P.kwargs) -> Pending[T]:
+        ...
+
+    @overload
+    def call(self, step: Callable[P, T], /, *args: P.args, **named: P.kwargs) -> Pending[T]:
+        ...
+
+    @overload
+    def call(self, step: str, args: Arguments | None = None, /, **named: Any) -> Pending[Any]:
+        ...
+
+    def call(self, step: Any, /, *args: Any, **named: Any) -> Any:
+        """Calls a process anywhere in the cluster: `call(charge, order)` or `call("Charge", {"order": order})`.
+
+        Args:
+            step: A step function followed by its arguments, or the name of any process followed by them by name.
+
+        Returns:
+            An operation that gives the result, or raises StepError after the last attempt.
+        """
+        return self._invoke("call", target_of(step, "step", args, named))
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str | None = ..., queue: str | None = ...,
+        delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...
+    ) -> Child[T]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str | None = ...,
+        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...
+    ) -> Child[T]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str | None = ...,
+        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...
+    ) -> Child[T]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str | None = ...,
+        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...
+    ) -> Child[T]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str | None = ...,
+        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...
+    ) -> Child[T]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: str, args: Arguments | None = None, *, key: str | None = ..., queue: str | None = ...,
+        delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...
+    ) -> Child[Any]:
+        ...
+
+    def start(
+        self, workflow: Any, args: Any = ..., *more: Any, named: Arguments | None = None, key: str | None = None,
+        queue: str | None = None, delay: Seconds | None = None, priority: int | None = None, detached: bool = False,
+    ) -> Any:
+        """Starts a child instance. The arguments are as for Client.start.
+
+        Args:
+            key: If an instance has this key already, that one is awaited, and is never cancelled.
+            detached: The child goes on when this instance ends or is cancelled.
+
+        Returns:
+            A handle that can be awaited, signalled and cancelled.
+        """
+        if not all(isinstance(text, (str, type(None))) for text in (key, queue)):
+            raise TypeError("the key and the queue of a child must be text")
+        return self._invoke(
+            "start", target_of(workflow, "workflow", (args, *more), named), key=key, queue=queue,
+            delay_ms=optional_ms(delay), priority=priority, detached=detached or None,
+        )
+
+    def sleep(self, length: Seconds) -> Pending[None]:
+        """Returns a durable timer for `length`, in seconds or as a timedelta. asyncio.sleep does the same."""
+        timer: Pending[None] = self._issue("sleep", "sleep", ms=milliseconds(length))
+        return timer
+
+    def sleep_until(self, time: datetime.datetime) -> Pending[None]:
+        """Returns a durable timer that ends at `time`. Raises ValueError if that has no time zone."""
+        timer: Pending[None] = self._issue("sleep", "sleep", until_ms=max(timestamp(time), 1))
+        return timer
+
+    @overload
+    def signal(self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]:
+        ...
+
+    @overload
+    def signal(self, name: str, *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
+        ...
+
+    def signal(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
+        """Waits for the next signal. A wait that is cancelled or times out consumes none.
+
+        Args:
+            name: The name of the signal.
+            type: The type to convert its value to. Default: plain JSON.
+            key: Take only a signal that was sent with this key.
+            timeout: In seconds or as a timedelta. Default: no limit.
+
+        Returns:
+            An operation that gives the value. It raises TimeoutError, or TypeError if the value does not fit `type`.
+        """
+        return self._issue("signal", name, type, key=to_json(key), timeout_ms=optional_ms(timeout))
+
+    def send(self, instance: int, name: str, value: Any = None, *, key: Any = None) -> Pending[None]:
+        """Sends a signal to another instance, exactly once. The arguments are as for Client.signal.
+
+        Returns:
+            An operation that ends when the signal is stored, or raises StepError if the instance has finished.
+        """
+        sent: Pending[None] = self._issue("send", name, instance=int(instance), value=to_json(value), key=to_json(key))
+        return sent
+
+    def now(self) -> datetime.datetime:
+        """Returns the time, in UTC, at which the cluster recorded the latest outcome that the function has received."""
+        return EPOCH + self._execution.time_ms * MILLISECOND
+
+    def random(self) -> float:
+        """Returns a number from 0 up to but excluding 1, which is the same in every replay. It is not a secret."""
+        return (int.from_bytes(self._execution.draw()[:8], "big") >> 11) / (1 << 53)
+
+    def uuid(self) -> uuid.UUID:
+        """Returns a version 4 UUID, which is the same in every replay. It is not a secret."""
+        return uuid.UUID(bytes=self._execution.draw()[:16], version=4)
+
+    def publish(self, name: str, value: Any) -> None:
+        """Makes `value` the latest one under `name` for Client.published, and adds an event."""
+        if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
+            raise ValueError(f"a published name must be text of 1 to 256 bytes, but is {name!r:.300}")
+        self._execution.publish(name, to_json(value))
+
+    def changed(self, name: str) -> bool:
+        """Guards a change of the code. `name` identifies the change.
+
+        Returns:
+            True, except in an instance that had passed this point before the change was deployed.
+        """
+        return self._execution.changed(name)
+
+    def restart(self, *args: Any, **named: Any) -> Awaitable[NoReturn]:
+        """Continues this instance from the start of the function, with these arguments and an empty journal.
+
+        Queued signals stay. Open operations, and children that are not detached, are cancelled.
+
+        Returns:
+            Something to await, which never returns. Operations in `finally` blocks have no effect after this.
+        """
+        return self._execution.restart(self._execution.definition.bind(args, named))

@@ -1,0 +1,193 @@
+"""Describes the functions of a worker to the cluster, and converts their arguments.
+
+The decorators of Worker return the function itself, so that it can still be called and pickled. Its Definition is
+attached to it, which is how a client or a workflow function finds the name and the types.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import enum
+import functools
+import inspect
+import re
+import typing
+from typing import Any, Callable, Mapping, NamedTuple, Sequence
+
+from . import values
+from .values import from_json, to_json
+
+Arguments = Mapping[str, Any]
+
+ATTRIBUTE = "__clusterd__"
+SCALARS: dict[Any, str] = {str: "text", int: "number", float: "number", bool: "bool", datetime.timedelta: "number"}
+Parameter = inspect.Parameter
+
+
+def derive_name(function: Callable[..., Any]) -> str:
+    return "".join(word[:1].upper() + word[1:] for word in function.__name__.split("_"))
+
+
+class Definition:
+    """`kind` is "workflow", "step", or "process" for a function that serves a process of a .flow file."""
+
+    def __init__(self, kind: str, name: str, function: Callable[..., Any], settings: Arguments | None = None) -> None:
+        self.kind = kind
+        self.name = name
+        self.function = function
+        self.settings = {key: value for key, value in (settings or {}).items() if value is not None}
+        try:
+            found = list(inspect.signature(function).parameters.values())
+        except ValueError:  # A built-in function.
+            found = [Parameter("arguments", Parameter.VAR_KEYWORD)]
+        if kind == "workflow":
+            if not inspect.iscoroutinefunction(function) or not found:
+                raise TypeError(f"the workflow {name} must be an async function whose first parameter is the context")
+            del found[0]
+        if kind != "process":
+            if not re.fullmatch(r"[A-Z]\w{0,127}", name, re.ASCII):
+                raise ValueError(f"{name!r} is not a valid name; give one such as @worker.{kind}(\"SendMail\")")
+            if any(each.kind in (Parameter.VAR_POSITIONAL, Parameter.POSITIONAL_ONLY) for each in found):
+                raise TypeError(f"the parameters of {name} must have names; *args and / are not supported")
+        self.signature = inspect.Signature(found)
+        self.is_open = any(each.kind is Parameter.VAR_KEYWORD for each in found)
+        self.parameters = [each for each in found if each.kind not in (Parameter.VAR_KEYWORD, Parameter.VAR_POSITIONAL)]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Definition, (self.kind, self.name, self.function, self.settings)
+
+    @functools.cached_property
+    def hints(self) -> dict[str, Any]:
+        """Evaluated late, so that an annotation may name a class further down in the module."""
+        hints = {} if self.kind == "process" else values.hints_of(self.function)
+        for each in self.parameters:
+            if each.default is None and each.name in hints:
+                hints[each.name] = typing.Optional[hints[each.name]]
+        return hints
+
+    @property
+    def result(self) -> Any:
+        return self.hints.get("return", Any)
+
+    def bind(self, positional: Sequence[Any], named: Arguments) -> dict[str, Any]:
+        """Returns the JSON arguments of a call."""
+        try:
+            self.signature.bind(*positional, **named)
+        except TypeError as error:
+            raise TypeError(f"cannot call {self.name}: {error}") from None
+        given = {**{each.name: value for each, value in zip(self.parameters, positional)}, **named}
+        return {name: to_json(value) for name, value in given.items()}
+
+    def decode(self, arguments: Arguments) -> dict[str, Any]:
+        """Returns the keyword arguments for the function."""
+        hints = self.hints
+        return {name: from_json(data, hints.get(name, Any), f"the argument {name}") for name, data in arguments.items()}
+
+    def _members(self) -> list[dict[str, Any]]:
+        members = []
+        for each in self.parameters:
+            try:
+                members.append({"name": each.name, "type": _type(self.hints.get(each.name, Any), ())})
+                if each.default is not Parameter.empty:
+                    members[-1]["default"] = to_json(each.default)
+            except (TypeError, ValueError) as error:
+                raise TypeError(f"cannot declare the parameter {each.name} of {self.name}: {error}") from None
+        return members
+
+    def declaration(self) -> dict[str, Any]:
+        try:
+            declared: dict[str, Any] = {"name": self.name, "result": _type(self.result, ())}
+        except TypeError as error:
+            raise TypeError(f"cannot declare {self.name}: {error}") from None
+        if not self.is_open:
+            declared["parameters"] = self._members()
+        if self.settings:
+            declared["settings"] = self.settings
+        return declared
+
+    def offer(self) -> dict[str, Any]:
+        """Returns the element of a poll's `processes`."""
+        offered: dict[str, Any] = {"name": self.name}
+        if self.kind == "process":
+            offered["parameters"] = [
+                {"name": each.name, "optional": each.default is not Parameter.empty} for each in self.parameters
+            ]
+        elif not self.is_open:
+            offered["parameters"] = self._members()
+        if self.is_open and "parameters" in offered:
+            offered["open"] = True
+        if self.kind == "workflow":
+            offered["workflow"] = True
+        return offered
+
+
+def definition_of(function: Any, kind: str) -> Definition:
+    """A function that no worker has decorated gets the name that a decorator would give it."""
+    if not callable(function):
+        raise TypeError(f"expected a {kind} function or its name, but got {function!r}")
+    found: Definition = getattr(function, ATTRIBUTE, None) or Definition(kind, derive_name(function), function)
+    if (found.kind == "workflow") != (kind == "workflow"):
+        use = "ctx.start" if found.kind == "workflow" else "ctx.call in a workflow"
+        raise TypeError(f"{found.name} is a {found.kind}, not a {kind}; use {use}")
+    return found
+
+
+class Target(NamedTuple):
+    name: str
+    arguments: dict[str, Any]
+    result: Any
+    definition: Definition | None
+
+
+def target_of(target: Any, kind: str, positional: Sequence[Any], named: Arguments | None) -> Target:
+    """Prepares a call of a function or a name. An Ellipsis stands for an argument that was not given."""
+    positional = [value for value in positional if value is not ...]
+    if not isinstance(target, str):
+        definition = definition_of(target, kind)
+        return Target(definition.name, definition.bind(positional, named or {}), definition.result, definition)
+    given = positional[0] if positional else None
+    if len(positional) > 1 or not (given is None or isinstance(given, Mapping)):
+        raise TypeError(f"after the name {target}, give the arguments as one dictionary")
+    return Target(target, to_json({**(given or {}), **(named or {})}), Any, None)
+
+
+def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
+    """Returns the cluster's closest type. The worker checks the rest when it converts the value."""
+    if hint is Any or hint in (object, None, type(None)) or hint in enclosing or isinstance(hint, typing.TypeVar):
+        return "json"
+    if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):
+        return _type(getattr(hint, "__supertype__", None) or hint.__value__, (*enclosing, hint))
+    kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if kind in SCALARS or kind in values.TEXTS:
+        return SCALARS.get(kind, "text")
+    if kind is typing.Literal or (isinstance(kind, type) and issubclass(kind, enum.Enum)):
+        choices = to_json(list(parts or kind))
+        return {"enum": choices} if choices and all(isinstance(choice, str) for choice in choices) else "json"
+    if values.fields(kind) is not None:
+        return _record(kind, (*enclosing, hint))
+    inner = [_type(part, enclosing) for part in parts if part is not Ellipsis and part is not values.NONE]
+    if kind in values.UNIONS:
+        return {"optional": inner[0]} if len(inner) == 1 and inner[0] != "json" else "json"
+    if kind in values.SEQUENCES or kind in (set, frozenset) or (kind is tuple and Ellipsis in parts):
+        return {"list": inner[0] if inner else "json"}
+    if kind is tuple or kind in values.MAPPINGS or values.is_model(kind):
+        return "json"
+    raise TypeError(f"{getattr(hint, '__name__', hint)} has no JSON form; use a dataclass or plain data")
+
+
+def _record(kind: Any, enclosing: tuple[Any, ...]) -> Any:
+    defaults = {}
+    for field in dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ():
+        factory: Any = field.default_factory
+        if field.default is not dataclasses.MISSING:
+            defaults[field.name] = field.default
+        elif factory in (list, dict, set, tuple):  # Another factory may give another value each time.
+            defaults[field.name] = factory()
+    members, expressible = [], not issubclass(kind, tuple)
+    for name, (hint, required) in (values.fields(kind) or {}).items():
+        members.append({"name": name, "type": _type(hint, enclosing)})
+        if name in defaults:
+            members[-1]["default"] = to_json(defaults[name])
+        expressible = expressible and (required or name in defaults)
+    return {"record": members} if expressible and members else "json"

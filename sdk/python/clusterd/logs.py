@@ -1,0 +1,117 @@
+"""Collects what steps and workflow functions log through `logging`, until a poll takes it to the cluster."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import contextvars
+import logging
+import os
+from typing import Any, Iterator
+
+from .errors import storable
+
+LINE_CHARACTERS = 16_000
+PENDING_LINES = 10_000
+PENDING_CHARACTERS = 1 << 19
+POLL_CHARACTERS = 1 << 20
+
+log = logging.getLogger("clusterd")
+step_logger = logging.getLogger("clusterd.step")
+step_logger.setLevel(logging.DEBUG)
+current_log: contextvars.ContextVar[Any] = contextvars.ContextVar("clusterd_log", default=None)
+
+
+class Log:
+    """The unsent lines of one attempt or activation. Any thread may write.
+
+    `address` is the `call` and `ref` under which they are sent, and None until the cluster knows of the attempt.
+    """
+
+    def __init__(self, outbox: Outbox | None, address: dict[str, Any] | None = None) -> None:
+        self.address = address
+        self._outbox = outbox
+        self._lines: collections.deque[str] = collections.deque()
+        self._characters = 0
+        self._skipped = 0
+
+    def write(self, line: str) -> None:
+        if self._outbox is None or self._outbox.process != os.getpid():
+            return
+        self._lines.append(storable(line, LINE_CHARACTERS) + "\n")
+        self._characters += min(len(line), LINE_CHARACTERS)
+        with contextlib.suppress(IndexError):  # The poller has just taken the lines.
+            while self._characters > PENDING_CHARACTERS or len(self._lines) > PENDING_LINES:
+                self._characters -= len(self._lines.popleft())
+                self._skipped += 1
+        self.send_to(self.address)
+
+    def send_to(self, address: dict[str, Any] | None) -> None:
+        self.address = address or self.address
+        if self._outbox is not None and self.address is not None and self._lines:
+            self._outbox.waiting[self] = None
+
+    def take(self) -> str:
+        skipped, self._skipped, self._characters = self._skipped, 0, 0
+        lines = [f"[{skipped} lines were logged too quickly and are missing]\n"] if skipped else []
+        with contextlib.suppress(IndexError):
+            for _ in range(len(self._lines)):
+                lines.append(self._lines.popleft())
+        return "".join(lines)
+
+
+class Outbox:
+    def __init__(self) -> None:
+        self.waiting: dict[Log, None] = {}
+        self.process = os.getpid()
+
+    def take(self) -> list[dict[str, Any]]:
+        """Returns the `logs` of a poll."""
+        taken, size = [], 0
+        for each in list(self.waiting):
+            if size > POLL_CHARACTERS:
+                break
+            del self.waiting[each]
+            if text := each.take():
+                taken.append({**(each.address or {}), "text": text})
+                size += len(text)
+        return taken
+
+
+class _Handler(logging.Handler):
+    users = 0
+
+    def emit(self, record: logging.LogRecord) -> None:
+        try:
+            target = getattr(record, "clusterd_log", None) or current_log.get()
+            if target is not None and record.name != log.name:
+                target.write(self.format(record))
+        except Exception:
+            self.handleError(record)
+        # Without this handler, logging would have printed the record for lack of any other.
+        if logging.lastResort and record.levelno >= logging.lastResort.level and logging.root.handlers == [self]:
+            if not logging.getLogger(record.name).handlers or record.name == "root":
+                logging.lastResort.handle(record)
+
+
+_handler = _Handler()
+_handler.setFormatter(logging.Formatter("%(levelname)s %(name)s: %(message)s"))
+
+
+@contextlib.contextmanager
+def collecting() -> Iterator[None]:
+    """In a program that has not configured logging, this collects from the level INFO up."""
+    root = logging.getLogger()
+    unconfigured = not root.handlers and root.level == logging.WARNING
+    if unconfigured:
+        root.setLevel(logging.INFO)
+    _handler.users += 1
+    root.addHandler(_handler)
+    try:
+        yield
+    finally:
+        _handler.users -= 1
+        if not _handler.users:
+            root.removeHandler(_handler)
+        if unconfigured:
+            root.setLevel(logging.WARNING)

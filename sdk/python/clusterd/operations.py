@@ -1,0 +1,86 @@
+"""What the methods of a workflow's context return."""
+
+from __future__ import annotations
+
+import types
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Mapping, TypeVar
+
+from .loop import Future
+from .values import to_json
+
+if TYPE_CHECKING:
+    from .execution import Execution
+
+T = TypeVar("T")
+
+
+class Operation(Future[T]):
+    """A future for the outcome of an operation, which begins when it is created.
+
+    Await it, cancel it, or pass it to asyncio.gather, wait, wait_for or create_task.
+    """
+
+    recorded: Mapping[str, Any] = types.MappingProxyType({})
+    ref = 0
+    function: Callable[[], Any]  # Of a run, like the next two.
+    timeout: float
+    tagged: bool
+
+    def __init__(self, execution: Execution, op: str, name: str) -> None:
+        super().__init__(execution.loop)
+        self.op = op
+        self.name = name
+        self.convert: Callable[[Any], Any] = _unchanged
+        self._execution = execution
+
+    def cancel(self, msg: Any = None) -> bool:
+        """Stops the operation. Returns False if its outcome has arrived already."""
+        if not self.done():
+            self._execution.cancel(self)
+        return super().cancel(msg)
+
+    # These make it a coroutine in the eyes of create_task, which the loop then wraps in a real one.
+
+    def send(self, value: Any) -> Any:
+        raise TypeError("an operation can only be awaited by its workflow function")
+
+    def throw(self, *_: Any) -> Any:
+        return self.send(None)
+
+    def close(self) -> None:
+        self.cancel()
+
+
+def _unchanged(value: Any) -> Any:
+    return value
+
+
+if TYPE_CHECKING:
+    class Pending(Operation[T], Coroutine[Any, Any, T]):
+        pass
+else:
+    Pending = Operation
+
+
+class Child(Pending[T]):
+    """A child instance. Awaiting it gives its result, or raises StepError.
+
+    `cancel()` ends the wait at once, and cancels the child unless it is detached.
+    """
+
+    def signal(self, name: str, value: Any = None, *, key: Any = None) -> Pending[None]:
+        """Sends the child a signal, with a `value` and a `key` as for Client.signal.
+
+        Returns:
+            An operation that ends when the signal is stored, or raises StepError if the child has finished.
+        """
+        members = {"child": self.ref, "value": to_json(value), "key": to_json(key)}
+        return self._execution.issue("send", name, members)  # type: ignore[return-value]
+
+    def stop(self) -> Pending[None]:
+        """Cancels the child, even a detached one. Awaiting the child then waits until it has compensated."""
+        return self._execution.issue("stop", "stop", {"child": self.ref})  # type: ignore[return-value]
+
+    def id(self) -> Pending[int]:
+        """Returns an operation that gives the child's instance id."""
+        return self._execution.issue("identify", "identify", {"child": self.ref})  # type: ignore[return-value]

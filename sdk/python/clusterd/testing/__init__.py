@@ -1,0 +1,9 @@
+"""Tests for workflow functions: `Simulation` needs no cluster, and `Node` starts a real one.
+
+With `pytest_plugins = ["clusterd.testing.fixtures"]` in conftest.py, both are also pytest fixtures.
+"""
+
+from .node import Node
+from .simulation import Simulation
+
+__all__ = ["Node", "Simulation"]

@@ -1,0 +1,76 @@
+"""A real single-node cluster for a test."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+from ..client import Client
+from ..errors import Error
+from ..worker import Worker
+
+START_SECONDS = 60.0
+
+
+class Node:
+    """Starts a node on loopback with a temporary data directory. `close`, or the end of a `with` block, removes it.
+
+    `client` is connected to it, and `directory` is its data directory.
+
+    Args:
+        options: More command-line options for the node.
+        program: The daemon. Default: the variable CLUSTERD_PROGRAM, or `clusterd` in PATH.
+
+    Raises:
+        Error: The daemon is not installed or does not start.
+    """
+
+    def __init__(self, *options: str, program: str | None = None) -> None:
+        found = shutil.which(program or os.environ.get("CLUSTERD_PROGRAM") or "clusterd")
+        if found is None:
+            raise Error("cannot find the program clusterd; add its directory to PATH, or set CLUSTERD_PROGRAM")
+        with contextlib.ExitStack() as stack:
+            root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="clusterd-")))
+            self.directory = root / "data"
+            # The variables of a real deployment must not make this node join it.
+            environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
+            command = [found, "--data-dir", str(self.directory), "--name", "test", "--listen", "127.0.0.1:0", *options]
+            with open(root / "log", "wb") as log:
+                process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
+            stack.callback(process.wait)
+            stack.callback(process.terminate)
+            deadline = time.monotonic() + START_SECONDS
+            while not all((self.directory / name).exists() for name in ("http-endpoint", "token")):
+                if process.poll() is not None or time.monotonic() > deadline:
+                    raise Error(f"the node did not start: {(root / 'log').read_text()[-2000:]}")
+                time.sleep(0.01)
+            self.client = stack.enter_context(Client(data_dir=self.directory))
+            self.client.transport.request("GET", "/v1/health")
+            self._stack = stack.pop_all()
+
+    def serve(self, worker: Worker) -> None:
+        """Declares the functions of `worker`, and serves them in a thread until the node is closed."""
+        copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
+        copy.definitions = worker.definitions
+        copy.register()
+        thread = threading.Thread(target=copy.run, name="clusterd-worker", daemon=True)
+        thread.start()
+        self._stack.callback(thread.join)
+        self._stack.callback(copy.stop)  # The second request abandons the running calls.
+        self._stack.callback(copy.stop)
+
+    def close(self) -> None:
+        """Stops the workers and the node, and deletes its data."""
+        self._stack.close()
+
+    def __enter__(self) -> Node:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

@@ -1,0 +1,314 @@
+"""Converts between Python values and JSON values.
+
+`to_json` gives plain JSON, which any language can read, and `from_json` rebuilds the value with the help of a type
+annotation. The result of `ctx.run` usually has no annotation, and only the function that recorded it reads it.
+For that, `to_json` wraps each value that JSON lacks in {"$python": TYPE, "value": ...}, which `from_tagged` undoes.
+"""
+
+from __future__ import annotations
+
+import base64
+import collections.abc
+import dataclasses
+import datetime
+import decimal
+import enum
+import functools
+import json
+import math
+import pathlib
+import sys
+import types
+import typing
+import uuid
+from typing import Any, Callable, Mapping
+
+TAG = "$python"
+NONE = type(None)
+MILLISECOND = datetime.timedelta(milliseconds=1)
+UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
+SEQUENCES = (list, collections.abc.Sequence, collections.abc.Iterable, collections.abc.Collection)
+MAPPINGS = (dict, collections.abc.Mapping, collections.abc.MutableMapping)
+COLLECTIONS: dict[str, Any] = {"tuple": tuple, "set": set, "frozenset": frozenset}
+
+
+def _parse_time(kind: Any) -> Callable[[str], Any]:
+    return lambda text: kind.fromisoformat(text[:-1] + "+00:00" if text.endswith("Z") else text)
+
+
+# The types that travel as text, with their writer and reader. A subclass comes before its base.
+TEXTS: dict[Any, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
+    datetime.datetime: (datetime.datetime.isoformat, _parse_time(datetime.datetime)),
+    datetime.date: (datetime.date.isoformat, datetime.date.fromisoformat),
+    datetime.time: (datetime.time.isoformat, _parse_time(datetime.time)),
+    decimal.Decimal: (str, decimal.Decimal),
+    uuid.UUID: (str, uuid.UUID),
+    bytes: (lambda data: base64.b64encode(data).decode(), lambda text: base64.b64decode(text, validate=True)),
+    pathlib.Path: (str, pathlib.Path),
+}
+
+
+def is_model(kind: Any) -> bool:
+    return isinstance(kind, type) and any(
+        base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__
+    )
+
+
+def _is_named_tuple(kind: Any) -> bool:
+    return isinstance(kind, type) and issubclass(kind, tuple) and hasattr(kind, "_fields")
+
+
+def _is_enum(kind: Any) -> bool:
+    return isinstance(kind, type) and issubclass(kind, enum.Enum)
+
+
+def hints_of(owner: Any) -> dict[str, Any]:
+    try:
+        return typing.get_type_hints(owner)
+    except (NameError, TypeError) as error:
+        raise TypeError(
+            f"cannot evaluate the annotations of {getattr(owner, '__qualname__', owner)}: {error}; "
+            "define or import its types at the top level of the module"
+        ) from None
+
+
+@functools.lru_cache(maxsize=1024)
+def _fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
+    if dataclasses.is_dataclass(kind):
+        hints = hints_of(kind)
+        return {
+            field.name: (hints[field.name], field.init and field.default is field.default_factory)
+            for field in dataclasses.fields(kind)
+        }
+    if _is_named_tuple(kind):
+        hints = hints_of(kind)
+        return {name: (hints.get(name, Any), name not in kind._field_defaults) for name in kind._fields}
+    if hasattr(kind, "__required_keys__"):
+        marked = typing.get_type_hints(kind, include_extras=True)  # Postponed annotations hide NotRequired from it.
+        return {
+            name: (hint, name in kind.__required_keys__ and "NotRequired" not in str(typing.get_origin(marked[name])))
+            for name, hint in hints_of(kind).items()
+        }
+    return None
+
+
+def fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
+    """For a dataclass, NamedTuple or TypedDict, returns the type of each field and whether it is required."""
+    return _fields(kind) if isinstance(kind, type) else None
+
+
+def to_json(value: Any, tagged: bool = False) -> Any:
+    """Raises TypeError or ValueError for a value that has no JSON form."""
+    kind = type(value)
+    if value is None or kind is str or kind is int or kind is bool:
+        return value
+    if kind is float:
+        if not math.isfinite(value):
+            raise ValueError(f"{value} is not a JSON number")
+        return value
+    if kind is list:
+        return [to_json(item, tagged) for item in value]
+    if kind is dict and all(type(key) is str for key in value) and not (tagged and TAG in value):
+        return {key: to_json(item, tagged) for key, item in value.items()}
+    name, content = _convert(value, tagged)
+    return {TAG: name, "value": content} if tagged and name else content
+
+
+def _class_name(kind: type, tagged: bool) -> str:
+    if tagged and "<locals>" in kind.__qualname__:
+        raise TypeError(f"a replay cannot find the class {kind.__qualname__}; define it at the top level of a module")
+    return f"{kind.__module__}:{kind.__qualname__}"
+
+
+def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
+    kind = type(value)
+    if isinstance(value, enum.Enum):
+        return _class_name(kind, tagged), to_json(value.value, tagged)
+    if is_model(kind):
+        dump = getattr(value, "model_dump_json", None) or value.json
+        return _class_name(kind, tagged), json.loads(dump(by_alias=True))
+    if dataclasses.is_dataclass(kind) or (tagged and _is_named_tuple(kind)):
+        names = getattr(kind, "_fields", None) or [field.name for field in dataclasses.fields(kind)]
+        return _class_name(kind, tagged), {name: to_json(getattr(value, name), tagged) for name in names}
+    for base, (write, _) in TEXTS.items():
+        if isinstance(value, base):
+            return base.__name__, write(value)
+    if isinstance(value, datetime.timedelta):
+        whole, rest = divmod(value, MILLISECOND)
+        return "timedelta", value / MILLISECOND if rest else whole
+    if isinstance(value, collections.abc.Mapping):
+        if tagged:
+            return "dict", [[to_json(key, True), to_json(item, True)] for key, item in value.items()]
+        members = {_key(key): to_json(item) for key, item in value.items()}
+        if len(members) < len(value):
+            raise ValueError("two keys of a dictionary have the same JSON form")
+        return "", members
+    if isinstance(value, (set, frozenset)):
+        name = "set" if isinstance(value, set) else "frozenset"
+        return name, sorted((to_json(item, tagged) for item in value), key=repr)
+    if isinstance(value, (tuple, list)):
+        return "tuple" if isinstance(value, tuple) else "", [to_json(item, tagged) for item in value]
+    if isinstance(value, (str, int, float)):
+        return "", json.loads(json.dumps(value, allow_nan=False))
+    raise TypeError(f"a value of type {kind.__qualname__} has no JSON form; use a dataclass or plain data")
+
+
+def _key(key: Any) -> str:
+    plain = to_json(key)
+    if isinstance(plain, (list, dict)):
+        raise TypeError(f"a {type(key).__name__} cannot be the key of a JSON object")
+    return plain if isinstance(plain, str) else json.dumps(plain)
+
+
+def _build(kind: Any, members: dict[str, Any]) -> Any:
+    """Members that the class does not have are ignored, so that code can be rolled back after adding a field."""
+    if _is_named_tuple(kind):
+        return kind(**{name: members[name] for name in kind._fields if name in members})
+    if not dataclasses.is_dataclass(kind):
+        return members
+    known = [field for field in dataclasses.fields(kind) if field.name in members]
+    value = kind(**{field.name: members[field.name] for field in known if field.init})
+    for field in known:
+        if not field.init:
+            object.__setattr__(value, field.name, members[field.name])
+    return value
+
+
+def _load_model(kind: Any, data: Any) -> Any:
+    return (getattr(kind, "model_validate_json", None) or kind.parse_raw)(json.dumps(data))
+
+
+def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
+    """Undoes to_json(value, tagged=True). `scope` is searched for a class that has left its module."""
+    if isinstance(data, list):
+        return [from_tagged(item, scope) for item in data]
+    if not isinstance(data, dict):
+        return data
+    if TAG not in data:
+        return {key: from_tagged(item, scope) for key, item in data.items()}
+    name, content = data[TAG], data["value"]
+    if name == "dict":
+        return dict(from_tagged(content, scope))
+    if name in COLLECTIONS:
+        return COLLECTIONS[name](from_tagged(content, scope))
+    for base in (*TEXTS, datetime.timedelta):
+        if name == base.__name__:
+            return from_json(content, base)
+    kind = _find_class(name, scope)
+    if is_model(kind):
+        return _load_model(kind, content)
+    return kind(from_tagged(content, scope)) if _is_enum(kind) else _build(kind, from_tagged(content, scope))
+
+
+def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
+    """Imports nothing, and finds only classes that hold data."""
+    module, _, path = name.partition(":")
+    first, *rest = path.split(".")
+    for names in (getattr(sys.modules.get(module), "__dict__", {}), scope):
+        kind = functools.reduce(lambda outer, inner: getattr(outer, inner, None), rest, names.get(first))
+        if isinstance(kind, type) and (
+            dataclasses.is_dataclass(kind) or _is_enum(kind) or _is_named_tuple(kind) or is_model(kind)
+        ):
+            return kind
+    raise TypeError(f"the class {path} is no longer in {module}; import it under that name in the workflow's module")
+
+
+def _wrong(data: Any, hint: Any, where: str) -> TypeError:
+    name = hint.__name__ if isinstance(hint, type) and not typing.get_args(hint) else str(hint)
+    return TypeError(f"{where} must be {name}, but is {json.dumps(data)[:80]}")
+
+
+def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
+    """Builds a value of the annotated type. Raises TypeError, with the place of the mistake, if `data` does not fit."""
+    if hint is Any or hint is object or isinstance(hint, typing.TypeVar):
+        return data
+    if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):  # A NewType, or a `type` statement.
+        return from_json(data, getattr(hint, "__supertype__", None) or hint.__value__, where)
+    kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if kind in UNIONS:
+        return _from_union(data, hint, where)
+    if kind is typing.Literal:
+        for choice in parts:
+            if to_json(choice) == data:
+                return choice
+    elif kind is None or kind is NONE:
+        if data is None:
+            return None
+    elif kind in (str, bool, int, float):
+        if type(data) is kind:
+            return data
+        if kind in (int, float) and type(data) in (int, float) and kind(data) == data:
+            return kind(data)
+    elif fields(kind) is not None:
+        return _from_record(data, kind, where)
+    elif kind in MAPPINGS:
+        key, item = parts or (Any, Any)
+        if isinstance(data, dict):
+            return {_from_key(k, key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in data.items()}
+    elif kind in SEQUENCES or kind in COLLECTIONS.values():
+        fixed = kind is tuple and bool(parts) and parts[-1] is not Ellipsis
+        if isinstance(data, list) and (not fixed or len(data) == len(parts)):
+            items = [from_json(v, parts[i * fixed] if parts else Any, f"{where}[{i}]") for i, v in enumerate(data)]
+            return items if kind in SEQUENCES else kind(items)
+    else:
+        return _from_scalar(data, kind, where)
+    raise _wrong(data, hint, where)
+
+
+def _from_scalar(data: Any, kind: Any, where: str) -> Any:
+    try:
+        if kind in TEXTS and isinstance(data, str):
+            return TEXTS[kind][1](data)
+        if kind is datetime.timedelta:
+            return datetime.timedelta(milliseconds=data)
+        if _is_enum(kind):
+            return kind(tuple(data) if isinstance(data, list) else data)
+        if is_model(kind):
+            return _load_model(kind, data)
+    except (ValueError, TypeError, ArithmeticError) as error:
+        raise TypeError(f"{_wrong(data, kind, where)}: {error}") from None
+    raise _wrong(data, kind, where)
+
+
+def _from_key(key: str, hint: Any, where: str) -> Any:
+    try:
+        return from_json(key, hint, f"a key of {where}")
+    except TypeError as error:
+        try:
+            return from_json(json.loads(key), hint)
+        except (TypeError, ValueError):
+            raise error from None
+
+
+def _from_record(data: Any, kind: Any, where: str) -> Any:
+    known = fields(kind) or {}
+    if _is_named_tuple(kind) and isinstance(data, list):
+        data = dict(zip(known, data))
+    if not isinstance(data, dict):
+        raise _wrong(data, kind, where)
+    members = dict(data)
+    for name, (hint, required) in known.items():
+        if name in data:
+            members[name] = from_json(data[name], hint, f"{where}.{name}")
+        elif required:
+            raise TypeError(f"{where} lacks the field {name} of {kind.__name__}")
+    return _build(kind, members)
+
+
+def _from_union(data: Any, hint: Any, where: str) -> Any:
+    """Prefers the first alternative that loses nothing."""
+    choices = [part for part in typing.get_args(hint) if data is None or part is not NONE]
+    if len(choices) == 1:
+        return from_json(data, choices[0], where)
+    fitting = []
+    for choice in choices:
+        try:
+            fitting.append(from_json(data, choice, where))
+        except TypeError:
+            continue
+        again = to_json(fitting[-1])
+        if again == data and type(again) is type(data):
+            return fitting[-1]
+    if not fitting:
+        raise _wrong(data, hint, where)
+    return fitting[0]

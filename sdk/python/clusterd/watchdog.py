@@ -1,0 +1,98 @@
+"""Interrupts a workflow function that does not yield, so that the worker can go on with other instances.
+
+The interruption is an exception, which Python raises between two statements. It cannot end a call that blocks outside
+Python. The worker then cannot poll, so the cluster gives its work to others, and the program is ended.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+import time
+import traceback
+from typing import Callable
+
+TICK_SECONDS = 0.5
+TICKS = 10  # Counting ticks, unlike reading a clock, does not blame the function when the whole process is suspended.
+EXIT_TICKS = 60
+
+
+class Interrupted(BaseException):
+    """Raised inside the function."""
+
+
+class Watch:
+    """One stretch of a function's execution. `stack` is set when it has been interrupted."""
+
+    def __init__(self, halt: Callable[[], None]) -> None:
+        self.stack: traceback.StackSummary | None = None
+        self.ticks = 0
+        self.halt = halt
+
+    def run(self, function: Callable[[], None]) -> None:
+        global _thread
+        if _thread is None:
+            _thread = threading.Thread(target=_watch, name="clusterd-watchdog", daemon=True)
+            _thread.start()
+        thread = threading.get_ident()
+        try:
+            try:
+                _watched[thread] = self
+                function()
+            finally:
+                with _lock:
+                    _watched.pop(thread, None)
+                    if self.stack is not None:
+                        _raise_in(thread, None)
+        except Interrupted:
+            _watched.pop(thread, None)
+
+
+_watched: dict[int, Watch] = {}
+_lock = threading.Lock()
+_thread: threading.Thread | None = None
+
+
+def _raise_in(thread: int, kind: type[BaseException] | None) -> None:
+    """None withdraws an exception that has not been raised yet."""
+    try:
+        import ctypes
+
+        ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(kind) if kind else None)
+    except (ImportError, AttributeError):  # Not CPython.
+        pass
+
+
+def _watch() -> None:
+    while True:
+        time.sleep(TICK_SECONDS)
+        with _lock:
+            for thread, watch in list(_watched.items()):
+                watch.ticks += 1
+                if watch.ticks > TICKS:
+                    _interrupt(thread, watch)
+
+
+def _interrupt(thread: int, watch: Watch) -> None:
+    stack = traceback.extract_stack(sys._current_frames()[thread])
+    if any(os.path.basename(frame.filename).startswith(("bdb.py", "pydevd")) for frame in stack):  # A debugger.
+        watch.ticks = 0
+    elif watch.ticks > EXIT_TICKS:
+        lines = "".join(stack.format())
+        os.write(2, f"clusterd: exiting, because a workflow function blocks and cannot be stopped:\n{lines}".encode())
+        os._exit(70)
+    else:
+        watch.stack = watch.stack or stack
+        watch.halt()
+        _raise_in(thread, Interrupted)
+
+
+def _after_fork() -> None:
+    global _lock, _thread
+    _lock, _thread = threading.Lock(), None
+    _watched.clear()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)

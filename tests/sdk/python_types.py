@@ -1,0 +1,67 @@
+"""A user's program, for test_types.py. mypy --strict must report exactly the lines that end in "wrong"."""
+
+import asyncio
+from dataclasses import dataclass
+from datetime import timedelta
+
+import clusterd
+from clusterd.testing import Simulation
+
+worker = clusterd.Worker()
+
+
+@dataclass
+class Order:
+    id: str
+    cents: int
+
+
+@worker.step(retries=5, rate="10/s")
+def charge(order: Order) -> str:
+    return order.id
+
+
+@worker.step
+async def weigh(order: Order, grams: int = 0) -> int:
+    return grams
+
+
+async def count() -> int:
+    return 1
+
+
+@worker.workflow
+async def checkout(ctx: clusterd.Context, order: Order) -> str:
+    cents: int = await ctx.run("price", lambda: order.cents) + await ctx.run("count", count)
+    approved: bool = await ctx.signal("approve", bool, timeout=timedelta(days=1))
+    receipt, grams = await asyncio.gather(ctx.call(charge, order), ctx.call(weigh, order, grams=cents))
+    grams += await asyncio.wait_for(asyncio.create_task(ctx.call(weigh, order)), 5)
+    child = ctx.start(checkout, order, key="again")
+    await child.signal("approve", approved)
+    receipt += await child + await ctx.call("Other", {"grams": grams})
+    await ctx.call(charge, order.id)  # wrong
+    await ctx.call(weigh, order, kilos=1)  # wrong
+    cents = await ctx.call(charge, order)  # wrong
+    receipt = await ctx.run("count", count)  # wrong
+    receipt = await ctx.run("price", lambda: order.cents)  # wrong
+    receipt = await ctx.signal("approve", bool)  # wrong
+    cents = await ctx.start(checkout, order)  # wrong
+    ctx.start(checkout, 5)  # wrong
+    await ctx.sleep("1s")  # wrong
+    if approved:
+        return await ctx.restart(order)
+    return receipt
+
+
+async def callers(client: clusterd.Client, other: clusterd.AsyncClient, order: Order) -> str:
+    text: str = client.run(checkout, order, timeout=5) + await other.run(checkout, order)
+    text += Simulation().run(checkout, order) + client.run("Checkout", {"order": order})
+    number: int = await other.start(checkout, order, queue="q")
+    await other.signal(clusterd.Key("again"), "approve", number)
+    number = client.run(checkout, order)  # wrong
+    number = await other.run(checkout, order)  # wrong
+    client.start(checkout, "order")  # wrong
+    client.start(checkout)  # wrong
+    await other.cancel("again")  # wrong
+    Simulation().run(checkout, 5)  # wrong
+    return text

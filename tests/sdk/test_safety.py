@@ -1,0 +1,202 @@
+"""The Python SDK with forks, pickling, threads and proxies, against the cluster that python.sh has started."""
+
+import concurrent.futures
+import contextlib
+import http.client
+import http.server
+import multiprocessing
+import os
+import pickle
+import subprocess
+import sys
+import textwrap
+import threading
+import time
+
+import clusterd
+import pytest
+from support import until
+
+FLOW = """
+process Child(method: Text) -> Json { retries = 0 }
+process Beat() -> Text { retries = 0  heartbeat = 2s }
+process Large() -> Text { retries = 0 }
+process Raise(kind: Text) -> Text { retries = 1  backoff = 10ms }
+workflow Same(n: Number) -> Number { n }
+workflow RunChild(method: Text) -> Json { Child(method) }
+workflow RunBeat() -> Text { Beat() }
+workflow RunLarge() -> Text { Large() }
+workflow RunRaise(kind: Text) -> Text { Raise(kind) }
+"""
+shared = clusterd.Client()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def definitions():
+    shared.register(FLOW)
+
+
+@contextlib.contextmanager
+def serving(worker):
+    thread = threading.Thread(target=worker.run)
+    thread.start()
+    try:
+        yield
+    finally:
+        worker.stop()
+        worker.stop()
+        thread.join()
+
+
+def ask(n, client=shared):
+    return client.run("Same", {"n": n})
+
+
+def test_forks_and_threads_get_their_own_results():
+    assert ask(0) == 0
+    with concurrent.futures.ThreadPoolExecutor(3) as threads:
+        meanwhile = threads.map(ask, range(100, 160))
+        with multiprocessing.get_context("fork").Pool(3) as pool:
+            assert pool.map_async(ask, range(60), 1).get(60) == list(range(60))
+        assert list(meanwhile) == list(range(100, 160))
+
+
+def test_a_client_and_its_errors_cross_to_a_spawned_process():
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        assert pool.apply_async(shared.run, ["Same", {"n": 5}]).get(60) == 5
+        with pytest.raises(clusterd.APIError, match="Missing") as error:
+            pool.apply_async(shared.run, ["Missing"]).get(60)
+    assert (error.value.status, error.value.code) == (404, "not_found")
+    for error in clusterd.WorkflowError(3, "failed", "why"), clusterd.StepError("a", "KeyError", "'k'", "lines"):
+        copy = pickle.loads(pickle.dumps(error))
+        assert (type(copy), str(copy), vars(copy)) == (type(error), str(error), vars(error))
+
+
+def test_a_forked_child_neither_holds_nor_releases_its_parents_lock():
+    with shared.lock("forked") as lock:
+        child = multiprocessing.get_context("fork").Process(target=lambda: sys.exit(lock.held or lock.release()))
+        child.start()
+        child.join()
+        assert child.exitcode == 0 and lock.held
+        with pytest.raises(TimeoutError):
+            shared.lock("forked", timeout=0).acquire()
+
+
+def test_the_children_of_a_step_can_be_terminated(tmp_path):
+    (tmp_path / "app.py").write_text(textwrap.dedent("""
+        import multiprocessing, time, clusterd
+        worker = clusterd.Worker()
+
+        def same():
+            return 7
+
+        @worker.process
+        def child(method):
+            context = multiprocessing.get_context(method)
+            sleeper = context.Process(target=time.sleep, args=[600])
+            sleeper.start()
+            sleeper.terminate()
+            sleeper.join()
+            with context.Pool(1) as pool:
+                return [sleeper.exitcode, pool.apply(same)]
+
+        worker.run()
+    """))
+    with subprocess.Popen([sys.executable, tmp_path / "app.py"]) as worker:
+        try:
+            for method in "fork", "spawn":
+                assert shared.run("RunChild", {"method": method}, timeout=60) == [-15, 7]
+        finally:
+            worker.terminate()
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="exception groups are new in Python 3.11")
+def test_exception_groups_and_exits_fail_only_their_call():
+    import builtins
+
+    async def fail(kind):
+        inner = builtins.ExceptionGroup("inner", [clusterd.NonRetryableError("declined")])
+        raise {"group": builtins.ExceptionGroup("outer", [KeyError("k"), inner]), "exit": SystemExit(3)}[kind]
+
+    worker = clusterd.Worker()
+    worker.process("Raise")(fail)
+    with serving(worker):
+        for kind, message, attempts in ("group", "'k'; NonRetryableError: declined", 1), ("exit", "SystemExit: 3", 2):
+            with pytest.raises(clusterd.WorkflowError, match=message) as error:
+                shared.run("RunRaise", {"kind": kind}, timeout=60)
+            assert [call["attempts"] for call in shared.calls(error.value.instance)] == [attempts]
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """Forwards to the cluster. `interfere` gets each path and body, and may return a status to respond with."""
+
+    def __init__(self, interfere):
+        node = os.environ["CLUSTERD_URL"].split(",")[0].removeprefix("http://")
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def forward(self):
+                body = self.rfile.read(int(self.headers["Content-Length"] or 0))
+                status, headers, content = interfere(self.path, body), [], b"<html>Bad Gateway</html>"
+                if not status:
+                    with contextlib.closing(http.client.HTTPConnection(node)) as connection:
+                        connection.request(self.command, self.path, body, dict(self.headers))
+                        response = connection.getresponse()
+                        status, headers, content = response.status, response.getheaders(), response.read()
+                with contextlib.suppress(OSError):
+                    self.send_response_only(status)
+                    for name, value in [*headers, ("Connection", "close")]:
+                        self.send_header(name, value)
+                    self.end_headers()
+                    self.wfile.write(content)
+
+            do_GET = do_POST = do_DELETE = forward
+
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.client = clusterd.Client(f"127.0.0.1:{self.server_port}")
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+def test_a_proxys_errors_end_no_worker_and_lose_no_lock():
+    seen = {}
+
+    def interfere(path, body):
+        seen[path] = seen.get(path, 0) + 1
+        return {1: 502, 2: 504}.get(seen[path])
+
+    with Proxy(interfere) as proxy:
+        worker = clusterd.Worker(proxy.client)
+        worker.process("Beat")(lambda: "served")
+        with serving(worker), proxy.client.lock("proxied", ttl=6) as lock:
+            assert proxy.client.run("RunBeat") == "served"
+            until(lambda: any(path.endswith("/renew") and count > 2 for path, count in list(seen.items())))
+            assert lock.held
+
+
+def test_heartbeats_and_results_pass_a_large_result_that_is_slow_to_send():
+    uploading, passed = threading.Event(), threading.Event()
+
+    def interfere(path, body):
+        if len(body) > 500_000:
+            uploading.set()
+            passed.wait(60)
+
+    def beat():
+        uploading.wait(60)
+        time.sleep(3)  # Longer than the process's heartbeat setting.
+        return "alive"
+
+    with Proxy(interfere) as proxy:
+        worker = clusterd.Worker(proxy.client)
+        worker.process("Beat")(beat)
+        worker.process("Large")(lambda: "x" * 900_000)
+        with serving(worker):
+            beating, large = shared.start("RunBeat"), shared.start("RunLarge")
+            try:
+                assert shared.wait(beating, 50) == "alive"
+            finally:
+                passed.set()
+            assert len(shared.wait(large, 60)) == 900_000
