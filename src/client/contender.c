@@ -353,6 +353,9 @@ static void explain_waiting(const struct clusterd_contender *contender, struct e
 	if (contender->token != 0)
 		error_set(ret_error, ERR_TIMEOUT, "timed out waiting for %.*s, which is held by another client", size,
 		          contender->directory);
+	else if (link_failure(link)->code == 0 && contender->client->requests.write_refused.code != 0)
+		error_set(ret_error, ERR_TIMEOUT, "timed out trying to acquire %.*s: %s", size, contender->directory,
+		          contender->client->requests.write_refused.text);
 	else if (link_failure(link)->code != 0)
 		error_set(ret_error, ERR_TIMEOUT, "cannot reach a node to acquire %.*s: %s", size, contender->directory,
 		          link_failure(link)->text);

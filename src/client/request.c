@@ -377,6 +377,7 @@ void requests_lost(struct clusterd_client *client, const struct error *error, bo
 	struct clusterd_request *request;
 	struct clusterd_request *next;
 	bool hopeless = all && (error->code == ERR_DENIED || error->code == ERR_VERSION);
+	requests->denial = hopeless && error->code == ERR_DENIED ? *error : (struct error){0};
 	for (request = TAILQ_FIRST(&requests->open); request != NULL; request = next) {
 		next = TAILQ_NEXT(request, entry);
 		if (request->direct)
@@ -447,6 +448,10 @@ static bool goes_on(struct clusterd_request *request, const Clusterd__Wire__Erro
 static void take_reply(struct clusterd_request *request, struct clusterd_reply *reply)
 {
 	const Clusterd__Wire__Error *refusal = reply->response->error;
+	if (request->changes && refusal != NULL && refusal->code == ERR_BUSY)
+		error_set(&request->client->requests.write_refused, ERR_BUSY, "%s", refusal->text);
+	else if (request->changes)
+		request->client->requests.write_refused.code = 0;
 	if (refusal == NULL || refusal->code == 0) {
 		if (reply->response->more) {
 			request->begun = true;

@@ -76,6 +76,8 @@ struct requests {
 	uint32_t writes;       /* counted until the search for the leader starts */
 	struct leader *leader; /* NULL: no search */
 	struct request_session own;
+	struct error denial;        /* why the last attempt to connect was hopeless; code 0: it was not */
+	struct error write_refused; /* why writes are being put off, such as a full disk; code 0: they are not */
 };
 
 void requests_init(struct clusterd_client *client);

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "daemon/notify.h"
 #include "daemon/signals.h"
+#include "store/room.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -176,6 +177,7 @@ enum ending { ENDED_UNOPENED, ENDED_WITHOUT_ROOM, ENDED_DISTURBED, ENDED_WAITING
 struct daemon_state {
 	struct config *config;
 	int signals;
+	bool has_catalog;   /* the data directory had one at some time */
 	struct stat socket; /* as the last node left it; no socket: there was none yet */
 };
 
@@ -206,6 +208,7 @@ static enum ending live(struct daemon_state *state, struct error *error)
 	host.socket_path = mem_format("%s/clusterd.sock", config->data_dir);
 	error->code = host_open(&host, error);
 	if (error->code == 0) {
+		state->has_catalog = true;
 		let_in_again(&host, &state->socket);
 		host_watch(&host);
 		node_start(host.node);
@@ -228,11 +231,13 @@ static enum ending live(struct daemon_state *state, struct error *error)
 }
 
 /* Who makes room may move the directory, or unmount it. A start would make a new node there, and maybe a new cluster. */
-static int check_still_there(const char *directory, struct error *error)
+static int check_still_there(struct daemon_state *state, struct error *error)
 {
-	char *path = mem_format("%s/catalog.db", directory);
+	char *path = mem_format("%s/catalog.db", state->config->data_dir);
 	int code = 0;
-	if (access(path, F_OK) != 0)
+	if (access(path, F_OK) == 0)
+		state->has_catalog = true;
+	else if (state->has_catalog)
 		code = error_set(error, ERR_NOT_FOUND,
 		                 "%s: %s; restart clusterd when its data directory is available again", path,
 		                 strerror(errno));
@@ -256,7 +261,7 @@ static enum ending live_again(struct daemon_state *state, enum ending ending, st
 			          error->text, config->data_dir);
 		said = *error;
 		*error = (struct error){0};
-		if (signals_await_stop(RESTART_MS) || check_still_there(config->data_dir, error) != 0)
+		if (signals_await_stop(RESTART_MS) || check_still_there(state, error) != 0)
 			return ENDED_FOR_GOOD;
 		while (waitpid(-1, NULL, WNOHANG) > 0) /* the children of the last one */
 			continue;
@@ -265,12 +270,22 @@ static enum ending live_again(struct daemon_state *state, enum ending ending, st
 	return ending;
 }
 
+static bool start_lacked_room(const char *directory, const struct error *error)
+{
+	struct statvfs disk;
+	return error->code == ERR_NO_SPACE || (error->code == ERR_IO && statvfs(directory, &disk) == 0 &&
+	                                       (room_bytes(&disk) == 0 || (disk.f_files > 0 && disk.f_favail == 0)));
+}
+
 int host_run(struct config *config, struct error *error)
 {
 	struct daemon_state state = {.config = config, .signals = signals_open()};
 	if (state.signals < 0)
 		return error_set(error, ERR_IO, "cannot watch for signals: %s", strerror(errno));
+	check_still_there(&state, error); /* only notes what is there */
 	enum ending ending = live(&state, error);
+	if (ending == ENDED_UNOPENED && start_lacked_room(config->data_dir, error))
+		ending = ENDED_WITHOUT_ROOM;
 	while (ending != ENDED_UNOPENED && ending != ENDED_FOR_GOOD)
 		ending = live_again(&state, ending, error);
 	close(state.signals);

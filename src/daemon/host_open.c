@@ -89,6 +89,7 @@ static int open_programs(struct host *host, const struct node_config *node, stru
 		.kept = host->config->program_kept,
 		.seed = node->seed + 3,
 		.file_max = (uint64_t)host->config->file_max,
+		.agent = host->config->agent,
 		.node = node->id,
 	};
 	int code = programs_create(host->loop, &options, &host_programs_handler, host, &host->programs, error);

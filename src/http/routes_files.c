@@ -14,6 +14,7 @@ struct transfer {
 	uint64_t size;
 	uint64_t offset; /* of the request body in the file, or of the next chunk to download */
 	uint64_t node;
+	struct digest *digest; /* of what has been downloaded */
 };
 
 /* --- uploading ---------------------------------------------------------------------------------------------------- */
@@ -116,8 +117,16 @@ static void chunk_read(struct exchange *exchange, const Clusterd__Wire__Response
 {
 	(void)response;
 	struct transfer *transfer = exchange->state;
+	char found[DIGEST_SIZE];
 	transfer->offset += payload.size;
-	if (payload.size != 0)
+	digest_add(transfer->digest, payload);
+	bool last = transfer->offset >= transfer->size;
+	if (last)
+		digest_end(transfer->digest, found);
+	/* Without its last chunk, the response is incomplete for every HTTP client. */
+	if (last && strcmp(found, transfer->hash) != 0)
+		reply_error(exchange, ERR_CORRUPT, "the stored file is damaged");
+	else if (payload.size != 0)
 		reply_stream_write(exchange, payload, download_chunk);
 	else
 		reply_error(exchange, ERR_IO, "the file is shorter than its size");
@@ -138,12 +147,19 @@ static void download_chunk(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), chunk_read);
 }
 
+static void release_digest(struct exchange *exchange)
+{
+	digest_destroy(((struct transfer *)exchange->state)->digest);
+}
+
 static void file_found(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)payload;
 	struct transfer *transfer = exchange->state;
 	transfer->size = response->program->size;
 	transfer->node = response->program->node;
+	transfer->digest = digest_create();
+	exchange->cleanup = release_digest;
 	if (reply_stream_begin(exchange, "application/octet-stream"))
 		download_chunk(exchange);
 }

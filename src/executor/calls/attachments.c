@@ -4,6 +4,7 @@
 #include "base/path.h"
 #include "executor/files/file_io.h"
 #include "process/launch.h"
+#include "wire/content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +23,7 @@
 struct attachment {
 	char hash[HASH_SIZE_MAX + 1];
 	uint64_t size;
+	char checksum[CONTENT_HASH_SIZE]; /* of what was written to the cache */
 	UT_hash_handle hh;
 };
 
@@ -110,6 +112,7 @@ static int fetch(struct attachments *attachments, struct slice hash, struct atta
 	int result = attachments->fetch(attachments->context, hash, &content, error);
 	if (result == 0) {
 		attachment->size = content.size;
+		content_hash(buffer_slice(&content), attachment->checksum);
 		result = keep(attachments, attachment, buffer_slice(&content), error);
 	}
 	buffer_finish(&content);
@@ -125,11 +128,20 @@ static int fetch(struct attachments *attachments, struct slice hash, struct atta
 	return 0;
 }
 
+static bool is_intact(const struct attachment *attachment, int file)
+{
+	char found[CONTENT_HASH_SIZE] = "";
+	char *content = mem_alloc(attachment->size + 1);
+	if (file_read_all(file, content, attachment->size + 1) == (ssize_t)attachment->size)
+		content_hash((struct slice){content, attachment->size}, found);
+	mem_free(content);
+	return strcmp(found, attachment->checksum) == 0 && lseek(file, 0, SEEK_SET) == 0;
+}
+
 /* Opens the kept file; when it is not what was kept, it is fetched once more. */
 static int open_kept(struct attachments *attachments, struct slice hash, struct attachment **ret_attachment,
                      int *ret_file, struct error *error)
 {
-	struct stat status;
 	struct attachment *attachment = NULL;
 	if (!is_hash(hash))
 		return error_set(error, ERR_INVALID, "an attachment's hash is malformed");
@@ -139,7 +151,7 @@ static int open_kept(struct attachments *attachments, struct slice hash, struct 
 		if (result != 0)
 			return result;
 		int file = openat(attachments->directory, attachment->hash, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-		if (file >= 0 && fstat(file, &status) == 0 && (uint64_t)status.st_size == attachment->size) {
+		if (file >= 0 && is_intact(attachment, file)) {
 			HASH_DEL(attachments->all, attachment);
 			HASH_ADD_STR(attachments->all, hash, attachment);
 			*ret_attachment = attachment;

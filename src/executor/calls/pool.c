@@ -156,6 +156,7 @@ static int stage_files(struct pool *pool, struct error *error)
 		return code;
 	struct transfer *transfer = transfer_create(pool->staging, on_staged, pool);
 	transfer->isolated = isolation_applies(&pool->executor->options.isolation, &settings->isolation);
+	transfer->lasting = true;
 	transfer_add_attachments(transfer, settings->files, settings->file_count);
 	pool->transfer = transfer_start(transfer, &pool->executor->options.store);
 	return 0;

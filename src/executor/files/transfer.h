@@ -26,6 +26,7 @@ struct transfer {
 	const char *other;     /* collected paths may also lead into this directory; may be NULL */
 	bool disposable;       /* nothing uses the directories any more, so their files need not be copied */
 	bool isolated;         /* the step must not share a file with the store, so files are always copied */
+	bool lasting;          /* the placed files outlive a step, so no other transfer waits for their space */
 	const char *failure;   /* known from the start; the store only reports it */
 	struct slice shape;
 	bool has_directories; /* so the result changes even if there is no file to move */

@@ -29,7 +29,7 @@ enum fetch_state {
 
 #define IN(state) (1u << (state))
 static const unsigned allowed_moves[FETCH_STATES] = {
-	[FETCH_WAITS] = IN(FETCH_WRITES) | IN(FETCH_RESTS) | IN(FETCH_THERE),
+	[FETCH_WAITS] = IN(FETCH_WRITES) | IN(FETCH_RESTS) | IN(FETCH_THERE) | IN(FETCH_FAILED),
 	[FETCH_ASKS] = IN(FETCH_WRITES) | IN(FETCH_NEXT),
 	[FETCH_WRITES] = IN(FETCH_ASKS) | IN(FETCH_NEXT) | IN(FETCH_THERE) | IN(FETCH_FAILED),
 	[FETCH_NEXT] = IN(FETCH_ASKS) | IN(FETCH_WRITES) | IN(FETCH_RESTS) | IN(FETCH_FAILED),
@@ -43,6 +43,7 @@ struct fetch {
 	enum fetch_state state;
 	bool wanted; /* somebody is to be told */
 	bool told;
+	bool checking; /* it waits for the check of the copy that is here */
 	struct slice *at; /* names, in the arena */
 	size_t at_count;
 	struct arena arena;
@@ -147,6 +148,8 @@ static void is_written(struct job *job)
 		ends(fetch, FETCH_FAILED);
 	} else if (fetch->part->offset == fetch->size) {
 		program_fetched(fetch->programs, fetch->hash);
+		/* Only a program comes with the names of its sources. */
+		program_find(fetch->programs, fetch->hash)->cached = fetch->programs->agent && fetch->at == NULL;
 		ends(fetch, FETCH_THERE);
 	} else if (fetch->stream == 0 && fetch->ahead.size == 0) {
 		ask(fetch);
@@ -168,12 +171,20 @@ static void ask_or_open(struct fetch *fetch)
 	give(fetch, SLICE(""));
 }
 
+static void give_up(struct fetch *fetch)
+{
+	if (fetch->error.code == ERR_NOT_FOUND && program_has_damaged_copy(fetch->programs, fetch->hash))
+		error_set(&fetch->error, ERR_CORRUPT,
+		          "the stored copy is damaged, and no reachable node has an intact one; upload it again");
+	ends(fetch, FETCH_FAILED);
+}
+
 static void end_round(struct fetch *fetch)
 {
 	if (++fetch->round < ROUNDS)
 		move(fetch, FETCH_RESTS, ROUND_MS * fetch->round);
 	else
-		ends(fetch, FETCH_FAILED);
+		give_up(fetch);
 }
 
 static void begin_round(struct fetch *fetch)
@@ -319,7 +330,7 @@ void fetches_due(struct programs *programs)
 	TAILQ_FOREACH (fetch, &programs->fetches, link)
 		active += is_active(fetch);
 	TAILQ_FOREACH (fetch, &programs->fetches, link) {
-		if (fetch->state == FETCH_WAITS && active < PROGRAM_FETCHES_AT_ONCE) {
+		if (fetch->state == FETCH_WAITS && !fetch->checking && active < PROGRAM_FETCHES_AT_ONCE) {
 			begin_round(fetch);
 			active += is_active(fetch);
 		}
@@ -349,6 +360,8 @@ static struct fetch *find_or_add(struct programs *programs, const char *hash, ui
 		fetch_free(fetch);
 		fetch = NULL;
 	}
+	if (fetch != NULL && fetch->state == FETCH_WAITS && !fetch->wanted)
+		fetch->size = size; /* a repair knows only the size of the damaged copy */
 	if (fetch != NULL)
 		return fetch;
 	fetch = mem_zero(sizeof *fetch);
@@ -386,6 +399,25 @@ void fetch_want(struct programs *programs, const struct job_program *program)
 	struct fetch *fetch = fetch_program(programs, program);
 	fetch->wanted = true;
 	fetch->told = false;
+	if (fetch->state != FETCH_WAITS || !program_is_here(programs, fetch->hash, fetch->size) ||
+	    program_is_verified(programs, fetch->hash, UINT64_MAX))
+		return;
+	fetch->checking = true;
+	program_start_check(programs, fetch->hash);
+}
+
+void fetch_verified(struct programs *programs, const char *hash, const struct error *failure)
+{
+	struct fetch *fetch = find(programs, hash);
+	if (fetch == NULL || !fetch->checking)
+		return;
+	fetch->checking = false;
+	programs->due = loop_now(programs->loop);
+	loop_timer_set(programs->soon, programs->due);
+	if (failure != NULL) {
+		fetch->error = *failure;
+		ends(fetch, FETCH_FAILED);
+	}
 }
 
 void fetch_file(struct programs *programs, const struct file_id *file, bool wanted)

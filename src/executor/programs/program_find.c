@@ -101,7 +101,10 @@ void finds_due(void *context)
 			continue;
 		if (!programs->closing && !find->responded)
 			program_refuse(programs, find->connection, find->stream, ERR_NOT_FOUND,
-			               "no reachable node has a file with SHA-256 %s", find->hash);
+			               "no reachable node has a file with SHA-256 %s%s", find->hash,
+			               program_has_damaged_copy(programs, find->hash)
+			                       ? ", except for a damaged copy; upload it again"
+			                       : "");
 		TAILQ_REMOVE(&programs->finds, find, link);
 		programs->find_count--;
 		mem_free(find);

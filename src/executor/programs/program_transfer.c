@@ -1,5 +1,6 @@
 /* Moves files between the store and the working directories of steps. The work is done on a thread, in slices, so that
  * a large file does not delay small ones and a cancelled transfer stops soon. */
+#include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/programs/programs_internal.h"
@@ -19,6 +20,8 @@
 #define READ_SIZE (256U << 10) /* of a read */
 #define LOOK_AHEAD 32          /* files that are checked or fetched at a time */
 #define LINK_SIZE (16U << 20)  /* larger files may be linked rather than copied */
+#define ROOM_POLL_MS 100
+#define LONE_TRIES 3 /* when the space seems to be there; a quota does not show in it */
 
 struct move {
 	struct job job; /* first */
@@ -30,6 +33,11 @@ struct move {
 	size_t announced;
 	bool fetching;  /* it waits for the item at `at` */
 	bool only_copy; /* no other node keeps the files */
+	uint64_t since; /* a ticket: only checks that have ended after it count */
+	bool queued;    /* it waits for disk space, and has nothing in its directory */
+	bool has_queued;
+	unsigned lone_tries;
+	uint64_t needed; /* free bytes with which a queued move starts again */
 	int directory;
 	int from;
 	int to; /* -1 while collecting: the part is a link to `from` */
@@ -52,8 +60,8 @@ static void close_files(struct move *move)
 
 static int fail(struct move *move, const char *action)
 {
-	return error_set(&move->error, ERR_IO, "cannot %s %.200s: %s", action, move->transfer->items[move->at].path,
-	                 strerror(errno));
+	return error_set(&move->error, errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO,
+	                 "cannot %s %.200s: %s", action, move->transfer->items[move->at].path, strerror(errno));
 }
 
 static int check_room(struct move *move)
@@ -83,7 +91,11 @@ static int start_placing(struct move *move, const struct transfer_item *item, co
 	if (item->id.size == 0 || ioctl(move->to, FICLONE, move->from) == 0)
 		return 0;
 	move->left = item->id.size;
-	return check_room(move);
+	int code = check_room(move);
+	/* Other moves run between the slices, and must see this space as taken. */
+	if (code == 0 && move->left > SLICE_SIZE)
+		(void)fallocate(move->to, FALLOC_FL_KEEP_SIZE, 0, (off_t)move->left);
+	return code;
 }
 
 static int place_some(struct move *move, struct transfer_item *item, int64_t *budget)
@@ -160,6 +172,14 @@ static int collect_some(struct move *move, struct transfer_item *item, int64_t *
 	return code;
 }
 
+/* A move that lacks space gives back what it has placed. If two kept theirs, they could wait for each other forever. */
+static void remove_placed(struct move *move)
+{
+	close_files(move);
+	for (size_t i = 0; i <= move->at && move->directory >= 0; i++)
+		unlinkat(move->directory, move->transfer->items[i].path, 0);
+}
+
 static void run(struct job *job)
 {
 	struct move *move = (struct move *)job;
@@ -175,14 +195,27 @@ static void run(struct job *job)
 			budget -= FILE_COST;
 		}
 	}
+	if (!transfer->collects && move->error.code == ERR_NO_SPACE)
+		remove_placed(move);
 	if (transfer->collects && move->at > first && file_sync_directory(move->programs->directory) != 0)
 		error_set(&move->error, ERR_IO, "cannot sync %s: %s", move->programs->directory, strerror(errno));
 }
 
 /* ---- On the loop ---- */
 
+/* The bytes of the first `count` items that need space of their own. */
+static uint64_t copied_bytes(const struct move *move, size_t count)
+{
+	uint64_t bytes = 0;
+	for (size_t i = 0; i < count && i < move->transfer->count; i++)
+		bytes += move->transfer->items[i].linked ? 0 : move->transfer->items[i].id.size;
+	return bytes;
+}
+
 static void finish(struct move *move)
 {
+	if (!move->transfer->collects && !move->transfer->lasting && !move->programs->closing)
+		room_occupy(move->programs, move->transfer->directory, copied_bytes(move, move->at));
 	TAILQ_REMOVE(&move->programs->moves, move, link);
 	if (move->transfer->collects && move->from >= 0)
 		program_remove(move->programs->jobs, move->part);
@@ -202,7 +235,7 @@ static bool may_link(const struct move *move, const struct file_id *file)
 	       program_was_fetched(move->programs, file->hash);
 }
 
-/* Finds the next files that can be placed, and fetches those that are missing. */
+/* Finds the next files that can be placed. Fetches those that are missing, and has the others checked. */
 static void look_ahead(struct move *move)
 {
 	const struct transfer *transfer = move->transfer;
@@ -210,14 +243,111 @@ static void look_ahead(struct move *move)
 		const struct file_id *id = &transfer->items[i].id;
 		if (!program_is_here(move->programs, id->hash, id->size))
 			fetch_file(move->programs, id, true);
+		else if (!program_is_verified(move->programs, id->hash, move->since))
+			program_start_check(move->programs, id->hash);
 		else if (move->end == i)
 			transfer->items[move->end++].linked = may_link(move, id);
 	}
 	move->fetching = move->end == move->at;
 }
 
+/* ---- Taking turns when the disk is too small ---- */
+
+static bool is_placing(const struct move *move)
+{
+	return !move->transfer->collects && !move->queued && move->transfer->done != NULL;
+}
+
+static bool is_being_placed(const struct programs *programs, const char *hash)
+{
+	const struct move *move;
+	TAILQ_FOREACH (move, &programs->moves, link) {
+		for (size_t i = 0; is_placing(move) && i < move->transfer->count; i++) {
+			if (strcmp(move->transfer->items[i].id.hash, hash) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+static void evict_cached(struct programs *programs)
+{
+	struct stored *stored;
+	struct stored *next;
+	HASH_ITER (hh, programs->all, stored, next) {
+		uint64_t size;
+		if (stored->cached && !stored->referenced && !is_being_placed(programs, stored->hash) &&
+		    program_size(programs, stored->hash, &size))
+			room_evict(programs, stored, size);
+	}
+}
+
+/* The bytes that will become free when the other steps have ended. */
+static uint64_t occupied_by_others(const struct move *move)
+{
+	struct programs *programs = move->programs;
+	const struct move *other;
+	evict_cached(programs);
+	uint64_t occupied = room_occupied(programs);
+	TAILQ_FOREACH (other, &programs->moves, link) {
+		if (other != move && is_placing(other) && !other->transfer->lasting)
+			occupied += copied_bytes(other, other->transfer->count);
+	}
+	return occupied;
+}
+
+static bool will_fit(const struct move *move, uint64_t occupied)
+{
+	return program_has_room(move->programs->directory, move->needed > occupied ? move->needed - occupied : 0);
+}
+
+/* False: waiting would not help. */
+static bool queue(struct move *move)
+{
+	uint64_t occupied = occupied_by_others(move);
+	move->needed = copied_bytes(move, move->at) + move->transfer->items[move->at].id.size;
+	if (!will_fit(move, occupied) || (occupied == 0 && ++move->lone_tries > LONE_TRIES))
+		return false;
+	if (!move->has_queued)
+		log_write(LOG_WARNING, "programs", "%s; waiting for other steps to end", move->error.text);
+	move->error = (struct error){0};
+	move->at = move->end = move->announced = 0;
+	move->left = 0;
+	move->queued = move->has_queued = true;
+	loop_timer_set(move->programs->room_timer, loop_now(move->programs->loop) + ROOM_POLL_MS);
+	return true;
+}
+
+static void proceed(struct move *move);
+
+/* The oldest queued move starts again when it fits, or when waiting no longer helps, so that it fails. */
+void moves_room_due(void *context)
+{
+	struct programs *programs = context;
+	struct move *next;
+	bool first = true;
+	for (struct move *move = TAILQ_FIRST(&programs->moves); move != NULL; move = next) {
+		next = TAILQ_NEXT(move, link);
+		if (move->queued && move->transfer->done == NULL) {
+			finish(move);
+		} else if (move->has_queued && first) {
+			first = false;
+			if (!move->queued)
+				continue;
+			move->queued = false; /* so that its own inputs are not evicted */
+			move->queued = !will_fit(move, 0) && will_fit(move, occupied_by_others(move));
+			if (!move->queued)
+				proceed(move);
+		}
+	}
+	if (!first)
+		loop_timer_set(programs->room_timer, loop_now(programs->loop) + ROOM_POLL_MS);
+}
+
 static void proceed(struct move *move)
 {
+	if (move->error.code == ERR_NO_SPACE && is_placing(move) && !move->programs->closing && queue(move))
+		return;
 	if (move->error.code != 0 || move->transfer->done == NULL || move->at == move->transfer->count ||
 	    move->programs->closing) {
 		finish(move);
@@ -250,6 +380,7 @@ void programs_transfer(struct programs *programs, struct transfer *take_transfer
 	move->programs = programs;
 	move->transfer = take_transfer;
 	move->only_copy = only_copy;
+	move->since = programs->ticket;
 	move->part = mem_format("%s/part.%" PRIu64, programs->directory, programs->next_part++);
 	move->end = take_transfer->collects ? take_transfer->count : 0;
 	move->directory = move->from = move->to = -1;
@@ -263,23 +394,42 @@ void programs_transfer(struct programs *programs, struct transfer *take_transfer
 	jobs_give(programs->movers, &move->job);
 }
 
+static bool waits_for(const struct move *move, const char *hash)
+{
+	return move->fetching && strcmp(move->transfer->items[move->at].id.hash, hash) == 0;
+}
+
+/* Through the thread in any case, so that the list of moves does not change meanwhile. */
+static void wake(struct move *move, const struct error *failure)
+{
+	const struct transfer_item *item = &move->transfer->items[move->at];
+	const char *slash = strrchr(item->path, '/');
+	if (failure != NULL)
+		error_set(&move->error, failure->code, "%.200s (SHA-256 %s): %s",
+		          slash != NULL ? slash + 1 : item->path, item->id.hash,
+		          failure->code == ERR_NOT_FOUND ? "no reachable node has it" : failure->text);
+	move->fetching = false;
+	jobs_give(move->programs->movers, &move->job);
+}
+
 void moves_fetched(struct programs *programs, const char *hash, const struct error *failure)
+{
+	static const struct error other_size = {.code = ERR_INVALID, .text = "its size differs"};
+	struct move *move;
+	TAILQ_FOREACH (move, &programs->moves, link) {
+		if (!waits_for(move, hash))
+			continue;
+		bool here = failure == NULL && program_is_here(programs, hash, move->transfer->items[move->at].id.size);
+		wake(move, here ? NULL : failure != NULL ? failure : &other_size);
+	}
+}
+
+void moves_verified(struct programs *programs, const char *hash, const struct error *failure)
 {
 	struct move *move;
 	TAILQ_FOREACH (move, &programs->moves, link) {
-		if (!move->fetching || strcmp(move->transfer->items[move->at].id.hash, hash) != 0)
-			continue;
-		const struct transfer_item *item = &move->transfer->items[move->at];
-		const char *slash = strrchr(item->path, '/');
-		if (failure != NULL || !program_is_here(programs, hash, item->id.size))
-			error_set(&move->error, ERR_NOT_FOUND, "%.200s (SHA-256 %s): %s",
-			          slash != NULL ? slash + 1 : item->path, hash,
-			          failure == NULL                  ? "its size differs"
-			          : failure->code == ERR_NOT_FOUND ? "no reachable node has it"
-			                                           : failure->text);
-		/* Through the thread in any case, so that this list does not change meanwhile. */
-		move->fetching = false;
-		jobs_give(programs->movers, &move->job);
+		if (waits_for(move, hash))
+			wake(move, failure);
 	}
 }
 

@@ -126,6 +126,14 @@ static void go_on(struct programs *programs, uint64_t connection, uint32_t strea
 		give(upload, stream, payload);
 }
 
+/* The client now relies on this copy, so it is no longer a mere cache. */
+static void already_stored(struct programs *programs, uint64_t connection, uint32_t stream,
+                           const Clusterd__Wire__UploadProgram *body)
+{
+	program_find(programs, body->hash)->cached = false;
+	answer(programs, connection, stream, 0, body->size, body->size, true);
+}
+
 void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body,
                     struct slice payload)
 {
@@ -139,7 +147,7 @@ void upload_request(struct programs *programs, uint64_t connection, uint32_t str
 	else if (body->upload != 0)
 		go_on(programs, connection, stream, body, payload);
 	else if (program_is_here(programs, body->hash, body->size))
-		answer(programs, connection, stream, 0, body->size, body->size, true);
+		already_stored(programs, connection, stream, body);
 	else if (payload.size != 0)
 		program_refuse(programs, connection, stream, ERR_INVALID, "the request that starts an upload must not contain data");
 	else

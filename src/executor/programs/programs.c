@@ -22,16 +22,16 @@ char *program_path(const struct programs *programs, const char *hash)
 	return mem_format("%s/%s", programs->directory, hash);
 }
 
-static struct stored *find(const struct programs *programs, const char *hash)
+struct stored *program_find(const struct programs *programs, const char *hash)
 {
 	struct stored *program;
 	HASH_FIND_STR(programs->all, hash, program);
 	return program;
 }
 
-void program_came(struct programs *programs, const char *hash)
+static struct stored *add(struct programs *programs, const char *hash)
 {
-	struct stored *program = find(programs, hash);
+	struct stored *program = program_find(programs, hash);
 	if (program == NULL) {
 		program = mem_zero(sizeof *program);
 		snprintf(program->hash, sizeof program->hash, "%s", hash);
@@ -39,23 +39,33 @@ void program_came(struct programs *programs, const char *hash)
 	}
 	program->used = loop_now(programs->loop);
 	program->fetched_until = 0;
+	program->cached = false;
+	return program;
+}
+
+void program_came(struct programs *programs, const char *hash)
+{
+	char *aside = mem_format("%s/%s" PROGRAM_DAMAGED, programs->directory, hash);
+	program_remove(programs->jobs, aside);
+	mem_free(aside);
+	program_note_intact(programs, add(programs, hash));
 }
 
 void program_fetched(struct programs *programs, const char *hash)
 {
 	program_came(programs, hash);
-	find(programs, hash)->fetched_until = loop_now(programs->loop) + programs->kept;
+	program_find(programs, hash)->fetched_until = loop_now(programs->loop) + programs->kept;
 }
 
 bool program_was_fetched(const struct programs *programs, const char *hash)
 {
-	const struct stored *program = find(programs, hash);
+	const struct stored *program = program_find(programs, hash);
 	return program != NULL && loop_now(programs->loop) < program->fetched_until;
 }
 
 void program_lent(struct programs *programs, const char *hash)
 {
-	struct stored *program = find(programs, hash);
+	struct stored *program = program_find(programs, hash);
 	if (program != NULL)
 		program->lent = true;
 }
@@ -69,10 +79,16 @@ static void forget(struct programs *programs, struct stored *program)
 	mem_free(program);
 }
 
+void program_discard(struct programs *programs, struct stored *program)
+{
+	programs->losses++;
+	forget(programs, program);
+}
+
 /* A task works with a second name of the very file: one that has written to it is seen by its time, and it is nobody's program then. */
 bool program_size(struct programs *programs, const char *hash, uint64_t *ret_size)
 {
-	struct stored *program = find(programs, hash);
+	struct stored *program = program_find(programs, hash);
 	struct stat status;
 	if (program == NULL)
 		return false;
@@ -81,7 +97,7 @@ bool program_size(struct programs *programs, const char *hash, uint64_t *ret_siz
 	mem_free(path);
 	if (!there || status.st_mtim.tv_sec != 1 || status.st_mtim.tv_nsec != 0) {
 		log_write(LOG_WARNING, "programs", "stored program %s was modified or removed on disk; discarding it", hash);
-		forget(programs, program);
+		program_discard(programs, program);
 		return false;
 	}
 	program->used = loop_now(programs->loop);
@@ -217,7 +233,7 @@ static void reading_done(struct job *job)
 
 static void read_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__ReadProgram *body)
 {
-	struct stored *program = digest_is_hex(slice_of(body->hash)) ? find(programs, body->hash) : NULL;
+	struct stored *program = digest_is_hex(slice_of(body->hash)) ? program_find(programs, body->hash) : NULL;
 	if (program == NULL) {
 		program_refuse(programs, connection, stream, ERR_NOT_FOUND, "the program is not stored on this node");
 		return;
@@ -264,6 +280,7 @@ static void on_sweep(void *context)
 	struct stored *next;
 	msec now = loop_now(programs->loop);
 	uploads_sweep(programs, now);
+	room_occupied(programs); /* forgets the steps that have ended */
 	programs->handler.review(programs->context);
 	HASH_ITER (hh, programs->all, program, next) {
 		uint64_t size;
@@ -302,7 +319,7 @@ static int look_through(struct programs *programs, struct error *error)
 		return error_set(error, ERR_IO, "cannot open %s: %s", programs->directory, strerror(errno));
 	while ((entry = readdir(directory)) != NULL) {
 		if (digest_is_hex(slice_of(entry->d_name)))
-			program_came(programs, entry->d_name);
+			add(programs, entry->d_name);
 		else if (strncmp(entry->d_name, "part.", 5) == 0)
 			unlinkat(dirfd(directory), entry->d_name, 0);
 	}
@@ -325,6 +342,8 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->due = MSEC_NEVER;
 	programs->file_max = options->file_max != 0 ? options->file_max : FILE_SIZE_DEFAULT;
 	programs->node = options->node;
+	programs->agent = options->agent;
+	programs->scrub.started = MSEC_NEVER;
 	programs->expire_until = MSEC_NEVER;
 	TAILQ_INIT(&programs->fetches);
 	TAILQ_INIT(&programs->moves);
@@ -332,6 +351,8 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	TAILQ_INIT(&programs->finds);
 	programs->copy_timer = loop_timer_create(loop, copies_due, programs);
 	programs->find_timer = loop_timer_create(loop, finds_due, programs);
+	programs->scrub.timer = loop_timer_create(loop, scrub_due, programs);
+	programs->room_timer = loop_timer_create(loop, moves_room_due, programs);
 	programs->soon = loop_timer_create(loop, on_soon, programs);
 	programs->sweep = loop_timer_create(loop, on_sweep, programs);
 	int code = look_through(programs, error);
@@ -351,6 +372,7 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 	programs->movers_watch = loop_watch_create(loop, jobs_descriptor(programs->movers), jobs_ready, programs->movers);
 	loop_watch_set(programs->movers_watch, true, false);
 	loop_timer_set(programs->sweep, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
+	loop_timer_set(programs->scrub.timer, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
 	*ret_programs = programs;
 	return 0;
 }
@@ -367,8 +389,12 @@ void programs_destroy(struct programs *programs)
 	loop_timer_destroy(programs->sweep);
 	loop_timer_destroy(programs->copy_timer);
 	loop_timer_destroy(programs->find_timer);
+	loop_timer_destroy(programs->scrub.timer);
+	loop_timer_destroy(programs->room_timer);
 	programs->closing = true;
 	moves_finish(programs);
+	checks_finish(programs);
+	room_occupied(programs);
 	copies_finish(programs);
 	finds_due(programs);
 	file_ids_finish(&programs->missing);
@@ -388,6 +414,13 @@ void programs_destroy(struct programs *programs)
 
 void programs_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                       struct slice payload)
+{
+	if (!program_hold_request(programs, connection, stream, request, payload))
+		program_serve(programs, connection, stream, request, payload);
+}
+
+void program_serve(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                   struct slice payload)
 {
 	switch (request->body_case) {
 	case CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM:
@@ -419,7 +452,7 @@ void programs_keep(struct programs *programs, const struct job_program *program)
 {
 	char hash[DIGEST_SIZE];
 	snprintf(hash, sizeof hash, "%.*s", SLICE_ARGS(program->hash));
-	struct stored *stored = find(programs, hash);
+	struct stored *stored = program_find(programs, hash);
 	if (stored != NULL)
 		stored->used = loop_now(programs->loop);
 	else
@@ -435,7 +468,7 @@ size_t programs_referenced(struct programs *programs, const struct file_ids *fil
 	}
 	programs->missing.count = 0;
 	for (size_t i = 0; i < files->count; i++) {
-		struct stored *stored = find(programs, files->all[i].hash);
+		struct stored *stored = program_find(programs, files->all[i].hash);
 		if (stored != NULL)
 			stored->referenced = true;
 		else if (files->all[i].size <= programs->file_max)
@@ -451,6 +484,11 @@ size_t programs_referenced(struct programs *programs, const struct file_ids *fil
 void programs_expire_until(struct programs *programs, msec limit)
 {
 	programs->expire_until = limit;
+}
+
+uint64_t programs_losses(const struct programs *programs)
+{
+	return programs->losses;
 }
 
 void programs_touch_all(struct programs *programs)

@@ -50,6 +50,7 @@ struct programs_options {
 	uint64_t seed;
 	uint64_t file_max;     /* bytes of a workflow's file; 0: the default */
 	uint64_t node;         /* the id of this node */
+	bool agent;            /* the servers keep the files of workflows, so inputs that it has fetched are only a cache */
 };
 
 int programs_create(struct loop *loop, const struct programs_options *options, const struct programs_handler *handler,
@@ -76,6 +77,8 @@ void programs_replicate(struct programs *programs, uint64_t token, const struct 
 size_t programs_referenced(struct programs *programs, const struct file_ids *files);
 /* Time after `limit` does not count towards the age of an unused file. MSEC_NEVER, the default: all of it does. */
 void programs_expire_until(struct programs *programs, msec limit);
+/* Grows when a stored file is found damaged or removed, after which programs_referenced has to be called again. */
+uint64_t programs_losses(const struct programs *programs);
 void programs_touch_all(struct programs *programs); /* all count as used now */
 
 #endif

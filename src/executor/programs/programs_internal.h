@@ -3,6 +3,8 @@
  *   program_part.c    one that is not whole yet, on the thread
  *   program_upload.c  those that come from clients
  *   program_fetch.c   those that come from other nodes
+ *   program_verify.c  checking their hashes before use and in the background
+ *   program_room.c    the disk space that the inputs of steps occupy
  *   program_transfer.c, program_copies.c, program_find.c: the files of workflows */
 #ifndef CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_INTERNAL_H
 #define CLUSTERD_EXECUTOR_PROGRAMS_PROGRAMS_INTERNAL_H
@@ -13,7 +15,10 @@
 #include "net/jobs.h"
 
 #include <sys/queue.h>
+#include <time.h>
 #include <uthash.h>
+
+#define PROGRAM_DAMAGED ".damaged" /* suffix of a file that does not match its hash */
 
 /* One that is there. */
 struct stored {
@@ -22,12 +27,23 @@ struct stored {
 	msec fetched_until; /* it came from another node, which keeps its copy at least until then; 0: it did not */
 	bool lent;       /* a step may have a hard link to it */
 	bool referenced; /* by the catalog */
+	bool cached;     /* an agent has fetched it for a step, and may delete it to make room */
+	uint64_t verified;       /* the ticket that was drawn when its hash was last computed; 0: never */
+	msec fresh_until;        /* it need not be hashed again before then, unless it has been changed */
+	struct timespec changed; /* st_ctim at that time */
 	UT_hash_handle hh;
 };
 
 struct upload;
 struct fetch;
 TAILQ_HEAD(fetch_list, fetch);
+
+struct scrub {
+	struct loop_timer *timer;
+	msec started;         /* of this pass; MSEC_NEVER: none is under way */
+	struct file_ids left; /* of this pass */
+	struct check *check;  /* NULL: between two files */
+};
 
 struct programs {
 	struct loop *loop;
@@ -62,10 +78,22 @@ struct programs {
 	TAILQ_HEAD(, find) finds;
 	uint32_t find_count;
 	struct loop_timer *find_timer;
+	bool agent;
+	uint64_t losses;
+	uint64_t ticket; /* counts up; orders checks and the transfers that need them */
+	struct check *checks;
+	uint32_t held_count; /* requests that wait for checks */
+	struct scrub scrub;
+	struct occupant *occupants;
+	struct loop_timer *room_timer;
 	bool closing;     /* nobody is told anything any more */
 };
 
 /* programs.c */
+struct stored *program_find(const struct programs *programs, const char *hash); /* NULL: it is not here */
+void program_discard(struct programs *programs, struct stored *program);        /* before its time */
+void program_serve(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                   struct slice payload);
 bool program_is_here(struct programs *programs, const char *hash, uint64_t size);
 bool program_size(struct programs *programs, const char *hash, uint64_t *ret_size); /* false: it is not here */
 uint32_t program_next_stream(struct programs *programs);
@@ -122,12 +150,34 @@ void fetch_request(struct programs *programs, uint64_t connection, uint32_t stre
 void fetch_want(struct programs *programs, const struct job_program *program);
 void fetch_spare(struct programs *programs, const struct job_program *program); /* that no task waits for */
 void fetch_file(struct programs *programs, const struct file_id *file, bool wanted); /* wanted: moves_fetched follows */
+void fetch_verified(struct programs *programs, const char *hash, const struct error *failure);
 void fetches_due(struct programs *programs);
 void fetches_finish(struct programs *programs);
 
 /* program_transfer.c */
 void moves_fetched(struct programs *programs, const char *hash, const struct error *failure); /* NULL: it is here */
+void moves_verified(struct programs *programs, const char *hash, const struct error *failure);
+void moves_room_due(void *context);
 void moves_finish(struct programs *programs);
+
+/* program_verify.c */
+/* Checks a file that is here. Later, it is verified or no longer here, and moves_verified and fetch_verified are called.
+ * Their `failure` is NULL unless the check could not be made. */
+void program_start_check(struct programs *programs, const char *hash);
+bool program_is_verified(struct programs *programs, const char *hash, uint64_t since); /* `since` is a ticket */
+void program_note_intact(struct programs *programs, struct stored *stored);
+bool program_has_damaged_copy(const struct programs *programs, const char *hash);
+/* True: the request has been refused, or goes to program_serve when its file has been checked. */
+bool program_hold_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                          const Clusterd__Wire__Request *request, struct slice payload);
+void scrub_due(void *context);
+void checks_finish(struct programs *programs); /* after the thread has ended */
+
+/* program_room.c */
+void room_occupy(struct programs *programs, const char *directory, uint64_t bytes); /* until the directory is gone */
+void room_evict(struct programs *programs, struct stored *stored, uint64_t bytes);
+/* The bytes that are expected to become free. While closing, it forgets them. */
+uint64_t room_occupied(struct programs *programs);
 
 /* program_copies.c and program_find.c. `…_answered` is false if the response is for something else. */
 bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response);

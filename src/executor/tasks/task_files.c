@@ -42,6 +42,7 @@ int task_files_stage(struct task *task, const struct allocation_order *order, st
 		return code;
 	struct transfer *transfer = transfer_create(files->staging, on_placed, task);
 	transfer->isolated = isolation_applies(&task->allocations->options.isolation, &order->isolation);
+	transfer->lasting = order->call.instance == 0;
 	transfer_add_attachments(transfer, order->files, order->file_count);
 	files->transfer = transfer_start(transfer, &task->allocations->options.store);
 	return 0;

@@ -240,17 +240,20 @@ static void remove_tree(char *path)
 		fts_close(walk);
 }
 
-/* The directory of the task that takes most, in bytes or in files, where it works; the caller's. NULL: none takes more than a little. */
-static char *find_largest(const char *root, bool in_files)
+/* The directory of the task that takes most, in bytes or in files, where it works; the caller's. NULL: none takes more than a little.
+ * `*ret_total` is what all such tasks take together. */
+static char *find_largest(const char *root, bool in_files, uint64_t *ret_total)
 {
 	struct dirent *entry;
 	char *largest = NULL;
 	uint64_t most = in_files ? FEW : LITTLE;
 	DIR *directory = opendir(root);
+	*ret_total = 0;
 	while (directory != NULL && (entry = readdir(directory)) != NULL) {
 		char *work = mem_format("%s/%s/work", root, entry->d_name);
 		uint64_t takes = strtoull(entry->d_name, NULL, 10) > 0 ? directory_takes(work, in_files, UINT64_MAX) : 0;
 		mem_free(work);
+		*ret_total += takes > (in_files ? FEW : LITTLE) ? takes : 0;
 		if (takes <= most)
 			continue;
 		most = takes;
@@ -280,11 +283,16 @@ void allocations_make_room(const char *directory)
 	char *root = realpath(directory, NULL); /* as tasks know it */
 	char *largest;
 	bool lacks_files;
+	uint64_t total;
 	for (int i = 0; root != NULL && i < ENDED_FOR_ROOM_MAX && !has_room(root, &lacks_files); i++) {
-		if ((largest = find_largest(root, lacks_files)) == NULL)
-			break;
-		end_for_room(largest);
+		largest = find_largest(root, lacks_files, &total);
+		/* If the tasks together take less than a start needs, something else has filled the disk. */
+		bool helps = largest != NULL && (i > 0 || total >= (lacks_files ? ROOM_RESERVE_FILES : START_ROOM));
+		if (helps)
+			end_for_room(largest);
 		mem_free(largest);
+		if (!helps)
+			break;
 	}
 	free(root);
 }

@@ -86,7 +86,10 @@ same "and makes no new node there" "$(ls "$data")" ""
 umount "$data"
 
 take_all
-timeout 20 "$CLUSTERD" --data-dir "$data/other" --listen 127.0.0.1:0 2>"$work/said"
-same "who starts one without room is told at once" "$?" 1
-has "and why" "$(cat "$work/said")" "No space left"
+: >"$work/node.log"
+"$CLUSTERD" --data-dir "$data/other" --listen 127.0.0.1:0 2>"$work/node.log" &
+until_true "a new node without room waits" waits
+has "and says why" "$(cat "$work/node.log")" "No space left"
+rm "$data/filler"
+"$CLUSTERCTL" --data-dir "$data/other" --timeout 60s status --wait >/dev/null || fail "it does not start when there is room"
 finish

@@ -282,9 +282,9 @@ static int contend(struct holder *holder, struct slice value, msec ttl, msec pat
 	if (holder->stopped_by != 0) {
 		code = EXIT_SIGNAL + holder->stopped_by;
 	} else if (!holder->settled) {
-		error_set(&context->error, ERR_TIMEOUT, "timed out waiting for %s \"%s\", which another client holds", holder->kind,
-		          holder->name);
-		code = report(context);
+		struct clusterd_error why; /* only the library knows whether another client holds it */
+		code = clusterd_contender_wait(holder->contender, NULL, 0, &why) != 0 ? report_failure(context, &why)
+		                                                                      : hold(holder, arguments);
 	} else {
 		code = holder->lost ? report_failure(context, &holder->error) : hold(holder, arguments);
 	}

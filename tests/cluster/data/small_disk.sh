@@ -1,0 +1,59 @@
+#!/bin/bash
+# Steps take turns on a small disk, refusals name it, and no task is killed in vain.
+# shellcheck disable=SC2034,SC2154 # variables of the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/node.sh"
+
+mkdir "$data"
+if ! mount -t tmpfs -o size=290m none "$data" 2>/dev/null; then
+	echo "skipped: no right to mount a small disk"
+	exit 77
+fi
+trap 'umount -l "$data"; cleanup' EXIT
+leave_free() { # MIB
+	rm -f "$data/filler"
+	fallocate -l $(($(df -m --output=avail "$data" | tail -n 1) - $1))M "$data/filler"
+}
+cd "$work" || exit 1
+cat >turns.flow <<END
+import File
+process Size(f: File, n: Number) -> Number { exec = ["sh", "-c", "sleep 0.3; wc -c <\$0", f]  retries = 0 }
+workflow Four(f: File) -> Number { Size(f, 1) + Size(f, 2) + Size(f, 3) + Size(f, 4) }
+END
+start_node --exec-slots 4
+ctl process register turns.flow >/dev/null || fail "the workflow is refused"
+head -c 30000000 /dev/zero >input
+value=$(ctl file put input)
+leave_free 170 # 128 MiB stay free, so one copy fits
+same "steps take turns" "$(ctl workflow start --wait Four "$value" 2>&1)" 120000000
+has "and the node says so" "$(cat node.log)" "waiting for other steps to end"
+are_removed() { [ -z "$(find "$data/work" -size +1M 2>/dev/null)" ]; }
+until_true "their directories are removed" are_removed
+leave_free 100
+has "an input that can never fit fails its step" "$(ctl workflow start --wait Four "$value" 2>&1)" "not enough disk space"
+
+rm "$data/filler"
+echo "job cache { type = service  exec = [\"sh\", \"-c\", \"head -c 3000000 /dev/zero >data; echo \$\$ \$PWD >$work/task; exec sleep 100\"] }" >cache.flow
+ctl job run cache.flow >/dev/null
+until_true "a service has written its files" test -s task
+read -r pid directory <task
+leave_free 30
+is_refusing() { ctl status | grep -q "nearly full"; }
+until_true "the node notices the full disk" is_refusing
+for command in "lock nightly --wait 2s -- true" "election campaign chief --wait 2s -- true" "--timeout 2s lease grant --ttl 5s"; do
+	# shellcheck disable=SC2086 # words
+	has "$command names the disk" "$(ctl $command 2>&1)" "disk is nearly full"
+done
+
+stop_node
+cat /dev/zero >>"$data/filler" 2>/dev/null
+: >node.log
+"$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 --name test >>node.log 2>&1 &
+node=$!
+until_true "a node that starts on a full disk waits" grep -q "will restart when disk space is available" node.log
+kill -0 "$pid" && [ -s "$directory/data" ] || fail "a small task has been evicted"
+rm "$data/filler"
+ctl status --wait >/dev/null || fail "the node does not start when there is space"
+kill -0 "$pid" || fail "the task has ended"
+finish
