@@ -9,12 +9,9 @@
 #define HASH_DIGITS 64
 #define BUSY_TIMEOUT_MS 5000
 
-static const char uses_files_sql[] = "SELECT 1 FROM process WHERE signature GLOB '*File*' "
-				     "UNION ALL SELECT 1 FROM file WHERE hash GLOB '*:*' LIMIT 1";
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
-static const char tables_sql[] =
-	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-	"name NOT IN ('kv', 'kv_change', 'file', 'unit', 'pi_history', 'session', 'allocation')";
+static const char tables_sql[] = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
+				 "name NOT IN ('kv', 'kv_change', 'file', 'pi_history', 'session', 'allocation')";
 
 struct search {
 	sqlite3 *database;
@@ -46,6 +43,19 @@ static uint64_t size_before(const char *start, const char *word)
 	return strtoull(digits, NULL, 10);
 }
 
+/* Reads `","size":123` after the hash, which is where a JSON library that sorts keys puts it. */
+static uint64_t size_after(const char *at, const char *end)
+{
+	static const char key[] = "\",\"size\":";
+	uint64_t size = 0;
+	if ((size_t)(end - at) < sizeof key || memcmp(at, key, sizeof key - 1) != 0)
+		return FILE_SIZE_UNKNOWN;
+	const char *digits = at + sizeof key - 1;
+	for (at = digits; at < end && *at >= '0' && *at <= '9'; at++)
+		size = size * 10 + (uint64_t)(*at - '0');
+	return at > digits ? size : FILE_SIZE_UNKNOWN;
+}
+
 static void search_value(const struct search *search, const char *start, const char *end)
 {
 	const char *at = start;
@@ -53,8 +63,11 @@ static void search_value(const struct search *search, const char *start, const c
 	while ((word = memmem(at, (size_t)(end - at), "sha256", 6)) != NULL) {
 		for (at = word + 6; at < end && *at != '\0' && strchr("\"\\: \t\r\n", *at) != NULL;)
 			at++;
-		if (count_hex(at, end) == HASH_DIGITS)
-			search->found(search->context, (struct slice){at, HASH_DIGITS}, size_before(start, word));
+		if (count_hex(at, end) != HASH_DIGITS)
+			continue;
+		uint64_t size = size_before(start, word);
+		search->found(search->context, (struct slice){at, HASH_DIGITS},
+		              size != FILE_SIZE_UNKNOWN ? size : size_after(at + HASH_DIGITS, end));
 	}
 }
 
@@ -98,13 +111,6 @@ static int take_attachment(const struct search *search, sqlite3_stmt *row)
 	return SQLITE_OK;
 }
 
-static int take_first(const struct search *search, sqlite3_stmt *row)
-{
-	(void)search;
-	(void)row;
-	return SQLITE_ROW;
-}
-
 int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error)
 {
 	struct search search = {.found = found, .context = context};
@@ -114,12 +120,8 @@ int catalog_file_references(const char *path, file_reference_found *found, void 
 	sqlite3_busy_timeout(search.database, BUSY_TIMEOUT_MS);
 	int code = sqlite3_exec(search.database, "PRAGMA cache_size = -256; BEGIN", NULL, NULL, NULL);
 	if (code == SQLITE_OK)
-		code = each_row(&search, uses_files_sql, take_first);
-	if (code == SQLITE_ROW) {
-		result = 1;
 		code = each_row(&search, "SELECT hash FROM file WHERE hash GLOB '*:*'", take_attachment);
-	}
-	if (code == SQLITE_OK && result == 1)
+	if (code == SQLITE_OK)
 		code = each_row(&search, tables_sql, take_table);
 	if (code != SQLITE_OK)
 		result = sqlite_read_failure(search.database, code, error, "read", path);

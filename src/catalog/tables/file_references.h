@@ -14,8 +14,7 @@
 /* `hash` is 64 hex digits. The same file may be reported many times. */
 typedef void file_reference_found(void *context, struct slice hash, uint64_t size);
 
-/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. Returns 1 after searching,
- * 0 if no definition uses files, so that nothing was searched, or an ERR_ code. */
+/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. */
 int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error);
 
 #endif

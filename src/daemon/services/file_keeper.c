@@ -8,6 +8,7 @@
 
 #define FIRST_MS 1000
 #define PERIOD_MS 30000
+#define IDLE_PERIOD_MS 150000
 #define REST_FACTOR 20 /* the pause after a search is at least this many times as long as the search */
 #define COMMIT_POLL_MS 20
 
@@ -17,12 +18,13 @@ struct file_keeper {
 	struct programs *programs;
 	char *catalog_path;
 	msec period;
+	msec idle_period; /* while the catalog refers to no file */
 	struct jobs *jobs;
 	struct loop_watch *watch;
 	struct loop_timer *timer;
 	uint64_t settled_index; /* the last search was at this log index and left nothing to do; 0: no */
 	struct search *next;    /* starts when the catalog has committed its index; NULL: none */
-	bool uses_files;
+	uint64_t losses;        /* programs_losses at the last search */
 	bool warned;
 };
 
@@ -73,19 +75,18 @@ static void search_done(struct job *job)
 	msec now = loop_now(keeper->loop);
 	msec rest = (now - search->started) * REST_FACTOR;
 	keeper->settled_index = 0;
-	keeper->uses_files = search->result != 0;
+	bool uses_files = search->result != 0 || !search->current || search->files.count > 0;
+	msec period = uses_files ? keeper->period : keeper->idle_period;
 	if (search->result < 0 && !keeper->warned)
 		log_write(LOG_WARNING, "programs", "cannot find out which files are in use, so none is deleted: %s",
 		          search->error.text);
 	keeper->warned = search->result < 0;
-	if (search->result == 0) {
-		programs_expire_until(keeper->programs, MSEC_NEVER);
-		keeper->settled_index = search->index;
-	} else if (search->result > 0 && search->current) {
+	if (search->result == 0 && search->current) {
+		keeper->losses = programs_losses(keeper->programs);
 		keeper->settled_index = programs_referenced(keeper->programs, &search->files) == 0 ? search->index : 0;
 		programs_expire_until(keeper->programs, search->started);
 	}
-	loop_timer_set(keeper->timer, now + (rest > keeper->period ? rest : keeper->period));
+	loop_timer_set(keeper->timer, now + (rest > period ? rest : period));
 	search_drop(job);
 }
 
@@ -110,10 +111,10 @@ static void on_timer(void *context)
 	uint64_t index = node_applied_index(keeper->node);
 	bool current = node_ready(keeper->node);
 	/* A node that is behind may hold files that entries it has not seen refer to. Their grace period starts again. */
-	if (keeper->uses_files && !current)
+	if (!current)
 		programs_touch_all(keeper->programs);
-	if (index != 0 && index == keeper->settled_index) {
-		if (keeper->uses_files && current)
+	if (index != 0 && index == keeper->settled_index && keeper->losses == programs_losses(keeper->programs)) {
+		if (current)
 			programs_expire_until(keeper->programs, now);
 		loop_timer_set(keeper->timer, now + keeper->period);
 		return;
@@ -150,6 +151,7 @@ int file_keeper_create(struct loop *loop, struct node *node, struct programs *pr
 	keeper->programs = programs;
 	keeper->catalog_path = mem_string(catalog_path);
 	keeper->period = msec_earlier(grace / 4, PERIOD_MS);
+	keeper->idle_period = msec_earlier(grace / 4, IDLE_PERIOD_MS);
 	keeper->jobs = jobs;
 	keeper->watch = loop_watch_create(loop, jobs_descriptor(jobs), on_jobs, jobs);
 	keeper->timer = loop_timer_create(loop, on_timer, keeper);
