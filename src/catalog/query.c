@@ -66,13 +66,16 @@ static int authorize(void *context, int action, const char *first, const char *s
 		"table_list",      "table_xinfo",
 	};
 	static const char *const functions[] = {"load_extension", "fts3_tokenizer"};
+	/* The first shows the statements of other clients, and the second deleted rows. */
+	static const char *const hidden[] = {"sqlite_stmt", "sqlite_dbpage"};
 	struct query_reader *reader = context;
 	bool allowed = false;
 	(void)database;
 	(void)trigger;
 	switch (action) {
-	case SQLITE_SELECT:
 	case SQLITE_READ:
+		return listed(hidden, sizeof hidden / sizeof hidden[0], first) ? SQLITE_DENY : SQLITE_OK;
+	case SQLITE_SELECT:
 	case SQLITE_RECURSIVE:
 		allowed = true;
 		break;

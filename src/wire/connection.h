@@ -31,7 +31,7 @@
 #define CONNECTION_FEATURE_TLS (UINT64_C(1) << 32)
 
 #define CONNECTION_NO_TOKEN "authentication failed: a token is required"
-#define CONNECTION_WRONG_TOKEN "authentication failed: wrong token"
+#define CONNECTION_WRONG_TOKEN "authentication failed: wrong token, or one that has expired or been revoked"
 #define CONNECTION_WRONG_SECRET "authentication failed: the peer has a different cluster secret (--secret-file)"
 
 enum connection_side { CONNECTION_SERVER, CONNECTION_CLIENT };

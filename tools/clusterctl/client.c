@@ -170,6 +170,12 @@ void client_interrupt(struct client *client)
 	loop_stop(client->loop);
 }
 
+bool client_is_denied(const struct client *client, struct clusterd_error *ret_error)
+{
+	const struct error *denial = &client->library->requests.denial;
+	return denial->code != 0 && !link_is_open(client->library->link) && client_say(ret_error, denial) != 0;
+}
+
 bool client_interrupted(const struct client *client)
 {
 	return client->interrupted;

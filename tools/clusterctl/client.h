@@ -47,6 +47,8 @@ const char *client_whole_text(const struct client *client, const struct error *e
 int client_next(struct client *client, struct reply *ret_reply, struct error *error);
 /* Leaves the last request alone: no more answers of it are wanted. */
 void client_leave(struct client *client);
+/* Whether the nodes now refuse the token, for commands that would otherwise wait for them to come back. */
+bool client_is_denied(const struct client *client, struct clusterd_error *ret_error);
 void client_set_timeout(struct client *client, msec timeout);
 msec client_clock(const struct client *client); /* monotonic */
 /* Waits until `*flag` is set by a callback, until `deadline` (MSEC_NEVER: none), or until client_interrupt. true: it is set. */

@@ -106,7 +106,10 @@ int need_client(struct context *context)
 	if (context->error.code == ERR_INVALID) /* no address at all */
 		return EXIT_USAGE;
 	if (context->error.code == ERR_DENIED) {
-		if (strstr(context->error.text, "authentication failed") != NULL)
+		if (strstr(context->error.text, "been revoked") != NULL && strstr(context->error.text, "default token") == NULL)
+			fprintf(stderr, "An administrator can check it with `clusterctl token list`, and replace it with "
+			                "`clusterctl token create`.\n");
+		else if (strstr(context->error.text, "authentication failed") != NULL)
 			fprintf(stderr, "TCP connections require the cluster's token, which every node stores in DIR/token. Pass it with "
 			                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;

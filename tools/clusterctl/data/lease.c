@@ -45,13 +45,15 @@ static int keep(struct context *context, uint64_t lease, msec *ret_ttl)
 	return 0;
 }
 
+#define RENEW_MAX_MS 5000 /* so that the end of a long lease, or of the token, is noticed soon */
+
 /* It lives for its time from when it was kept last: until that is over it is tried again, for half of what is left, and then elsewhere. */
 static int keep_on(struct context *context, uint64_t lease, msec ttl)
 {
 	struct client *client = context->client;
 	msec kept = client_clock(client);
 	for (;;) {
-		client_idle(client, kept + ttl / 3);
+		client_idle(client, kept + msec_earlier(ttl / 3, RENEW_MAX_MS));
 		msec asked = client_clock(client);
 		msec left = kept + ttl - asked;
 		client_set_timeout(client, left > 0 ? left / 2 + 1 : ttl / 3);

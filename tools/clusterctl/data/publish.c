@@ -140,6 +140,7 @@ static void feed(struct feeder *feeder)
 		                          {feeder->interrupt, POLLIN, 0}};
 		poll(waits, 3, clusterd_client_timeout_ms(feeder->client));
 		clusterd_client_dispatch(feeder->client);
+		feeder->failed = feeder->failed || client_is_denied(feeder->context->client, &feeder->error);
 		if ((waits[1].revents & (POLLIN | POLLHUP | POLLERR)) != 0)
 			read_input(feeder);
 		if (may_take(feeder))

@@ -164,7 +164,8 @@ static void serve(struct server *server)
 			read_from_child(server);
 		if (server->to_child.size != 0)
 			write_to_child(server);
-		server->over = server->over || waits[2].revents != 0;
+		server->over = server->over || waits[2].revents != 0 ||
+		               client_is_denied(server->context->client, &server->error);
 	}
 }
 

@@ -4,6 +4,7 @@
 #include "base/json.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* What a task has written, from whichever node has it: piece by piece, each asked for when the one before it is printed. */
@@ -213,12 +214,26 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	return code != 0 ? code : print_output(&source, arguments->flags[2], arguments->flags[3]);
 }
 
+/* An isolated task may not query the catalog. For its own output it need not, because it talks to its own node. */
+static bool is_own_allocation(const struct source *source, const char *id)
+{
+	const char *own = getenv("CLUSTERD_ALLOCATION");
+	struct reply reply;
+	if (own == NULL || strcmp(own, id) != 0 || read_piece(source, -1, 0, &reply) != 0)
+		return false;
+	reply_finish(&reply);
+	return true;
+}
+
 int run_allocation_logs(struct context *context, const struct arguments *arguments)
 {
 	uint64_t number;
 	struct source source = {.context = context, .standard_error = arguments->flags[0] != NULL};
 	if (!parse_number(arguments->values[0], "the allocation id", &number))
 		return EXIT_USAGE;
-	int code = find_allocation(context, arguments->values[0], &source.allocation, &source.node);
+	source.allocation = number;
+	int code = need_client(context);
+	if (code == 0 && !is_own_allocation(&source, arguments->values[0]))
+		code = find_allocation(context, arguments->values[0], &source.allocation, &source.node);
 	return code != 0 ? code : print_output(&source, arguments->flags[1], arguments->flags[2]);
 }
