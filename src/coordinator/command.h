@@ -51,6 +51,7 @@ enum command_kind {
 	COMMAND_SUBSCRIBE,
 	COMMAND_UNSUBSCRIBE,
 	COMMAND_SWEEP,         /* more of what has lost its session or its topic */
+	COMMAND_CORRECT_CLOCK, /* the time goes back to that of a corrected clock (state/clock.h) */
 	COMMAND_COMPARE,       /* servers take a hash of their tables as they are now */
 };
 
@@ -270,6 +271,9 @@ struct command {
 			struct slice name;
 			struct slice value;
 		} set_setting;
+		struct {
+			msec time;
+		} correct_clock;
 		struct {
 			struct slice name;
 			struct slice envelope;

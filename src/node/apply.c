@@ -167,7 +167,7 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	arena_reset(&node->arena);
 	if (code == 0 && (command.kind == COMMAND_CONFIGURATION || command.kind == COMMAND_NODE))
 		node_tell(node, WAIT_CONFIGURATION, index);
-	if (code == 0 && command.kind == COMMAND_TOKEN)
+	if (code == 0 && (command.kind == COMMAND_TOKEN || command.kind == COMMAND_CORRECT_CLOCK))
 		tokens_changed(node);
 	if (code == 0 && command.kind == COMMAND_COMPARE)
 		node->apply->compare_due = index;

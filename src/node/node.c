@@ -8,6 +8,7 @@
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
+#include "wire/content.h"
 
 #include <assert.h>
 
@@ -209,6 +210,7 @@ static void housekeeping(struct node *node)
 	if (!node->ready || now < node->next_housekeeping || catalog_committing(node->catalog))
 		return;
 	bool leased = sessions_keep(node, now);
+	correction_turn(node);
 	comparing_ask(node);
 	node->next_housekeeping = now + (leased ? LEASED_SESSIONS_MS : HOUSEKEEPING_MS);
 	if (machine_has_expired(node->machine, node_time(node)) > 0) {
@@ -320,5 +322,10 @@ int node_file(struct node *node, struct slice hash, struct buffer *ret_content, 
 	int code = catalog_file_read(node->catalog, hash, &executable, ret_content);
 	if (code != 0)
 		return error_set(error, code, "the catalog has no file with hash %.*s", SLICE_ARGS(hash));
+	char found[CONTENT_HASH_SIZE];
+	content_hash(buffer_slice(ret_content), found);
+	if (!slice_is(hash, found))
+		return error_set(error, ERR_CORRUPT, "the file with hash %.*s is damaged in the catalog of node %s",
+		                 SLICE_ARGS(hash), node->name);
 	return 0;
 }

@@ -59,6 +59,7 @@ static const struct request_type types[] = {
 	[BODY(INSPECT)]          = {"inspect",        REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
 
 	/* The catalog */
+	[BODY(CORRECT_TIME)]     = {"correct_time",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(SET_SETTING)]      = {"set_setting",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(QUERY)]            = {"query",          REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
 	[BODY(SAVE_SNAPSHOT)]    = {"save_snapshot",  REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_ADMIN},

@@ -47,6 +47,7 @@ enum {
 	/* Release 0.3 */
 	FEATURE_ATTEMPT_NUMBERS = 4, /* they continue after a retry, in the history as in the step */
 	FEATURE_CLOCK_CORRECTION = 4,
+	FEATURE_CLUSTER_PAUSE = 4,
 	FEATURE_CODE_WORKFLOWS = 4,
 	FEATURE_DIRECTORIES = 4, /* as values */
 	FEATURE_IMAGES = 4,

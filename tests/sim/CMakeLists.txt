@@ -18,6 +18,7 @@ add_executable(clusterd-sim
   sim_calls.c
   sim_checks.c
   sim_clients.c
+  sim_clock.c
   sim_disk.c
   sim_faults.c
   sim_groups.c
@@ -59,6 +60,7 @@ target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd
 target_link_options(clusterd-sim PRIVATE -fno-lto)
 foreach(function raft_step configuration_quorum cluster_number replica_applicable node_propose clock_raise clocks_heard
     node_calls_offer catalog_queue_first catalog_queue_join
+    machine_time_before machine_jumped_since
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set
     place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits

@@ -233,6 +233,7 @@ struct sim {
 	struct job_run *jobs;
 	struct sim_ran *ran;   /* allocations, as they have really gone */
 	struct sim_ran *running; /* those of them that run */
+	bool clocks_jumped;    /* all of them, by days */
 	bool nodes_busy;       /* somebody asks for something of a node */
 	struct sim_keys *keyed;
 	struct sim_topics *topics;

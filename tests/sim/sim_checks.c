@@ -95,7 +95,8 @@ static void check_stamp(struct server *server, uint64_t index, struct slice body
 {
 	struct command_head head;
 	msec wall = server_wall(server) - server->wall_ahead;
-	if (command_peek(body, &head) == 0 && stamp_ms(head.stamp) > wall + AHEAD_MAX_MS)
+	/* Timestamps stay ahead after all clocks have been corrected; sim_clock.c checks the time then. */
+	if (!server->sim->clocks_jumped && command_peek(body, &head) == 0 && stamp_ms(head.stamp) > wall + AHEAD_MAX_MS)
 		server_fail(server, "entry %" PRIu64 " is stamped %lld ms ahead of most clocks", index,
 		            (long long)(stamp_ms(head.stamp) - wall));
 }

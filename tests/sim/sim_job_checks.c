@@ -359,7 +359,7 @@ static const char *const scheduled[] = {
 	" AND id NOT IN (SELECT instance FROM job WHERE parent IS NOT NULL AND instance IS NOT NULL)",
 	"SELECT 'job ' || name || ' has missed a time before ' || at FROM (SELECT name, args ->> 'scheduled' AS at,"
 	" unixepoch(args ->> 'scheduled') - lag(unixepoch(args ->> 'scheduled')) OVER (PARTITION BY parent ORDER BY id) AS gap"
-	" FROM job WHERE name GLOB 'allow*' AND instance IS NOT NULL) WHERE gap <> 60 AND gap < 6000",
+	" FROM job WHERE name GLOB 'allow*' AND instance IS NOT NULL) WHERE gap <> 60 AND abs(gap) < 6000",
 };
 
 void jobs_audit(struct server *server)

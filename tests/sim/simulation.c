@@ -1,6 +1,7 @@
 #include "sim/sim_jobs.h"
 #include "sim/pages.h"
 #include "sim/sim_bugs.h"
+#include "sim/sim_clock.h"
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -37,7 +38,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"min-healthy-ignored", "lost-at-once", "fence-forgotten",
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
-	"version-early", "tables-changed",
+	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
 };
 
 /* --- what is to happen --------------------------------------------------------------------------------------------- */
@@ -277,6 +278,7 @@ static void finish_run(struct sim *sim)
 	jobs_audit(first_of(sim));
 	topics_audit(first_of(sim));
 	keys_check(sim);
+	clocks_jump(sim, run_steps);
 	/* What runs all the time is stopped. */
 	sim->closing = true;
 	run_steps(sim, all_done, CALM_LIMIT_MS, "the end of all jobs");

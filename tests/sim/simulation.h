@@ -94,6 +94,8 @@ enum sim_plant {
 	PLANT_KEEPER_STAYS,       /* the same worker of a keeper comes first each time */
 	PLANT_LIST_UNSETTLED,     /* tables are listed before all that was applied is in them */
 	PLANT_VERSION_EARLY,      /* the state machine's version rises though not all servers know it */
+	PLANT_JUMP_AGES_HISTORY,  /* retention counts a jump of the clocks */
+	PLANT_TIME_STAYS_AHEAD,   /* the cluster's time does not follow corrected clocks */
 	PLANT_TABLES_CHANGED,     /* a server's tables are not what the log says */
 	PLANT_COUNT
 };

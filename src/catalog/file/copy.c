@@ -399,6 +399,19 @@ int catalog_trim_backup(const char *path, struct error *error)
 	return result;
 }
 
+int catalog_pause_copy(const char *path, struct error *error)
+{
+	sqlite3 *database;
+	int result = sqlite_open_file(path, SQLITE_OPEN_READWRITE, NULL, &database, error);
+	if (result != 0)
+		return result;
+	int code = sqlite3_exec(database, "INSERT OR REPLACE INTO setting VALUES ('paused', 'true')", NULL, NULL, NULL);
+	if (code != SQLITE_OK)
+		result = sqlite_failure(database, code, error, "write to", path);
+	sqlite3_close(database);
+	return result;
+}
+
 int catalog_begin_cluster(const char *path, const char *cluster_id, uint64_t node, msec now, uint64_t *ret_term,
                           struct error *error)
 {

@@ -45,6 +45,9 @@ int catalog_install(const char *copy, const char *path, msec patience, struct er
  * as a snapshot for a server. After a failure it is unusable. */
 int catalog_trim_backup(const char *path, struct error *error);
 
+/* Turns the setting `paused` on in a copy, before catalog_begin_cluster. */
+int catalog_pause_copy(const char *path, struct error *error);
+
 /* A new cluster leaves out what others may have given out since the copy was made. Its ids, indices of the log and terms
  * begin at so many for each second since 2025: more than a cluster gets through in that time, and below 2⁵³, and 2³⁷, until 2161. */
 #define CATALOG_IDS_PER_SECOND (UINT64_C(1) << 20)

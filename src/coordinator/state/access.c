@@ -77,11 +77,13 @@ int audit_record(struct machine *machine, const struct command *command, const s
 int audit_has_expired(struct machine *machine, msec now)
 {
 	const struct machine_settings *settings = &machine->settings;
-	return catalog_audit_has_expired(machine->catalog, now - settings->audit_retention, settings->audit_count);
+	return catalog_audit_has_expired(machine->catalog, machine_time_before(machine, now, settings->audit_retention),
+	                                 settings->audit_count);
 }
 
 int audit_expire(struct machine *machine)
 {
 	const struct machine_settings *settings = &machine->settings;
-	return catalog_audit_expire(machine->catalog, machine->now - settings->audit_retention, settings->audit_count);
+	msec before = machine_time_before(machine, machine->now, settings->audit_retention);
+	return catalog_audit_expire(machine->catalog, before, settings->audit_count);
 }

@@ -40,6 +40,6 @@ int idempotency_record(struct machine *machine, const struct command *command, c
 	/* With `existed`, the warning of a start would mean that its arguments differ. */
 	if (answer->text != NULL && (command->kind != COMMAND_START || answer->existed))
 		row.text = text_slice(answer->text);
-	return catalog_idempotency_insert(machine->catalog, &row, machine->now - IDEMPOTENCY_KEPT_MS,
-	                                  IDEMPOTENCY_KEPT_COUNT);
+	msec before = machine_time_before(machine, machine->now, IDEMPOTENCY_KEPT_MS);
+	return catalog_idempotency_insert(machine->catalog, &row, before, IDEMPOTENCY_KEPT_COUNT);
 }

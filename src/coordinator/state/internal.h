@@ -86,6 +86,7 @@ struct machine {
 	uint64_t applied_index;
 	uint64_t applied_term;
 	uint64_t last_stamp;
+	struct machine_clock clock;
 	uint64_t next_instance;
 	uint64_t next_session;
 	uint64_t next_unit;

@@ -81,7 +81,7 @@ struct allocation *allocation_add(struct machine *machine, struct job *job, cons
 	allocation->job = job;
 	allocation->definition = definition;
 	allocation->node = use->id;
-	allocation->checked_ms = stamp_ms(machine->last_stamp);
+	allocation->checked_ms = machine_time(machine);
 	HASH_ADD(hh, machine->allocations, id, sizeof allocation->id, allocation);
 	return allocation;
 }
@@ -291,7 +291,7 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 		return ERR_CORRUPT;
 	struct node_use *use = node_use_find(machine, row->node);
 	if (use == NULL) { /* of a cluster that was before this one */
-		struct catalog_node gone = {.id = row->node, .name = SLICE("?"), .state = SLICE("failed")};
+		struct catalog_node gone = {.id = row->node, .name = SLICE(NODE_OF_BACKUP), .state = SLICE("failed")};
 		node_use_set(machine, &gone);
 		use = node_use_find(machine, row->node);
 	}

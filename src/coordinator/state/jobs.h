@@ -155,6 +155,8 @@ struct job {
 	UT_hash_handle by_call; /* those of calls that have not been told to end */
 };
 
+#define NODE_OF_BACKUP "?" /* the name of a node that only the allocations in a restored backup refer to */
+
 /* A node as it is written down, and what is taken of it. */
 struct node_use {
 	uint64_t id;

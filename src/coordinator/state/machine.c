@@ -6,13 +6,10 @@
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/secrets.h"
 #include "coordinator/state/setting_text.h"
-#include "catalog/tables/replay.h"
 
 #include <assert.h>
 #include <inttypes.h>
 
-#define EXPIRE_AT_ONCE 256
-#define EXPIRE_HISTORY_AT_ONCE 4096 /* rows that a checkpoint covers */
 #define META_DIFFERS "differs" /* the entry after which the tables were found to differ from those of the others */
 
 /* --- settings ------------------------------------------------------------------------------------------------------ */
@@ -67,6 +64,7 @@ static const struct setting_rule setting_rules[] = {
 	{SETTING(audit_count), 1, 10000000, false, FEATURE_ACCESS},
 	{SETTING(lost_after), 0, 24 * 3600 * 1000, true, FEATURE_LOST_TASKS},
 	{SETTING(require_tls), 0, 1, false, FEATURE_ENCRYPTION}, /* a range up to 1 is true or false */
+	{SETTING(paused), 0, 1, false, FEATURE_CLUSTER_PAUSE},
 	{SETTING(allow_plaintext_peers), 0, 1, false, FEATURE_ENCRYPTION},
 };
 
@@ -117,12 +115,13 @@ static int setting_number(struct slice text, long long *ret_value)
 	return ERR_INVALID;
 }
 
-static int setting_apply(struct machine *machine, struct slice name, struct slice value, struct error *error)
+static int setting_apply(struct machine *machine, uint64_t version, struct slice name, struct slice value,
+                         struct error *error)
 {
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
 		const struct setting_rule *rule = &setting_rules[i];
 		long long number = 0;
-		if (!slice_is(name, rule->name) || machine->version < rule->since)
+		if (!slice_is(name, rule->name) || version < rule->since)
 			continue;
 		if (rule->high == 1 && !slice_is(value, "true") && !slice_is(value, "false"))
 			return error_set(error, ERR_INVALID, "setting %s must be true or false, not \"%.*s\"", rule->name,
@@ -141,13 +140,13 @@ static int setting_apply(struct machine *machine, struct slice name, struct slic
 
 static void setting_loaded(void *context, struct slice name, struct slice value)
 {
-	setting_apply(context, name, value, NULL);
+	setting_apply(context, MACHINE_VERSION, name, value, NULL); /* a restore can pause a catalog of any version */
 }
 
 static int apply_setting(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct error refused = {0};
-	if (setting_apply(machine, command->set_setting.name, command->set_setting.value, &refused) != 0) {
+	if (setting_apply(machine, machine->version, command->set_setting.name, command->set_setting.value, &refused) != 0) {
 		*ret_answer = answer_error(refused.code, "%s", refused.text);
 		return 0;
 	}
@@ -196,6 +195,8 @@ static int load_numbers(struct machine *machine)
 	if (machine->version == 0)
 		machine->version = 1;
 	int code = catalog_finished_count(machine->catalog, &machine->finished_count);
+	if (code == 0)
+		code = machine_clock_load(machine);
 	return code != 0 ? code : catalog_settings(machine->catalog, setting_loaded, machine);
 }
 
@@ -380,7 +381,7 @@ static int save_numbers(struct machine *machine)
 		code = save_changed(machine, "machine_version", machine->version, &machine->saved.version);
 	if (code == 0)
 		code = save_changed(machine, "compared_ms", machine->compared_ms, &machine->saved.compared_ms);
-	return code;
+	return code != 0 ? code : machine_clock_save(machine);
 }
 
 int machine_pause(struct machine *machine, struct error *error)
@@ -454,56 +455,6 @@ static int apply_close(struct machine *machine, const struct command *command)
 	return code == 0 ? owned_sweep(machine) : code;
 }
 
-static uint64_t count_beyond(const struct machine *machine)
-{
-	uint64_t kept = machine->settings.retention_count;
-	if (machine->version < FEATURE_RETENTION_COUNT || machine->finished_count <= kept)
-		return 0;
-	return machine->finished_count - kept;
-}
-
-/* The oldest of those that are too many, else those that are too old. */
-static int expire_instances(struct machine *machine)
-{
-	uint64_t beyond = count_beyond(machine);
-	msec before = beyond > 0 ? MSEC_NEVER : machine->now - machine->settings.retention;
-	int count = beyond > 0 && beyond < EXPIRE_AT_ONCE ? (int)beyond : EXPIRE_AT_ONCE;
-	int deleted = catalog_instances_expire(machine->catalog, before, count);
-	assert(deleted < 0 || (uint64_t)deleted <= machine->finished_count);
-	if (deleted > 0)
-		machine->finished_count -= (uint64_t)deleted;
-	return deleted;
-}
-
-int machine_has_expired(struct machine *machine, msec now)
-{
-	msec before = now - machine->settings.retention;
-	if (count_beyond(machine) > 0)
-		return 1;
-	int found = catalog_finished_before(machine->catalog, before);
-	if (found == 0)
-		found = catalog_has_old_history(machine->catalog, before);
-	if (found == 0)
-		found = audit_has_expired(machine, now);
-	return found != 0 ? found : catalog_jobs_finished_before(machine->catalog, before);
-}
-
-/* What has changed is written first: a row written after its instance was deleted would stay for ever. */
-static int apply_expire(struct machine *machine)
-{
-	int code = machine_flush(machine);
-	if (code == 0)
-		code = catalog_expire_old_history(machine->catalog, machine->now - machine->settings.retention,
-		                                  EXPIRE_HISTORY_AT_ONCE);
-	if (code == 0)
-		code = expire_instances(machine);
-	if (code >= 0)
-		code = jobs_flush(machine);
-	if (code == 0)
-		code = catalog_jobs_expire(machine->catalog, machine->now - machine->settings.retention, EXPIRE_AT_ONCE);
-	return code >= 0 ? audit_expire(machine) : code;
-}
-
 static int execute_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	switch (command->kind) {
@@ -533,6 +484,21 @@ static int execute_job(struct machine *machine, const struct command *command, s
 	default:
 		assert(false);
 		return ERR_INVALID;
+	}
+}
+
+static int execute_upkeep(struct machine *machine, const struct command *command)
+{
+	switch (command->kind) {
+	case COMMAND_CORRECT_CLOCK:
+		return apply_correct_clock(machine, command->correct_clock.time);
+	case COMMAND_EXPIRE:
+		return apply_expire(machine);
+	case COMMAND_NODE:
+		return apply_node(machine, command);
+	default:
+		assert(command->kind == COMMAND_CONFIGURATION);
+		return apply_configuration(machine, command);
 	}
 }
 
@@ -587,14 +553,11 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_CLOSE_SESSION:
 		code = apply_close(machine, command);
 		break;
+	case COMMAND_CORRECT_CLOCK:
 	case COMMAND_EXPIRE:
-		code = apply_expire(machine);
-		break;
 	case COMMAND_NODE:
-		code = apply_node(machine, command);
-		break;
 	case COMMAND_CONFIGURATION:
-		code = apply_configuration(machine, command);
+		code = execute_upkeep(machine, command);
 		break;
 	case COMMAND_PUT:
 	case COMMAND_DELETE_KEY:
@@ -666,8 +629,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->within = true;
 	machine->applied_index = index;
 	machine->applied_term = term;
-	machine->last_stamp = command->stamp;
-	machine->now = stamp_ms(command->stamp);
+	machine_clock_advance(machine, command->stamp);
 	machine->signals_taken = 0;
 	machine->drop_steps = 0;
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;

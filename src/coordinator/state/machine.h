@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "catalog/catalog.h"
 #include "coordinator/command.h"
+#include "coordinator/state/clock.h"
 #include "workflow/engine/instance.h"
 #include "workflow/registry.h"
 
@@ -39,6 +40,7 @@ struct machine_settings {
 	msec lost_after;         /* lost_after: how long a failed node keeps its work; default 20 s; since version 3 */
 	bool require_tls;        /* require_tls: of clients; since version 3 */
 	bool allow_plaintext_peers; /* allow_plaintext_peers: also once all members support TLS; since version 3 */
+	bool paused;             /* paused: the leader starts no work; since version 4 */
 	msec audit_retention;    /* audit_retention: default 365 d; since version 3 */
 	uint64_t audit_count;    /* audit_count: rows of the audit table that are kept; default 100,000; since version 3 */
 };
@@ -170,6 +172,7 @@ enum effect_kind {
 	EFFECT_PLACEMENT_REFUSED, /* `task` of `job`: it was not placed at `node` */
 	EFFECT_TOPIC_CHANGED,  /* the topic `key` has come or gone, or its publications have changed */
 	EFFECT_OWNED_LEFT,     /* something has lost its session or its topic, and COMMAND_SWEEP removes it */
+	EFFECT_CLOCK_CORRECTED, /* the time has gone back, and so have deadlines and the times of tokens */
 	EFFECT_NODE_CHANGED,   /* `node`: what it has, or whether it may be used; or it is gone */
 	EFFECT_FAILING,        /* the instance, or a scope of it, has stopped and awaits calls: see call_is_unwanted */
 };

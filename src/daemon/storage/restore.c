@@ -67,13 +67,15 @@ static int draw_ids(struct vote_state *vote, struct error *error)
 }
 
 /* The copy, made the beginning of the new cluster before it has the catalog's name. */
-static int restore_catalog(const char *file, const char *directory, msec now, struct vote_state *vote, uint64_t *ret_index,
-                           struct error *error)
+static int restore_catalog(const char *file, const char *directory, msec now, bool paused, struct vote_state *vote,
+                           uint64_t *ret_index, struct error *error)
 {
 	char *unfinished = mem_format("%s/" UNFINISHED_FILE, directory);
 	char *path = mem_format("%s/" CATALOG_FILE, directory);
 	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
 	int code = catalog_copy(file, unfinished, error);
+	if (code == 0 && paused)
+		code = catalog_pause_copy(unfinished, error);
 	if (code == 0)
 		code = catalog_begin_cluster(unfinished, vote->cluster_id, vote->node_id, now, &vote->term, error);
 	if (code == 0)
@@ -139,7 +141,8 @@ static void let_second_pass(msec now)
 		nanosleep(&pause, NULL);
 }
 
-int restore(const char *file, const char *directory, msec now, struct restored *ret_restored, struct error *error)
+int restore(const char *file, const char *directory, msec now, bool paused, struct restored *ret_restored,
+            struct error *error)
 {
 	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
 	struct vote_state vote = {0};
@@ -158,7 +161,7 @@ int restore(const char *file, const char *directory, msec now, struct restored *
 		return code;
 	code = draw_ids(&vote, error);
 	if (code == 0)
-		code = restore_catalog(file, directory, now, &vote, &index, error);
+		code = restore_catalog(file, directory, now, paused, &vote, &index, error);
 	if (code == 0)
 		code = restore_vote(directory, &vote, error);
 	if (code == 0)

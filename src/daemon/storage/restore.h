@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/time.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* What the new node is. */
@@ -17,7 +18,8 @@ struct restored {
 /* Makes `directory` (absent or empty) the data directory of a new node, the only member of a new cluster, with all that the copy in
  * `file` says: no index, id, term or version that the old cluster gave out, before or after the copy, comes again, nor one of another
  * cluster that was begun from it before `now` (ms since 1970). Durable when it returns 0; on failure nothing that it made is left.
- * ERR_CONFLICT: the directory holds something. ERR_CORRUPT, ERR_VERSION: of the file. */
-int restore(const char *file, const char *directory, msec now, struct restored *ret_restored, struct error *error);
+ * ERR_CONFLICT: the directory holds something. ERR_CORRUPT, ERR_VERSION: of the file. `paused` turns that setting on. */
+int restore(const char *file, const char *directory, msec now, bool paused, struct restored *ret_restored,
+            struct error *error);
 
 #endif

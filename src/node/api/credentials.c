@@ -33,6 +33,7 @@ struct credentials {
 	uint64_t secret_revision;
 	unsigned char cluster_identity[TOKEN_IDENTITY_SIZE]; /* of DIR/token */
 	msec next_expiry;                                    /* since 1970; MSEC_NEVER: none */
+	msec last_expiry;                                    /* of those that have expired; 0: none */
 };
 
 struct credentials *credentials_create(void)
@@ -71,7 +72,7 @@ static struct entry *entry_find(const struct credentials *table, const unsigned 
 	return entry;
 }
 
-static void entry_end(struct node *node, struct entry *entry, const char *reason)
+static void entry_disconnect(struct node *node, struct entry *entry, const char *reason)
 {
 	struct credentials *table = node->api->credentials;
 	struct error error = {0};
@@ -85,9 +86,19 @@ static void entry_end(struct node *node, struct entry *entry, const char *reason
 		if (node->host->clients.close != NULL)
 			node->host->clients.close(node->context, binding->connection, &error);
 	}
-	entry_free(table, entry);
+}
+
+static void tell_ended(struct node *node)
+{
 	if (node->host->clients.credential_ended != NULL)
 		node->host->clients.credential_ended(node->context);
+}
+
+static void entry_end(struct node *node, struct entry *entry, const char *reason)
+{
+	entry_disconnect(node, entry, reason);
+	entry_free(node->api->credentials, entry);
+	tell_ended(node);
 }
 
 static bool has_expired(const struct node *node, const struct credential *credential)
@@ -118,10 +129,8 @@ void credentials_replace(struct node *node, enum credential_kind kind, const str
 	struct entry *next;
 	for (entry = table->entries; entry != NULL; entry = entry->hh.next)
 		entry->stale = entry->credential.kind == kind;
-	for (size_t i = 0; i < count; i++) {
-		if (!has_expired(node, &list[i]))
-			put(node, &list[i]);
-	}
+	for (size_t i = 0; i < count; i++)
+		put(node, &list[i]);
 	HASH_ITER (hh, table->entries, entry, next) {
 		if (entry->stale)
 			entry_end(node, entry,
@@ -158,15 +167,24 @@ void credentials_turn(struct node *node)
 	struct entry *entry;
 	struct entry *next;
 	follow_secret(node);
-	if (table->next_expiry == MSEC_NEVER || table->next_expiry > node->host->clock.wall(node->context))
+	if (table->next_expiry == MSEC_NEVER && table->last_expiry == 0)
+		return;
+	msec wall = node->host->clock.wall(node->context);
+	if (wall < table->next_expiry && wall >= table->last_expiry)
 		return;
 	table->next_expiry = MSEC_NEVER;
+	table->last_expiry = 0;
+	/* An expired token stays in the table, because it is valid again if the clock was ahead and is corrected. */
 	HASH_ITER (hh, table->entries, entry, next) {
-		if (has_expired(node, &entry->credential))
-			entry_end(node, entry, "has expired");
-		else if (entry->credential.expires != 0)
-			table->next_expiry = msec_earlier(table->next_expiry, entry->credential.expires);
+		msec expires = entry->credential.expires;
+		if (expires > wall)
+			table->next_expiry = msec_earlier(table->next_expiry, expires);
+		if (expires == 0 || expires > wall)
+			continue;
+		entry_disconnect(node, entry, "has expired");
+		table->last_expiry = expires > table->last_expiry ? expires : table->last_expiry;
 	}
+	tell_ended(node);
 }
 
 msec credentials_deadline(const struct node *node)
@@ -241,7 +259,7 @@ uint64_t *credentials_holders(struct node *node, size_t *ret_count)
 	uint64_t *holders = mem_array(HASH_COUNT(table->entries) + 1, sizeof *holders);
 	*ret_count = 0;
 	for (const struct entry *entry = table->entries; entry != NULL; entry = entry->hh.next) {
-		if (entry->credential.kind != CREDENTIAL_TASK)
+		if (entry->credential.kind != CREDENTIAL_TASK && !has_expired(node, &entry->credential))
 			holders[(*ret_count)++] = ticket_holder(&entry->credential.key);
 	}
 	qsort(holders, *ret_count, sizeof *holders, ticket_compare_holders);

@@ -47,6 +47,9 @@ void request_catalog_watch(const struct request *request);
 void request_register(const struct request *request);
 void request_set_setting(const struct request *request);
 
+/* requests_time.c */
+void request_correct_time(const struct request *request);
+
 /* requests_cluster.c */
 void request_remove(const struct request *request);
 void request_promote(const struct request *request);

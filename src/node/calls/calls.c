@@ -303,7 +303,8 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 
 static bool may_dispatch(const struct node *node)
 {
-	return node->ready && node->calls->sites.settled && node->calls->assigned_count < ASSIGNED_AT_ONCE;
+	return node->ready && node->calls->sites.settled && node->calls->assigned_count < ASSIGNED_AT_ONCE &&
+	       !machine_settings(node->machine)->paused;
 }
 
 void node_calls_pump(struct node *node)

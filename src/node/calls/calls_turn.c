@@ -83,10 +83,17 @@ static void update_timers(struct node *node)
 	}
 }
 
+static bool may_fire_timers(const struct node *node)
+{
+	const struct calls *calls = node->calls;
+	return node->ready && !calls->timers_proposed && !calls->timers_changed &&
+	       !machine_settings(node->machine)->paused;
+}
+
 static void fire_timers(struct node *node)
 {
 	struct calls *calls = node->calls;
-	if (calls->timers_proposed || calls->timers_changed || !node->ready || calls->next_timer > node_time(node))
+	if (!may_fire_timers(node) || calls->next_timer > node_time(node))
 		return;
 	calls->timers_proposed = true;
 	node_propose(node, &(struct command){.kind = COMMAND_TIMERS}, true);
@@ -131,7 +138,7 @@ msec calls_deadline(const struct node *node, msec now)
 	deadline = msec_earlier(deadline, node_calls_next_start(node));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
-	if (node->ready && calls->next_timer != MSEC_NEVER && !calls->timers_proposed && !calls->timers_changed) {
+	if (may_fire_timers(node) && calls->next_timer != MSEC_NEVER) {
 		msec wait = calls->next_timer - node_time(node);
 		deadline = msec_earlier(deadline, now + (wait > 0 ? wait : 0));
 	}

@@ -37,6 +37,11 @@ struct cluster_voters cluster_voters(const struct node *node);
 /* This node is to get a vote, and has none yet: so long no other one should be taken away. */
 bool cluster_awaits_vote(const struct node *node);
 void cluster_clock_turn(struct node *node);
+/* correction.c, on the leader. The command of correction_prepare must be the next one that is proposed. */
+void correction_turn(struct node *node);
+int correction_prepare(struct node *node, struct command *ret_command, struct error *error);
+bool correction_pending(const struct node *node); /* one has been proposed, and not applied yet */
+void correction_tell(const struct node *node, struct error *problem); /* for node_problem, on any node */
 void cluster_vote_saved(struct node *node);
 bool cluster_entered(const struct node *node); /* this node takes part in its cluster */
 

@@ -182,10 +182,18 @@ static void tell_held_up(const struct node *node, struct error *problem)
 		          node->address);
 }
 
+static void tell_paused(const struct node *node, struct error *problem)
+{
+	if (machine_settings(node->machine)->paused)
+		error_set(problem, ERR_BUSY,
+		          "the cluster is paused, and starts no job, schedule or step; to resume it, run: "
+		          "clusterctl setting set paused false");
+}
+
 const char *node_problem(const struct node *node, struct error *ret_problem)
 {
-	static void (*const tell[])(const struct node *node, struct error *problem) = {tell_mistake, tell_apart,
-	                                                                               tell_held_up};
+	static void (*const tell[])(const struct node *node, struct error *problem) = {
+		tell_mistake, tell_apart, tell_held_up, correction_tell, tell_paused};
 	*ret_problem = node->cluster->problem;
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_outside(node, ret_problem);

@@ -47,6 +47,7 @@ struct tls_state {
 };
 
 struct cluster {
+	uint64_t correction_term, correction_index; /* of the last correction of the time that this node proposed */
 	struct clock
 		gossip_clock; /* of what is said and heard: nobody has borne it out, so the log's does not follow it */
 	struct error problem; /* why this node is of no cluster, for a person; code 0: none */

@@ -22,6 +22,8 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 		return fences_expiry(node->placing, tenant, allocation);
 	if (!tenant->absent)
 		return MSEC_NEVER;
+	if (slice_is(slice_of(allocation->use->name), NODE_OF_BACKUP))
+		return 0; /* it cannot join this cluster */
 	if (allocation_is_unwanted(allocation) && !settings->fail_lost)
 		return 0; /* there is nothing to keep, and the node stops it when it returns */
 	bool own = settings->lost_after != JOB_LOST_AFTER_UNSET;

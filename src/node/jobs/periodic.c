@@ -88,7 +88,7 @@ static void propose(struct node *node, const struct job *job, msec wall)
 	struct timetable_fault fault;
 	struct timetable_zone zone;
 	struct error problem = {0};
-	msec last = job->next_ms != 0 ? job->next_ms : stamp_ms(machine_last_stamp(node->machine));
+	msec last = job->next_ms != 0 ? job->next_ms : machine_time(node->machine);
 	command.job_due.job = job->id;
 	command.job_due.version = job->definition->version;
 	command.job_due.due = job->next_ms;
@@ -125,6 +125,10 @@ void periodic_turn(struct node *node)
 	msec wall = node_wall(node);
 	if (now < placing->periodic_at)
 		return;
+	if (correction_pending(node)) { /* the next times would come from the wrong clock */
+		placing->periodic_at = now + ZONE_RETRY_MS;
+		return;
+	}
 	placing->periodic_at = MSEC_NEVER;
 	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next) {
 		if (job_kind(job) != JOB_PERIODIC || job->state != JOB_RUNNING)

@@ -422,6 +422,10 @@ void placing_effect(struct node *node, const struct effect *effect)
 		placing->placed -= placing->placed > 0;
 		refused_effect(node, effect);
 		break;
+	case EFFECT_CLOCK_CORRECTED:
+		periodic_clear(placing);
+		placing->periodic_at = 0;
+		break;
 	case EFFECT_NODE_CHANGED:
 		placing_member_changed(node, effect->node);
 		placing->drains_at = placing->losses_at = 0;
@@ -478,11 +482,13 @@ void placing_turn(struct node *node)
 		return;
 	fences_turn(node);
 	losses_turn(node);
-	periodic_turn(node);
-	groups_turn(node);
-	drains_turn(node);
-	decisions_turn(node);
-	updates_turn(node); /* what still waits has no room */
+	if (!machine_settings(node->machine)->paused) {
+		periodic_turn(node);
+		groups_turn(node);
+		drains_turn(node);
+		decisions_turn(node);
+		updates_turn(node); /* what still waits has no room */
+	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
 		tenant_serve(node, tenant);
 	if (!node->failed)
@@ -494,6 +500,8 @@ msec placing_deadline(const struct node *node)
 	const struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return MSEC_NEVER;
+	if (machine_settings(node->machine)->paused)
+		return msec_earlier(placing->losses_at, fences_deadline(placing));
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
 	known = msec_earlier(known, placing->updates_at);
 	known = msec_earlier(known, msec_earlier(placing->losses_at, fences_deadline(placing)));

@@ -83,6 +83,19 @@ msec node_wall(const struct node *node)
 	return ahead == MSEC_NEVER ? wall : msec_earlier(wall, node->host->clock.now(node->context) + ahead + drift);
 }
 
+bool clocks_agree(const struct node *node, msec tolerance)
+{
+	msec ahead[RAFT_MEMBERS_MAX + 1];
+	msec now = node->host->clock.now(node->context);
+	msec used = node_wall(node) - now;
+	uint32_t count = gather(node, true, ahead);
+	uint32_t agreeing = 0;
+	ahead[count++] = node->host->clock.wall(node->context) - now;
+	for (uint32_t i = 0; i < count; i++)
+		agreeing += ahead[i] >= used - tolerance && ahead[i] <= used + tolerance;
+	return agreeing >= raft_quorum(node->raft);
+}
+
 void clocks_destroy(struct node *node)
 {
 	struct other_clock *clock;

@@ -50,7 +50,7 @@ static void keep_entry(struct node *node, uint64_t term, struct buffer take_body
 static struct buffer encode(struct node *node, struct command *command)
 {
 	struct buffer body = BUFFER_EMPTY;
-	command->stamp = clock_next(&node->replica->clock, node_time(node));
+	command->stamp = clock_next(&node->replica->clock, node_time(node) + machine_clock_offset(node->machine));
 	command->machine_version = versions_current(node);
 	command_encode(command, &node->encoding, &body);
 	arena_reset(&node->encoding);

@@ -19,12 +19,13 @@ uint64_t node_applied_index(const struct node *node)
 
 msec node_time(const struct node *node)
 {
-	return clock_time(&node->replica->clock, node_wall(node), node->host->clock.now(node->context));
+	msec offset = machine_clock_offset(node->machine); /* of timestamps */
+	return clock_time(&node->replica->clock, node_wall(node) + offset, node->host->clock.now(node->context)) - offset;
 }
 
 void replica_clock_turn(struct node *node, msec now)
 {
-	clock_turn(&node->replica->clock, node_wall(node), now);
+	clock_turn(&node->replica->clock, node_wall(node) + machine_clock_offset(node->machine), now);
 }
 
 void replica_raise_clock(struct node *node, uint64_t stamp)

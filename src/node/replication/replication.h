@@ -9,6 +9,8 @@
 /* clocks.c */
 /* Since 1970: by this machine's clock, but no more than the setting `drift` ahead of most voters'. */
 msec node_wall(const struct node *node);
+/* Whether the clocks of a majority of the voters are within `tolerance` of node_wall. */
+bool clocks_agree(const struct node *node, msec tolerance);
 
 /* reads.c */
 /* The result follows as node_on_read_ready, immediately or later. An id is never used twice. */

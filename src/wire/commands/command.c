@@ -154,6 +154,11 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 	case COMMAND_NOOP:
 		clusterd__log__noop__init(entry->noop = arena_alloc(arena, sizeof *entry->noop));
 		break;
+	case COMMAND_CORRECT_CLOCK:
+		entry->correct_clock = arena_alloc(arena, sizeof *entry->correct_clock);
+		clusterd__log__correct_clock__init(entry->correct_clock);
+		entry->correct_clock->time_ms = command->correct_clock.time;
+		break;
 	case COMMAND_COMPARE:
 		clusterd__log__compare__init(entry->compare = arena_alloc(arena, sizeof *entry->compare));
 		break;
@@ -250,6 +255,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_SUBSCRIBE] = CLUSTERD__LOG__ENTRY__COMMAND_SUBSCRIBE,
 	[COMMAND_UNSUBSCRIBE] = CLUSTERD__LOG__ENTRY__COMMAND_UNSUBSCRIBE,
 	[COMMAND_SWEEP] = CLUSTERD__LOG__ENTRY__COMMAND_SWEEP,
+	[COMMAND_CORRECT_CLOCK] = CLUSTERD__LOG__ENTRY__COMMAND_CORRECT_CLOCK,
 	[COMMAND_COMPARE] = CLUSTERD__LOG__ENTRY__COMMAND_COMPARE,
 };
 
@@ -445,12 +451,33 @@ static int decode_control(const Clusterd__Log__Control *message, struct command 
 	return 0;
 }
 
+static void decode_node(const Clusterd__Log__Node *node, struct command *command)
+{
+	command->kind = COMMAND_NODE;
+	command->node.id = node->id;
+	command->node.generation = node->generation;
+	command->node.name = to_slice(node->name);
+	command->node.role = to_slice(node->role);
+	command->node.address = to_slice(node->address);
+	command->node.datacenter = to_slice(node->datacenter);
+	command->node.state = to_slice(node->state);
+	command->node.tags = to_slice(node->tags);
+	command->node.cpu = node->cpu;
+	command->node.memory = node->memory;
+	command->node.port_low = node->port_low;
+	command->node.port_high = node->port_high;
+}
+
 static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, struct command *command,
                        struct error *error)
 {
 	switch (entry->command_case) {
 	case CLUSTERD__LOG__ENTRY__COMMAND_NOOP:
 		command->kind = COMMAND_NOOP;
+		return 0;
+	case CLUSTERD__LOG__ENTRY__COMMAND_CORRECT_CLOCK:
+		command->kind = COMMAND_CORRECT_CLOCK;
+		command->correct_clock.time = entry->correct_clock->time_ms;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_COMPARE:
 		command->kind = COMMAND_COMPARE;
@@ -502,19 +529,7 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		command->kind = COMMAND_EXPIRE;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_NODE:
-		command->kind = COMMAND_NODE;
-		command->node.id = entry->node->id;
-		command->node.generation = entry->node->generation;
-		command->node.name = to_slice(entry->node->name);
-		command->node.role = to_slice(entry->node->role);
-		command->node.address = to_slice(entry->node->address);
-		command->node.datacenter = to_slice(entry->node->datacenter);
-		command->node.state = to_slice(entry->node->state);
-		command->node.tags = to_slice(entry->node->tags);
-		command->node.cpu = entry->node->cpu;
-		command->node.memory = entry->node->memory;
-		command->node.port_low = entry->node->port_low;
-		command->node.port_high = entry->node->port_high;
+		decode_node(entry->node, command);
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_CONFIGURATION:
 		return decode_configuration(entry->configuration, arena, command, error);

@@ -1,4 +1,4 @@
-foreach(test machine machine_versions scopes instance_checkpoints reducer ending group keys secrets topics job_tasks job_calls job_runs job_rollouts)
+foreach(test machine machine_clock machine_versions scopes instance_checkpoints reducer ending group keys secrets topics job_tasks job_calls job_runs job_rollouts)
   clusterd_unit_test(${test} clusterd_coordinator)
   target_sources(test_${test} PRIVATE ${support}/machine_fixture.c)
   target_link_libraries(test_${test} PRIVATE PkgConfig::SQLITE)

@@ -38,7 +38,7 @@ static void completes_many(struct machine_fixture *fixture, uint32_t first, uint
 
 static void expires_all(struct machine_fixture *fixture)
 {
-	fixture->now += 8 * 24 * 3600 * 1000ll;
+	idles(fixture, 8 * 24 * 3600 * 1000ll);
 	for (int i = 0; machine_has_expired(fixture->machine, fixture->now) > 0; i++) {
 		assert_true(i < 10);
 		expires(fixture);

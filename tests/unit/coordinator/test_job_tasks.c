@@ -594,7 +594,7 @@ static void finished_jobs_go_after_a_while(void **state)
 	uint64_t job = runs(fixture, ONE);
 	places(fixture, job, 0, NODE_A);
 	exits(fixture, 1, 0);
-	fixture->now += 8ll * 24 * 3600 * 1000;
+	idles(fixture, 8ll * 24 * 3600 * 1000);
 	runs(fixture, ONE);
 	expires(fixture);
 	assert_tells(fixture, "SELECT count(*), (SELECT count(*) FROM allocation) FROM job", "1|0");

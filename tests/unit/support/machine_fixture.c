@@ -128,6 +128,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 	case EFFECT_PLACEMENT_REFUSED:
 		buffer_format(out, "%srefused %" PRIu64 "/%u", out->size > 0 ? ", " : "", effect->job, effect->task);
 		return;
+	case EFFECT_CLOCK_CORRECTED:
 	case EFFECT_NODE_CHANGED:
 	case EFFECT_PAUSE_CHANGED:
 	case EFFECT_FAILING:
@@ -311,6 +312,16 @@ void passes(struct machine_fixture *fixture, msec time)
 {
 	fixture->now += time;
 	machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_TIMERS});
+}
+
+void idles(struct machine_fixture *fixture, msec time)
+{
+	machine_fixture_begin(fixture);
+	for (msec end = fixture->now + time; fixture->now < end;) {
+		fixture->now = msec_earlier(end, fixture->now + machine_jump_threshold(fixture->machine) / 2);
+		machine_fixture_apply(fixture, &(struct command){.kind = COMMAND_NOOP});
+	}
+	machine_fixture_commit(fixture);
 }
 
 void cancels(struct machine_fixture *fixture, uint64_t instance)

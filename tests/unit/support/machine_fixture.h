@@ -51,6 +51,7 @@ void times_out(struct machine_fixture *fixture, uint64_t instance, uint32_t ref,
 void fails_to_start(struct machine_fixture *fixture, uint64_t instance, uint32_t ref, uint64_t attempt);
 void results(struct machine_fixture *fixture, uint64_t instance, const struct command_returned *returned, size_t count);
 void passes(struct machine_fixture *fixture, msec time); /* and timers fire */
+void idles(struct machine_fixture *fixture, msec time);  /* with the entries of an idle leader, so that it is no jump */
 void cancels(struct machine_fixture *fixture, uint64_t instance);
 void retries(struct machine_fixture *fixture, uint64_t instance);
 void renews(struct machine_fixture *fixture, uint64_t instance); /* retries it, with the newest versions of processes */

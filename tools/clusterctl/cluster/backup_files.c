@@ -1,4 +1,5 @@
 /* The stored files that belong to a backup. They are kept in the directory BACKUP.files, each named after its SHA-256. */
+#include "backup.h"
 #include "base/memory.h"
 #include "catalog/tables/file_references.h"
 #include "executor/files/file_io.h"
@@ -35,7 +36,41 @@ static int list_files(const char *backup, struct file_ids *ret_files, size_t *re
 		ret_files->all[kept++] = ret_files->all[i];
 	}
 	ret_files->count = kept;
-	return code < 0 ? code : 0;
+	return code;
+}
+
+static bool is_intact(const char *path, const char *hash)
+{
+	char found[DIGEST_SIZE];
+	int descriptor = open(path, O_RDONLY | O_CLOEXEC);
+	bool intact = descriptor >= 0 && backup_digest(descriptor, UINT64_MAX, found) == 0 && strcmp(found, hash) == 0;
+	if (descriptor >= 0)
+		close(descriptor);
+	return intact;
+}
+
+int verify_backup_files(const char *backup, struct error *error)
+{
+	struct file_ids files = {0};
+	size_t count = 0;
+	size_t bad = 0;
+	char *directory = mem_format("%s.files", backup);
+	int code = access(directory, F_OK) == 0 ? list_files(backup, &files, &count, error) : 0;
+	for (size_t i = 0; i < files.count && code == 0; i++) {
+		char *path = mem_format("%s/%s", directory, files.all[i].hash);
+		bool expected = files.all[i].size != FILE_SIZE_UNKNOWN || access(path, F_OK) == 0;
+		if (expected && !is_intact(path, files.all[i].hash) && bad++ == 0)
+			fprintf(stderr, "clusterctl: %s is missing or damaged\n", path);
+		mem_free(path);
+	}
+	if (bad > 0)
+		code = error_set(error, ERR_CORRUPT,
+		                 "%zu of the backup's stored files are missing or damaged in %s; save it again with "
+		                 "--with-files",
+		                 bad, directory);
+	file_ids_finish(&files);
+	mem_free(directory);
+	return code;
 }
 
 static int download_all(struct context *context, const struct file_ids *files, const char *directory)
@@ -46,10 +81,8 @@ static int download_all(struct context *context, const struct file_ids *files, c
 		return error_set(&context->error, ERR_IO, "cannot create %s: %s", directory, strerror(errno));
 	for (size_t i = 0; i < files->count; i++) {
 		const struct file_id *file = &files->all[i];
-		struct stat status;
 		char *path = mem_format("%s/%s", directory, file->hash);
-		bool there = stat(path, &status) == 0 && (uint64_t)status.st_size == file->size;
-		int code = there ? 0 : download_file(context, file->hash, path, 0600);
+		int code = is_intact(path, file->hash) ? 0 : download_file(context, file->hash, path, 0600);
 		mem_free(path);
 		if (code != 0 && code != ERR_NOT_FOUND)
 			return code;

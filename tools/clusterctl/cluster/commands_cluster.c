@@ -182,6 +182,13 @@ static const struct command_line commands[] = {
 		.values_max = 2,
 		.run = run_setting_set,
 	},
+	{
+		.words = "time correct",
+		.usage = "",
+		.summary = "set the cluster's time back to the servers' clocks, after these were ahead",
+		.example = "clusterctl time correct",
+		.run = run_time_correct,
+	},
 };
 
 const struct command_topic commands_cluster = {"Cluster", commands, sizeof commands / sizeof commands[0]};

@@ -22,6 +22,7 @@ int run_cluster_secret_use(struct context *context, const struct arguments *argu
 int run_cluster_secret_remove(struct context *context, const struct arguments *arguments);
 int run_cluster_secret_status(struct context *context, const struct arguments *arguments);
 int run_setting_list(struct context *context, const struct arguments *arguments);
+int run_time_correct(struct context *context, const struct arguments *arguments);
 int run_setting_set(struct context *context, const struct arguments *arguments);
 
 #endif

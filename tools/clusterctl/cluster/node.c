@@ -1,3 +1,4 @@
+#include "backup.h"
 #include "files.h"
 
 #include "base/duration.h"
@@ -314,7 +315,8 @@ static char *setting_value(const char *name, const char *text)
 	if (strcmp(name, "value_max") == 0 || strcmp(name, "change_bytes_kept") == 0) {
 		if (quantity_bytes(slice_of(text), INT64_MAX, &bytes))
 			return mem_format("%" PRIu64, bytes);
-	} else if (strcmp(name, "require_tls") == 0 || strcmp(name, "allow_plaintext_peers") == 0) {
+	} else if (strcmp(name, "require_tls") == 0 || strcmp(name, "allow_plaintext_peers") == 0 ||
+	           strcmp(name, "paused") == 0) {
 		static const char *const words[] = {"false", "true", "0", "1", "no", "yes", "off", "on"};
 		for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
 			if (strcasecmp(text, words[i]) == 0)
@@ -389,7 +391,8 @@ static int ask_copy(struct context *context, struct reply *ret_reply)
 	return client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
 }
 
-static int receive_file(struct context *context, FILE *file, const char *path, unsigned long long *ret_size)
+static int receive_file(struct context *context, FILE *file, const char *path, struct digest *digest,
+                        unsigned long long *ret_size)
 {
 	struct reply reply;
 	int code = ask_copy(context, &reply);
@@ -401,6 +404,8 @@ static int receive_file(struct context *context, FILE *file, const char *path, u
 		bool more = reply.response->more;
 		size_t written = reply.payload.size != 0 ? fwrite(reply.payload.data, 1, reply.payload.size, file) : 0;
 		*ret_size += written;
+		if (digest != NULL)
+			digest_add(digest, reply.payload);
 		if (written != reply.payload.size)
 			code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
 		reply_finish(&reply);
@@ -442,7 +447,12 @@ static int save(struct context *context, const char *path, unsigned long long *r
 	FILE *file = descriptor >= 0 ? fdopen(descriptor, "w") : NULL;
 	if (file == NULL)
 		return error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
-	int code = receive_file(context, file, path, ret_size);
+	/* A regular file gets its checksum when it has been trimmed. */
+	struct digest *digest = unfinished == NULL ? digest_create() : NULL;
+	int code = receive_file(context, file, path, digest, ret_size);
+	if (code == 0 && digest != NULL)
+		*ret_size += backup_checksum_write(file, digest);
+	digest_destroy(digest);
 	if (code == 0 && (fflush(file) != 0 || (unfinished != NULL && fsync(descriptor) != 0)))
 		code = error_set(&context->error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
 	fclose(file);

@@ -1,4 +1,5 @@
 /* Backups in files, without a node. */
+#include "backup.h"
 #include "files.h"
 
 #include "base/json.h"
@@ -89,17 +90,23 @@ static int describe(const char *path, struct buffer *out, struct error *error)
 	struct query_reader *reader = NULL;
 	uint64_t size = 0;
 	uint64_t hash = 0;
+	bool checksum = false;
 	int code = catalog_facts_read(path, &facts, error);
 	if (code == 0)
+		code = backup_checksum_verify(path, &checksum, error);
+	if (code == 0)
 		code = catalog_check(path, error);
+	if (code == 0)
+		code = verify_backup_files(path, error);
 	if (code == 0)
 		code = catalog_file_hash(path, &size, &hash, error);
 	if (code == 0)
 		code = query_reader_open(path, &reader, error);
 	buffer_format(out, "{\"cluster\":\"%s\",\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64, facts.cluster_id,
 	              facts.applied_index, facts.applied_term);
-	buffer_format(out, ",\"schema_version\":%" PRIu64 ",\"size\":%" PRIu64 ",\"xxh3\":\"%016" PRIx64 "\",\"members\":",
-	              facts.schema_version, size, hash);
+	buffer_format(out, ",\"schema_version\":%" PRIu64 ",\"size\":%" PRIu64 ",\"xxh3\":\"%016" PRIx64 "\"", facts.schema_version,
+	              size, hash);
+	buffer_format(out, ",\"checksum\":\"%s\",\"members\":", checksum ? "verified" : "none");
 	if (code == 0)
 		code = list_members(reader, out, error);
 	buffer_append_string(out, ",\"tables\":");
@@ -143,10 +150,10 @@ int trim_backup(const char *path, unsigned long long *size, struct error *error)
 	struct stat status;
 	int code = catalog_facts_read(path, &facts, error);
 	catalog_facts_finish(&facts);
-	if (code == ERR_VERSION) /* from a newer server: keep it as it is */
-		return 0;
 	if (code == 0)
 		code = catalog_trim_backup(path, error);
+	if (code == 0 || code == ERR_VERSION) /* one from a newer server is not trimmed */
+		code = backup_checksum_append(path, error);
 	if (code == 0 && stat(path, &status) == 0)
 		*size = (unsigned long long)status.st_size;
 	return code;
@@ -164,6 +171,63 @@ int run_snapshot_inspect(struct context *context, const struct arguments *argume
 	return code == 0 ? EXIT_DONE : report(context);
 }
 
+static int verify(const char *path, struct error *error)
+{
+	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
+	bool checksum;
+	int code = catalog_facts_read(path, &facts, error);
+	catalog_facts_finish(&facts);
+	return code != 0 ? code : backup_checksum_verify(path, &checksum, error);
+}
+
+#define NAMES_SHOWN "20"
+#define REVIVED(name, rows)                                                                                            \
+	"SELECT n || ' (' || (SELECT group_concat(x, ', ') FROM (SELECT " name " AS x " rows " ORDER BY 1"             \
+	" LIMIT " NAMES_SHOWN ")) || iif(n > " NAMES_SHOWN ", ', ...)', ')')"                                          \
+	" FROM (SELECT count(*) AS n " rows ") WHERE n > 0"
+
+/* The backup cannot know what was ended after it was taken, so everything that is in force is listed. */
+static void tell_revived(const char *path)
+{
+	static const struct {
+		const char *what;
+		const char *remedy;
+		const char *sql;
+	} kinds[] = {
+		{"tokens", "token revoke",
+	         REVIVED("name", "FROM token WHERE expires_ms IS NULL OR expires_ms > unixepoch() * 1000")},
+		{"secrets", "secret put, secret delete", REVIVED("name", "FROM secret")},
+		{"schedules", "job stop", REVIVED("name", "FROM job WHERE type = 'periodic' AND state = 'running'")},
+		{"jobs", "job stop",
+	         REVIVED("name", "FROM job WHERE type <> 'periodic' AND state IN ('pending', 'running')")},
+		{"workflows", "workflow cancel",
+	         REVIVED("process || ' ' || id", "FROM pi_instance WHERE finished_ms IS NULL")},
+		{"settings", "setting set", REVIVED("name || '=' || value", "FROM setting")},
+	};
+	struct query_reader *reader;
+	struct error error;
+	bool any = false;
+	if (query_reader_open(path, &reader, &error) != 0)
+		return;
+	for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+		struct buffer rows = BUFFER_EMPTY;
+		struct buffer text = BUFFER_EMPTY;
+		/* A backup of an earlier release lacks some of the tables. */
+		if (ask(reader, kinds[i].sql, &rows, &error) == 0 && json_kind(only_value(&rows)) == JSON_STRING) {
+			if (!any)
+				fprintf(stderr, "clusterctl: these are in force again, even if they were revoked, stopped or "
+				                "changed after the backup:\n");
+			any = true;
+			json_unquote(&text, only_value(&rows));
+			fprintf(stderr, "  %s: %s; see clusterctl %s\n", kinds[i].what, buffer_string(&text),
+			        kinds[i].remedy);
+		}
+		buffer_finish(&rows);
+		buffer_finish(&text);
+	}
+	query_reader_close(reader);
+}
+
 int run_snapshot_restore(struct context *context, const struct arguments *arguments)
 {
 	struct restored restored;
@@ -171,13 +235,18 @@ int run_snapshot_restore(struct context *context, const struct arguments *argume
 		fprintf(stderr, "clusterctl: specify the new data directory with --data-dir DIR\n");
 		return EXIT_USAGE;
 	}
-	if (restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, &restored, &context->error) != 0 ||
+	bool paused = flag_value(arguments, "--paused") != NULL;
+	if (verify(arguments->values[0], &context->error) != 0 ||
+	    restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, paused, &restored, &context->error) != 0 ||
 	    restore_backup_files(arguments->values[0], context->data_dir, &context->error) != 0)
 		return report(context);
 	printf("%s\n", restored.cluster_id);
 	fflush(stdout);
+	tell_revived(arguments->values[0]);
 	fprintf(stderr, "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64 "; start it with:\n",
 	        context->data_dir, restored.node_id, restored.index);
 	fprintf(stderr, "  clusterd --data-dir %s\n", context->data_dir);
+	if (paused)
+		fprintf(stderr, "It starts no job, schedule or step until you run:\n  clusterctl setting set paused false\n");
 	return EXIT_DONE;
 }

@@ -67,6 +67,8 @@ static const struct command_line commands[] = {
 		.example = "clusterctl snapshot restore backup.db --data-dir /var/lib/clusterd",
 		.values_min = 1,
 		.values_max = 1,
+		.flags = {{"--paused", NULL, NULL,
+                           "start no job, schedule or step until `setting set paused false`; for drills"}},
 		.run = run_snapshot_restore,
 	},
 };

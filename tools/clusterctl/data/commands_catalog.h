@@ -15,7 +15,7 @@ int run_snapshot_save(struct context *context, const struct arguments *arguments
 int run_snapshot_inspect(struct context *context, const struct arguments *arguments);
 int run_snapshot_restore(struct context *context, const struct arguments *arguments);
 
-/* Shrinks a downloaded backup (catalog_trim_backup), and updates its size. */
+/* Shrinks a downloaded backup (catalog_trim_backup), appends its checksum, and updates its size. */
 int trim_backup(const char *path, unsigned long long *size, struct error *error);
 
 #endif

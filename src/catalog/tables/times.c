@@ -1,0 +1,79 @@
+/* Moves the times that a clock which was ahead has left in the catalog: those that decide when something is due or
+ * expires, and those that are shown beside them. coordinator/state/clock.c changes the copies in memory, and must agree
+ * with these statements. Instances and jobs that finished earlier are not read. */
+#include "catalog/tables/times.h"
+
+#include "catalog/statement.h"
+#include "catalog/tables/pending.h"
+
+/* ?1, ?2 and ?3 are the members of struct time_shift. */
+#define EVENT(column) " " #column " = iif(" #column " > ?1, max(" #column " - ?2, ?3), " #column ")"
+#define DEADLINE(column) " " #column " = iif(" #column " > ?1, max(" #column " - ?2, ?1), " #column ")"
+#define RECENT "(finished_ms IS NULL OR finished_ms > ?1)"
+#define OF_RECENT "instance IN (SELECT id FROM pi_instance WHERE " RECENT ")"
+#define EARLIER_SLEEP "(kind = 'sleep' AND called_ms <= ?1)"
+
+static const char floor_sql[] =
+	"SELECT max(1, ifnull((SELECT max(finished_ms) FROM pi_instance WHERE finished_ms <= ?1), 0),"
+	" ifnull((SELECT max(time_ms) FROM pi_history WHERE " OF_RECENT " AND time_ms <= ?1), 0),"
+	" ifnull((SELECT max(finished_ms) FROM allocation WHERE finished_ms <= ?1), 0),"
+	" ifnull((SELECT max(ifnull(started_ms, placed_ms)) FROM allocation WHERE " RECENT
+	"  AND ifnull(started_ms, placed_ms) <= ?1), 0),"
+	" ifnull((SELECT max(submitted_ms) FROM job WHERE " RECENT " AND submitted_ms <= ?1), 0))";
+
+/* clang-format off */
+static const char *const updates[] = {
+	"UPDATE timer SET" DEADLINE(due_ms) " WHERE NOT EXISTS"
+	" (SELECT 1 FROM pi_call AS c WHERE c.instance = timer.instance AND c.ref = timer.ref AND " EARLIER_SLEEP ")"
+	" AND NOT (ref = 0 AND EXISTS"
+	" (SELECT 1 FROM pi_instance WHERE id = timer.instance AND phase = 'delayed' AND started_ms <= ?1))",
+	"UPDATE pi_instance SET" DEADLINE(due_ms) " WHERE " RECENT " AND started_ms > ?1 AND due_ms > ?1",
+	"UPDATE pi_call SET" DEADLINE(due_ms) " WHERE " OF_RECENT " AND due_ms > ?1 AND NOT " EARLIER_SLEEP,
+	"UPDATE pi_call SET" EVENT(called_ms) "," EVENT(started_ms) "," EVENT(returned_ms)
+	" WHERE " OF_RECENT " AND (called_ms > ?1 OR started_ms > ?1 OR returned_ms > ?1)",
+	"UPDATE pi_history SET" EVENT(time_ms) " WHERE " OF_RECENT " AND time_ms > ?1",
+	"UPDATE pi_checkpoint SET" EVENT(oldest_ms) " WHERE oldest_ms > ?1",
+	"UPDATE pi_instance SET" EVENT(started_ms) "," EVENT(finished_ms)
+	" WHERE " RECENT " AND (started_ms > ?1 OR finished_ms > ?1)",
+	"UPDATE OR REPLACE rate_window SET" EVENT(time_ms) " WHERE time_ms > ?1",
+	"UPDATE OR REPLACE rate_value_window SET" EVENT(time_ms) " WHERE time_ms > ?1",
+	"UPDATE job SET" EVENT(submitted_ms) "," EVENT(started_ms) "," EVENT(finished_ms) " WHERE " RECENT,
+	"UPDATE allocation SET" EVENT(placed_ms) "," EVENT(started_ms) "," EVENT(finished_ms) "," EVENT(window_ms)
+	" WHERE " RECENT,
+	"UPDATE job_task SET" EVENT(window_ms) "," DEADLINE(due_ms),
+	"UPDATE rollout SET" EVENT(started_ms) "," EVENT(finished_ms),
+	"UPDATE node SET" DEADLINE(drain_until_ms),
+	"UPDATE token SET" EVENT(created_ms) "," DEADLINE(expires_ms) " WHERE created_ms > ?1",
+	"UPDATE audit SET" EVENT(time_ms) " WHERE time_ms > ?1",
+	"UPDATE idempotency_key SET" EVENT(created_ms) " WHERE created_ms > ?1",
+};
+/* clang-format on */
+
+/* A statement that returns a row sets the floor. */
+static int run(struct catalog *catalog, const char *sql, struct time_shift *shift)
+{
+	const msec values[] = {shift->now, shift->back, shift->floor};
+	sqlite3_stmt *statement = NULL;
+	int code = sqlite3_prepare_v2(catalog->database, sql, -1, &statement, NULL);
+	for (int i = 0; i < 3 && code == SQLITE_OK && i < sqlite3_bind_parameter_count(statement); i++)
+		bind_number(statement, i + 1, (uint64_t)values[i]);
+	if (code == SQLITE_OK)
+		code = sqlite3_step(statement);
+	if (code == SQLITE_ROW)
+		shift->floor = (msec)column_number(statement, 0);
+	int result = code == SQLITE_ROW || code == SQLITE_DONE ? 0 : catalog_failure(catalog, code, "write to");
+	sqlite3_finalize(statement);
+	return result;
+}
+
+int catalog_shift_times(struct catalog *catalog, struct time_shift *shift)
+{
+	int result = catalog_resume(catalog);
+	if (result == 0)
+		result = pending_write_all(catalog);
+	if (result == 0)
+		result = run(catalog, floor_sql, shift);
+	for (size_t i = 0; i < sizeof updates / sizeof updates[0] && result == 0; i++)
+		result = run(catalog, updates[i], shift);
+	return result;
+}

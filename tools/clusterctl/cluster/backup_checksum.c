@@ -1,0 +1,94 @@
+/* The checksum of a backup is a line of text after the last page of the database, with the SHA-256 of all pages. SQLite
+ * reads only as many pages as the file's header counts, so the backup remains an ordinary database, and the line can be
+ * added to one that is written to a pipe. A file that ends at a page boundary has no checksum. */
+#include "backup.h"
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LINE_START "\nclusterd backup sha256 "
+#define LINE_SIZE (sizeof LINE_START - 1 + DIGEST_SIZE)
+#define SMALLEST_PAGE 512
+#define READ_SIZE (1U << 20)
+
+static void format_line(const char *hash, char ret_line[LINE_SIZE + 1])
+{
+	snprintf(ret_line, LINE_SIZE + 1, LINE_START "%.64s\n", hash);
+}
+
+int backup_digest(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE])
+{
+	struct digest *digest = digest_create();
+	char *block = mem_alloc(READ_SIZE);
+	ssize_t got;
+	while ((got = file_read_all(descriptor, block, size < READ_SIZE ? size : READ_SIZE)) > 0) {
+		digest_add(digest, (struct slice){block, (size_t)got});
+		size -= (uint64_t)got;
+	}
+	digest_end(digest, ret_hash);
+	digest_destroy(digest);
+	mem_free(block);
+	return got == 0 ? 0 : -1;
+}
+
+size_t backup_checksum_write(FILE *file, struct digest *digest)
+{
+	char hash[DIGEST_SIZE];
+	char line[LINE_SIZE + 1];
+	digest_end(digest, hash);
+	format_line(hash, line);
+	return fwrite(line, 1, LINE_SIZE, file);
+}
+
+int backup_checksum_append(const char *path, struct error *error)
+{
+	char hash[DIGEST_SIZE] = "";
+	char line[LINE_SIZE + 1];
+	int descriptor = open(path, O_RDWR | O_CLOEXEC);
+	bool hashed = descriptor >= 0 && backup_digest(descriptor, UINT64_MAX, hash) == 0;
+	int code = 0;
+	format_line(hash, line);
+	if (!hashed || file_write_all(descriptor, slice_of(line)) != 0 || fsync(descriptor) != 0)
+		code = error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
+	if (descriptor >= 0)
+		close(descriptor);
+	return code;
+}
+
+static int verify(int descriptor, const char *path, bool *ret_present, struct error *error)
+{
+	char hash[DIGEST_SIZE];
+	char expected[LINE_SIZE + 1];
+	char found[SMALLEST_PAGE];
+	struct stat status;
+	if (descriptor < 0 || fstat(descriptor, &status) != 0)
+		return error_set(error, ERR_IO, "cannot open %s: %s", path, strerror(errno));
+	size_t rest = (size_t)(status.st_size % SMALLEST_PAGE);
+	*ret_present = rest != 0;
+	if (rest == 0)
+		return 0;
+	if (backup_digest(descriptor, (uint64_t)status.st_size - rest, hash) != 0 ||
+	    file_read_all(descriptor, found, rest) != (ssize_t)rest)
+		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	format_line(hash, expected);
+	if (rest == LINE_SIZE && memcmp(found, expected, LINE_SIZE) == 0)
+		return 0;
+	return error_set(error, ERR_CORRUPT,
+	                 "%s is damaged: it does not match its checksum, so it has changed since it was saved; use "
+	                 "another backup",
+	                 path);
+}
+
+int backup_checksum_verify(const char *path, bool *ret_present, struct error *error)
+{
+	int descriptor = open(path, O_RDONLY | O_CLOEXEC);
+	int code = verify(descriptor, path, ret_present, error);
+	if (descriptor >= 0)
+		close(descriptor);
+	return code;
+}
