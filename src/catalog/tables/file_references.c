@@ -10,8 +10,9 @@
 #define BUSY_TIMEOUT_MS 5000
 
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
-static const char tables_sql[] = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-				 "name NOT IN ('kv', 'kv_change', 'file', 'pi_history', 'session', 'allocation')";
+static const char tables_sql[] =
+	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
+	"name NOT IN ('kv', 'kv_change', 'file', 'unit', 'process', 'pi_history', 'session', 'allocation')";
 
 struct search {
 	sqlite3 *database;
@@ -123,6 +124,9 @@ int catalog_file_references(const char *path, file_reference_found *found, void 
 		code = each_row(&search, "SELECT hash FROM file WHERE hash GLOB '*:*'", take_attachment);
 	if (code == SQLITE_OK)
 		code = each_row(&search, tables_sql, take_table);
+	if (code ==
+	    SQLITE_OK) /* The hash in the source of a job is that of its program, which only active jobs keep. */
+		code = each_row(&search, "SELECT * FROM process WHERE kind <> 'job'", take_row);
 	if (code != SQLITE_OK)
 		result = sqlite_read_failure(search.database, code, error, "read", path);
 	sqlite3_close(search.database);

@@ -43,6 +43,7 @@ struct fetch {
 	enum fetch_state state;
 	bool wanted; /* somebody is to be told */
 	bool told;
+	bool corrupt;  /* a node has sent other bytes */
 	bool checking; /* it waits for the check of the copy that is here */
 	struct slice *at; /* names, in the arena */
 	size_t at_count;
@@ -96,7 +97,7 @@ static void ends(struct fetch *fetch, enum fetch_state how)
 
 /* --- the nodes ----------------------------------------------------------------------------------------------------- */
 
-static void request_piece(struct fetch *fetch, uint64_t offset)
+static void request_piece(struct fetch *fetch, uint64_t offset, uint32_t size)
 {
 	struct programs *programs = fetch->programs;
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -106,7 +107,7 @@ static void request_piece(struct fetch *fetch, uint64_t offset)
 	body.node = fetch->sources[fetch->source];
 	body.hash = fetch->hash;
 	body.offset = offset;
-	body.size = PROGRAM_PIECE_MAX;
+	body.size = size;
 	request.timeout_ms = ANSWER_MS;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM;
 	request.read_program = &body;
@@ -116,7 +117,7 @@ static void request_piece(struct fetch *fetch, uint64_t offset)
 static void ask(struct fetch *fetch)
 {
 	move(fetch, FETCH_ASKS, 2 * ANSWER_MS);
-	request_piece(fetch, fetch->part->offset);
+	request_piece(fetch, fetch->part->offset, PROGRAM_PIECE_MAX);
 }
 
 /* The next piece travels while this one is being written. */
@@ -128,7 +129,7 @@ static void give(struct fetch *fetch, struct slice bytes)
 	buffer_clear(&fetch->ahead);
 	fetch->stream = 0;
 	if (bytes.size > 0 && next < fetch->size)
-		request_piece(fetch, next);
+		request_piece(fetch, next, PROGRAM_PIECE_MAX);
 }
 
 static void is_written(struct job *job)
@@ -144,6 +145,8 @@ static void is_written(struct job *job)
 		part_destroy(fetch->part);
 		fetch->part = NULL;
 		move(fetch, FETCH_NEXT, 0);
+		fetch->corrupt = true;
+		request_piece(fetch, 0, 0); /* makes that node check its copy; the response is ignored */
 	} else if (code != 0) {
 		ends(fetch, FETCH_FAILED);
 	} else if (fetch->part->offset == fetch->size) {
@@ -173,7 +176,7 @@ static void ask_or_open(struct fetch *fetch)
 
 static void give_up(struct fetch *fetch)
 {
-	if (fetch->error.code == ERR_NOT_FOUND && program_has_damaged_copy(fetch->programs, fetch->hash))
+	if (fetch->error.code == ERR_NOT_FOUND && (fetch->corrupt || program_has_damaged_copy(fetch->programs, fetch->hash)))
 		error_set(&fetch->error, ERR_CORRUPT,
 		          "the stored copy is damaged, and no reachable node has an intact one; upload it again");
 	ends(fetch, FETCH_FAILED);

@@ -33,7 +33,7 @@ struct move {
 	size_t announced;
 	bool fetching;  /* it waits for the item at `at` */
 	bool only_copy; /* no other node keeps the files */
-	uint64_t since; /* a ticket: only checks that have ended after it count */
+	uint64_t since; /* a ticket: only checks that began after it count */
 	bool queued;    /* it waits for disk space, and has nothing in its directory */
 	bool has_queued;
 	unsigned lone_tries;

@@ -37,8 +37,9 @@ struct check {
 	struct programs *programs;
 	char hash[DIGEST_SIZE];
 	char *path;
-	bool wanted;  /* something waits for it; otherwise it belongs to the scrub */
-	bool running; /* the thread has it */
+	bool wanted;     /* something waits for it; otherwise it belongs to the scrub */
+	bool running;    /* the thread has it */
+	uint64_t ticket; /* drawn when it began to read for those that wait; 0: it has not */
 	struct held_request *held;
 	size_t budget; /* bytes for the next job */
 	int file;
@@ -94,15 +95,19 @@ static bool stat_stored(const struct programs *programs, const char *hash, struc
 	return found;
 }
 
+/* `ticket` and `status` are from before the file was read. */
+static void note_intact(struct programs *programs, struct stored *stored, uint64_t ticket, const struct stat *status)
+{
+	stored->verified = ticket;
+	stored->fresh_until = status->st_size >= LARGE_SIZE ? loop_now(programs->loop) + FRESH_MS : 0;
+	stored->changed = status->st_ctim;
+}
+
 void program_note_intact(struct programs *programs, struct stored *stored)
 {
-	struct stat status;
-	stored->verified = ++programs->ticket;
-	stored->fresh_until = 0;
-	if (stat_stored(programs, stored->hash, &status) && status.st_size >= LARGE_SIZE) {
-		stored->fresh_until = loop_now(programs->loop) + FRESH_MS;
-		stored->changed = status.st_ctim;
-	}
+	struct stat status = {0};
+	stat_stored(programs, stored->hash, &status);
+	note_intact(programs, stored, ++programs->ticket, &status);
 }
 
 bool program_is_verified(struct programs *programs, const char *hash, uint64_t since)
@@ -147,8 +152,8 @@ static const struct error *conclude(struct check *check)
 	}
 	if (check->file >= 0 && status.st_ino != check->status.st_ino)
 		return NULL; /* a new copy has replaced it meanwhile */
-	if (check->error.code == 0)
-		program_note_intact(programs, stored);
+	if (check->error.code == 0 && check->wanted)
+		note_intact(programs, stored, check->ticket, &check->status);
 	else if (check->error.code == ERR_CORRUPT)
 		set_aside(check, stored);
 	return check->error.code == ERR_IO ? &check->error : NULL;
@@ -174,8 +179,24 @@ static void destroy(struct check *check)
 	mem_free(check);
 }
 
+/* What the scrub has read may be from long ago. */
+static bool must_start_again(const struct check *check)
+{
+	return check->wanted && check->ticket == 0;
+}
+
 static void run(struct check *check)
 {
+	if (must_start_again(check)) {
+		if (check->file >= 0)
+			close(check->file);
+		digest_destroy(check->digest);
+		check->digest = digest_create();
+		check->file = -1;
+		check->ended = false;
+		check->error = (struct error){0};
+		check->ticket = ++check->programs->ticket;
+	}
 	check->running = true;
 	check->budget = check->wanted ? SLICE_SIZE : SCRUB_SLICE_SIZE;
 	jobs_give(check->programs->movers, &check->job);
@@ -188,7 +209,7 @@ static void on_slice(struct job *job)
 	check->running = false;
 	if (programs->closing)
 		return;
-	if (!check->ended && check->wanted) {
+	if (must_start_again(check) || (!check->ended && check->wanted)) {
 		run(check);
 		return;
 	}
