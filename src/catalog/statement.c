@@ -205,6 +205,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				 " next_ms = ?14 WHERE id = ?1",
 	[STATEMENT_JOB_BY_KEY] = "SELECT id, name = ?2 FROM job WHERE key = ?1",
 	[STATEMENT_JOB_ARGS] = "SELECT args FROM job WHERE id = ?1 AND args IS NOT NULL",
+	[STATEMENT_JOB_VERSION] = "SELECT version, name = ?2 FROM job WHERE key = ?1",
 	[STATEMENT_JOB_STATE] = "SELECT state, coalesce(error, '') FROM job WHERE id = ?1",
 	[STATEMENT_JOBS_OPEN] = "SELECT " JOB_COLUMNS " FROM job WHERE finished_ms IS NULL ORDER BY id",
 	/* Of the oldest, those whose allocations are gone: not one after another until there are so many. */

@@ -344,7 +344,7 @@ const struct route workflow_routes[] = {
 	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}],no_retry?:string}",
 	 .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/retry", "retryInstance", "Resume a failed instance from its failed calls", handle_native,
-	 .request = BODY(RETRY),
+	 .request = BODY(RETRY), .response = "{warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE,
 		MEMBER("same_versions", AS_BOOL, "Keep the versions that it started with", .field = "same_versions"))},
 	{.method = NULL},

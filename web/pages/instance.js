@@ -21,13 +21,18 @@ const EVENTS_PER_PAGE = 100;
 /** Values up to this length are wrapped instead of indented, to leave room for the timeline. */
 const SUMMARY_WIDTH = 240;
 
+/** A column that is null on a server with an older schema. @param {string} name */
+const newerColumn = (name) =>
+  `(SELECT (SELECT ${name} FROM pi_instance WHERE id = ?1) FROM (SELECT NULL AS ${name})) AS ${name}`;
+
 /** @param {string} id @param {ReturnType<typeof cachedRow>} values */
 async function load(id, values) {
   const missing = `There is no workflow instance ${id}. Finished instances are deleted after the retention period.`;
   const [instance, calls, signals] = await Promise.all([
     sqlRow(
       missing,
-      "SELECT id, key, process, version, state, error, started_ms, finished_ms, priority FROM pi_instance WHERE id = ?1",
+      `SELECT id, key, process, version, state, error, started_ms, finished_ms, priority,
+        ${["queue", "phase", "due_ms"].map(newerColumn)} FROM pi_instance WHERE id = ?1`,
       id,
     ),
     sql(
@@ -146,6 +151,9 @@ function summary(view, { instance, calls, signals }) {
     ui.facts([
       ["Definition", ui.link(href(["definitions", process], { version }), `${process}@${version}`)],
       ["Key", key !== null && h("code", {}, key)],
+      ["Phase", instance.phase !== null && ui.badge(instance.phase)],
+      ["Queue", instance.queue !== null && h("code", {}, instance.queue)],
+      ["Delayed until", instance.due_ms !== null && timestamp(instance.due_ms).slice(0, 19)],
       ["Priority", priority ? priority : null],
       ["Started", timestamp(started_ms).slice(0, 19)],
       ["Duration", elapsed(started_ms, finished_ms)],

@@ -37,7 +37,7 @@ export const instancesTable = (instances) =>
     instances,
     [
       ["Workflow", ({ id, process }) => [process, ui.muted(` #${id}`)]],
-      ["State", ({ state }) => ui.badge(state)],
+      ["State", ({ state, phase }) => ui.badge(state === "running" ? (phase ?? state) : state)],
       ["Key", ({ key }) => (key === null ? ui.muted("–") : h("code", { title: key }, shorten(key, 28))), "optional"],
       ["Arguments or error", summary, "fill optional"],
       ["Started", ({ started_ms }) => ui.time(started_ms), "number"],

@@ -51,6 +51,11 @@ int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *r
 	return result < 0 ? result : 0;
 }
 
+int catalog_job_version(struct catalog *catalog, struct slice key, struct slice name, uint64_t *ret_version)
+{
+	return statement_by_key(catalog, STATEMENT_JOB_VERSION, key, name, ret_version);
+}
+
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out)
 {
 	sqlite3_stmt *statement;

@@ -19,6 +19,8 @@ int catalog_queue_leave(struct catalog *catalog, uint64_t instance);
 /* The instance whose turn it is, or 0 if the queue is empty. */
 int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *ret_instance);
 
+/* The version of the job with this key. Errors as catalog_job_by_key. */
+int catalog_job_version(struct catalog *catalog, struct slice key, struct slice name, uint64_t *ret_version);
 /* Appends the arguments of a job, if it has any. */
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out);
 

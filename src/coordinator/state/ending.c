@@ -467,6 +467,9 @@ int apply_retry(struct machine *machine, const struct command *command, struct a
 	int code = prepare_retry(machine, command, &retried, ret_answer, error);
 	if (code == 0 && ret_answer->code == 0)
 		code = reopen(machine, command->retry.instance, &retried, error);
+	if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)
+		ret_answer->text = text_create(SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
+		                                     " this workflow calls the newest versions of its processes\"}"));
 	text_release(retried.args);
 	text_release(retried.queue);
 	return code;

@@ -1,4 +1,4 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/control.h"
 #include "workflow/types/file_value.h"
 
 #include "base/memory.h"
@@ -192,7 +192,9 @@ static int cancel_instance(struct machine *machine, uint64_t instance, struct er
 {
 	const struct command command = {.kind = COMMAND_CANCEL, .cancel = {.instance = instance}};
 	struct answer ignored = {0};
-	int code = apply_cancel(machine, &command, &ignored, error);
+	/* apply_control also resumes a paused instance, whose undos would wait otherwise. */
+	int code = machine->version >= FEATURE_PAUSED_JOB_STEPS ? apply_control(machine, &command, &ignored, error)
+	                                                        : apply_cancel(machine, &command, &ignored, error);
 	text_release(ignored.text);
 	return code;
 }

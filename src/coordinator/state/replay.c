@@ -155,6 +155,10 @@ int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct 
 int machine_print_instance(struct machine *machine, uint64_t id, uint32_t step, struct buffer *out, struct error *error)
 {
 	struct instance *engine = NULL;
+	struct catalog_instance row;
+	if (catalog_instance_read(machine->catalog, id, &row) == 0 && row.step == 0 &&
+	    (row.queue.size != 0 || row.due_ms != 0))
+		return error_set(error, ERR_NOT_FOUND, "workflow %" PRIu64 " has not made its first step", id);
 	int code = replay_instance(machine, id, step, &engine, error);
 	if (code == 0)
 		instance_print(engine, out);

@@ -59,6 +59,9 @@ void request_unknown(const struct request *request, const char *what, struct sli
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
                   size_t word_count, struct buffer *ret_args, struct buffer *ret_warning);
 
+/* Whether request_args would accept them for this version. Nothing is answered. */
+bool request_args_fit(const struct request *request, const struct definition *definition, char **words, size_t word_count);
+
 /* request_files.c: whether the files that a value, or the attachments of a registration, refer to are on a majority of the
  * voters. If not, the request is refused, or handled again when they are. */
 bool request_files_ready(const struct request *request, struct slice shape, struct slice json);

@@ -203,6 +203,24 @@ bool request_args(const struct request *request, const struct definition *defini
 	return code == 0 && request_files_ready(request, definition->argument_files, buffer_slice(ret_args));
 }
 
+bool request_args_fit(const struct request *request, const struct definition *definition, char **words, size_t word_count)
+{
+	struct buffer written = BUFFER_EMPTY;
+	struct buffer accepted = BUFFER_EMPTY;
+	struct error error = {0};
+	struct slice json = request->payload.size != 0 ? request->payload : SLICE("{}");
+	int code = json.size > machine_settings(request->node->machine)->value_max ? ERR_LIMIT : 0;
+	if (code == 0 && word_count != 0) {
+		code = arguments_from_words(definition, (const char *const *)words, word_count, &written, NULL, &error);
+		json = buffer_slice(&written);
+	}
+	if (code == 0)
+		code = definition_accept_args(definition, json, &accepted, &error);
+	buffer_finish(&written);
+	buffer_finish(&accepted);
+	return code == 0;
+}
+
 void request_set_setting(const struct request *request)
 {
 	struct command command = {.kind = COMMAND_SET_SETTING};

@@ -6,7 +6,6 @@
 #include "base/json_writer.h"
 #include "coordinator/state/signals.h"
 #include "wire/start.h"
-#include "workflow/arguments.h"
 
 #include <inttypes.h>
 
@@ -61,27 +60,6 @@ static struct holder find_holder(const struct request *request, const struct def
 	                       row.finished_ms != 0};
 }
 
-/* Whether `workflow` accepts the arguments of the start. */
-static bool accepts_arguments(const struct request *request, const struct definition *workflow)
-{
-	const Clusterd__Wire__Start *body = request->message->start;
-	struct buffer written = BUFFER_EMPTY;
-	struct buffer accepted = BUFFER_EMPTY;
-	struct error error = {0};
-	struct slice json = request->payload.size != 0 ? request->payload : SLICE("{}");
-	int code = json.size > machine_settings(request->node->machine)->value_max ? ERR_LIMIT : 0;
-	if (code == 0 && body->n_words != 0) {
-		code = arguments_from_words(workflow, (const char *const *)body->words, body->n_words, &written, NULL,
-		                            &error);
-		json = buffer_slice(&written);
-	}
-	if (code == 0)
-		code = definition_accept_args(workflow, json, &accepted, &error);
-	buffer_finish(&written);
-	buffer_finish(&accepted);
-	return code == 0;
-}
-
 /* The signal goes into the log as it was sent, because apply reads it for the version that gets it. */
 static bool add_signal(const struct request *request, const struct definition *receiver, struct command *command)
 {
@@ -109,7 +87,8 @@ static void propose_start(const struct request *request, const struct definition
 	command.start.reuse_key = body->reuse_key || signals;
 	bool repeats = holder.workflow != NULL && !(holder.finished && command.start.reuse_key);
 	/* A repeat is compared with the first start, so it must get the defaults that the first start got. */
-	if (repeats && !signals && holder.workflow != workflow && accepts_arguments(request, holder.workflow)) {
+	if (repeats && !signals && holder.workflow != workflow &&
+	    request_args_fit(request, holder.workflow, body->words, body->n_words)) {
 		workflow = holder.workflow;
 		command.start.reuse_key = false;
 	}

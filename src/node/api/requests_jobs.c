@@ -1,16 +1,31 @@
 #include "node/api/handlers.h"
 
+#include "catalog/tables/control.h"
+
 #include "coordinator/state/jobs.h"
 
 #include <inttypes.h>
 
 /* Requests of jobs; to register and run what files declare is a registration (requests_change.c). */
 
+/* A repeat is compared with the first dispatch, so it must get the defaults that the first one got. */
+static const struct definition *version_to_dispatch(const struct request *request)
+{
+	const Clusterd__Wire__DispatchJob *body = request->message->dispatch_job;
+	const struct registry *registry = machine_registry(request->node->machine);
+	const struct definition *job = registry_find(registry, slice_of(body->name), body->version);
+	uint64_t version = 0;
+	if (job == NULL || body->key[0] == '\0' ||
+	    catalog_job_version(request->node->catalog, slice_of(body->key), job->name, &version) != 0)
+		return job;
+	const struct definition *first = registry_find(registry, job->name, (uint32_t)version);
+	return first != NULL && request_args_fit(request, first, body->words, body->n_words) ? first : job;
+}
+
 void request_dispatch_job(const struct request *request)
 {
 	const Clusterd__Wire__DispatchJob *body = request->message->dispatch_job;
-	const struct definition *job = registry_find(machine_registry(request->node->machine), slice_of(body->name),
-	                                             body->version);
+	const struct definition *job = version_to_dispatch(request);
 	struct error error = {0};
 	struct buffer args = BUFFER_EMPTY;
 	if (job == NULL) {

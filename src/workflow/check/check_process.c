@@ -301,6 +301,8 @@ static void warn_of_idle(const struct setting_context *context)
 		return;
 	warn(context, "fatal_exit_codes", "a pool child or worker prevents retries by responding with \"retry\": false");
 	warn(context, "result", "a pool child or worker sends the result in its response");
+	if (settings->pool_count == 0 && context->checker->version >= FEATURE_LIMIT_BY)
+		warn(context, "on", "a connected worker serves the process wherever it runs");
 	if (settings->pool_count > 0 && settings->stdout_form != STDOUT_JSON)
 		warn(context, "stdout", "children of a `pool` answer each call with a line of JSON");
 	for (size_t i = 0; settings->pool_count == 0 && i < sizeof names / sizeof names[0]; i++)

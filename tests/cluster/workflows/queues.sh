@@ -12,6 +12,7 @@ process Gate(name: Text) -> () { exec = ["sh", "-c", "until [ -e $work/\$0 ]; do
 process Part() -> Number { exec = ["echo", "3.0"] }
 workflow Say(word: Text) -> Text { Note(word) }
 workflow Hold() -> () { signal("go") as () }
+workflow Large() -> Number { len(each _ in range(5000) { sleep(0ms) }) }
 workflow Now() -> Number { 1 }
 workflow Fragile(name: Text) -> Text { Note(name) after Need(name) }
 workflow Saga(name: Text) -> () { done = Note("do") undo (Note("undo") after Gate(name))  signal("go") as () after done }
@@ -69,7 +70,7 @@ same "attempts are numbered on after a retry" \
 	"$(sql "SELECT json_extract(detail, '$.attempt') FROM pi_history WHERE instance = $fragile AND kind LIKE '%_failed'" | xargs)" "1 2 3 4"
 same "the call counts the same attempts" "$(sql "SELECT attempts FROM pi_call WHERE instance = $fragile")" 4
 touch fixed
-ctl workflow retry "$fragile"
+has "--same-versions warns when it cannot hold" "$(ctl workflow retry "$fragile" --same-versions 2>&1)" "cannot be kept"
 same "a retry in an empty queue runs" "$(ctl workflow wait "$fragile") $(take_notes)" '"fixed" fixed'
 
 broken=$(start Broken undo-1 --queue q)
@@ -96,6 +97,7 @@ same "until it has ended" "$(phase "$saga")" "cancelled -"
 
 late=$(start Saga x --delay 1h --queue q)
 same "a delayed instance waits" "$(phase "$late")" "running delayed"
+refused "showing its engine" "first step" workflow show "$late" --state
 same "it does not hold its queue" "$(start Now --queue q --wait)" 1
 ctl workflow cancel "$late"
 same "its timer ends with it" "$(phase "$late") $(sql "SELECT count(*) FROM timer")" "cancelled - 0"
@@ -123,6 +125,11 @@ ctl workflow delete "$first"
 same "delete removes all rows" "$(sql "SELECT count(*) FROM pi_instance WHERE id = $first
 	UNION SELECT count(*) FROM pi_history WHERE instance = $first UNION SELECT count(*) FROM pi_call WHERE instance = $first")" 0
 refused "deleting it again" "no workflow" workflow delete "$first"
+start Large --key large --wait >/dev/null
+ctl workflow delete large
+deleted() { [ "$(sql "SELECT count(*) FROM pi_instance WHERE process = 'Large'")" = 0 ]; }
+same "a large instance loses its key immediately" "$(sql "SELECT count(*) FROM pi_instance WHERE key = 'large'")" 0
+patience=60 until_true "and its rows soon" deleted
 refused "reuse without a key" "needs a key" workflow start Now --reuse-key
 
 box=$(start Two --key box --signal n --signal-value 1)
@@ -152,6 +159,11 @@ for parameter in 'lang: Text = "en"' 'lang: Text'; do
 	same "a repeat is recognized after adding $parameter" "$(start Greet ann --key event 2>&1)" "$greeted"
 done
 has "other arguments still warn" "$(start Greet bob de --key event 2>&1)" "different arguments"
+for parameters in 'user: Text' 'user: Text, lang: Text = "en"'; do
+	echo "job greet { type = batch  parameters = {$parameters}  exec = [\"true\"] }" >greet.flow
+	ctl process register greet.flow >/dev/null
+	same "a job with ($parameters) is dispatched once" "$(ctl job dispatch greet ann --key event 2>&1)" 1
+done
 
 same "metrics takes several instances" "$(ctl workflow metrics "$one" "$two" --format csv | cut -d, -f1 | xargs)" \
 	"instance $one $one $two $two"

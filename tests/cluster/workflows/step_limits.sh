@@ -18,6 +18,8 @@ start_node --exec-slots 8
 
 register 'limit_by = customer' && fail "an unknown parameter was accepted"
 has "limit_by needs a parameter" "$(cat err)" "one of the process's parameters"
+echo 'process Remote() -> () { on = "gpu" }' >remote.flow
+has "a tag for a worker's process warns" "$(ctl process register remote.flow 2>&1)" "does nothing here"
 register 'concurrency = 1'
 id=$(ctl workflow start Fan '["a", "a", "a", "b", "b", "c"]')
 until_true "one call runs" running_are a

@@ -434,6 +434,18 @@ static void cancellation_keeps_signals_that_nobody_took(void **state)
 	assert_tells(fixture, "SELECT count(*) FROM signal", "1");
 }
 
+static void number_key_that_version_3_stored_is_found(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = 3;
+	registers(fixture, "process Key() -> Number { }\nworkflow Keyed() -> Bool { signal(\"paid\", Key()) as Bool }");
+	starts(fixture, "Keyed", "{}");
+	signals(fixture, 1, "paid", "3.0", "true");
+	fixture->version = 0;
+	completes(fixture, 1, 1, "3.0");
+	assert_tells(fixture, "SELECT result FROM pi_instance", "true");
+}
+
 static void version_3_drops_signals_and_skips_an_attempt_number(void **state)
 {
 	((struct machine_fixture *)*state)->version = 3;
@@ -540,6 +552,7 @@ int main(void)
 		MACHINE_TEST(only_a_failed_instance_can_be_retried),
 		MACHINE_TEST(cancellation_stops_what_runs_and_drops_what_waits),
 		MACHINE_TEST(cancellation_keeps_signals_that_nobody_took),
+		MACHINE_TEST(number_key_that_version_3_stored_is_found),
 		MACHINE_TEST(version_3_drops_signals_and_skips_an_attempt_number),
 		MACHINE_TEST(signals_that_wait_are_taken_a_bounded_number_at_a_time),
 		MACHINE_TEST(result_after_a_cancellation_changes_nothing),

@@ -234,7 +234,18 @@ static int retry(struct context *context, uint64_t id, bool same_versions)
 	body.same_versions = same_versions;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_RETRY;
 	request.retry = &body;
-	return ask_simple(context, &request, SLICE(""));
+	struct reply reply;
+	struct slice warning;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return report(context);
+	if (reply.payload.size != 0 && json_member(reply.payload, SLICE("warning"), &warning))
+		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 ": %.*s\n", id, (int)warning.size - 2,
+		        warning.data + 1);
+	reply_finish(&reply);
+	return EXIT_DONE;
 }
 
 /* Works from the newest instance to the oldest, so one that fails again is not retried twice. An instance that cannot
