@@ -188,7 +188,7 @@ static void retried_runaway_goes_on_where_more_is_allowed(void **state)
 	machine_fixture_reload(fixture);
 	completes(fixture, 2, 2, "7");
 	assert_tells(fixture, "SELECT state, json_array_length(result), limits FROM pi_instance WHERE id = 2",
-	             "completed|201|[100000,256,1048576]");
+	             "completed|201|[100000,256,1048576,2]");
 }
 
 static void what_a_workflow_went_beyond_is_not_read_from_its_error(void **state)
