@@ -7,18 +7,8 @@
 
 #include <stdbool.h>
 
-static inline bool start_has_options(const Clusterd__Wire__Start *start)
-{
-	return start->queue[0] != '\0' || start->at_ms != 0 || start->delay_ms != 0 || start->reuse_key ||
-	       start->signal[0] != '\0';
-}
-
+bool start_has_options(const Clusterd__Wire__Start *start);
 /* Makes `start`, whose fields are all set, the body of the request. */
-static inline void start_attach(Clusterd__Wire__Request *request, Clusterd__Wire__Start *start)
-{
-	request->body_case = start_has_options(start) ? CLUSTERD__WIRE__REQUEST__BODY_START_WITH
-	                                              : CLUSTERD__WIRE__REQUEST__BODY_START;
-	request->start = start;
-}
+void start_attach(Clusterd__Wire__Request *request, Clusterd__Wire__Start *start);
 
 #endif

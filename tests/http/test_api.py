@@ -218,7 +218,8 @@ class Api(NodeTest):
     def test_queues_delays_and_deletion(self) -> None:
         start = "/v1/workflows/Approve/start"
         head, second = (f"/v1/instances/{self.node.post(start + '?queue=a%20b')['id']}" for _ in range(2))
-        self.assertEqual([self.node.get(second)[name] for name in ("state", "queue", "phase")], ["running", "a b", "queued"])
+        waiting = self.node.get(second)
+        self.assertEqual([waiting[name] for name in ("state", "queue", "phase")], ["running", "a b", "queued"])
         self.assertEqual(len(self.node.get("/v1/instances?queue=a%20b&phase=queued")["items"]), 1)
         self.refused(409, "conflict", "DELETE", head)
         self.node.post(f"{second}/signals/answer", '"yes"')
@@ -237,7 +238,8 @@ class Api(NodeTest):
         self.assertEqual(self.node.post(path, {"value": "no"}), {"id": first["id"], "started": False})
         self.node.post(f"/v1/instances/{first['id']}/cancel")
         signals = self.node.get(f"/v1/instances/{first['id']}/signals")["items"]
-        self.assertEqual([(s["name"], s["key"], s["value"]) for s in signals], [("answer", None, "yes"), ("answer", None, "no")])
+        self.assertEqual([(s["name"], s["key"], s["value"]) for s in signals],
+                         [("answer", None, "yes"), ("answer", None, "no")])
         self.assertGreater(self.node.post("/v1/workflows/Approve/start?key=box&reuse_key=true")["id"], first["id"])
         self.assertTrue(first["started"])
 

@@ -6,7 +6,7 @@
 # Each case runs on a new node with FEW and with MANY instances, which all wait at the same time. The cost is the node's
 # CPU time for starting and finishing one. Of the single queue, only the first FEW / 2 are finished. Both nodes cache few
 # instances, so that both read them from the catalog. The script exits with 1 if a ratio exceeds 1.5.
-# shellcheck disable=SC2034,SC2154 # variables of the sourced file
+# shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced file; the cases are called by name
 CLUSTERD=$1 CLUSTERCTL=$2
 few=${3:-10000} many=${4:-100000}
 # shellcheck source=/dev/null

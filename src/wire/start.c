@@ -1,0 +1,15 @@
+/* Chooses between the two requests for a start. */
+#include "wire/start.h"
+
+bool start_has_options(const Clusterd__Wire__Start *start)
+{
+	return start->queue[0] != '\0' || start->at_ms != 0 || start->delay_ms != 0 || start->reuse_key ||
+	       start->signal[0] != '\0';
+}
+
+void start_attach(Clusterd__Wire__Request *request, Clusterd__Wire__Start *start)
+{
+	request->body_case = start_has_options(start) ? CLUSTERD__WIRE__REQUEST__BODY_START_WITH
+	                                              : CLUSTERD__WIRE__REQUEST__BODY_START;
+	request->start = start;
+}
