@@ -3,32 +3,39 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import http from "node:http";
 import { createServer, connect } from "node:net";
 import { resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, TimeoutError, UnavailableError, Worker, WorkflowError } from "clusterd";
+import { collect, serving, until } from "./helpers.js";
 
 const client = new Client();
 const steps = readFileSync("steps.flow", "utf8");
 const startWorker = (env) => spawn(process.execPath, ["steps.js"], { stdio: "ignore", env });
 
-async function until(condition) {
-  const deadline = Date.now() + 30000;
-  while (!(await condition())) {
-    assert.ok(Date.now() < deadline);
-    await sleep(20);
-  }
-}
-
-async function collect(iterable) {
-  const items = [];
-  for await (const item of iterable) items.push(item);
-  return items;
-}
-
 writeFileSync("exists.sh", '#!/bin/sh\ncat "$1"\n');
 await client.register(readFileSync("client.flow", "utf8"), { files: { "exists.sh": "exists.sh" } });
+
+/** A proxy in front of the leader. `handle` gets each request with its body, and returns true if it has responded. */
+async function startProxy(t, handle) {
+  const target = process.env.CLUSTERD_URL.split(",")[0];
+  const proxy = http.createServer(async (request, response) => {
+    const body = await buffer(request).catch(() => undefined);
+    if (!body || (await handle(request, response, body))) return;
+    const { method, headers } = request;
+    const forwarded = http.request(target + request.url, { method, headers }, (reply) =>
+      reply.on("error", () => {}).pipe(response.writeHead(reply.statusCode, reply.headers)),
+    );
+    response.on("close", () => forwarded.destroy());
+    forwarded.on("error", () => response.destroy()).end(body);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => (proxy.close(), proxy.closeAllConnections()));
+  return new Client({ urls: `127.0.0.1:${proxy.address().port}` });
+}
 
 test("a mistake in the source has a position", async () => {
   const error = await client.register("\nworkflow W() -> Text { Missing() }").catch((error) => error);
@@ -59,6 +66,122 @@ test("cancel and retry", async () => {
   writeFileSync("late", "here");
   await client.retry(error.instance);
   assert.equal(await client.wait(error.instance), "here");
+});
+
+test("warnings about the source are printed, or passed on", async (t) => {
+  const source = 'process Warned() -> Text { exec = ["true"]  env = {"A": "${B}"} }';
+  const printed = t.mock.method(console, "error", () => {});
+  await client.register(source, { path: "warned.flow" });
+  assert.match(printed.mock.calls[0].arguments[0], /^warned\.flow:1:\d+: warning: variables are not expanded/);
+  const warnings = [];
+  await client.register(source, { onWarning: (warning) => warnings.push(warning.severity) });
+  assert.deepEqual([warnings, printed.mock.calls.length], [["warning"], 1]);
+});
+
+test("an instance is controlled and inspected by its key", async () => {
+  const instance = { key: "by/key?" };
+  const id = await client.start("Answer", {}, instance);
+  await client.pause(instance);
+  assert.deepEqual(
+    (await collect(client.list({ workflow: "Answer", state: "paused" }))).map(({ id }) => id),
+    [id],
+  );
+  await client.resume(instance);
+  assert.equal((await collect(client.calls(instance))).length, 1);
+  assert.ok(Array.isArray(await client.waiting(instance)));
+  await assert.rejects(client.deleteInstance(instance), { status: 409 });
+  await client.terminate(instance);
+  await assert.rejects(client.wait(instance), WorkflowError);
+  assert.deepEqual(await collect(client.history(instance)), await collect(client.events({ instance })));
+  assert.equal(await client.start("Answer", {}, instance), id);
+  assert.notEqual(await client.start("Answer", {}, { ...instance, reuseKey: true }), id);
+  await client.cancel(instance);
+  await assert.rejects(client.wait(instance), { state: "cancelled" });
+  await client.deleteInstance(instance);
+  await assert.rejects(client.instance(instance), { code: "not_found" });
+});
+
+test("idempotent signals, signal-with-start, queues and delays", async () => {
+  await client.register('workflow Two() -> [Json] { [signal("n"), signal("n")] }');
+  const first = { key: "two", signal: "n", value: 2n ** 64n, idempotencyKey: "first", queue: "line" };
+  const { id, started } = await client.signalWithStart("Two", {}, first);
+  assert.deepEqual([started, (await client.signalWithStart("Two", {}, first)).id], [true, id]);
+  const queued = await client.start("Two", {}, { queue: "line" });
+  const delayed = await client.start("Two", {}, { at: new Date(Date.now() + 3_600_000) });
+  assert.deepEqual(
+    [(await client.instance(queued)).phase, (await client.instance(delayed)).phase],
+    ["queued", "delayed"],
+  );
+  for (const value of [1, 1, 2]) await client.signal(queued, "n", value, { idempotencyKey: `signal ${value}` });
+  await client.signal({ key: "two" }, "n", "last");
+  assert.deepEqual(
+    [await client.wait(id), await client.wait(queued)],
+    [
+      [2n ** 64n, "last"],
+      [1, 2],
+    ],
+  );
+  await assert.rejects(client.signal(delayed, "n", new Map()), TypeError);
+});
+
+test("jobs", async () => {
+  await client.register('job say { parameters = {word: Text}  exec = ["echo", word] }');
+  const id = await client.jobs.dispatch("say", { word: "hello" });
+  assert.equal((await client.jobs.wait(id)).state, "completed");
+  const [allocation] = await collect(client.jobs.allocations("say"));
+  assert.equal(await client.jobs.output(allocation.id), "hello\n");
+  const [service] = await client.jobs.run('job idle { type = service  exec = ["sleep", "60"] }');
+  await client.jobs.scale("idle", 2);
+  assert.equal((await client.jobs.get(service.id)).count, 2);
+  await assert.rejects(client.jobs.wait("idle", { timeoutMs: 10 }), TimeoutError);
+  await client.jobs.stop("idle");
+  await client.jobs.wait("idle");
+  assert.deepEqual(
+    (await collect(client.jobs.list())).map(({ name }) => name),
+    ["idle", "say"],
+  );
+});
+
+test("a proxy's 502 and 504 end neither a worker nor a lock", async (t) => {
+  t.mock.method(console, "error", () => {});
+  await client.register(steps);
+  const seen = new Map();
+  const proxied = await startProxy(t, (request, response) => {
+    const path = request.url.replace(/\?.*/, "");
+    seen.set(path, (seen.get(path) ?? 0) + 1);
+    const status = { 1: 502, 2: 504 }[seen.get(path)];
+    return status && response.writeHead(status).end("<html>the gateway has failed</html>");
+  });
+  const holdUntilRenewed = async ({ signal }) => {
+    await until(() => [...seen].some(([path, count]) => path.endsWith("/renew") && count > 2) || signal.aborted);
+    assert.ok(!signal.aborted);
+  };
+  await serving(
+    new Worker({ client: proxied }).process("Double", ({ n }) => 2 * n),
+    async () => {
+      assert.deepEqual(await proxied.run("Doubles", { ns: [1, 2] }), [2, 4]);
+      await proxied.lock("proxied", holdUntilRenewed, { ttlMs: 6000 });
+    },
+  );
+});
+
+test("heartbeats and small results pass a large result", async (t) => {
+  await client.register(steps);
+  let [uploading, release] = [false];
+  const released = new Promise((resolve) => (release = resolve));
+  const proxied = await startProxy(
+    t,
+    async (_, __, body) => void (body.length > 600_000 && ((uploading = true), await released)),
+  );
+  const worker = new Worker({ client: proxied })
+    .process("Bad", () => "x".repeat(700_000))
+    .process("Slow", ({ ms }) => sleep(ms, "alive"));
+  await serving(worker, async () => {
+    const large = await client.start("RunBad", { kind: "" });
+    await until(() => uploading);
+    assert.equal(await client.run("RunSlow", { ms: 2600 }).finally(release), "alive");
+    assert.equal((await client.wait(large)).length, 700_000);
+  });
 });
 
 test("keys and SQL", async () => {
@@ -138,8 +261,8 @@ test("graceful shutdown serves a call that is on its way", async (t) => {
   const query = "SELECT 1 FROM pi_call WHERE instance = ?1 AND state = 'running'";
   const open = own.transport.open;
   own.transport.open = async (...args) => {
+    const response = await open.apply(own.transport, args);
     own.transport.open = open;
-    const response = await own.transport.open(...args);
     await until(async () => (await client.sql(query, instance)).length > 0);
     worker.stop();
     await sleep(300);
@@ -165,10 +288,8 @@ test("client and worker follow the leader", async (t) => {
   for (const url of [urls[2], urls[0]]) {
     const { node } = await new Client({ urls: url }).transport.request({ method: "GET", path: "/v1/status" });
     const body = JSON.stringify({ member: node });
+    await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
     await until(async () => {
-      // A busy node can lose the election that a transfer starts.
-      if ((await status()).leader !== node)
-        await client.transport.write({ method: "POST", path: "/v1/cluster/transfer", body });
       assert.deepEqual(await moving.run("Doubles", { ns: [1, 2, 3, 4, 5] }), [2, 4, 6, 8, 10]);
       const [call] = await moving.sql(calls, blocked);
       assert.equal(call.attempts, 1);
@@ -223,10 +344,15 @@ for (const mode of ["worker", "pool"]) {
     });
 
     test("a bad result fails only its own call", async () => {
-      const good = await client.start("RunSteady", { ms: 300 });
+      const good = await client.start("RunSlow", { ms: 300 });
       const fails = (kind) => assert.rejects(client.run("RunBad", { kind }, { timeoutMs: 60000 }), WorkflowError);
-      await Promise.all(["nan", "nul", "huge"].map(fails));
+      await Promise.all(["nan", "nul", "map", "huge"].map(fails));
       assert.equal(await client.wait(good), `${good}/1`);
+    });
+
+    test("a thrown object keeps its content, and a large integer its digits", async () => {
+      await assert.rejects(client.run("RunBad", { kind: "object" }), /\{ code: 7 \}/);
+      assert.deepEqual(await client.run("RunBad", { kind: "integer" }), [2n ** 70n + 1n]);
     });
 
     test("files", async () => {

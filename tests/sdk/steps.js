@@ -35,7 +35,11 @@ await new Worker({ client, concurrency: 8 })
     await writeFile(marker, "cancelled");
     return "done";
   })
-  .process("Bad", ({ kind }) => (kind === "huge" ? "x".repeat(40_000_000) : { nan: NaN, nul: "\0" }[kind]))
+  .process("Bad", ({ kind }) => {
+    if (kind === "object") throw { code: 7 };
+    if (kind === "huge") return "x".repeat(40_000_000);
+    return { nan: NaN, nul: "\0", map: new Map([[1, 2]]), integer: [2n ** 70n + 1n] }[kind];
+  })
   .process("Upper", async ({ file }, call) => {
     const result = join(await call.directory(), "upper.txt");
     await writeFile(result, (await readFile(await call.inputFile(file), "utf8")).toUpperCase());

@@ -1,13 +1,16 @@
-// Runs the calls of a worker, whether they arrive over HTTP or as the lines of a pool program.
+// Runs the attempts of a worker's steps, whether they arrive over HTTP or as the lines of a pool program.
 import { copyFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
+import { format } from "node:util";
+import { scopes } from "./ambient.js";
 import type { Client } from "./client.js";
-import { NonRetryableError } from "./errors.js";
+import { describe, NonRetryableError, type Description } from "./errors.js";
 import type { FileValue } from "./files.js";
-import { encode } from "./transport.js";
+import { checkSize, encode, encodeExact, sendableText } from "./values.js";
 
-const MESSAGE_CHARACTERS = 4000;
+const LINE_CHARACTERS = 1 << 16;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export type CallId = string | number;
 
@@ -29,6 +32,8 @@ export interface Call {
   readonly attempt: number;
   /** Aborted when the result is no longer needed. */
   readonly signal: AbortSignal;
+  /** Adds a line, formatted as by `console.log`, to the step's log, which `workflow logs` and the web UI show. */
+  log(...values: unknown[]): void;
   /** A directory for this call's files, which is deleted afterwards. */
   directory(): Promise<string>;
   /** Returns the local path of a File argument, after downloading it if necessary. */
@@ -40,20 +45,59 @@ export interface Call {
 /** Gets the process's parameters as one object. An exception fails the attempt. */
 export type Handler<Input = never> = (input: Input, call: Call) => unknown;
 
-class Attempt implements Call {
+export interface Failed extends Description {
+  retry: boolean;
+  timedOut?: boolean;
+}
+
+/** How an attempt ended: its encoded result, or a failure. */
+export type Result = string | Failed;
+
+export function failed(message: string, retry: boolean, type = ""): Failed {
+  return { type, message: sendableText(message, 4000), traceback: "", retry };
+}
+
+/** The members of a result, as JSON without braces. `plain` is the form for a pool, which has only a message. */
+export function resultMembers(result: Result, plain = false): string {
+  if (typeof result === "string") return `"output":${result}`;
+  const { type, message, traceback, retry, timedOut } = result;
+  const members = plain
+    ? { error: type && type !== "NonRetryableError" ? `${type}: ${message}` : message, retry }
+    : { error: message, type: type || undefined, traceback: traceback || undefined, retry, timed_out: timedOut };
+  return JSON.stringify(members).slice(1, -1);
+}
+
+export function logLine(values: unknown[]): string {
+  return `${sendableText(format(...values), LINE_CHARACTERS)}\n`;
+}
+
+/** What an attempt runs. */
+export interface Work {
+  work: (call: Call) => unknown;
+  /** Set for a `ctx.run`, whose timeout the worker enforces, and whose result is stored exactly. */
+  timeoutMs?: number;
+}
+
+export class Attempt implements Call {
   readonly process: string;
   readonly instance: number;
   readonly ref: number;
   readonly attempt: number;
   cancelled = false;
-  temporary?: Promise<string>;
+  #ended = false;
+  #temporary?: Promise<string>;
   #controller?: AbortController;
+  readonly #directory?: string;
+  readonly #client?: Client;
 
   constructor(
-    readonly assignment: Assignment,
-    private readonly client: Client | undefined,
+    place: Omit<Assignment, "call" | "input">,
+    client: Client | undefined,
+    public writeLog: (text: string) => void,
   ) {
-    ({ process: this.process, instance: this.instance, ref: this.ref, attempt: this.attempt } = assignment);
+    ({ process: this.process, instance: this.instance, ref: this.ref, attempt: this.attempt } = place);
+    this.#directory = place.directory;
+    this.#client = client;
   }
 
   // Most calls never use their signal, and creating one is a noticeable part of a short call.
@@ -64,11 +108,14 @@ class Attempt implements Call {
   }
 
   cancel(): void {
+    if (this.#ended) return;
     this.cancelled = true;
     this.#controller?.abort();
   }
 
-  directory = async () => this.assignment.directory ?? (this.temporary ??= mkdtemp(join(tmpdir(), "clusterd-")));
+  log = (...values: unknown[]) => this.writeLog(logLine(values));
+
+  directory = async () => this.#directory ?? (this.#temporary ??= mkdtemp(join(tmpdir(), "clusterd-")));
 
   async #newPath(name: string): Promise<string> {
     return join(await mkdtemp(join(await this.directory(), "file-")), basename(name));
@@ -76,82 +123,98 @@ class Attempt implements Call {
 
   inputFile = async (argument: FileValue | string) => {
     if (typeof argument === "string") return argument;
-    if (!this.client) throw new NonRetryableError("the argument is not of type File");
+    if (!this.#client) throw new NonRetryableError("the argument is not of type File");
     const path = await this.#newPath(argument.name);
-    await this.client.download(argument, path);
+    await this.#client.download(argument, path);
     return path;
   };
 
   outputFile = async (path: string) => {
-    if (this.client) return this.client.upload(path);
+    if (this.#client) return this.#client.upload(path);
     if (resolve(path).startsWith(resolve(await this.directory()) + sep)) return resolve(path);
     const copy = await this.#newPath(path);
     await copyFile(path, copy);
     return copy;
   };
-}
 
-export function failure(call: CallId, message: string, retry = true): string {
-  // The round trip through UTF-8 replaces unpaired surrogates, which the node refuses.
-  const error = Buffer.from(message.slice(0, MESSAGE_CHARACTERS)).toString().replaceAll("\0", "\ufffd");
-  return encode({ call, error, retry });
-}
-
-/** Runs at most `concurrency` handlers at a time. `finished` gets the id and the encoded result of every call. */
-export class Runner {
-  /** The calls that are running or queued. */
-  readonly calls = new Map<CallId, Attempt>();
-  readonly #queue = new Set<Attempt>();
-
-  constructor(
-    private readonly handlers: ReadonlyMap<string, Handler>,
-    private readonly concurrency: number,
-    private readonly client: Client | undefined,
-    private readonly finished: (call: CallId, result: string) => void,
-  ) {}
-
-  start(assignment: Assignment): void {
-    const attempt = new Attempt(assignment, this.client);
-    this.calls.set(assignment.call, attempt);
-    this.#queue.add(attempt);
-    this.#runQueued();
+  /** Never rejects. After a timeout the function goes on, because nothing but its signal can stop it. */
+  run({ work, timeoutMs }: Work): Promise<Result> {
+    if (timeoutMs === undefined) return this.#run(work, encode);
+    return new Promise((settle) => {
+      const expire = () => {
+        settle({ ...failed(`the attempt took longer than ${timeoutMs} ms`, true, "TimeoutError"), timedOut: true });
+        this.cancel();
+      };
+      const timer = timeoutMs <= TIMER_MS_MAX ? setTimeout(expire, timeoutMs) : undefined;
+      void this.#run(work, encodeExact).then((result) => (clearTimeout(timer), settle(result)));
+    });
   }
 
-  cancel(call: CallId): void {
-    this.calls.get(call)?.cancel();
-  }
-
-  #runQueued(): void {
-    for (const attempt of this.#queue) {
-      if (this.calls.size - this.#queue.size >= this.concurrency) return;
-      this.#queue.delete(attempt);
-      void this.#run(attempt).then((result) => {
-        this.calls.delete(attempt.assignment.call);
-        this.finished(attempt.assignment.call, result);
-        this.#runQueued();
-      });
-    }
-  }
-
-  async #run(attempt: Attempt): Promise<string> {
-    const { call, input } = attempt.assignment;
+  async #run(work: Work["work"], encoder: typeof encode): Promise<Result> {
     let output: unknown;
     try {
-      const handler = this.handlers.get(attempt.process);
-      if (!handler) throw new NonRetryableError(`this program has no function for ${attempt.process}`);
-      if (attempt.cancelled) throw new Error("the call was cancelled");
-      output = await handler(input as never, attempt);
+      if (this.cancelled) throw new Error("the call was cancelled");
+      output = await scopes.run({ call: this }, work, this);
     } catch (error) {
-      if (error instanceof NonRetryableError) return failure(call, error.message, false);
-      if (!attempt.cancelled) console.error(`${attempt.process} failed in workflow ${attempt.instance}:`, error);
-      return failure(call, String(error));
+      return { ...describe(error), retry: !(error instanceof NonRetryableError) };
     } finally {
-      await attempt.temporary?.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});
+      this.#ended = true;
+      if (this.#temporary)
+        await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});
     }
     try {
-      return `{"call":${encode(call)},"output":${encode(output)}}`;
+      return checkSize(encoder(output, "the result"), "the result");
     } catch (error) {
-      return failure(call, `the result cannot be sent as JSON: ${String(error)}`, false);
+      return { ...describe(error), traceback: "", retry: false };
     }
   }
+}
+
+/** Runs at most `concurrency` attempts at a time, and queues the others. */
+export class Slots {
+  #free: number;
+  readonly #queue = new Set<() => void>();
+
+  constructor(concurrency: number) {
+    this.#free = concurrency;
+  }
+
+  get hasFree(): boolean {
+    return this.#free > 0;
+  }
+
+  async run(attempt: Attempt, work: Work): Promise<Result> {
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((admit) => this.#queue.add(admit));
+    const result = await attempt.run(work);
+    if (typeof result !== "string" && !attempt.cancelled)
+      console.error(`${attempt.process} failed in workflow ${attempt.instance}: ${result.traceback || result.message}`);
+    const [admit] = this.#queue;
+    if (admit) this.#queue.delete(admit);
+    else this.#free++;
+    admit?.();
+    return result;
+  }
+}
+
+/** A call that a worker has begun to serve. */
+export interface Task {
+  result: Promise<Result>;
+  /** The cluster no longer needs anything for this call, whether it has taken the result or not. */
+  release(): void;
+}
+
+/** Serves a call with the handler of its process. */
+export function startStep(
+  handlers: ReadonlyMap<string, Handler>,
+  slots: Slots,
+  attempt: Attempt,
+  input: unknown,
+): Task {
+  const work = (call: Call) => {
+    const handler = handlers.get(call.process);
+    if (!handler) throw new NonRetryableError(`this program has no function for ${call.process}`);
+    return handler(input as never, call);
+  };
+  return { result: slots.run(attempt, { work }), release: () => attempt.cancel() };
 }

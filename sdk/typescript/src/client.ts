@@ -1,16 +1,30 @@
 // The client: workflows, events, files, SQL, keys and locks.
 import { readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { sendBundle, type RegisterOptions } from "./bundle.js";
+import { nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
 import { download, upload, type FileValue } from "./files.js";
+import { Jobs } from "./jobs.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
-import { backoff, chunks, duration, encode, isTemporary, readBytes, route, Transport, withQuery } from "./transport.js";
+import type { CallRecord, Definition, Entry, HistoryEvent, Instance, LogRecord, WaitingCall } from "./records.js";
+import {
+  backoff,
+  chunks,
+  duration,
+  isTemporary,
+  nextWait,
+  readBytes,
+  route,
+  Transport,
+  withQuery,
+  type Query,
+} from "./transport.js";
+import { decode, encode, type Json } from "./values.js";
 
-const POLL_MS = 20000;
 const EVENT_SILENCE_MS = 40000; // A node sends a comment every 15 s.
 
 export interface ClientOptions {
@@ -26,11 +40,55 @@ export interface ClientOptions {
   tls?: AgentOptions;
 }
 
+/** An instance: its id, or the key that it was started with. */
+export type InstanceId = number | { key: string };
+
 export interface StartOptions {
   /** If an instance with this key exists, it is used instead of a new one. */
   key?: string;
+  /** Start a new instance if the one with this key has finished. */
+  reuseKey?: boolean;
+  /** The version of the workflow. The default is the newest. */
   version?: number;
+  /** From -1000 to 1000. The steps of instances with a higher priority run first. */
   priority?: number;
+  /** Instances in the same queue run one at a time, in order. */
+  queue?: string;
+  /** Begin after this time. */
+  delayMs?: number;
+  /** Begin at this time. */
+  at?: Date | number;
+}
+
+export interface SignalOptions {
+  /** Selects the wait with this key in the workflow. */
+  key?: unknown;
+  /** A signal with the same idempotency key as one of the last 24 hours is not delivered again. */
+  idempotencyKey?: string;
+}
+
+export interface SignalWithStartOptions extends Omit<StartOptions, "reuseKey"> {
+  /** The key of the instance. */
+  key: string;
+  /** The name of the signal. */
+  signal: string;
+  value?: unknown;
+  /** Selects the wait with this key in the workflow. */
+  signalKey?: unknown;
+  /** A request with the same idempotency key as one of the last 24 hours has no further effect. */
+  idempotencyKey?: string;
+}
+
+export interface ListOptions {
+  state?: string;
+  workflow?: string | Workflow<never>;
+  key?: string;
+  queue?: string;
+  phase?: string;
+  /** Only instances started at or after this time. */
+  since?: Date | number;
+  /** Only instances started before this time. */
+  until?: Date | number;
 }
 
 export interface WaitOptions {
@@ -38,48 +96,9 @@ export interface WaitOptions {
   timeoutMs?: number;
 }
 
-export interface Definition {
-  name: string;
-  version: number;
-  kind: string;
-  signature: string;
-}
-
-export interface Instance {
-  id: number;
-  key: string | null;
-  process: string;
-  version: number;
-  state: string;
-  args: unknown;
-  result: unknown;
-  error: string | null;
-  started_ms: number;
-  finished_ms: number | null;
-}
-
-export interface HistoryEvent {
-  seq: number;
-  instance: number;
-  time_ms: number;
-  kind: string;
-  ref: number | null;
-  process: string | null;
-  args: unknown;
-  result: unknown;
-  error: string | null;
-  detail: unknown;
-}
-
-/** A key of the key-value store. */
-export interface Entry {
-  key: string;
-  value: Buffer;
-  version: number;
-}
-
 type Progress = Pick<Instance, "id" | "state" | "result" | "error">;
-type Page = { items: { key: string; version: number; value?: string; base64?: string }[]; next: string | null };
+type StoredKey = { key: string; version: number; value?: string; base64?: string };
+type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
 function fromDataDir(dataDir: string | undefined, name: string): string {
   const path = join(dataDir || process.env.CLUSTERD_DATA_DIR || "clusterd-data", name);
@@ -97,8 +116,17 @@ function precondition(version: number | undefined): Record<string, string> {
   return version ? { "if-match": `"${version}"` } : { "if-none-match": "*" };
 }
 
-function nextWait(deadline: number): number {
-  return Math.max(Math.min(POLL_MS, deadline - performance.now()), 0);
+function startQuery({ key = "", version, priority, queue, at, delayMs }: StartOptions): Query {
+  const delay = delayMs === undefined ? undefined : duration(delayMs);
+  return { key, version, priority, queue, at: at?.valueOf(), delay };
+}
+
+function idempotency(key: string | undefined): Record<string, string> {
+  return key === undefined ? {} : { "idempotency-key": key };
+}
+
+function signalKey(key: unknown): string | undefined {
+  return key === undefined ? undefined : encode(key, "the signal's key");
 }
 
 /** Yields the fields of each complete message. */
@@ -122,17 +150,31 @@ async function* serverSentEvents(response: IncomingMessage): AsyncGenerator<Map<
   }
 }
 
-/** A client of one cluster. */
+/**
+ * A client of one cluster. Besides the errors that they list, all methods throw ApiError when a node refuses the request
+ * (for example "not_found" or "forbidden"), UnavailableError when no node responds for `retryForMs`, and TypeError for
+ * a value that JSON cannot hold.
+ *
+ * @example
+ * const client = new Client();
+ * const id = await client.start("Checkout", { order }, { key: order.id });
+ * await client.signal({ key: order.id }, "approve", true);
+ * console.log(await client.wait(id));
+ */
 export class Client {
   /** For the worker. Not part of the stable interface. */
   readonly transport: Transport;
+  /** Runs and inspects jobs. */
+  readonly jobs: Jobs;
 
+  /** @throws ClusterdError if neither the options, the environment nor a data directory name a cluster. */
   constructor(options: ClientOptions = {}) {
     const environment = options.dataDir ? {} : process.env;
     const urls = options.urls || environment.CLUSTERD_URL || fromDataDir(options.dataDir, "http-endpoint");
     const token = options.token || environment.CLUSTERD_TOKEN || fromDataDir(options.dataDir, "token");
     const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
     this.transport = new Transport(addresses, token.trim(), options.retryForMs ?? 30000, options.tls);
+    this.jobs = new Jobs(this.transport);
   }
 
   /** Closes the connections. Idle ones do not keep the program alive, so this is optional. */
@@ -140,48 +182,96 @@ export class Client {
     this.transport.close();
   }
 
-  /** Registers the text of a .flow file. `files` maps each name in a `files` setting to a local path. */
-  async register(
-    source: string,
-    options: { path?: string; files?: Record<string, string> } = {},
-  ): Promise<Definition[]> {
-    const attachments = await Promise.all(
-      Object.entries(options.files ?? {}).map(async ([path, local]) => ({
-        path,
-        base64: await readFile(local, "base64"),
-      })),
-    );
-    const body = encode({ files: [{ path: options.path ?? "main.flow", text: source }], attachments });
-    return (await this.transport.write<{ processes: Definition[] }>({ method: "POST", path: "/v1/definitions", body }))
+  /**
+   * Registers the definitions of a .flow file.
+   * @param source The text of the file.
+   * @returns The definitions, with their versions.
+   * @throws ApiError "invalid", with the mistakes in `problem.diagnostics`.
+   */
+  async register(source: string, options: RegisterOptions = {}): Promise<Definition[]> {
+    return (await sendBundle<{ processes: Definition[] }>(this.transport, "/v1/definitions", source, options))
       .processes;
   }
 
-  #start(
-    workflow: string,
-    args: object,
-    { key = "", version, priority }: StartOptions,
-    waitMs: number,
-  ): Promise<Progress> {
+  #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, waitMs: number): Promise<Progress> {
     const wait = waitMs ? duration(waitMs) : undefined;
-    const path = withQuery(route`/v1/workflows/${workflow}/start`, { key, version, priority, wait });
-    return this.transport.write({ method: "POST", path, body: encode(args), waitMs });
+    const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined, wait };
+    const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/start`, query);
+    return this.transport.write({ method: "POST", path, body: encode(args, "the arguments"), waitMs });
   }
 
-  /** Starts a workflow and returns its id. */
-  async start(workflow: string, args: object = {}, options: StartOptions = {}): Promise<number> {
+  /**
+   * Starts a workflow.
+   * @param workflow Its name, or what `worker.workflow` returned, which also checks the types.
+   * @param args A member for each parameter.
+   * @returns The id of the instance.
+   * @throws ApiError "type_mismatch" for wrong arguments, and "idempotency_conflict" if the key is in use with others.
+   */
+  start<Args>(workflow: Workflow<Args>, ...rest: Arguments<Args, StartOptions>): Promise<number>;
+  start(workflow: string, args?: object, options?: StartOptions): Promise<number>;
+  async start(workflow: string | Workflow<never>, args: unknown = {}, options: StartOptions = {}): Promise<number> {
     return (await this.#start(workflow, args, options, 0)).id;
   }
 
-  /** Starts a workflow and waits for its result, like `wait`. */
-  async run<T = unknown>(workflow: string, args: object = {}, options: StartOptions & WaitOptions = {}): Promise<T> {
+  /**
+   * Starts a workflow like `start`, and waits for it like `wait`.
+   * @returns The result of the workflow.
+   * @throws WorkflowError if it fails or is cancelled, and TimeoutError if it is still running after `timeoutMs`.
+   */
+  run<Args, Result>(
+    workflow: Workflow<Args, Result>,
+    ...rest: Arguments<Args, StartOptions & WaitOptions>
+  ): Promise<Json<Result>>;
+  run<T = unknown>(workflow: string, args?: object, options?: StartOptions & WaitOptions): Promise<T>;
+  async run(
+    workflow: string | Workflow<never>,
+    args: unknown = {},
+    options: StartOptions & WaitOptions = {},
+  ): Promise<unknown> {
     const deadline = performance.now() + (options.timeoutMs ?? Infinity);
     return this.#result(await this.#start(workflow, args, options, nextWait(deadline)), deadline);
   }
 
-  /** Returns the result of a workflow, or throws WorkflowError if it has none. */
-  async wait<T = unknown>(instance: number, options: WaitOptions = {}): Promise<T> {
+  /**
+   * Sends a signal to the unfinished instance with `options.key`. If there is none, it starts one with `args` first.
+   * @returns The id of the instance, and whether it is new.
+   */
+  signalWithStart<Args>(
+    workflow: Workflow<Args>,
+    args: NoInference<Args>,
+    options: SignalWithStartOptions,
+  ): Promise<{ id: number; started: boolean }>;
+  signalWithStart(
+    workflow: string,
+    args: object,
+    options: SignalWithStartOptions,
+  ): Promise<{ id: number; started: boolean }>;
+  async signalWithStart(workflow: string | Workflow<never>, args: unknown, options: SignalWithStartOptions) {
+    const query = { ...startQuery(options), signal_key: signalKey(options.signalKey) };
+    return this.transport.write<{ id: number; started: boolean }>({
+      method: "POST",
+      path: withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${options.signal}`, query),
+      body: encode({ args, value: options.value }),
+      headers: idempotency(options.idempotencyKey),
+    });
+  }
+
+  async #id(instance: InstanceId): Promise<number> {
+    if (typeof instance !== "object") return instance;
+    if (!instance.key)
+      throw new TypeError("an instance is named by its id, or by an object with a key that is not empty");
+    for await (const { id } of this.list({ key: instance.key })) return id;
+    throw new ApiError(404, { code: "not_found", detail: `there is no workflow with the key ${encode(instance.key)}` });
+  }
+
+  /**
+   * Waits until an instance has finished.
+   * @returns Its result.
+   * @throws WorkflowError if it fails or is cancelled, and TimeoutError if it is still running after `timeoutMs`.
+   */
+  async wait<T = unknown>(instance: InstanceId, options: WaitOptions = {}): Promise<T> {
     const deadline = performance.now() + (options.timeoutMs ?? Infinity);
-    return this.#result(await this.#poll(instance, nextWait(deadline)), deadline);
+    return this.#result(await this.#poll(await this.#id(instance), nextWait(deadline)), deadline);
   }
 
   #poll(instance: number, waitMs: number): Promise<Instance> {
@@ -198,25 +288,121 @@ export class Client {
     return progress.result as T;
   }
 
-  /** Returns the state, arguments, result and times of a workflow. */
-  instance(instance: number): Promise<Instance> {
-    return this.#poll(instance, 0);
+  /** Returns the state, arguments, result and times of an instance. */
+  async instance(instance: InstanceId): Promise<Instance> {
+    return this.#poll(await this.#id(instance), 0);
   }
 
-  /** Sends a signal. `key` selects a `signal(name, key)` in the workflow. */
-  async signal(instance: number, name: string, value: unknown = null, options: { key?: unknown } = {}): Promise<void> {
-    const key = options.key === undefined ? undefined : encode(options.key);
-    const path = withQuery(route`/v1/instances/${instance}/signals/${name}`, { key });
-    await this.transport.write({ method: "POST", path, body: encode(value) });
+  /** Yields the instances that match every given filter, newest first. */
+  list({ state, workflow, key, queue, phase, since, until }: ListOptions = {}): AsyncGenerator<Instance> {
+    const times = { since: since?.valueOf(), until: until?.valueOf() };
+    return this.transport.list("/v1/instances", {
+      state,
+      process: workflow && nameOf(workflow),
+      key,
+      queue,
+      phase,
+      ...times,
+    });
   }
 
-  async cancel(instance: number): Promise<void> {
-    await this.transport.write({ method: "POST", path: route`/v1/instances/${instance}/cancel` });
+  /** Yields the steps, timers and waits of an instance, in the order in which they were called. */
+  async *calls(instance: InstanceId): AsyncGenerator<CallRecord> {
+    yield* this.transport.list<CallRecord>(route`/v1/instances/${await this.#id(instance)}/calls`);
   }
 
-  /** Continues a failed workflow from the calls that failed. */
-  async retry(instance: number): Promise<void> {
-    await this.transport.write({ method: "POST", path: route`/v1/instances/${instance}/retry` });
+  /** Yields the events that an instance has had so far. Unlike `events`, it does not wait for more. */
+  async *history(instance: InstanceId): AsyncGenerator<HistoryEvent> {
+    yield* this.transport.list<HistoryEvent>(route`/v1/instances/${await this.#id(instance)}/history`);
+  }
+
+  /**
+   * Yields what the steps of an instance have logged so far.
+   * @param options `ref` selects one call.
+   * @throws ClusterdError after the last record, if a node that has some of the logs could not be reached.
+   */
+  async *logs(instance: InstanceId, { ref }: { ref?: number } = {}): AsyncGenerator<LogRecord> {
+    const path = route`/v1/instances/${await this.#id(instance)}/logs`;
+    let page: LogPage | undefined;
+    do {
+      page = await this.transport.request<LogPage>({
+        method: "GET",
+        path: withQuery(path, { ref, after: page?.next }),
+      });
+      yield* page.items;
+    } while (page.more);
+    if (page.unavailable.length > 0)
+      throw new ClusterdError(
+        `the logs are incomplete, because these nodes did not respond: ${page.unavailable.join(", ")}`,
+      );
+  }
+
+  /** Returns the latest value of each name that an instance has published. It needs no worker. */
+  async published<T = Record<string, unknown>>(instance: InstanceId): Promise<Partial<T>> {
+    const path = route`/v1/instances/${await this.#id(instance)}/published`;
+    const { items } = await this.transport.request<{ items: { name: string; value: unknown }[] }>({
+      method: "GET",
+      path,
+    });
+    return Object.fromEntries(items.map(({ name, value }) => [name, value])) as Partial<T>;
+  }
+
+  /** Returns the reason why each waiting call of an instance has not started. */
+  async waiting(instance: InstanceId): Promise<WaitingCall[]> {
+    const path = route`/v1/instances/${await this.#id(instance)}/waiting`;
+    return (await this.transport.request<{ calls: WaitingCall[] }>({ method: "GET", path })).calls;
+  }
+
+  /**
+   * Sends a signal. It is kept until the workflow waits for it.
+   * @throws ApiError "conflict" if the instance has finished.
+   */
+  async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
+    const body = encode(value, "the signal");
+    const path = withQuery(route`/v1/instances/${await this.#id(instance)}/signals/${name}`, {
+      key: signalKey(options.key),
+    });
+    await this.transport.write({ method: "POST", path, body, headers: idempotency(options.idempotencyKey) });
+  }
+
+  async #control(instance: InstanceId, action: string): Promise<void> {
+    await this.transport.write({ method: "POST", path: route`/v1/instances/${await this.#id(instance)}/${action}` });
+  }
+
+  /** Cancels an instance. It may still be compensating when this returns. */
+  cancel(instance: InstanceId): Promise<void> {
+    return this.#control(instance, "cancel");
+  }
+
+  /** Ends an instance at once, without its compensation. */
+  terminate(instance: InstanceId): Promise<void> {
+    return this.#control(instance, "terminate");
+  }
+
+  /** Lets an instance start no more steps until `resume`. */
+  pause(instance: InstanceId): Promise<void> {
+    return this.#control(instance, "pause");
+  }
+
+  /** Continues a paused instance. */
+  resume(instance: InstanceId): Promise<void> {
+    return this.#control(instance, "resume");
+  }
+
+  /**
+   * Continues a failed instance from the calls that failed.
+   * @throws ApiError "conflict" if it has not failed, or has already compensated.
+   */
+  retry(instance: InstanceId): Promise<void> {
+    return this.#control(instance, "retry");
+  }
+
+  /**
+   * Deletes an instance with its history, which frees its key.
+   * @throws ApiError "conflict" if it has not finished.
+   */
+  async deleteInstance(instance: InstanceId): Promise<void> {
+    await this.transport.write({ method: "DELETE", path: route`/v1/instances/${await this.#id(instance)}` });
   }
 
   /**
@@ -224,7 +410,9 @@ export class Client {
    * stops when the workflow has finished. Without, it follows all workflows from now on. `after` is the `seq` of the
    * last event that the caller already has.
    */
-  async *events({ instance, after }: { instance?: number; after?: number } = {}): AsyncGenerator<HistoryEvent> {
+  async *events(options: { instance?: InstanceId; after?: number } = {}): AsyncGenerator<HistoryEvent> {
+    const instance = options.instance === undefined ? undefined : await this.#id(options.instance);
+    let { after } = options;
     if (instance === undefined && after === undefined) {
       const query = "SELECT coalesce(max(value), 0) AS seq FROM meta WHERE key = 'history_seq'";
       after = (await this.sql<{ seq: number }>(query))[0]!.seq;
@@ -241,7 +429,7 @@ export class Client {
           if (fields.get("event") === "end") return;
           if (!fields.has("id") || !fields.has("data")) continue;
           after = Number(fields.get("id"));
-          yield JSON.parse(fields.get("data")!) as HistoryEvent;
+          yield decode(fields.get("data")!) as HistoryEvent;
         }
       } catch (error) {
         if (!isTemporary(error)) throw error;
@@ -262,7 +450,12 @@ export class Client {
     return download(this.transport, file, path);
   }
 
-  /** Runs a read-only query on the catalog. Parameters (?1, ?2, ...) are bound as text. */
+  /**
+   * Runs a read-only query on the catalog.
+   * @param parameters The values of ?1, ?2, ..., which are bound as text.
+   * @returns An object for each row.
+   * @throws ClusterdError if there are more rows than a node returns.
+   */
   async sql<Row = Record<string, unknown>>(sql: string, ...parameters: (string | number | boolean)[]): Promise<Row[]> {
     type Result = { columns: string[]; rows: unknown[][]; truncated: boolean };
     const request = { method: "POST", path: "/v1/sql", body: encode({ sql, parameters }) };
@@ -271,6 +464,7 @@ export class Client {
     return rows.map((row) => Object.fromEntries(columns.map((column, index) => [column, row[index]])) as Row);
   }
 
+  /** Returns the value and version of a key, or undefined if it does not exist. */
   async get(key: string): Promise<Entry | undefined> {
     try {
       return await this.transport.retry(async (node) => {
@@ -297,6 +491,7 @@ export class Client {
     return (await this.transport.write<{ version: number }>(request)).version;
   }
 
+  /** Deletes a key. With `ifVersion`, any other version throws ApiError "precondition_failed". */
   async delete(key: string, options: { ifVersion?: number } = {}): Promise<void> {
     await this.transport.write({
       method: "DELETE",
@@ -307,20 +502,19 @@ export class Client {
 
   /** Yields the keys that start with `prefix`, in order. */
   async *entries(prefix = ""): AsyncGenerator<Entry> {
-    let after: string | undefined;
-    do {
-      const page: Page = await this.transport.request({
-        method: "GET",
-        path: withQuery("/v1/kv", { prefix, after, limit: 1000 }),
-      });
-      for (const { key, version, value, base64 } of page.items) {
-        yield { key, version, value: base64 === undefined ? Buffer.from(value!) : Buffer.from(base64, "base64") };
-      }
-      after = page.next ?? undefined;
-    } while (after !== undefined);
+    for await (const { key, version, value, base64 } of this.transport.list<StoredKey>("/v1/kv", {
+      prefix,
+      limit: 1000,
+    })) {
+      yield { key, version, value: base64 === undefined ? Buffer.from(value!) : Buffer.from(base64, "base64") };
+    }
   }
 
-  /** Runs `work` while holding a cluster-wide lock. It waits in the same queue as `clusterctl lock`. */
+  /**
+   * Runs `work` while holding a cluster-wide lock. It waits in the same queue as `clusterctl lock`.
+   * @returns The result of `work`.
+   * @throws TimeoutError if another client still holds the lock after `timeoutMs`.
+   */
   lock<T>(name: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
     return withLock(this.transport, name, work, options);
   }

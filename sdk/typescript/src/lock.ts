@@ -1,9 +1,8 @@
 // Cluster-wide locks. Each acquisition has its own lease, which is renewed in the background.
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterdError, TimeoutError } from "./errors.js";
-import { backoff, duration, encode, isTemporary, readBytes, route, withQuery, type Transport } from "./transport.js";
-
-const POLL_MS = 20000;
+import { backoff, duration, isTemporary, nextWait, readBytes, route, withQuery, type Transport } from "./transport.js";
+import { encode } from "./values.js";
 
 export interface LockOptions {
   /** A holder that is paused or partitioned for this long loses the lock. The default is 10 s. */
@@ -66,7 +65,7 @@ export async function withLock<T>(
   void renew(transport, id, ttlMs, since, lost, done.signal);
   try {
     for (;;) {
-      const waitMs = Math.max(Math.min(POLL_MS, since + timeoutMs - performance.now()), 0);
+      const waitMs = nextWait(since + timeoutMs);
       const path = withQuery(route`/v1/locks/${name}/acquire`, { wait: duration(waitMs) });
       const request = { method: "POST", path, body: encode({ lease: id }), waitMs };
       const { held, token } = await transport.request<{ held: boolean; token: number }>(request);

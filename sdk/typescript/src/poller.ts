@@ -1,24 +1,51 @@
 // Serves calls as a connected worker, with POST /v1/workers/poll.
 //
 // One poll is always open. When there is something to report, a second poll is sent, and the node responds to the
-// first. A result is kept until the node has committed it, and is sent again after a failure.
+// first. A result is kept until the node has committed it, and is sent again after a failure. A large result
+// travels in a poll of its own beside these two, so that heartbeats and other results do not wait for it.
 //
 // To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 // polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { failure, Runner, type Assignment, type CallId, type Handler } from "./calls.js";
-import type { Client } from "./client.js";
+import { hostname } from "node:os";
+import { failed, resultMembers, type Assignment, type CallId, type Result, type Task } from "./calls.js";
 import { ApiError } from "./errors.js";
-import { backoff, duration, encode, isTemporary, readJson, type Node, type Transport } from "./transport.js";
+import { backoff, duration, isTemporary, readJson, type Node, type Request, type Transport } from "./transport.js";
 
 const WAIT_MS = 4000;
 const TIMEOUT_MS = 7000;
 const BATCH_CHARACTERS = 1 << 19;
+const LOG_CHARACTERS = 1 << 20; // Of logs that wait for a poll.
+
+/** An element of a poll's `processes`. An empty signature asks for the current one, which the worker then keeps. */
+export interface Offered {
+  name: string;
+  workflow?: boolean;
+  signature?: string;
+  parameters?: { name: string; optional: boolean }[];
+}
+
+/** What the poller needs from the worker. */
+export interface Service {
+  start(assignment: Assignment): Task;
+  /** True while the worker must not stop, although it may hold no call. */
+  expectsCalls(): boolean;
+}
+
+/** What a call needs from the poller. */
+export interface Session {
+  readonly worker: string;
+  readonly stopping: boolean;
+  log(call: CallId, text: string, ref?: number): void;
+  /** Sends a request to the node that the worker is polling. */
+  read: Transport["request"];
+}
 
 interface Held {
+  task?: Task;
   heartbeat?: NodeJS.Timeout;
-  result?: string;
+  result?: Result;
   /** A batch with this result was refused, so it is now sent by itself. */
   alone?: boolean;
   /** The result itself was refused, and was replaced by an error. */
@@ -30,6 +57,12 @@ interface PollResponse {
   cancel: CallId[];
   taken: CallId[];
   reset: boolean;
+  warnings?: { process: string; message: string }[];
+  signatures?: { process: string; signature: string }[];
+}
+
+function sizeOf({ result }: Held): number {
+  return typeof result === "string" ? result.length : result!.message.length + result!.traceback.length;
 }
 
 function newController(): AbortController {
@@ -38,13 +71,22 @@ function newController(): AbortController {
   return controller;
 }
 
-export class Poller {
-  readonly #runner: Runner;
+export class Poller implements Session {
+  readonly worker = randomUUID();
+  readonly #host = hostname();
   readonly #transport: Transport;
-  readonly #offer: { worker: string; processes: string[]; concurrency: number };
+  readonly #processes: Offered[];
+  #concurrency: number;
+  #service!: Service;
   readonly #held = new Map<CallId, Held>();
   readonly #unsent = new Set<CallId>();
   readonly #heartbeats = new Set<CallId>();
+  #logs: { call: CallId; ref?: number; text: string }[] = [];
+  #logCharacters = 0;
+  readonly #dropped = new Set<CallId>();
+  #warnings = new Set<string>();
+  #plain = false; // The node is older than release 0.3, and refuses the members that came with it.
+  #uploading = false; // The poll with a large result is open. It does not count in #open.
   #polls = newController(); // Aborts the open polls.
   #node: Node;
   #target?: Node; // Where it is moving.
@@ -58,14 +100,37 @@ export class Poller {
   #failures = 0;
   #finish?: (error?: unknown) => void;
 
-  constructor(handlers: ReadonlyMap<string, Handler>, concurrency: number, client: Client) {
-    this.#runner = new Runner(handlers, concurrency, client, (call, result) => this.#finished(call, result));
-    this.#transport = client.transport;
-    this.#node = client.transport.node;
-    this.#offer = { worker: randomUUID(), processes: [...handlers.keys()], concurrency };
+  constructor(processes: Offered[], concurrency: number, transport: Transport) {
+    this.#processes = processes.map((offered) => ({ ...offered }));
+    this.#concurrency = concurrency;
+    this.#transport = transport;
+    this.#node = transport.node;
   }
 
-  async serve(): Promise<void> {
+  get stopping(): boolean {
+    return this.#stops > 0;
+  }
+
+  log(call: CallId, text: string, ref?: number): void {
+    if (this.#plain || !this.#held.has(call)) return void process.stderr.write(text);
+    const last = this.#logs.at(-1);
+    const same = last?.call === call && last.ref === ref;
+    if (this.#logCharacters >= LOG_CHARACTERS) {
+      if (this.#dropped.has(call)) return;
+      this.#dropped.add(call);
+      text = "[some lines were dropped, because the worker logged faster than it could send]\n";
+    }
+    this.#logCharacters += text.length;
+    if (same) last.text += text;
+    else this.#logs.push({ call, ref, text });
+    this.#schedule();
+  }
+
+  read = <T>(request: Request): Promise<T> =>
+    this.#transport.retry(async () => readJson<T>(await this.#transport.open(this.#node, request)));
+
+  async serve(service: Service): Promise<void> {
+    this.#service = service;
     try {
       await new Promise<void>((resolve, reject) => {
         this.#finish = (error) => (error ? reject(error) : resolve());
@@ -82,7 +147,12 @@ export class Poller {
 
   /** Returns false if the node did not confirm. It then notices the silence. */
   async #leave(node: Node): Promise<boolean> {
-    const leave = encode({ ...this.#offer, concurrency: 0, leave: true });
+    const leave = JSON.stringify({
+      worker: this.worker,
+      processes: this.#processes.map(({ name }) => name),
+      concurrency: 0,
+      leave: true,
+    });
     return (await this.#post(node, leave, 2000).catch(() => undefined)) !== undefined;
   }
 
@@ -101,26 +171,26 @@ export class Poller {
   /** The first call lets running calls finish. The second abandons them. */
   stop(): void {
     this.#stops++;
-    this.#offer.concurrency = 0;
+    this.#concurrency = 0;
     this.#offerChanged = true;
     this.#schedule();
   }
 
-  #finished(call: CallId, result: string): void {
-    const held = this.#held.get(call);
-    if (!held) return;
-    clearInterval(held.heartbeat);
+  #finished(call: CallId, held: Held, result: Result): void {
+    if (this.#held.get(call) !== held) return;
     held.result = result;
+    if (sizeOf(held) <= BATCH_CHARACTERS) clearInterval(held.heartbeat);
     this.#unsent.add(call);
     this.#schedule();
   }
 
   #forget(call: CallId): void {
-    clearInterval(this.#held.get(call)?.heartbeat);
+    const held = this.#held.get(call);
+    clearInterval(held?.heartbeat);
     this.#held.delete(call);
     this.#unsent.delete(call);
     this.#heartbeats.delete(call);
-    this.#runner.cancel(call);
+    held?.task?.release();
   }
 
   /** Everything that happens in one iteration of the event loop shares a poll. */
@@ -129,12 +199,18 @@ export class Poller {
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
-      if (this.#stops > 1 || (this.#drained && this.#held.size === 0)) return this.#finish?.();
+      const idle = this.#drained && this.#held.size === 0 && !this.#service.expectsCalls();
+      if (this.#stops > 1 || idle) return this.#finish?.();
       const { leader } = this.#transport;
       const settled = this.#finish && !this.#target && !this.#preparing;
       if (settled && leader && leader !== this.#node) void this.#prepareMove(leader);
-      const needed = this.#open === 0 || this.#unsent.size > 0 || this.#heartbeats.size > 0 || this.#offerChanged;
-      if (needed && this.#finish && this.#open < 2 && !this.#backoff) void this.#poll();
+      if (!this.#finish || this.#backoff) return;
+      const large = this.#uploading ? undefined : this.#takeLarge();
+      if (large) void this.#poll(large, true);
+      if (this.#open >= 2) return;
+      const batch = this.#takeBatch();
+      const reports = batch.size + this.#heartbeats.size + this.#logs.length;
+      if (this.#open === 0 || reports > 0 || this.#offerChanged) void this.#poll(batch, false);
     });
   }
 
@@ -143,12 +219,21 @@ export class Poller {
     return readJson(await this.#transport.open(node, request, this.#polls.signal));
   }
 
+  #takeLarge(): Map<CallId, Held> | undefined {
+    for (const call of this.#unsent) {
+      const held = this.#held.get(call)!;
+      if (sizeOf(held) > BATCH_CHARACTERS && this.#unsent.delete(call)) return new Map([[call, held]]);
+    }
+    return undefined;
+  }
+
   #takeBatch(): Map<CallId, Held> {
     const batch = new Map<CallId, Held>();
     let size = 0;
     for (const call of this.#unsent) {
       const held = this.#held.get(call)!;
-      size += held.result!.length;
+      if (sizeOf(held) > BATCH_CHARACTERS) continue;
+      size += sizeOf(held);
       if (batch.size > 0 && (held.alone || size > BATCH_CHARACTERS)) break;
       batch.set(call, held);
       this.#unsent.delete(call);
@@ -157,38 +242,55 @@ export class Poller {
     return batch;
   }
 
-  async #poll(): Promise<void> {
-    const { signal } = this.#polls;
-    const node = this.#node;
-    const draining = this.#target || (this.#stops > 0 && !this.#drained);
-    const mayBeLast = draining && this.#open === 0;
-    const batch = this.#takeBatch();
-    const wait = duration(draining || this.#unsent.size > 0 ? 0 : WAIT_MS);
+  #takeBody(batch: Map<CallId, Held>, waitMs: number, large: boolean): string {
+    const plain = this.#plain;
     const head = JSON.stringify({
-      ...this.#offer,
-      concurrency: this.#target ? 0 : this.#offer.concurrency,
-      wait,
+      worker: this.worker,
+      host: plain ? undefined : this.#host,
+      pid: plain ? undefined : process.pid,
+      processes: plain ? this.#processes.map(({ name }) => name) : this.#processes,
+      concurrency: this.#target ? 0 : this.#concurrency,
+      wait: duration(waitMs),
       held: [...this.#held.keys()],
-      heartbeats: [...this.#heartbeats],
+      heartbeats: large ? undefined : [...this.#heartbeats],
+      logs: plain || this.#logs.length === 0 ? undefined : this.#logs,
     });
-    const results = [...batch.values()].map((held) => held.result).join(",");
-    this.#heartbeats.clear();
-    this.#offerChanged = false;
-    this.#open++;
+    if (!large) this.#heartbeats.clear();
+    this.#offerChanged &&= large;
+    [this.#logs, this.#logCharacters] = [[], 0];
+    this.#dropped.clear();
+    const results = [...batch].map(
+      ([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!, plain)}}`,
+    );
+    return `${head.slice(0, -1)},"results":[${results.join(",")}]}`;
+  }
+
+  async #poll(batch: Map<CallId, Held>, large: boolean): Promise<void> {
+    const { signal } = this.#polls;
+    const [node, plain] = [this.#node, this.#plain];
+    const draining = this.#target || (this.#stops > 0 && !this.#drained);
+    const mayBeLast = draining && this.#open === 0 && !large && !this.#uploading;
+    const more = large || (batch.size > 0 && this.#unsent.size > 0);
+    const body = this.#takeBody(batch, draining || more ? 0 : WAIT_MS, large);
+    if (large) this.#uploading = true;
+    else this.#open++;
     try {
-      const response = await this.#post(node, `${head.slice(0, -1)},"results":[${results}]}`, TIMEOUT_MS);
+      const response = await this.#post(node, body, TIMEOUT_MS);
       if (!this.#finish) return;
       this.#receive(response);
-      if (mayBeLast && this.#open === 1 && response.calls.length === 0) {
+      if (mayBeLast && this.#open === 1 && !this.#uploading && response.calls.length === 0) {
         this.#drained = this.#stops > 0;
         this.#finishMove();
       }
     } catch (error) {
       if (signal.aborted || !this.#finish) return;
       if (isTemporary(error)) this.#recover(node, error);
+      else if (!plain && error instanceof ApiError && error.message.startsWith('unknown member "host"'))
+        this.#bePlain();
       else if (!this.#isolate(batch, error)) this.#finish(error);
     } finally {
-      this.#open--;
+      if (large) this.#uploading = false;
+      else this.#open--;
       this.#schedule();
     }
   }
@@ -199,6 +301,12 @@ export class Poller {
     if (!target || target !== this.#transport.leader) return;
     void this.#leave(this.#node);
     this.#node = target;
+    this.#plain = false;
+    this.#sendResultsAgain();
+  }
+
+  #bePlain(): void {
+    this.#plain = true;
     this.#sendResultsAgain();
   }
 
@@ -211,13 +319,28 @@ export class Poller {
     if (response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call);
     for (const call of response.cancel) this.#forget(call);
+    if (response.warnings) this.#warn(response.warnings);
+    for (const { process, signature } of response.signatures ?? []) {
+      const offered = this.#processes.find(({ name }) => name === process);
+      if (offered?.signature === "") offered.signature = signature;
+    }
     for (const assignment of response.calls) {
       const { call, heartbeat_ms: every } = assignment;
-      if (this.#held.has(call) || this.#runner.calls.has(call)) continue;
+      if (this.#held.has(call)) continue;
       const beat = () => (this.#heartbeats.add(call), this.#schedule());
-      this.#held.set(call, { heartbeat: every ? setInterval(beat, Math.min(every / 3, 60000)) : undefined });
-      this.#runner.start(assignment);
+      const held: Held = { heartbeat: every ? setInterval(beat, Math.min(every / 3, 60000)) : undefined };
+      this.#held.set(call, held);
+      held.task = this.#service.start(assignment);
+      void held.task.result.then((result) => this.#finished(call, held, result));
     }
+  }
+
+  #warn(warnings: { process: string; message: string }[]): void {
+    const lines = new Set(
+      warnings.map(({ process, message }) => (message.includes(process) ? message : `${process}: ${message}`)),
+    );
+    for (const line of lines) if (!this.#warnings.has(line)) console.error(`warning: ${line}`);
+    this.#warnings = lines;
   }
 
   #recover(node: Node, error: Error): void {
@@ -228,6 +351,7 @@ export class Poller {
       this.#polls = newController();
       this.#node = this.#transport.node;
       this.#target = undefined;
+      this.#plain = false;
     }
     this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.
     this.#sendResultsAgain();
@@ -241,7 +365,7 @@ export class Poller {
       if (held.replaced) return false;
       held.alone = true;
       held.replaced = batch.size === 1;
-      if (held.replaced) held.result = failure(call, `the node refused the result: ${error.message}`, false);
+      if (held.replaced) held.result = failed(`the node refused the result: ${error.message}`, false);
       if (this.#held.has(call)) this.#unsent.add(call);
     }
     return true;

@@ -1,6 +1,15 @@
 // Serves calls as a pool program: one JSON object per line, on standard input and output.
-import { Runner, type Assignment, type Handler } from "./calls.js";
-import { encode } from "./transport.js";
+import {
+  Attempt,
+  resultMembers,
+  Slots,
+  startStep,
+  type Assignment,
+  type CallId,
+  type Handler,
+  type Task,
+} from "./calls.js";
+import { decode, encode } from "./values.js";
 
 const HEARTBEAT_MS = 200; // A pool program is not told the process's heartbeat setting.
 
@@ -10,13 +19,22 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, concurre
   const write = process.stdout.write.bind(process.stdout);
   process.stdout.write = process.stderr.write.bind(process.stderr);
 
-  let onIdle = () => {};
-  const runner: Runner = new Runner(handlers, concurrency, undefined, (_, result) => {
-    write(`${result}\n`);
-    if (runner.calls.size === 0) onIdle();
-  });
+  const slots = new Slots(concurrency);
+  const tasks = new Map<CallId, Task>();
+  const start = async (assignment: Assignment) => {
+    const { call, input } = assignment;
+    const task = startStep(
+      handlers,
+      slots,
+      new Attempt(assignment, undefined, (text) => process.stderr.write(text)),
+      input,
+    );
+    tasks.set(call, task);
+    write(`{"call":${encode(call)},${resultMembers(await task.result, true)}}\n`);
+    tasks.delete(call);
+  };
   const heartbeats = setInterval(() => {
-    for (const call of runner.calls.keys()) write(`${encode({ call, heartbeat: true })}\n`);
+    for (const call of tasks.keys()) write(`${encode({ call, heartbeat: true })}\n`);
   }, HEARTBEAT_MS);
 
   let partial = "";
@@ -25,11 +43,11 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, concurre
     lines[0] = partial + lines[0];
     partial = lines.pop()!;
     for (const line of lines) {
-      const message = JSON.parse(line) as Assignment & { cancel?: boolean };
-      if (message.cancel) runner.cancel(message.call);
-      else runner.start(message);
+      const message = decode(line) as Assignment & { cancel?: boolean };
+      if (message.cancel) tasks.get(message.call)?.release();
+      else void start(message);
     }
   }
-  if (runner.calls.size > 0) await new Promise<void>((resolve) => (onIdle = resolve));
+  await Promise.all([...tasks.values()].map((task) => task.result));
   clearInterval(heartbeats);
 }

@@ -4,10 +4,13 @@ import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
+import { decode } from "./values.js";
 
+const POLL_MS = 20000;
 const CONNECT_MS = 3000;
 const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
 const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
+const TEMPORARY_STATUSES = [408, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 
 /** A connection failed, or a node was silent for too long. */
@@ -24,6 +27,8 @@ export interface Request {
   timeoutMs?: number;
 }
 
+export type Query = Record<string, string | number | undefined>;
+
 export interface Node {
   url: URL;
   agent: http.Agent;
@@ -34,7 +39,7 @@ export function route(parts: TemplateStringsArray, ...values: (string | number)[
   return String.raw(parts, ...values.map((value) => encodeURIComponent(value)));
 }
 
-export function withQuery(path: string, parameters: Record<string, string | number | undefined>): string {
+export function withQuery(path: string, parameters: Query): string {
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined);
   return given.length === 0 ? path : `${path}?${given.map(([name, value]) => route`${name}=${value!}`).join("&")}`;
 }
@@ -43,20 +48,13 @@ export function duration(ms: number): string {
   return `${Math.max(Math.round(ms), 0)}ms`;
 }
 
-/** Unlike JSON.stringify, this refuses NaN and Infinity instead of turning them into null. */
-export function encode(value: unknown): string {
-  const text = JSON.stringify(value ?? null) ?? "null";
-  if (text.includes("null")) {
-    JSON.stringify(value, (_, member: unknown) => {
-      if (typeof member === "number" && !Number.isFinite(member)) throw new TypeError(`${member} is not valid JSON`);
-      return member;
-    });
-  }
-  return text;
+/** How long the next request may block, on the way to a deadline of `performance.now()`. */
+export function nextWait(deadline: number): number {
+  return Math.max(Math.min(POLL_MS, deadline - performance.now()), 0);
 }
 
 export function isTemporary(error: unknown): error is Error {
-  return error instanceof NetworkError || (error instanceof ApiError && [429, 503].includes(error.status));
+  return error instanceof NetworkError || (error instanceof ApiError && TEMPORARY_STATUSES.includes(error.status));
 }
 
 /** The milliseconds to wait after this number of consecutive failures. */
@@ -83,7 +81,7 @@ export function readBytes(response: http.IncomingMessage): Promise<Buffer> {
 }
 
 export async function readJson<T>(response: http.IncomingMessage): Promise<T> {
-  return JSON.parse((await readBytes(response)).toString()) as T;
+  return decode((await readBytes(response)).toString()) as T;
 }
 
 function createNode(address: string, tls: https.AgentOptions | undefined): Node {
@@ -219,6 +217,17 @@ export class Transport {
   /** Sends a request that is safe to repeat. */
   request<T>(request: Request): Promise<T> {
     return this.retry(async (node) => readJson<T>(await this.open(node, request)));
+  }
+
+  /** Yields the items of all pages of a list. */
+  async *list<T>(path: string, filters: Query = {}): AsyncGenerator<T> {
+    type Page = { items: T[]; next: string | number | null };
+    let after: string | number | undefined;
+    do {
+      const page = await this.request<Page>({ method: "GET", path: withQuery(path, { ...filters, after }) });
+      yield* page.items;
+      after = page.next ?? undefined;
+    } while (after !== undefined);
   }
 
   /** Sends a request that changes something. Its idempotency key makes it take effect once. */

@@ -1,41 +1,207 @@
-// The worker: JavaScript functions that serve the processes of workflows.
-import type { Handler } from "./calls.js";
+// The worker: JavaScript functions that serve processes, steps and workflows.
+import { setTimeout as sleep } from "node:timers/promises";
+import { Attempt, Slots, startStep, type Handler } from "./calls.js";
 import { Client } from "./client.js";
-import { ClusterdError } from "./errors.js";
-import { Poller } from "./poller.js";
+import { check, type Mismatch } from "./code/check.js";
+import { Host } from "./code/host.js";
+import { watch } from "./code/watchdog.js";
+import { checkOptions, validate, wholeNumber } from "./definitions.js";
+import type { Schema, Step, StepFunction, StepSettings, Workflow, WorkflowFunction } from "./definitions.js";
+import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./errors.js";
+import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
+import type { Definition } from "./records.js";
+import { backoff } from "./transport.js";
+import { encode } from "./values.js";
+
+const STEP_SETTINGS = {
+  retries: "retries",
+  backoffMs: "backoff_ms",
+  backoffMaxMs: "backoff_max_ms",
+  timeoutMs: "timeout_ms",
+  startTimeoutMs: "start_timeout_ms",
+  heartbeatMs: "heartbeat_ms",
+  concurrency: "concurrency",
+} as const;
 
 export interface WorkerOptions {
   /** The default is `new Client()`. */
   client?: Client;
-  /** The number of calls to run at a time. The default is 16. */
+  /** The number of steps to run at a time. The default is 16. */
   concurrency?: number;
+  /** The number of suspended workflow functions to keep in memory. The others are replayed. The default is 1,000. */
+  cache?: number;
+}
+
+export interface ProcessOptions {
+  /**
+   * The parameters that the function reads, with "?" after those that it can do without. The worker then serves every
+   * version of the process that fits. The default is the signature that the process has when the worker starts.
+   */
+  parameters?: string[];
+}
+
+/** The functions of a worker. */
+export interface Functions {
+  readonly handlers: Map<string, Handler>;
+  readonly workflows: Map<string, WorkflowFunction<never, unknown>>;
+  readonly settings: Map<string, StepSettings>;
+}
+
+function declaredSettings(settings: StepSettings): object {
+  const numbers = Object.entries(STEP_SETTINGS).map(([name, member]) => [
+    member,
+    wholeNumber(name, settings[name as keyof typeof STEP_SETTINGS]),
+  ]);
+  return { ...Object.fromEntries(numbers), rate: settings.rate };
 }
 
 /**
  * Serves calls, and sends their heartbeats automatically. When a node has started the program as a `pool`, the worker
  * uses standard input and output instead of the client.
+ *
+ * @example
+ * const worker = new Worker();
+ * const greet = worker.step("Greet", ({ name }: { name: string }) => `hello, ${name}`);
+ * worker.workflow("Welcome", async (ctx, { name }: { name: string }) => ctx.call(greet, { name }));
+ * await worker.run();
  */
 export class Worker {
-  readonly #handlers = new Map<string, Handler>();
-  readonly #client?: Client;
+  /** For the testing module. Not part of the stable interface. */
+  readonly functions: Functions = { handlers: new Map(), workflows: new Map(), settings: new Map() };
+  readonly #offered = new Map<string, Offered>();
   readonly #concurrency: number;
+  readonly #cache: number;
+  #client?: Client;
   #poller?: Poller;
+  #serving = false;
+  #stopStarting?: () => void;
 
-  constructor({ client, concurrency = 16 }: WorkerOptions = {}) {
+  /** @throws RangeError if `concurrency` is less than 1, or `cache` is negative. */
+  constructor({ client, concurrency = 16, cache = 1000 }: WorkerOptions = {}) {
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be at least 1");
+    if (!Number.isInteger(cache) || cache < 0) throw new RangeError("cache must be a whole number, or 0 for none");
     this.#client = client;
     this.#concurrency = concurrency;
+    this.#cache = cache;
   }
 
-  /** Registers the function, sync or async, that serves a process. */
-  process<Input>(name: string, handler: Handler<Input>): this {
-    if (this.#handlers.has(name)) throw new ClusterdError(`${name} already has a function`);
-    this.#handlers.set(name, handler);
+  #offer(offered: Offered, body: unknown): void {
+    const { name } = offered;
+    if (typeof body !== "function") throw new TypeError(`${name} needs a function`);
+    if (this.#offered.has(name)) throw new ClusterdError(`${name} already has a function`);
+    if (this.#serving) throw new ClusterdError(`${name} comes too late; add all functions before the worker starts`);
+    this.#offered.set(name, offered);
+  }
+
+  /**
+   * Serves a process that a .flow file defines.
+   * @param handler A function, sync or async. It gets an object with a member for each parameter, and the call.
+   * @returns This worker.
+   * @throws ClusterdError if the name already has a function.
+   */
+  process<Input>(name: string, handler: Handler<Input>, options: ProcessOptions = {}): this {
+    checkOptions("worker.process()", options, ["parameters"]);
+    const parameters = options.parameters?.map((one) => ({
+      name: one.replace(/\?$/, ""),
+      optional: one.endsWith("?"),
+    }));
+    this.#offer(parameters ? { name, parameters } : { name, signature: "" }, handler);
+    this.functions.handlers.set(name, handler);
     return this;
   }
 
-  /** Serves calls until `stop` is called, or until SIGTERM or SIGINT. */
+  /**
+   * Declares a step, which any workflow can call, and serves it.
+   * @param name Begins with a capital letter.
+   * @param body A function, sync or async. It gets the arguments as one object, and the call.
+   * @param settings As for a process. `schema` validates the arguments; invalid ones fail the call without a retry.
+   * @returns A typed handle for `ctx.call`.
+   * @throws ClusterdError if the name already has a function.
+   */
+  step<Input, Args, Result>(
+    name: string,
+    body: StepFunction<Args, Result>,
+    settings: StepSettings & { schema: Schema<Input, Args> },
+  ): Step<Input, Awaited<Result>>;
+  step<Args, Result>(
+    name: string,
+    body: StepFunction<Args, Result>,
+    settings?: StepSettings & { schema?: undefined },
+  ): Step<Args, Awaited<Result>>;
+  step(name: string, body: StepFunction<unknown, unknown>, settings: StepSettings & { schema?: Schema } = {}): Step {
+    checkOptions("worker.step()", settings, [...Object.keys(STEP_SETTINGS), "rate", "schema"]);
+    declaredSettings(settings);
+    this.#offer({ name }, body);
+    const { schema } = settings;
+    const checked: Handler = async (args, call) =>
+      body(await validate(schema!, args, "arguments", NonRetryableError), call);
+    this.functions.handlers.set(name, schema ? checked : body);
+    this.functions.settings.set(name, settings);
+    return { kind: "step", name };
+  }
+
+  /**
+   * Declares a workflow, and serves it.
+   * @param name Begins with a capital letter.
+   * @param body An async function. It gets the durable operations, and the arguments as one object.
+   * @param options `schema` validates the arguments; invalid ones fail the instance.
+   * @returns A typed handle for `client.run`, `client.start` and `ctx.start`.
+   * @throws ClusterdError if the name already has a function.
+   */
+  workflow<Input, Args, Result>(
+    name: string,
+    body: WorkflowFunction<Args, Result, Input>,
+    options: { schema: Schema<Input, Args> },
+  ): Workflow<Input, Result>;
+  workflow<Args, Result>(name: string, body: WorkflowFunction<Args, Result>): Workflow<Args, Result>;
+  workflow(name: string, body: WorkflowFunction<unknown, unknown>, options: { schema?: Schema } = {}): Workflow {
+    checkOptions("worker.workflow()", options, ["schema"]);
+    this.#offer({ name, workflow: true }, body);
+    const { schema } = options;
+    const checked: typeof body = async (ctx, args) => body(ctx, await validate(schema!, args, "arguments"));
+    this.functions.workflows.set(name, schema ? checked : body);
+    return { kind: "workflow", name };
+  }
+
+  #connect(): Client {
+    return (this.#client ??= new Client());
+  }
+
+  /**
+   * Declares the steps and workflows in the cluster. A worker does this when it starts, if its token has the role
+   * `write`. For workers with the role `work`, call it from a deployment script.
+   * @returns The definitions, with their versions.
+   * @throws ApiError if a name or setting is invalid, a name belongs to a .flow file, or the role is too low.
+   */
+  async declare(): Promise<Definition[]> {
+    const steps = [...this.functions.settings].map(([name, settings]) => ({
+      name,
+      settings: declaredSettings(settings),
+    }));
+    const workflows = [...this.functions.workflows.keys()].map((name) => ({ name }));
+    if (steps.length + workflows.length === 0) return [];
+    const request = { method: "POST", path: "/v1/declarations", body: encode({ steps, workflows }) };
+    type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
+    const { processes, diagnostics = [] } = await this.#connect().transport.request<Response>(request);
+    for (const { message } of diagnostics) console.error(`warning: ${message}`);
+    return processes;
+  }
+
+  /**
+   * Replays every unfinished instance of this worker's workflows against their functions. It runs no step and changes
+   * nothing. Call it before a deployment, with a token that may read.
+   * @returns The instances that this code could not continue.
+   */
+  async check(): Promise<Mismatch[]> {
+    if (this.functions.workflows.size > 0) await watch(this.functions.workflows.keys());
+    return check(this.#connect(), this.functions.workflows);
+  }
+
+  /**
+   * Serves calls until `stop` is called, or until SIGTERM or SIGINT. It waits for as long as no node is available.
+   * @throws ApiError if the cluster refuses the token or a declaration.
+   */
   async run(): Promise<void> {
     if (process.env.CLUSTERD_POOL === "1") return this.serve();
     const stop = () => this.stop();
@@ -49,14 +215,68 @@ export class Worker {
 
   /** Like `run`, but without signal handlers. */
   async serve(): Promise<void> {
-    if (this.#handlers.size === 0) throw new ClusterdError("the worker has no functions; register one with process()");
-    if (process.env.CLUSTERD_POOL === "1") return servePool(this.#handlers, this.#concurrency);
-    this.#poller = new Poller(this.#handlers, this.#concurrency, this.#client ?? new Client());
-    await this.#poller.serve();
+    const { handlers, workflows } = this.functions;
+    if (this.#offered.size === 0)
+      throw new ClusterdError("the worker has no functions; add one with workflow(), step() or process()");
+    if (this.#serving) throw new ClusterdError("the worker is already running");
+    const isPool = process.env.CLUSTERD_POOL === "1";
+    if (isPool && handlers.size === 0)
+      throw new ClusterdError("a pool program cannot serve workflow functions; start it as a worker");
+    this.#serving = true;
+    try {
+      if (isPool) return await servePool(handlers, this.#concurrency);
+      if (workflows.size + this.functions.settings.size === 0 || (await this.#prepare())) await this.#poll();
+    } finally {
+      this.#serving = false;
+      this.#poller = undefined;
+    }
+  }
+
+  /** Declares, however long that takes. Returns false if the worker was stopped meanwhile. */
+  async #prepare(): Promise<boolean> {
+    let stopped = false;
+    const stop = new Promise<void>((resolve) => (this.#stopStarting = () => ((stopped = true), resolve())));
+    const declare = async () => {
+      if (this.functions.workflows.size > 0) await watch(this.functions.workflows.keys());
+      while (!stopped) {
+        try {
+          return void (await this.declare());
+        } catch (error) {
+          if (error instanceof ApiError && error.status === 403) return; // It serves what others have declared.
+          if (!(error instanceof UnavailableError)) throw error;
+          console.error(`declaring failed, retrying: ${error.message}`);
+          await sleep(backoff(5));
+        }
+      }
+    };
+    await Promise.race([declare(), stop]);
+    return !stopped;
+  }
+
+  async #poll(): Promise<void> {
+    const { handlers, workflows } = this.functions;
+    const client = this.#connect();
+    const slots = new Slots(this.#concurrency);
+    const poller = new Poller([...this.#offered.values()], this.#concurrency, client.transport);
+    const host = new Host(workflows, this.#cache, slots, client, poller);
+    this.#poller = poller;
+    try {
+      await poller.serve({
+        expectsCalls: () => host.expectsCalls,
+        start: (assignment) => {
+          if (workflows.has(assignment.process)) return host.start(assignment);
+          const attempt = new Attempt(assignment, client, (text) => poller.log(assignment.call, text));
+          return startStep(handlers, slots, attempt, assignment.input);
+        },
+      });
+    } finally {
+      host.close();
+    }
   }
 
   /** Stops accepting calls and lets the running ones finish. A second call abandons them. */
   stop(): void {
+    this.#stopStarting?.();
     this.#poller?.stop();
   }
 }

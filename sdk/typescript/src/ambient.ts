@@ -1,0 +1,23 @@
+// What the running code belongs to. The value follows the code across awaits.
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { Call } from "./calls.js";
+import { ClusterdError } from "./errors.js";
+
+export interface Scope {
+  /** Set in a step, and not in a workflow function. */
+  readonly call?: Call;
+  /** Set in an entrant of `ctx.race`, which can be cancelled as a whole. */
+  readonly parent?: Scope;
+}
+
+export const scopes = new AsyncLocalStorage<Scope>();
+
+/**
+ * Returns the attempt that the calling code is part of. It is also the last argument of every step's function.
+ * @throws ClusterdError outside a step, a process or `ctx.run`.
+ */
+export function currentCall(): Call {
+  const call = scopes.getStore()?.call;
+  if (!call) throw new ClusterdError("currentCall() works only inside a step, a process or ctx.run()");
+  return call;
+}

@@ -1,0 +1,31 @@
+// Brings a workflow function up to date for an activation, and divides its commands into answers.
+import type { Command, Execution } from "./execution.js";
+import type { Journal } from "./journal.js";
+
+export const ANSWER_COMMANDS = 2000;
+const ANSWER_BYTES = (4 << 20) - 4096;
+
+/** Replays a journal to a new execution, and compares the two. The outcomes after `journal.answered` are new. */
+export async function replay(execution: Execution, journal: Journal, until = Infinity): Promise<Execution> {
+  await execution.replay(journal, until);
+  execution.endReplay();
+  return execution;
+}
+
+/** Adds members, given as JSON without braces, to a run that the worker has started. */
+export function extend(command: Command, members: string): void {
+  command.text = `${command.text.slice(0, -1)},${members}}`;
+  command.run = undefined;
+}
+
+/** Removes as many commands as one answer can hold, and returns that answer. */
+export function takeAnswer(execution: Execution, token: string): string {
+  const { commands } = execution;
+  let count = 0;
+  for (let bytes = 0; count < commands.length && count < ANSWER_COMMANDS; count++) {
+    bytes += Buffer.byteLength(commands[count]!.text) + 1;
+    if (bytes > ANSWER_BYTES && count > 0) break;
+  }
+  const texts = commands.splice(0, count).map((command) => command.text);
+  return `{"token":"${token}","commands":[${texts.join(",")}]${commands.length > 0 ? ',"more":true' : ""}}`;
+}

@@ -1,0 +1,289 @@
+// The `ctx` of a workflow function. It checks arguments, encodes them, and passes the operations to the execution.
+import { scopes, type Scope } from "../ambient.js";
+import { logLine, type Call } from "../calls.js";
+import { checkOptions, nameOf, validate, wholeNumber } from "../definitions.js";
+import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definitions.js";
+import { NonRetryableError } from "../errors.js";
+import { checkSize, encode, restoreExact, type Json } from "../values.js";
+import type { Execution, Run } from "./execution.js";
+
+const NAME_BYTES = 256;
+const RUN_TIMEOUT_MS = 3_600_000;
+const RUN_OPTIONS = ["retries", "backoffMs", "backoffMaxMs", "timeoutMs"];
+const CHILD_OPTIONS = ["key", "queue", "delayMs", "priority", "detached"];
+
+/** The promise of a durable operation. The operation has begun, whether or not the function awaits it. */
+export interface Operation<T> extends Promise<T> {
+  /** Stops the operation, unless it has settled, and rejects it with CancelledError. */
+  cancel(): void;
+}
+
+/** A child instance. Awaiting it gives its result, or throws StepError if it fails or is cancelled. */
+export interface Child<T> extends Operation<T> {
+  /** Asks the child to cancel. It settles when it has ended, after its compensation. */
+  cancel(): void;
+  /** Sends a signal to the child. `key` selects the wait with that key. */
+  signal(name: string, value?: unknown, options?: { key?: unknown }): Operation<void>;
+  /** The id of the child's instance, as soon as it has been started. */
+  id(): Operation<number>;
+}
+
+export interface ChildOptions {
+  /** If an instance with this key exists, it is awaited instead of a new one, and is never cancelled. */
+  key?: string;
+  /** Instances in the same queue run one at a time, in order. */
+  queue?: string;
+  /** Begin after this time. */
+  delayMs?: number;
+  /** From -1000 to 1000. */
+  priority?: number;
+  /** The child goes on when its parent ends or is cancelled. */
+  detached?: boolean;
+}
+
+export interface SignalWaitOptions<T> {
+  /** Wait only for a signal with this key. */
+  key?: unknown;
+  /** Throw TimeoutError after this time. */
+  timeoutMs?: number;
+  /** Validates the value. An invalid signal is consumed, and the wait throws TypeError. */
+  schema?: Schema<unknown, T>;
+}
+
+/** An entrant of `ctx.race`: an operation, or an async function with any number of them. */
+export type Racer = Operation<unknown> | (() => Promise<unknown>);
+
+type ResultOf<R> = R extends () => infer Returned ? Awaited<Returned> : Awaited<R>;
+
+const REF = Symbol("ref");
+
+type Issued<T> = Operation<T> & { [REF]: number };
+
+function encodeName(name: string): string {
+  if (typeof name !== "string" || name === "" || Buffer.byteLength(name) > NAME_BYTES)
+    throw new TypeError(`a name must be a string of 1 to ${NAME_BYTES} bytes`);
+  return encode(name, "the name");
+}
+
+function encodeValue(value: unknown, what: string): string {
+  return checkSize(encode(value, what), what);
+}
+
+function encodeArguments(args: unknown): string {
+  const text = encodeValue(args, "the arguments");
+  if (text[0] !== "{") throw new TypeError("the arguments must be an object with a member for each parameter");
+  return text;
+}
+
+/** A member of a command, or nothing if it has no value. */
+function member(name: string, value: unknown): string {
+  return value === undefined ? "" : `,"${name}":${encodeValue(value, name)}`;
+}
+
+/**
+ * The durable operations of a workflow function. The function is replayed from its journal when a worker does not have
+ * it in memory, so it must await nothing else, and must get times, random values and all I/O from here.
+ *
+ * Every operation throws CancelledError when the instance is cancelled while it is open, and TypeError for an argument
+ * that JSON cannot hold. `Args` is the type of the arguments for `restart`.
+ */
+export class Context<Args = object> {
+  readonly #execution: Execution;
+
+  constructor(execution: Execution) {
+    this.#execution = execution;
+  }
+
+  /** The id of this instance. */
+  get instance(): number {
+    return this.#execution.instance;
+  }
+
+  /** The execution, for a use that a replay has to repeat. */
+  get #durable(): Execution {
+    if (scopes.getStore()?.call)
+      throw new NonRetryableError("ctx cannot be used inside ctx.run(), which a replay skips; use it before or after");
+    return this.#execution;
+  }
+
+  #issue<T>(
+    op: string,
+    name: string,
+    members: string,
+    convert?: (value: unknown) => unknown,
+    run?: Omit<Run, "ref" | "name">,
+  ): Issued<T> {
+    const execution = this.#durable;
+    let settle!: (value: unknown) => void;
+    let reject!: (error: unknown) => void;
+    const operation = new Promise<unknown>((...both) => ([settle, reject] = both)) as Issued<T>;
+    const resolve = convert ? (value: unknown) => settle(convert(value)) : settle;
+    const ref = execution.issue({ op, name, resolve, reject }, members, run);
+    operation[REF] = ref;
+    operation.cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);
+    return operation;
+  }
+
+  /**
+   * Runs a function in this worker, at least once, and records its result. A replay returns the result without running it.
+   * @param name Identifies the step in the journal, the history and the logs. It need not be unique.
+   * @param work A function, sync or async, which may be a closure. `call.ref` is the same for every attempt.
+   * @returns A copy of the result. It may contain plain objects, arrays, primitives, Date, Map, Set and Uint8Array.
+   * @throws StepError when the last attempt has failed.
+   * @example const hold = await ctx.run("reserve", () => stock.reserve(order.id), { retries: 5 });
+   */
+  run<T>(name: string, work: (call: Call) => T, options?: RetryOptions): Operation<Awaited<T>> {
+    let members = `,"name":${encodeName(name)}`;
+    if (typeof work !== "function") throw new TypeError(`ctx.run() needs a function: ctx.run("${name}", () => …)`);
+    if (options) {
+      checkOptions("ctx.run()", options, RUN_OPTIONS);
+      members +=
+        member("retries", wholeNumber("retries", options.retries)) +
+        member("backoff_ms", wholeNumber("backoffMs", options.backoffMs)) +
+        member("backoff_max_ms", wholeNumber("backoffMaxMs", options.backoffMaxMs));
+    }
+    const timeoutMs = wholeNumber("timeoutMs", options?.timeoutMs) ?? RUN_TIMEOUT_MS;
+    return this.#issue("run", name, members, restoreExact, { work, timeoutMs });
+  }
+
+  /**
+   * Calls a process anywhere in the cluster: a step of any worker, or a process of a .flow file.
+   * @param step Its name, or what `worker.step` returned, which also checks the types.
+   * @returns Its result.
+   * @throws StepError when the last attempt has failed, or the process does not exist or refuses the arguments.
+   */
+  call<Input, Result>(step: Step<Input, Result>, ...args: Arguments<Input>): Operation<Json<Result>>;
+  call<T = unknown>(step: string, args?: object): Operation<T>;
+  call(step: string | Step<never>, args: unknown = {}): Operation<unknown> {
+    const name = nameOf(step);
+    return this.#issue("call", name, `,"name":${encodeName(name)},"args":${encodeArguments(args)}`);
+  }
+
+  /**
+   * Starts a child instance of a function or of a .flow workflow. It is cancelled when its parent ends, unless detached.
+   * @param workflow Its name, or what `worker.workflow` returned, which also checks the types.
+   * @returns A handle, which can be awaited, signalled and cancelled.
+   */
+  start<Input, Result>(workflow: Workflow<Input, Result>, ...rest: Arguments<Input, ChildOptions>): Child<Json<Result>>;
+  start<T = unknown>(workflow: string, args?: object, options?: ChildOptions): Child<T>;
+  start(workflow: string | Workflow<never>, args: unknown = {}, options: ChildOptions = {}): Child<unknown> {
+    checkOptions("ctx.start()", options, CHILD_OPTIONS);
+    const name = nameOf(workflow);
+    const members =
+      `,"name":${encodeName(name)},"args":${encodeArguments(args)}` +
+      member("key", options.key) +
+      member("queue", options.queue) +
+      member("delay_ms", wholeNumber("delayMs", options.delayMs)) +
+      member("priority", options.priority) +
+      member("detached", options.detached);
+    const operation = this.#issue("start", name, members);
+    const child = member("child", operation[REF]);
+    return Object.assign(operation, {
+      cancel: () => void this.#issue("stop", "stop", child),
+      id: () => this.#issue<number>("identify", "identify", child),
+      signal: (signal: string, value: unknown = null, { key }: { key?: unknown } = {}) => {
+        const rest = `,"name":${encodeName(signal)}${member("key", key)}${member("value", value)}`;
+        return this.#issue<void>("send", signal, child + rest, () => undefined);
+      },
+    });
+  }
+
+  /** Waits for `ms` milliseconds. The timer is in the cluster, and needs no worker meanwhile. */
+  sleep(ms: number): Operation<void> {
+    return this.#issue("sleep", "sleep", member("ms", wholeNumber("ms", ms < 0 ? 0 : (ms ?? NaN))), () => undefined);
+  }
+
+  /** Waits until a time, given as a Date or in milliseconds since 1970. */
+  sleepUntil(time: Date | number): Operation<void> {
+    return this.#issue("sleep", "sleep", member("until_ms", wholeNumber("time", +time)), () => undefined);
+  }
+
+  /**
+   * Waits for the next signal with this name. One that was sent earlier counts. A cancelled wait consumes none.
+   * @returns The value of the signal.
+   * @throws TimeoutError after `timeoutMs`, and TypeError if `schema` refuses the value.
+   */
+  signal<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
+    checkOptions("ctx.signal()", options, ["key", "timeoutMs", "schema"]);
+    const { key, timeoutMs, schema } = options;
+    const members = `,"name":${encodeName(name)}${member("key", key)}${member("timeout_ms", wholeNumber("timeoutMs", timeoutMs))}`;
+    return this.#issue("signal", name, members, schema && ((value) => validate(schema, value, `signal ${name}`)));
+  }
+
+  /**
+   * Like `Promise.race`, but cancels the losers.
+   * @param racers Operations, or async functions. The open operations of a function that loses throw CancelledError.
+   * @returns The result of the first to settle, or throws its error.
+   * @example const answer = await ctx.race([ctx.signal("answer"), ctx.sleep(60_000)]);
+   */
+  race<const Racers extends readonly Racer[]>(racers: Racers): Operation<ResultOf<Racers[number]>> {
+    const execution = this.#durable;
+    if (racers.length === 0 || !racers.every((racer) => typeof racer === "function" || REF in Object(racer)))
+      throw new TypeError("ctx.race() needs operations of ctx, or async functions; it cannot cancel other promises");
+    const branch: Scope = { parent: scopes.getStore() };
+    const message = "it lost a race";
+    const cancel = () => {
+      for (const racer of racers) {
+        if (typeof racer === "function") continue;
+        const ref = (racer as Issued<unknown>)[REF];
+        if (ref < 0) racer.cancel();
+        else this.#durable.cancel(ref, message);
+      }
+      if (racers.some((racer) => typeof racer === "function")) execution.cancelBranch(branch, message);
+    };
+    const entrants = racers.map((racer) =>
+      typeof racer === "function" ? scopes.run(branch, async () => racer()) : racer,
+    );
+    const result = Promise.race(entrants).finally(cancel);
+    return Object.assign(result, { cancel, [REF]: -1 }) as Issued<ResultOf<Racers[number]>>;
+  }
+
+  /** The time of the last outcome that the function has received. It is the same in every replay. */
+  now(): Date {
+    return new Date(this.#execution.timeMs);
+  }
+
+  /** A number from 0 up to but not including 1, which is the same in every replay. It is not for secrets. */
+  random(): number {
+    return Number(this.#durable.draw().readBigUInt64BE() >> 11n) / 2 ** 53;
+  }
+
+  /** A version 4 UUID that is the same in every replay. It is not for secrets. */
+  uuid(): string {
+    const bytes = this.#durable.draw();
+    bytes[6] = (bytes[6]! & 0x0f) | 0x40;
+    bytes[8] = (bytes[8]! & 0x3f) | 0x80;
+    return bytes.toString("hex", 0, 16).replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  }
+
+  /** Sets a value that `client.published` returns, also after the end. Each one is also an event in the history. */
+  publish(name: string, value: unknown): void {
+    this.#durable.publish(`,"name":${encodeName(name)},"value":${encodeValue(value, "the published value")}`);
+  }
+
+  /** Adds a line, formatted as by `console.log`, to `workflow logs`. A replay does not repeat it. */
+  log(...values: unknown[]): void {
+    const call = scopes.getStore()?.call;
+    if (call) call.log(...values);
+    else this.#execution.log(logLine(values));
+  }
+
+  /**
+   * Guards a change to the function.
+   * @param name Identifies the change. An instance always gets the same answer for one name.
+   * @returns True, except in an instance that had passed this point before the change was deployed.
+   * @example if (ctx.changed("fraud-check")) await ctx.call(checkFraud, { order });
+   */
+  changed(name: string): boolean {
+    return this.#durable.changed(name, encodeName(name));
+  }
+
+  /**
+   * Runs the function again in the same instance, with new arguments and an empty journal. Queued signals stay.
+   * @returns A promise that never settles, so `finally` blocks do not run. Write `return ctx.restart(args)`.
+   */
+  restart(args: Args): Promise<never> {
+    this.#durable.restart(encodeArguments(args ?? {}));
+    return new Promise(() => {});
+  }
+}

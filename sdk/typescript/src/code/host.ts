@@ -1,0 +1,246 @@
+// Serves the activations and runs of a worker's workflow functions. It keeps suspended functions in a bounded cache,
+// and replays the journal of any other. Dropping a function from the cache only leaves its promises pending for ever.
+import { randomUUID } from "node:crypto";
+import { Attempt, failed, resultMembers, type Assignment, type Result, type Slots, type Task } from "../calls.js";
+import type { Client } from "../client.js";
+import type { WorkflowFunction } from "../definitions.js";
+import { describe } from "../errors.js";
+import type { Session } from "../poller.js";
+import { encode, sendableText } from "../values.js";
+import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
+import { Execution, type Command, type Run } from "./execution.js";
+import { readJournal, type Journal, type Outcome } from "./journal.js";
+
+const QUICK_MS = 20; // The result of a run that ends within this time travels with its command.
+const ADOPTION_MS = 30000;
+const EARLY_LOG_CHARACTERS = 1 << 20;
+
+interface Activation {
+  after: number;
+  until: number;
+  token?: string;
+  entries?: Outcome[];
+}
+
+/** A first attempt that began before its command was recorded, and whose call has not arrived. */
+interface Early {
+  attempt: Attempt;
+  result: Promise<Result>;
+  ended?: Result;
+  logged: string;
+  expiry?: NodeJS.Timeout;
+}
+
+function blocked(reason: string, message: string): string {
+  return encode({ blocked: { reason, message: sendableText(message, 4000) } });
+}
+
+export class Host {
+  readonly #cache = new Map<number, { execution: Execution; token?: string }>(); // The least recently used comes first.
+  readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
+  readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
+  readonly #tokenPrefix = randomUUID().slice(-12);
+  #answers = 0;
+
+  constructor(
+    private readonly workflows: ReadonlyMap<string, WorkflowFunction<never, unknown>>,
+    private readonly cacheSize: number,
+    private readonly slots: Slots,
+    private readonly client: Client,
+    private readonly session: Session,
+  ) {}
+
+  /** Whether the cluster is about to send the call of a run that this worker has started. */
+  get expectsCalls(): boolean {
+    return this.#early.size > 0;
+  }
+
+  close(): void {
+    for (const instance of this.#early.keys()) this.#abandonAll(instance);
+    this.#cache.clear();
+  }
+
+  start(assignment: Assignment): Task {
+    const { activation } = assignment.input as { activation?: Activation };
+    if (!activation) return this.#startRun(assignment);
+    const call = { released: false, started: [] as number[] };
+    return {
+      result: this.#activate(assignment, activation, call).catch((error: unknown) =>
+        blocked("error", `the worker cannot read the journal: ${describe(error).message}`),
+      ),
+      release: () => {
+        call.released = true;
+        for (const ref of call.started) this.#expireLater(assignment.instance, ref);
+      },
+    };
+  }
+
+  #newExecution({ process, instance }: Assignment): Execution {
+    return new Execution(process, instance, this.workflows.get(process)!);
+  }
+
+  #read({ call }: Assignment, after = 0): Promise<Journal> {
+    return readJournal(this.session.read, "/v1/workers/journal", { worker: this.session.worker, call }, after);
+  }
+
+  #keep(execution: Execution, token?: string): void {
+    this.#cache.delete(execution.instance);
+    const unsent = execution.commands.length > 0;
+    if (execution.over && !unsent) return;
+    this.#cache.set(execution.instance, { execution, token });
+    // A function with unsent commands is needed again at once.
+    for (const instance of this.#cache.keys()) {
+      if (this.#cache.size <= Math.max(this.cacheSize, unsent ? 1 : 0)) break;
+      this.#cache.delete(instance);
+    }
+  }
+
+  // --- activations
+
+  async #catchUp(assignment: Assignment, { after, until, token, entries }: Activation): Promise<Execution> {
+    const cached = this.#cache.get(assignment.instance);
+    if (token && cached?.token === token) {
+      cached.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
+      await cached.execution.deliver(entries ?? (await this.#read(assignment, after)).outcomes, until);
+      return cached.execution;
+    }
+    const execution = this.#newExecution(assignment);
+    if (token || entries?.[0]?.type !== "start")
+      return replay(execution, { ...(await this.#read(assignment)), answered: after }, until);
+    await execution.deliver(entries, until);
+    return execution;
+  }
+
+  async #activate(assignment: Assignment, activation: Activation, call: { released: boolean; started: number[] }) {
+    const { instance } = assignment;
+    const execution = await this.#catchUp(assignment, activation);
+    if (call.released) return "null";
+    if (execution.mismatch) {
+      this.#cache.delete(instance);
+      console.error(`workflow ${instance} waits for other code: ${execution.mismatch}`);
+      return blocked("mismatch", execution.mismatch);
+    }
+    if (execution.logged) this.session.log(assignment.call, execution.logged);
+    execution.logged = "";
+    for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
+    if (execution.over) this.#abandonAll(instance);
+    else await this.#startRuns(assignment, execution, call.started);
+    const token = `${this.#tokenPrefix}-${++this.#answers}`;
+    const answer = takeAnswer(execution, token);
+    if (!call.released) this.#keep(execution, token);
+    return answer;
+  }
+
+  /** Starts the new runs for which there is a slot, and notes in their commands how far they get in a moment. */
+  async #startRuns(assignment: Assignment, execution: Execution, started: number[]): Promise<void> {
+    const { instance } = assignment;
+    const begun: { command: Command; early: Early }[] = [];
+    for (const command of execution.commands.slice(0, ANSWER_COMMANDS)) {
+      if (!command.run || !execution.openRun(command.run.ref)) continue;
+      // It has begun already if an earlier answer was not recorded.
+      const early = this.#early.get(instance)?.get(command.run.ref) ?? this.#begin(instance, command.run);
+      if (!early) continue;
+      clearTimeout(early.expiry);
+      started.push(command.run.ref);
+      begun.push({ command, early });
+    }
+    if (begun.length === 0) return;
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, QUICK_MS);
+      let left = begun.length;
+      for (const { early } of begun) void early.result.then(() => --left === 0 && (clearTimeout(timer), resolve()));
+    });
+    for (const { command, early } of begun) {
+      if (early.ended !== undefined) {
+        this.#takeEarly(instance, early.attempt.ref);
+        if (early.logged) this.session.log(assignment.call, early.logged, early.attempt.ref);
+      }
+      extend(command, early.ended === undefined ? '"started":true' : resultMembers(early.ended));
+    }
+  }
+
+  // --- runs
+
+  #begin(instance: number, run: Run): Early | undefined {
+    if (!this.slots.hasFree || this.session.stopping) return undefined;
+    const early = { logged: "" } as Early;
+    early.attempt = new Attempt({ process: run.name, instance, ref: run.ref, attempt: 1 }, this.client, (text) => {
+      if (early.logged.length < EARLY_LOG_CHARACTERS) early.logged += text;
+    });
+    early.result = this.slots.run(early.attempt, run).then((result) => (early.ended = result));
+    this.#early.set(instance, (this.#early.get(instance) ?? new Map<number, Early>()).set(run.ref, early));
+    return early;
+  }
+
+  #takeEarly(instance: number, ref: number): Early | undefined {
+    const runs = this.#early.get(instance);
+    const early = runs?.get(ref);
+    runs?.delete(ref);
+    if (runs?.size === 0) this.#early.delete(instance);
+    clearTimeout(early?.expiry);
+    return early;
+  }
+
+  #abandon(instance: number, ref: number): void {
+    this.#takeEarly(instance, ref)?.attempt.cancel();
+  }
+
+  #abandonAll(instance: number): void {
+    for (const ref of this.#early.get(instance)?.keys() ?? []) this.#abandon(instance, ref);
+  }
+
+  #expireLater(instance: number, ref: number): void {
+    const early = this.#early.get(instance)?.get(ref);
+    clearTimeout(early?.expiry);
+    if (early) early.expiry = setTimeout(() => this.#abandon(instance, ref), ADOPTION_MS);
+  }
+
+  #startRun(assignment: Assignment): Task {
+    const writeLog = (text: string) => this.session.log(assignment.call, text);
+    const early = this.#takeEarly(assignment.instance, assignment.ref);
+    if (early) {
+      if (early.logged) writeLog(early.logged);
+      early.attempt.writeLog = writeLog;
+      return { result: early.result, release: () => early.attempt.cancel() };
+    }
+    const { name } = (assignment.input as { run: { name: string } }).run;
+    const attempt = new Attempt({ ...assignment, process: name }, this.client, writeLog);
+    const result = this.#findRun(assignment, name).then(
+      (run) => (typeof run === "string" ? failed(run, true, "Mismatch") : this.slots.run(attempt, run)),
+      (error: unknown) => failed(`the worker cannot read the journal: ${describe(error).message}`, true, "Mismatch"),
+    );
+    return { result, release: () => attempt.cancel() };
+  }
+
+  /** Returns the function of a run, or why this code has none. */
+  async #findRun(assignment: Assignment, name: string): Promise<Run | string> {
+    const { instance, ref } = assignment;
+    const shared = this.#replays.get(instance);
+    const known = this.#cache.get(instance)?.execution.openRun(ref) ?? (await shared?.catch(() => {}))?.openRun(ref);
+    if (known?.name === name) return known;
+    const own =
+      (this.#replays.get(instance) !== shared && this.#replays.get(instance)) || this.#replayForRuns(assignment);
+    const execution = await own;
+    const run = execution.openRun(ref);
+    if (run?.name === name) return run;
+    return execution.mismatch ?? `the code of ${assignment.process} does not reach the run ${name} (ref ${ref})`;
+  }
+
+  #replayForRuns(assignment: Assignment): Promise<Execution> {
+    const { instance, ref } = assignment;
+    const replayed = this.#read(assignment).then(async (journal) => {
+      const execution = this.#newExecution(assignment);
+      await execution.replay(journal, journal.answered);
+      // The run was issued after `answered` if its answer had more commands to follow.
+      for (const outcome of journal.outcomes)
+        if (outcome.seq > journal.answered && !execution.openRun(ref)) await execution.deliver([outcome]);
+      execution.commands = [];
+      if (!this.#cache.has(instance)) this.#keep(execution);
+      return execution;
+    });
+    const forget = () => this.#replays.get(instance) === replayed && this.#replays.delete(instance);
+    this.#replays.set(instance, replayed);
+    replayed.then(forget, forget);
+    return replayed;
+  }
+}

@@ -1,0 +1,52 @@
+// The entries of an instance's journal, as docs/reference/code-protocol.md defines them, and how to read them.
+import { withQuery, type Query, type Transport } from "../transport.js";
+
+export interface Failure {
+  cause: string;
+  message: string;
+  type?: string;
+  traceback?: string;
+}
+
+export type Outcome = { seq: number; time_ms: number } & (
+  | { type: "start"; args: unknown; first_ref: number; seed: string }
+  | { type: "result"; ref: number; value: unknown }
+  | { type: "failure"; ref: number; error: Failure }
+  | { type: "cancel" }
+);
+
+export interface Recorded {
+  type: "operation";
+  ref: number;
+  op: string;
+  name: string;
+  cancelled?: boolean;
+}
+
+export interface Journal {
+  outcomes: Outcome[];
+  operations: Map<number, Recorded>;
+  /** The function has received the outcomes up to this position, and its commands have been recorded. */
+  answered: number;
+}
+
+export function toJournal(entries: (Outcome | Recorded)[], answered: number): Journal {
+  const journal: Journal = { outcomes: [], operations: new Map(), answered };
+  for (const entry of entries) {
+    if (entry.type === "operation") journal.operations.set(entry.ref, entry);
+    else journal.outcomes.push(entry);
+  }
+  return journal;
+}
+
+/** Reads all pages after a position. `read` sends one request. */
+export async function readJournal(read: Transport["request"], path: string, query: Query, after = 0): Promise<Journal> {
+  type Page = { entries: (Outcome | Recorded)[]; next: number; more: boolean; answered: number };
+  const pages: Page["entries"][] = [];
+  for (;;) {
+    const page = await read<Page>({ method: "GET", path: withQuery(path, { ...query, after }) });
+    pages.push(page.entries);
+    if (!page.more) return toJournal(pages.flat(), page.answered);
+    after = page.next;
+  }
+}

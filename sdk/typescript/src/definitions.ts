@@ -1,0 +1,105 @@
+// Steps and workflows that are declared in code, and the types that connect their callers to their functions.
+import type { Call } from "./calls.js";
+import type { Context } from "./code/context.js";
+
+/** A validator that follows Standard Schema, version 1, such as a schema of Zod, Valibot or ArkType. */
+export interface Schema<Input = unknown, Output = Input> {
+  readonly "~standard": {
+    readonly version: 1;
+    readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+type Issue = { readonly message: string; readonly path?: readonly (PropertyKey | { key: PropertyKey })[] | undefined };
+type Validation<Output> =
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+
+/** What `worker.workflow` returns. Pass it to `client.run` or `ctx.start` instead of a name to have the types checked. */
+export interface Workflow<Args = unknown, Result = unknown> {
+  readonly kind: "workflow";
+  readonly name: string;
+  /** Only carries the types. It is never set. */
+  readonly types?: (args: Args) => Result;
+}
+
+/** What `worker.step` returns. Pass it to `ctx.call` instead of a name to have the types checked. */
+export interface Step<Args = unknown, Result = unknown> {
+  readonly kind: "step";
+  readonly name: string;
+  /** Only carries the types. It is never set. */
+  readonly types?: (args: Args) => Result;
+}
+
+/** Keeps TypeScript from widening `T` to fit a wrong argument. */
+export type NoInference<T> = [T][T extends unknown ? 0 : never];
+
+/** The arguments of a step or workflow, which may be left out if none is required, and then the options. */
+export type Arguments<Args, Options = never> =
+  Record<string, never> extends Args
+    ? [args?: NoInference<Args>, options?: Options]
+    : [args: NoInference<Args>, options?: Options];
+
+export interface RetryOptions {
+  /** The number of attempts after the first. The default is 2. */
+  retries?: number;
+  /** The delay before the first retry, which doubles with each. The default is 1 s. */
+  backoffMs?: number;
+  /** The longest delay between retries. The default is 1 minute. */
+  backoffMaxMs?: number;
+  /** The longest time that one attempt may run. The default is 1 hour. */
+  timeoutMs?: number;
+}
+
+export interface StepSettings extends RetryOptions {
+  /** The most attempts that may run at the same time in the cluster. */
+  concurrency?: number;
+  /** The most attempts that may start in a period, such as "10/s". */
+  rate?: string;
+  /** The longest time that a call may wait for a worker. */
+  startTimeoutMs?: number;
+  /** An attempt fails if its worker is silent for this long. */
+  heartbeatMs?: number;
+}
+
+export type WorkflowFunction<Args, Result, Input = Args> = (ctx: Context<Input>, args: Args) => Promise<Result>;
+export type StepFunction<Args, Result> = (args: Args, call: Call) => Result;
+
+export function nameOf(definition: string | { name: string }): string {
+  const name = typeof definition === "string" ? definition : definition?.name;
+  if (typeof definition === "function" || typeof name !== "string")
+    throw new TypeError("expected a name, or what worker.step() or worker.workflow() returned");
+  return name;
+}
+
+/** Throws for an option that is not in `known`, so that a misspelled one is not ignored. */
+export function checkOptions(what: string, options: object, known: readonly string[]): void {
+  if (typeof options !== "object" || options === null) throw new TypeError(`the options of ${what} must be an object`);
+  for (const name in options) {
+    if (!known.includes(name)) throw new TypeError(`${what} has no option ${name}; it has ${known.join(", ")}`);
+  }
+}
+
+/** Rounds a count or a time up to the whole number that the cluster expects. */
+export function wholeNumber(name: string, value: number | undefined): number | undefined {
+  if (value === undefined) return undefined;
+  if (typeof value === "number" && value >= 0 && value <= Number.MAX_SAFE_INTEGER) return Math.ceil(value);
+  throw new RangeError(`${name} must be a finite number that is not negative, but is ${String(value)}`);
+}
+
+function describeIssue({ message, path = [] }: Issue): string {
+  const keys = path.map((part) => String(typeof part === "object" ? part.key : part));
+  return keys.length > 0 ? `${keys.join(".")}: ${message}` : message;
+}
+
+/** Returns the output of the schema, or throws `ErrorClass` with its issues. */
+export async function validate<Output>(
+  schema: Schema<unknown, Output>,
+  value: unknown,
+  what: string,
+  ErrorClass: new (message: string) => Error = TypeError,
+): Promise<Output> {
+  const result = await schema["~standard"].validate(value);
+  if (result.issues) throw new ErrorClass(`invalid ${what}: ${result.issues.map(describeIssue).join("; ")}`);
+  return result.value;
+}

@@ -1,0 +1,125 @@
+// The objects that the HTTP API returns. Their members have the names of the catalog's columns.
+
+/** A version of a process, workflow or job. */
+export interface Definition {
+  name: string;
+  version: number;
+  kind: string;
+  signature: string;
+}
+
+/** A warning or an error about a .flow file. */
+export interface Diagnostic {
+  path: string;
+  line: number;
+  column: number;
+  severity: string;
+  message: string;
+}
+
+/** One run of a workflow. */
+export interface Instance {
+  id: number;
+  key: string | null;
+  process: string;
+  version: number;
+  state: string;
+  args: unknown;
+  result: unknown;
+  error: string | null;
+  started_ms: number;
+  finished_ms: number | null;
+  priority: number;
+  queue: string | null;
+  phase: "delayed" | "queued" | "cancelling" | null;
+  due_ms: number | null;
+}
+
+/** A step, timer or wait of an instance. */
+export interface CallRecord {
+  instance: number;
+  ref: number;
+  kind: string;
+  process: string;
+  version: number;
+  state: string;
+  args: unknown;
+  result: unknown;
+  error: string | null;
+  attempts: number;
+  node: string | null;
+  called_ms: number;
+  started_ms: number | null;
+  returned_ms: number | null;
+  due_ms: number | null;
+}
+
+/** Why a call has not started. */
+export interface WaitingCall {
+  ref: number;
+  reason: string;
+  message: string;
+}
+
+/** A piece of what an attempt has logged. `skipped` bytes before it are no longer kept. */
+export interface LogRecord {
+  ref: number;
+  attempt: number;
+  process: string;
+  node: string;
+  time_ms: number;
+  skipped: number;
+  text: string;
+}
+
+/** An event in the history of an instance. */
+export interface HistoryEvent {
+  seq: number;
+  instance: number;
+  time_ms: number;
+  kind: string;
+  ref: number | null;
+  process: string | null;
+  args: unknown;
+  result: unknown;
+  error: string | null;
+  detail: unknown;
+}
+
+/** A service, a periodic job or one run of a batch job. */
+export interface Job {
+  id: number;
+  key: string | null;
+  name: string;
+  version: number;
+  type: string;
+  state: string;
+  args: unknown;
+  error: string | null;
+  count: number;
+  running: number;
+  completed: number;
+  failed: number;
+  submitted_ms: number;
+  started_ms: number | null;
+  finished_ms: number | null;
+}
+
+/** One attempt of a job's task on a node. */
+export interface Allocation {
+  id: number;
+  job: number;
+  task: number;
+  attempt: number;
+  node_name: string | null;
+  state: string;
+  exit_code: number | null;
+  error: string | null;
+}
+
+/** A key of the key-value store. */
+export interface Entry {
+  key: string;
+  value: Buffer;
+  version: number;
+}

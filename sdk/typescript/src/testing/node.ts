@@ -1,0 +1,70 @@
+// Starts a real node for a test, in a temporary directory and on loopback only.
+import { spawn } from "node:child_process";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "../client.js";
+import { ClusterdError } from "../errors.js";
+
+const START_MS = 60000;
+
+export interface TestNode {
+  /** A client with every permission. Pass it to `new Worker({ client })`. */
+  readonly client: Client;
+  /** For other programs, as CLUSTERD_DATA_DIR. */
+  readonly dataDir: string;
+  /** Ends the node and deletes its data. Stop the workers first. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a cluster of one node, and waits until it is ready.
+ * @param options `program` is the daemon: by default CLUSTERD_PROGRAM, or else `clusterd` in PATH. `args` are more flags.
+ * @throws ClusterdError if the node does not start, with the end of its log.
+ */
+export async function startNode(options: { program?: string; args?: string[] } = {}): Promise<TestNode> {
+  const program = options.program ?? (process.env.CLUSTERD_PROGRAM || "clusterd");
+  const directory = await mkdtemp(join(tmpdir(), "clusterd-test-"));
+  const dataDir = join(directory, "data");
+  // The settings of a real cluster must not reach this node.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("CLUSTERD_")));
+  const args = ["--data-dir", dataDir, "--name", "test", "--listen", "127.0.0.1:0", ...(options.args ?? [])];
+  const daemon = spawn(program, args, {
+    env: { ...env, XDG_CONFIG_HOME: directory },
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  let log = "";
+  let ended = false;
+  daemon.stderr.on("data", (text) => (log = `${log}${text}`.slice(-2000)));
+  daemon.on("error", (error) => (log += `${error.message}; install clusterd, or set CLUSTERD_PROGRAM`));
+  const closed = new Promise<void>((resolve) => daemon.on("close", () => ((ended = true), resolve())));
+  const remove = () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  const abandon = () => (daemon.kill("SIGKILL"), remove());
+  process.once("exit", abandon);
+  let client: Client | undefined;
+  const stop = async () => {
+    client?.close();
+    daemon.kill("SIGTERM");
+    await closed;
+    process.off("exit", abandon);
+    remove();
+  };
+
+  const endpoint = join(dataDir, "http-endpoint");
+  for (const deadline = performance.now() + START_MS; !ended && performance.now() < deadline; await sleep(10)) {
+    if (!existsSync(endpoint) || !readFileSync(endpoint, "utf8").includes("\n")) continue;
+    client ??= new Client({ dataDir });
+    const health = client.transport.open(client.transport.node, { method: "GET", path: "/v1/health" });
+    if (
+      await health.then(
+        (response) => response.resume(),
+        () => undefined,
+      )
+    )
+      return { client, dataDir, stop };
+  }
+  await stop();
+  throw new ClusterdError(`the node did not start: ${log}`);
+}

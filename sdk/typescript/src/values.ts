@@ -1,0 +1,225 @@
+// Converts values to and from JSON. A value that JSON cannot hold is refused, never changed.
+//
+// Arguments, results and signals are plain JSON, which any language can read. The result of `ctx.run` is read only by
+// the function that made it, so it is stored exactly: a Date, Map or the like becomes an object with one member, whose
+// name starts with "$".
+import { randomUUID } from "node:crypto";
+import { types } from "node:util";
+
+const DEPTH_MAX = 120; // A node accepts 128 levels, including those of the request.
+const VALUE_BYTES_MAX = 8 << 20;
+const UNSENDABLE = /\0|\p{Surrogate}/u;
+const MAYBE_UNSENDABLE = /[\0\ud800-\udfff]/;
+const MAYBE_LARGE_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
+
+/** The type that a value of type `T` has after it has been sent as JSON. For example, a `Date` arrives as a string. */
+export type Json<T> = unknown extends T
+  ? T
+  : T extends { toJSON(): infer Replacement }
+    ? Replacement
+    : T extends bigint
+      ? number | bigint
+      : T extends void
+        ? null
+        : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | symbol | ((...args: never) => unknown)
+          ? never
+          : T extends readonly unknown[]
+            ? { [Key in keyof T]: Json<T[Key]> }
+            : T extends object
+              ? { [Key in keyof T]: Json<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
+              : T;
+
+class Refusal {
+  path = "";
+  constructor(readonly problem: string) {}
+}
+
+function className(value: object): string {
+  return (value.constructor as { name?: string } | undefined)?.name || "an anonymous class";
+}
+
+function tagged(tag: string, text: string): string {
+  return `{"$${tag}":${text}}`;
+}
+
+function writeString(value: string, exact: boolean): string {
+  if (!MAYBE_UNSENDABLE.test(value) || !UNSENDABLE.test(value)) return JSON.stringify(value);
+  if (exact) return tagged("string", JSON.stringify(JSON.stringify(value)));
+  throw new Refusal("contains a NUL character or an unpaired surrogate; send it as base64");
+}
+
+function writeNumber(value: number, exact: boolean): string {
+  if (exact && (!Number.isFinite(value) || Object.is(value, -0)))
+    return tagged("number", value === 0 ? '"-0"' : `"${value}"`);
+  if (!Number.isFinite(value)) throw new Refusal(`is ${value}, which JSON does not have`);
+  // Only exact integers are written as digits, so that this one is not read back as a bigint.
+  return Math.abs(value) > Number.MAX_SAFE_INTEGER ? value.toExponential() : String(value);
+}
+
+function writeMember(value: unknown, key: string | number, exact: boolean, depth: number): string {
+  try {
+    return write(value, exact, depth + 1);
+  } catch (error) {
+    if (error instanceof Refusal && depth < 8)
+      error.path = (typeof key === "number" ? `[${key}]` : `.${key.slice(0, 40)}`) + error.path;
+    throw error;
+  }
+}
+
+function writeArray(values: readonly unknown[], exact: boolean, depth: number): string {
+  let text = "";
+  for (let index = 0; index < values.length; index++)
+    text += (index ? "," : "") + writeMember(values[index], index, exact, depth);
+  return `[${text}]`;
+}
+
+function writeMembers(value: object, exact: boolean, depth: number): string {
+  let text = "";
+  for (const key of Object.keys(value)) {
+    const member = (value as Record<string, unknown>)[key];
+    if (member === undefined) continue;
+    if (exact && ((!text && key[0] === "$") || UNSENDABLE.test(key)))
+      return tagged("object", writeArray(Object.entries(value), exact, depth + 1));
+    text += `${text ? "," : ""}${writeString(key, false)}:${writeMember(member, key, exact, depth)}`;
+  }
+  return `{${text}}`;
+}
+
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null; // Also for objects of another realm.
+}
+
+function writeExactObject(value: object, depth: number): string {
+  if (isPlain(value)) return writeMembers(value, true, depth);
+  const name = className(value);
+  if (types.isDate(value)) return tagged("date", JSON.stringify(value.toJSON() ?? "invalid"));
+  if (types.isMap(value) && name === "Map") return tagged("map", writeArray([...value], true, depth + 1));
+  if (types.isSet(value) && name === "Set") return tagged("set", writeArray([...value], true, depth + 1));
+  if (types.isUint8Array(value))
+    return tagged(Buffer.isBuffer(value) ? "buffer" : "bytes", `"${Buffer.from(value).toString("base64")}"`);
+  throw new Refusal(`is an instance of ${name}, which a replay cannot rebuild; return a plain object with its data`);
+}
+
+function writeJsonObject(value: object, depth: number): string {
+  if (types.isDate(value) && Number.isNaN(value.getTime())) throw new Refusal("is an invalid Date");
+  const { toJSON } = value as { toJSON?: unknown };
+  if (typeof toJSON === "function") return write(toJSON.call(value), false, depth + 1);
+  if (types.isBoxedPrimitive(value)) return write(value.valueOf(), false, depth);
+  if (types.isMap(value)) throw new Refusal("is a Map, which JSON does not have; use Object.fromEntries(map)");
+  if (types.isSet(value)) throw new Refusal("is a Set, which JSON does not have; use [...set]");
+  if (types.isPromise(value)) throw new Refusal("is a Promise; await it first");
+  const builtIn = types.isNativeError(value) || types.isRegExp(value) || Symbol.toStringTag in value;
+  // A class without any public member keeps its state where JSON cannot see it.
+  if (!isPlain(value) && (builtIn || Object.keys(value).length === 0))
+    throw new Refusal(`is an instance of ${className(value)}, whose content JSON would lose; use a plain object`);
+  return writeMembers(value, false, depth);
+}
+
+function write(value: unknown, exact: boolean, depth: number): string {
+  switch (typeof value) {
+    case "string":
+      return writeString(value, exact);
+    case "number":
+      return writeNumber(value, exact);
+    case "boolean":
+      return String(value);
+    case "bigint":
+      return exact ? tagged("bigint", `"${value}"`) : String(value);
+    case "undefined":
+      return exact ? tagged("undefined", "true") : "null";
+    case "object":
+      if (value === null) return "null";
+      if (depth >= DEPTH_MAX) throw new Refusal(`contains itself, or has more than ${DEPTH_MAX} levels`);
+      if (Array.isArray(value)) return writeArray(value, exact, depth);
+      return exact ? writeExactObject(value, depth) : writeJsonObject(value, depth);
+    default:
+      throw new Refusal(`is a ${typeof value}, which cannot be sent`);
+  }
+}
+
+function writeTop(value: unknown, exact: boolean, what: string): string {
+  try {
+    return write(value, exact, 0);
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    throw new TypeError(`${what}${error.path && ` at ${error.path}`} ${error.problem}`);
+  }
+}
+
+/** Like JSON.stringify, but writes a bigint with all its digits, and throws TypeError instead of losing anything. */
+export function encode(value: unknown, what = "the value"): string {
+  return writeTop(value, false, what);
+}
+
+/** Returns JSON from which `restoreExact` makes an equal value. Throws TypeError if there is none. */
+export function encodeExact(value: unknown, what = "the value"): string {
+  return writeTop(value, true, what);
+}
+
+/** The position after the string that starts at `start`. */
+function endOfString(text: string, start: number): number {
+  for (let quote = text.indexOf('"', start + 1); quote >= 0; quote = text.indexOf('"', quote + 1)) {
+    let before = quote - 1;
+    while (text[before] === "\\") before--;
+    if ((quote - before) % 2 === 1) return quote + 1;
+  }
+  return text.length;
+}
+
+/** Like JSON.parse, but an integer that a number cannot hold exactly becomes a bigint. */
+export function decode(text: string): unknown {
+  if (!MAYBE_LARGE_INTEGER.test(text)) return JSON.parse(text);
+  const marker = randomUUID();
+  const token = /"|-?\d[\d.eE+-]*/g;
+  let marked = "";
+  let copied = 0;
+  for (let match; (match = token.exec(text));) {
+    if (match[0] === '"') {
+      token.lastIndex = endOfString(text, match.index);
+    } else if (/^-?\d{16,}$/.test(match[0]) && !Number.isSafeInteger(Number(match[0]))) {
+      marked += `${text.slice(copied, match.index)}"${marker}${match[0]}"`;
+      copied = token.lastIndex;
+    }
+  }
+  if (copied === 0) return JSON.parse(text);
+  return JSON.parse(marked + text.slice(copied), (_, value: unknown) =>
+    typeof value === "string" && value.startsWith(marker) ? BigInt(value.slice(marker.length)) : value,
+  );
+}
+
+const RESTORERS = new Map<string, (content: never) => unknown>([
+  ["$undefined", () => undefined],
+  ["$number", Number],
+  ["$bigint", BigInt],
+  ["$string", JSON.parse],
+  ["$date", (text: string) => new Date(text)],
+  ["$map", (entries: [unknown, unknown][]) => new Map(entries)],
+  ["$set", (members: unknown[]) => new Set(members)],
+  ["$object", Object.fromEntries],
+  ["$buffer", (text: string) => Buffer.from(text, "base64")],
+  ["$bytes", (text: string) => new Uint8Array(Buffer.from(text, "base64"))],
+]);
+
+/** Takes the decoded output of `encodeExact`, and returns a new copy of the original value. */
+export function restoreExact(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(restoreExact);
+  const entries = Object.entries(value).map(([key, member]) => [key, restoreExact(member)] as const);
+  const restore = entries.length === 1 ? RESTORERS.get(entries[0]![0]) : undefined;
+  return restore ? restore(entries[0]![1] as never) : Object.fromEntries(entries);
+}
+
+/** Shortens a message or a log line, and replaces the characters that a node refuses. */
+export function sendableText(text: string, charactersMax: number): string {
+  const short = text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
+  return Buffer.from(short).toString().replaceAll("\0", "\ufffd");
+}
+
+/** Returns an encoded value, or throws RangeError if no cluster accepts one of that size. */
+export function checkSize(text: string, what: string): string {
+  if (text.length * 3 <= VALUE_BYTES_MAX || Buffer.byteLength(text) <= VALUE_BYTES_MAX) return text;
+  throw new RangeError(
+    `the size of ${what} is ${Buffer.byteLength(text)} bytes, but value_max is at most ${VALUE_BYTES_MAX}; use a File`,
+  );
+}

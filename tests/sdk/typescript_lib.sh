@@ -1,0 +1,30 @@
+# shellcheck shell=bash
+# Builds the TypeScript SDK's npm package, installs it outside the source tree, and changes to that project.
+# shellcheck disable=SC2154 # variables of sdk_lib.sh
+# shellcheck source=sdk_lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/sdk_lib.sh"
+hash node npm 2>/dev/null || skip "run tools/bootstrap --node"
+quietly "$root/tools/npm-install"
+cd "${work:?}" || exit 1
+export npm_config_cache=$work/npm npm_config_update_notifier=false npm_config_audit=false npm_config_offline=true
+
+mkdir build app
+cp -r "$root/sdk/typescript" build/
+rm -rf build/typescript/dist
+ln -s "$root/node_modules" build/
+quietly npm pack ./build/typescript
+cd app && echo '{"type": "module"}' >package.json || exit 1
+quietly npm install ../clusterd-*.tgz
+[ -f node_modules/clusterd/dist/index.d.ts ] || fail "the package has no type declarations"
+ok "the package installs"
+ln -s "$root/node_modules/express" "$root/node_modules/zod" node_modules/
+cp "$tests"/*.js "$tests"/*.flow "$tests"/typescript_types.ts .
+
+# Writes the blocks of the guide that name a file to the current directory.
+guide=$root/docs/guides/typescript.md
+extract_guide() { awk '/^```/ { file = sub(/.* file=/, "") ? $0 : ""; next } file != "" { print > file }' "$guide"; }
+
+compile() {
+	quietly "$root/node_modules/.bin/tsc" --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 \
+		--typeRoots "$root/node_modules/@types" --types node "$@"
+}

@@ -1,0 +1,63 @@
+// Compiled, never run. tsc fails if it accepts a line after @ts-expect-error, or refuses any other.
+import { Client, Worker, type Context } from "clusterd";
+import { TestCluster } from "clusterd/testing";
+import { z } from "zod";
+
+const [worker, client] = [new Worker(), new Client()];
+const charge = worker.step("Charge", async ({ cents }: { cents: number }) => ({ id: `r${cents}`, at: new Date() }));
+const ping = worker.workflow("Ping", async () => "pong");
+const schema = z.object({ name: z.string(), times: z.number().default(1) });
+const repeat = worker.workflow("Repeat", async (_, { name, times }) => name.repeat(times), { schema });
+const shout = worker.step("Shout", ({ name }) => name.toUpperCase(), { schema, retries: 1 });
+
+const checkout = worker.workflow("Checkout", async (ctx, { cents }: { cents: number }) => {
+  const receipt: { id: string; at: string } = await ctx.call(charge, { cents });
+  const when: Date = await ctx.run("now", async () => new Date());
+  const answer: boolean | string | void = await ctx.race([
+    ctx.signal("ok", { schema: z.boolean() }),
+    ctx.sleep(1),
+    async () => "a",
+  ]);
+  const words: string[] = await Promise.all([
+    ctx.start(ping),
+    ctx.start(repeat, { name: "a" }),
+    ctx.call(shout, { name: "b" }),
+  ]);
+  if (!answer) return ctx.restart({ cents: when.getTime() });
+  return { receipt, words };
+});
+
+export async function callers(): Promise<string[]> {
+  await client.start(ping);
+  await client.signalWithStart(checkout, { cents: 1 }, { key: "k", signal: "ok" });
+  const tested: string = await new TestCluster(worker).run(repeat, { name: "a" });
+  return [...(await client.run(checkout, { cents: 1 }, { key: "k" })).words, await client.run<string>("Any"), tested];
+}
+
+export async function misuses(ctx: Context<{ cents: number }>): Promise<unknown[]> {
+  // @ts-expect-error: an argument has the wrong type
+  await ctx.call(charge, { cents: "1" });
+  // @ts-expect-error: the arguments are missing
+  await ctx.call(charge);
+  // @ts-expect-error: an argument is misspelled
+  await client.start(repeat, { name: "a", time: 2 });
+  // @ts-expect-error: a workflow is not a step
+  await ctx.call(checkout, { cents: 1 });
+  // @ts-expect-error: a step is not a workflow
+  await client.run(charge, { cents: 1 });
+  // @ts-expect-error: a Date in a step's result arrives as a string
+  (await ctx.call(charge, { cents: 1 })).at.getTime();
+  // @ts-expect-error: the result is a string
+  const wrong: number = await client.run(ping);
+  // @ts-expect-error: the result of a run keeps its type
+  const text: string = await ctx.run("one", () => 1);
+  // @ts-expect-error: a run needs a function
+  await ctx.run("one", Promise.resolve(1));
+  // @ts-expect-error: a plain promise cannot be cancelled
+  await ctx.race([Promise.resolve(1)]);
+  // @ts-expect-error: the function does not fit the schema
+  worker.step("Wrong", ({ name }: { name: number }) => name, { schema });
+  // @ts-expect-error: a restart takes the workflow's arguments
+  await ctx.restart({ dollars: 1 });
+  return [wrong, text];
+}
