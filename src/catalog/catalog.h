@@ -169,6 +169,9 @@ struct catalog_call {
 };
 /* Inserts or replaces the whole row. */
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call);
+/* Calls `found` if there is such a row. */
+int catalog_call_read(struct catalog *catalog, uint64_t instance, uint32_t ref,
+                      void (*found)(void *context, const struct catalog_call *call), void *context);
 /* Of a call that did not come to its end: this attempt was handed out, and its number may not come again. */
 int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt);
 /* The first two leave out the calls that were closed at the instance's checkpoint. By step, only those that a step took. */

@@ -18,6 +18,8 @@ static const char *const tables[] = {
 	"SELECT * FROM pi_call ORDER BY instance, ref",
 	"SELECT * FROM pi_history ORDER BY instance, seq",
 	"SELECT * FROM pi_checkpoint ORDER BY instance",
+	"SELECT * FROM instance_parent ORDER BY instance, parent, ref",
+	"SELECT * FROM published ORDER BY instance, name",
 	"SELECT * FROM timer ORDER BY due_ms, instance, ref",
 	"SELECT * FROM signal ORDER BY instance, name, key, seq",
 	"SELECT * FROM queue_entry ORDER BY instance",

@@ -78,7 +78,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_QUEUE_LEAVE] = "DELETE FROM queue_entry WHERE instance = ?1",
 	[STATEMENT_QUEUE_FIRST] = "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT 1",
 	[STATEMENT_RANGE_COUNT] = "SELECT " COUNT_IN_RANGE("pi_call") ", " COUNT_IN_RANGE("pi_history") ", "
-				  COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint"),
+				  COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint") ", "
+				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published"),
+	CODE_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
 	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),
 	[STATEMENT_RANGE_SIGNALS] = "DELETE" IN_RANGE("signal"),

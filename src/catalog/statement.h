@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "catalog/catalog.h"
+#include "catalog/tables/code_statements.h"
 #include "catalog/tables/key_buffer.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -59,6 +60,7 @@ enum statement_id {
 	STATEMENT_CHECKPOINT_PUT,
 	STATEMENT_CHECKPOINT_READ,
 	STATEMENT_CHECKPOINT_DELETE,
+	CODE_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_CHECKPOINT_EXPIRED,
 	STATEMENT_CHECKPOINT_ADVANCE,
 	STATEMENT_HISTORY_EXPIRED,

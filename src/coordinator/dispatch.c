@@ -95,7 +95,10 @@ static void place_wake(struct dispatch *dispatch, const struct place *place)
 	struct waiting *next;
 	for (struct waiting *queue = TAILQ_FIRST(&dispatch->blocked); queue != NULL; queue = next) {
 		next = TAILQ_NEXT(queue, link);
-		if (place_serves(place, queue->process))
+		size_t i = 0;
+		while (i < queue->place_count && queue->places[i] != place)
+			i++;
+		if (i < queue->place_count)
 			dispatch_queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 	}
 }
@@ -202,7 +205,7 @@ static void work_enter(struct dispatch *dispatch, struct work *work, struct plac
 {
 	TAILQ_INSERT_TAIL(&place->works, work, link);
 	work->place = place;
-	place->running++;
+	++*place_load(place, work->queue->process);
 	if (place->site != NULL)
 		place->site->running++;
 	dispatch->running_count++;
@@ -232,7 +235,7 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 	if (place != NULL) {
 		TAILQ_REMOVE(&place->works, work, link);
 		work->place = NULL;
-		place->running--;
+		--*place_load(place, work->queue->process);
 		if (place->site != NULL)
 			place->site->running--;
 		dispatch->running_count--;
@@ -346,12 +349,13 @@ static struct work *lane_next(const struct lane *lane, struct place **ret_place)
 	size_t seen = 0;
 	for (struct fair_entry *entry = fair_queue_first(&lane->works); entry != NULL; entry = fair_queue_next(entry)) {
 		struct work *work = (struct work *)entry;
-		struct place *place = best_place(lane->queue, work->options.before);
+		enum duty duty = lane->queue->process->duty;
+		struct place *place = duty == DUTY_CALL ? best_place(lane->queue, work->options.before) : duty_place(work);
 		if (place != NULL) {
 			*ret_place = place;
 			return work;
 		}
-		if (work->options.before == NULL || ++seen == LOOK_AHEAD)
+		if ((work->options.before == NULL && duty != DUTY_STARTED) || ++seen == LOOK_AHEAD)
 			break;
 	}
 	return NULL;

@@ -83,6 +83,9 @@ void dispatch_place_credit(struct dispatch *dispatch, struct place *place, uint3
 /* The place is gone. Calls that run there and have not reported are given one by one: call until it returns false, then the place
  * is released. */
 bool dispatch_place_remove(struct dispatch *dispatch, struct place *take_place, struct call_id *ret_call);
+void dispatch_place_identify(struct place *place, uint64_t worker); /* for ready_options.worker */
+const struct offer *dispatch_place_offers(const struct place *place, size_t *ret_count);
+uint32_t dispatch_place_activations(const struct place *place); /* which do not count as running */
 void *dispatch_place_context(const struct place *place);
 uint32_t dispatch_place_running(const struct place *place);
 
@@ -91,6 +94,8 @@ struct ready_options {
 	int32_t priority;                /* of the instance */
 	bool paused;                     /* see dispatch_pause */
 	bool refused;                    /* the last attempt was refused; passed on to the assignment */
+	uint64_t worker;                 /* for activations and runs; see dispatch_duties.c */
+	uint32_t turn;
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,

@@ -83,6 +83,8 @@ struct place {
 	struct place_site *site; /* NULL: none */
 	uint32_t credit;
 	uint32_t running;
+	uint32_t activations, suspects; /* these need no credit */
+	uint64_t worker;
 	struct offer *offers;
 	size_t offer_count;
 	TAILQ_HEAD(, work) works;
@@ -127,6 +129,10 @@ void share_note_start(const struct dispatch_share *share, msec now);
 void share_release(struct dispatch *dispatch, struct dispatch_share *share);
 /* OBSTACLE_CONCURRENCY, OBSTACLE_RATE or OBSTACLE_NONE. */
 enum dispatch_obstacle lane_obstacle(const struct lane *lane, msec now);
+
+/* dispatch_duties.c */
+uint32_t *place_load(struct place *place, const struct definition *process); /* the counter that such a call raises */
+struct place *duty_place(const struct work *work);                           /* as best_place */
 
 /* dispatch_targets.c */
 bool place_serves(const struct place *place, const struct definition *process);

@@ -2,6 +2,8 @@
  * which of them is best. dispatch.h describes the policy. */
 #include "coordinator/dispatch_internal.h"
 
+#include "workflow/code/signature.h"
+
 #define FAILURES_MANY 3 /* after this many consecutive failures, the node itself is suspected */
 
 static bool site_has(const struct place_site *site, struct slice tag)
@@ -40,8 +42,7 @@ bool place_serves(const struct place *place, const struct definition *process)
 			return false;
 		for (size_t i = 0; i < place->offer_count; i++) {
 			const struct offer *offer = &place->offers[i];
-			if (slice_equal(offer->process, process->name) &&
-			    (offer->signature.size == 0 || slice_equal(offer->signature, process->signature)))
+			if (slice_equal(offer->process, process->name) && offer_fits(offer->signature, process))
 				return true;
 		}
 		return false;

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "executor/calls/step_logs.h"
+
 #define DEFAULT_ADDRESS "127.0.0.1:9180"
 #define ANY_PORT "127.0.0.1:0"
 
@@ -18,6 +20,23 @@ static int listen_by_default(struct host *host, struct http_options *options, st
 	return http_create(host->loop, host->node, options, &host->http, error);
 }
 
+static void *open_step_log(void *context, uint64_t instance, uint32_t ref, uint32_t attempt, const char *process)
+{
+	const struct step_log_entry entry = {
+		.instance = instance, .ref = ref, .attempt = attempt, .process = (char *)(uintptr_t)process};
+	return step_log_open(context, &entry);
+}
+
+static void write_step_log(void *log, struct slice text)
+{
+	step_log_write(log, text);
+}
+
+static void close_step_log(void *log, bool failed)
+{
+	step_log_close(log, failed);
+}
+
 int host_open_http(struct host *host, uint64_t node_id, struct error *error)
 {
 	const struct config *config = host->config;
@@ -31,6 +50,9 @@ int host_open_http(struct host *host, uint64_t node_id, struct error *error)
 		.sync_times = &host->sync_times,
 		.apply_times = &host->apply_times,
 	};
+	struct step_logs *logs = executor_logs(host->executor);
+	if (logs != NULL)
+		options.logs = (struct http_step_logs){logs, open_step_log, write_step_log, close_step_log};
 	int code = 0;
 	if (config->http == NULL)
 		code = listen_by_default(host, &options, error);

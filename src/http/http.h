@@ -17,6 +17,14 @@ static inline bool http_owns(uint64_t connection)
 
 struct http;
 
+/* Where the logs of workers go. `open` is NULL if none are kept. */
+struct http_step_logs {
+	void *context;
+	void *(*open)(void *context, uint64_t instance, uint32_t ref, uint32_t attempt, const char *process);
+	void (*write)(void *log, struct slice text);
+	void (*close)(void *log, bool failed);
+};
+
 /* The strings and histograms must outlive the server. */
 struct http_options {
 	const char *listen;    /* HOST:PORT */
@@ -27,6 +35,7 @@ struct http_options {
 	uint64_t node_id;
 	const struct histogram *sync_times; /* for /metrics */
 	const struct histogram *apply_times;
+	struct http_step_logs logs;
 };
 
 /* Returns ERR_EXISTS if the port is taken. */

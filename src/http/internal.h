@@ -102,6 +102,7 @@ struct http {
 	struct http_client *client;
 	struct http_workers *workers;
 	uint32_t event_streams;
+	uint32_t open_logs; /* of workers */
 	bool credential_ended;
 	uint64_t responses[6]; /* by the first digit of the status */
 };
@@ -221,6 +222,10 @@ char *start_key(struct exchange *exchange);
 void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result, const char *error);
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
+
+/* routes_code.c */
+#define INSTANCE_KEY_PREFIX "key:" /* in place of an instance's id in a path */
+void handle_by_key(struct exchange *exchange); /* replaces the key by the id, and then runs the route's handler */
 
 /* workers.c */
 void workers_open(struct http *http);

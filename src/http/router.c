@@ -19,8 +19,9 @@
 /* clang-format off */
 const struct route_group route_groups[] = {
 	{"Workflows", workflow_routes}, {"Workflows", event_routes}, {"Workflows", file_routes},
+	{"Workflows", code_routes},
 	{"Definitions", definition_routes},
-	{"Workers", worker_routes},
+	{"Workers", worker_routes}, {"Workers", worker_query_routes},
 	{"Jobs", job_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},
@@ -361,18 +362,28 @@ static const struct route *find_route(const char *method, const char *path, stru
 	return NULL;
 }
 
+static bool names_instance_by_key(const struct route *route, struct slice segment)
+{
+	return strncmp(route->path, "/v1/instances/{id}", strlen("/v1/instances/{id}")) == 0 &&
+	       strncmp(segment.data, INSTANCE_KEY_PREFIX, strlen(INSTANCE_KEY_PREFIX)) == 0;
+}
+
 static void run_route(struct exchange *exchange, const struct slice *segments, const char *query)
 {
+	static const struct parameter key = PATH("id", AS_TEXT, "");
 	const struct parameter *parameters = exchange->route->parameters;
+	exchange_step *handle = exchange->route->handle;
 	for (size_t i = 0; parameters != NULL && parameters[i].name != NULL && parameters[i].place == IN_PATH; i++) {
 		struct slice text = percent_decode(&exchange->arena, segments[i], false);
-		if (!set_value(exchange, &parameters[i], text, &exchange->values[i]))
+		bool is_key = i == 0 && names_instance_by_key(exchange->route, text);
+		handle = is_key ? handle_by_key : handle;
+		if (!set_value(exchange, is_key ? &key : &parameters[i], text, &exchange->values[i]))
 			return;
 	}
 	/* Browsers and load balancers add query parameters of their own to the public routes. */
 	if ((exchange->route->is_public || read_query(exchange, query)) && read_body(exchange) &&
 	    check_common(exchange))
-		exchange->route->handle(exchange);
+		handle(exchange);
 }
 
 static void reply_no_route(struct exchange *exchange, const char *path, struct buffer *allowed)

@@ -3,6 +3,7 @@
 #include "wire/listings.h"
 #include "wire/content.h"
 #include "wire/message.h"
+#include "workflow/code/declaration.h"
 
 #define BUNDLE_HELP "; the body is a .flow file, or a JSON object with files and attachments"
 #define DIAGNOSTICS "diagnostics:[{path:string,line:integer,column:integer,severity:string,message:string}]"
@@ -191,6 +192,15 @@ static void register_definitions(struct exchange *exchange)
 	send_sources(exchange, false);
 }
 
+static void declare(struct exchange *exchange)
+{
+	Clusterd__Wire__Register *body = native_bind(exchange);
+	body->files = arena_alloc(&exchange->arena, sizeof(void *));
+	add_source(exchange, body, DECLARATION_PATH,
+	           (ProtobufCBinaryData){exchange->body.size, (uint8_t *)(uintptr_t)exchange->body.data});
+	native_send(&exchange->native, SLICE(""), registered);
+}
+
 static void run_jobs(struct exchange *exchange)
 {
 	send_sources(exchange, true);
@@ -248,6 +258,10 @@ const struct route definition_routes[] = {
 	 .request = BODY(REGISTER), .body = "text/plain",
 	 .response = "{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}",
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
+	{"POST", "/v1/declarations", "declare", "Declare the steps and workflows that are functions in a worker", declare,
+	 .request = BODY(REGISTER), .body = "{steps?:[object],workflows?:[object]}",
+	 .response = "{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}",
+	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"))},
 	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,
 	 .request = BODY(QUERY), .response = LIST_OF("{" DEFINITION ",registered_ms:integer}"),
 	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job"),

@@ -1,9 +1,11 @@
 /* Workers that poll over HTTP. The node sees each as a connected worker, and this file stands in for the connection:
  * it turns a poll into an offer, results and heartbeats, and holds the node's frames until a poll can take them. A
  * response may be lost, so a call is delivered again unless a later poll lists it as held. */
-#include "http/internal.h"
+#include "http/workers.h"
+#include "base/utf8.h"
 #include "wire/content.h"
 #include "wire/message.h"
+#include "workflow/code/answer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,15 +18,7 @@
 #define BROKEN_MS 2000             /* the same, after the connection of a poll has closed */
 #define REDELIVER_MS 2000          /* without confirmation of a call */
 #define ACKNOWLEDGE_MS 100         /* acknowledgements wait this long for a call to share a response with */
-#define ATTEMPT_NUMBER_MASK 0xFFFF /* the higher bits of an attempt are the term of the leader */
-
-/* What a worker knows a call by. The receipt lets it continue on another node. */
-struct call_name {
-	uint64_t instance;
-	uint64_t ref;
-	uint64_t attempt;
-	uint64_t receipt;
-};
+#define REVIEW_MS 1000 /* between comparisons of its offers with the definitions */
 
 #define CALL_KEY_SIZE offsetof(struct call_name, receipt)
 
@@ -32,6 +26,8 @@ struct worker_call {
 	struct call_name name;
 	struct buffer assignment; /* as JSON, until the worker confirms it */
 	msec deliver_at;          /* MSEC_NEVER: confirmed */
+	struct worker_log log;
+	bool reported; /* its result has come */
 	UT_hash_handle hh;
 };
 
@@ -40,7 +36,11 @@ struct worker {
 	uint64_t id;
 	uint64_t connection;
 	unsigned char identity[TOKEN_IDENTITY_SIZE]; /* of the token of its last poll */
-	struct buffer offer;                         /* the processes as last offered */
+	struct worker_offers offers;
+	bool offered; /* the node has accepted an offer */
+	msec review_at;
+	char *host;
+	uint32_t pid;
 	int64_t concurrency;
 	struct worker_call *calls;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
@@ -78,22 +78,36 @@ static void add_name(struct buffer *list, struct call_name name)
 	write_name(&(struct json_writer){.out = list, .comma = list->size != 0}, NULL, name);
 }
 
+/* The text is followed by a NUL or a quote, which ends the last number. */
+bool call_name_parse(struct exchange *exchange, struct slice text, struct call_name *ret_name)
+{
+	uint64_t *const fields[] = {&ret_name->instance, &ret_name->ref, &ret_name->attempt, &ret_name->receipt};
+	char *at = (char *)(uintptr_t)text.data;
+	bool valid = text.size != 0;
+	for (size_t i = 0; i < 4 && valid; i++) {
+		valid = *at >= '0' && *at <= '9';
+		*fields[i] = strtoull(at, &at, 10);
+		valid = valid && (i < 3 ? *at++ == '-' : at == text.data + text.size);
+	}
+	if (valid && ret_name->ref <= UINT32_MAX)
+		return true;
+	reply_invalid(exchange, "\"%.*s\" is not the id of a call", text.size < 100 ? (int)text.size : 100, text.data);
+	return false;
+}
+
 /* Returns NULL if it has responded with an error. */
 static void *read_name(struct exchange *exchange, struct slice json)
 {
 	struct call_name *name = arena_alloc(&exchange->arena, sizeof *name);
-	uint64_t *const fields[] = {&name->instance, &name->ref, &name->attempt, &name->receipt};
-	char *at = (char *)(uintptr_t)json.data;
-	bool valid = json_kind(json) == JSON_STRING;
-	for (size_t i = 0; i < 4 && valid; i++) {
-		valid = at[1] >= '0' && at[1] <= '9';
-		*fields[i] = strtoull(at + 1, &at, 10); /* The closing quote ends it at the latest. */
-		valid = valid && *at == (i < 3 ? '-' : '"');
-	}
-	if (valid && name->ref <= UINT32_MAX)
-		return name;
+	if (json_kind(json) == JSON_STRING)
+		return call_name_parse(exchange, (struct slice){json.data + 1, json.size - 2}, name) ? name : NULL;
 	reply_invalid(exchange, "%.*s is not the id of a call", json.size < 100 ? (int)json.size : 100, json.data);
 	return NULL;
+}
+
+uint64_t worker_id_of(const char *name)
+{
+	return content_receipt(slice_of(name), &(uint64_t){0}, 1) | 1;
 }
 
 static struct worker_call *call_find(const struct worker *worker, const struct call_name *name)
@@ -124,6 +138,7 @@ static void call_confirm(struct worker_call *call)
 static void call_remove(struct worker *worker, struct worker_call *call)
 {
 	HASH_DEL(worker->calls, call);
+	worker_log_finish(worker->http, &call->log);
 	buffer_finish(&call->assignment);
 	mem_free(call);
 }
@@ -166,6 +181,7 @@ static void respond(struct worker *worker)
 	write_list(json, "cancel", &worker->cancel);
 	write_list(json, "taken", &worker->taken);
 	json_write_bool(json, "reset", worker->is_new);
+	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->is_new = false;
 	worker->notify_at = MSEC_NEVER;
@@ -192,23 +208,48 @@ static void worker_destroy(struct worker *worker)
 		call_remove(worker,
 		            worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
 	loop_timer_destroy(worker->timer);
-	buffer_finish(&worker->offer);
+	offers_finish(&worker->offers);
+	mem_free(worker->host);
 	buffer_finish(&worker->cancel);
 	buffer_finish(&worker->taken);
 	mem_free(worker);
+}
+
+static int send_offer(struct worker *worker, Clusterd__Wire__Offer *message, struct error *error)
+{
+	message->worker = worker->id;
+	message->credit = (uint32_t)worker->concurrency;
+	message->processes = worker->offers.processes;
+	message->n_processes = worker->offers.count;
+	message->host = worker->host;
+	message->pid = worker->pid;
+	return node_worker_offer(worker->http->node, worker->connection, message, error);
+}
+
+/* The first review waits, because this node may not have applied what the worker has just declared. */
+static void review_offers(struct worker *worker, msec now)
+{
+	struct error ignored;
+	worker->review_at = now + REVIEW_MS;
+	if (offers_review(worker->http, &worker->offers))
+		send_offer(worker, &(Clusterd__Wire__Offer)CLUSTERD__WIRE__OFFER__INIT, &ignored);
+	if (worker->offers.warn || worker->offers.pinned.size != 0)
+		worker->notify_at = now;
 }
 
 static void review(void *context)
 {
 	struct worker *worker = context;
 	msec now = loop_now(worker->http->loop);
+	if (worker->offered && worker->review_at <= now)
+		review_offers(worker, now);
 	msec due = worker->poll != NULL ? response_due(worker) : MSEC_NEVER;
 	if (due <= now)
 		respond(worker);
 	if (worker->poll == NULL && worker->gone_at <= now)
 		worker_destroy(worker);
 	else
-		loop_timer_set(worker->timer, worker->poll != NULL ? due : worker->gone_at);
+		loop_timer_set(worker->timer, worker->poll != NULL ? msec_earlier(due, worker->review_at) : worker->gone_at);
 }
 
 static void mark_changed(struct worker *worker)
@@ -238,6 +279,8 @@ static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assi
 	struct json_writer json = {.out = &call->assignment};
 	buffer_clear(&call->assignment);
 	call->deliver_at = 0;
+	if (call->log.process == NULL)
+		call->log.process = mem_string(assignment->process);
 	json_begin_object(&json, NULL);
 	write_name(&json, "call", name);
 	json_write_string(&json, "process", assignment->process);
@@ -295,21 +338,57 @@ struct result {
 	struct call_name name;
 	Clusterd__Wire__Result message;
 	struct slice payload;
+	struct slice traceback;
+};
+
+struct log_text {
+	struct call_name name;
+	uint32_t ref;
+	struct slice text;
 };
 
 struct poll {
-	Clusterd__Wire__OfferedProcess **processes;
+	struct log_text **logs;
 	struct call_name **held;
 	struct call_name **heartbeats;
 	struct result **results;
-	size_t process_count, held_count, heartbeat_count, result_count;
+	size_t log_count, held_count, heartbeat_count, result_count;
 };
 
-enum { RESULT_CALL, RESULT_OUTPUT, RESULT_ERROR, RESULT_RETRY, RESULT_METADATA, RESULT_MEMBERS };
+enum {
+	RESULT_CALL,
+	RESULT_OUTPUT,
+	RESULT_ERROR,
+	RESULT_RETRY,
+	RESULT_METADATA,
+	RESULT_TYPE,
+	RESULT_TRACEBACK,
+	RESULT_TIMED_OUT,
+	RESULT_MEMBERS,
+};
 
 static const struct parameter *const result_members = PARAMETERS(
 	MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""), MEMBER("error", AS_TEXT, ""),
-	MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""));
+	MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""), MEMBER("type", AS_TEXT, ""),
+	MEMBER("traceback", AS_TEXT, ""), MEMBER("timed_out", AS_BOOL, ""));
+
+/* The message begins with the type. The type and the traceback also travel as the metadata, for a workflow function. */
+static void read_exception(struct exchange *exchange, const struct parameter_value *members, struct result *result)
+{
+	struct code_error error = code_error_cut((struct code_error){
+		members[RESULT_ERROR].text, members[RESULT_TYPE].text, members[RESULT_TRACEBACK].text});
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	code_error_print(error, &text);
+	result->payload = (struct slice){arena_string(&exchange->arena, buffer_slice(&text)), text.size};
+	result->traceback = members[RESULT_TRACEBACK].text;
+	result->message.timed_out = members[RESULT_TIMED_OUT].number != 0;
+	buffer_clear(&text);
+	code_error_write(error, &json);
+	result->message.metadata = (ProtobufCBinaryData){text.size,
+	                                                 (uint8_t *)arena_string(&exchange->arena, buffer_slice(&text))};
+	buffer_finish(&text);
+}
 
 static void *read_result(struct exchange *exchange, struct slice object)
 {
@@ -334,23 +413,29 @@ static void *read_result(struct exchange *exchange, struct slice object)
 	result->message.final = result->message.failed && members[RESULT_RETRY].given && !members[RESULT_RETRY].number;
 	if (!slice_is(metadata, "null"))
 		result->message.metadata = (ProtobufCBinaryData){metadata.size, (uint8_t *)(uintptr_t)metadata.data};
-	result->payload = members[result->message.failed ? RESULT_ERROR : RESULT_OUTPUT].text;
+	result->payload = members[RESULT_OUTPUT].text;
+	if (result->message.failed)
+		read_exception(exchange, members, result);
 	if (message_fits(FRAME_RESULT, &result->message.base, result->payload))
 		return result;
 	reply_error(exchange, ERR_LIMIT, "a result is too large to be passed between nodes");
 	return NULL;
 }
 
-static void *read_process(struct exchange *exchange, struct slice json)
+static const struct parameter *const log_members = PARAMETERS(MEMBER("call", AS_JSON, "", .required = true),
+                                                              MEMBER("ref", AS_NUMBER, ""),
+                                                              MEMBER("text", AS_TEXT, "", .required = true));
+
+static void *read_log(struct exchange *exchange, struct slice object)
 {
-	if (json_kind(json) != JSON_STRING || json.size > 256) {
-		reply_invalid(exchange, "processes must be an array of process names");
+	struct parameter_value members[3] = {0};
+	const struct call_name *name = NULL;
+	if (!parameters_of_object(exchange, log_members, object, members) ||
+	    (name = read_name(exchange, members[0].text)) == NULL)
 		return NULL;
-	}
-	Clusterd__Wire__OfferedProcess *process = arena_alloc(&exchange->arena, sizeof *process);
-	clusterd__wire__offered_process__init(process);
-	process->name = unquote(exchange, json);
-	return process;
+	struct log_text *log = arena_alloc(&exchange->arena, sizeof *log);
+	*log = (struct log_text){*name, (uint32_t)(members[1].number & INT32_MAX), members[2].text};
+	return log;
 }
 
 /* Returns false if it has responded with an error. Nothing of such a poll takes effect. */
@@ -363,7 +448,7 @@ static bool read_poll(struct exchange *exchange, struct poll *poll)
 		reply_invalid(exchange, "concurrency must be at most %d", CONCURRENCY_MAX);
 	else if (parameter_number(exchange, "wait") > POLL_MAX_MS)
 		reply_invalid(exchange, "wait must be at most 60s");
-	poll->processes = parameter_array(exchange, "processes", read_process, &poll->process_count);
+	poll->logs = parameter_array(exchange, "logs", read_log, &poll->log_count);
 	poll->held = parameter_array(exchange, "held", read_name, &poll->held_count);
 	poll->heartbeats = parameter_array(exchange, "heartbeats", read_name, &poll->heartbeat_count);
 	poll->results = parameter_array(exchange, "results", read_result, &poll->result_count);
@@ -383,6 +468,7 @@ static struct worker *worker_create(struct http *http, uint64_t id)
 	worker->connection = ++workers->last_connection;
 	worker->is_new = true;
 	worker->notify_at = MSEC_NEVER;
+	worker->review_at = loop_now(http->loop) + REVIEW_MS;
 	worker->timer = loop_timer_create(http->loop, review, worker);
 	HASH_ADD(hh, workers->by_id, id, sizeof worker->id, worker);
 	HASH_ADD(by_connection, workers->by_connection, connection, sizeof worker->connection, worker);
@@ -404,19 +490,25 @@ static void add_held(struct exchange *exchange, struct worker *worker, Clusterd_
 	call_add(worker, name);
 }
 
-/* Sends an offer if it has changed. The first one has the calls that the worker brings from another node. */
-static int offer(struct exchange *exchange, struct worker *worker, const struct poll *poll, struct error *error)
+/* Sends an offer if it has changed. The first one has the calls that the worker brings from another node. Returns false if
+ * it has responded with an error. */
+static bool offer(struct exchange *exchange, struct worker *worker, const struct poll *poll)
 {
 	Clusterd__Wire__Offer message = CLUSTERD__WIRE__OFFER__INIT;
-	struct slice processes = parameter_find(exchange, "processes")->text;
+	struct error error = {0};
 	int64_t concurrency = parameter_number(exchange, "concurrency");
-	if (slice_equal(processes, buffer_slice(&worker->offer)) && concurrency == worker->concurrency)
-		return 0;
-	message.worker = worker->id;
-	message.credit = (uint32_t)concurrency;
-	message.processes = poll->processes;
-	message.n_processes = poll->process_count;
-	if (worker->offer.size == 0) {
+	bool same = slice_equal(parameter_find(exchange, "processes")->text, buffer_slice(&worker->offers.json));
+	if (same && concurrency == worker->concurrency)
+		return true;
+	if (!same && !offers_read(exchange, &worker->offers))
+		return false;
+	if (offers_pin(worker->http, &worker->offers))
+		worker->notify_at = 0;
+	worker->concurrency = concurrency;
+	mem_free(worker->host);
+	worker->host = mem_format("%.*s", SLICE_ARGS(utf8_cut(slice_of(parameter_text(exchange, "host")), 255)));
+	worker->pid = (uint32_t)parameter_number(exchange, "pid");
+	if (!worker->offered) {
 		message.held = arena_alloc(&exchange->arena,
 		                           (poll->held_count + poll->result_count + 1) * sizeof(void *));
 		for (size_t i = 0; i < poll->held_count; i++)
@@ -426,13 +518,21 @@ static int offer(struct exchange *exchange, struct worker *worker, const struct 
 		if (message.n_held != 0)
 			worker->notify_at = 0; /* It needs to see `reset` soon. */
 	}
-	int code = node_worker_offer(worker->http->node, worker->connection, &message, error);
-	if (code == 0) {
-		buffer_clear(&worker->offer);
-		buffer_append_slice(&worker->offer, processes);
-		worker->concurrency = concurrency;
-	}
-	return code;
+	if (send_offer(worker, &message, &error) == 0)
+		return worker->offered = true;
+	buffer_clear(&worker->offers.json);
+	reply_error(exchange, error.code, error.text);
+	return false;
+}
+
+/* A worker sends a result again until it is taken, but its traceback is logged once. */
+static void log_result(struct worker *worker, struct worker_call *call, const struct result *result)
+{
+	if (!call->reported && result->message.failed)
+		worker_log_failure(worker->http, &call->log, &call->name, 0, result->traceback);
+	else if (!call->reported)
+		worker_log_answer(worker->http, &call->log, &call->name, result->payload);
+	call->reported = true;
 }
 
 static void take_reports(struct worker *worker, const struct poll *poll)
@@ -453,8 +553,16 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 		heartbeat.attempt = poll->heartbeats[i]->attempt;
 		node_worker_heartbeat(node, worker->connection, &heartbeat);
 	}
+	for (size_t i = 0; i < poll->log_count; i++) {
+		struct worker_call *call = call_find(worker, &poll->logs[i]->name);
+		if (call != NULL)
+			worker_log_write(worker->http, &call->log, &call->name, poll->logs[i]->ref, poll->logs[i]->text);
+	}
 	for (size_t i = 0; i < poll->result_count; i++) {
 		const struct result *result = poll->results[i];
+		struct worker_call *known = call_find(worker, &result->name);
+		if (known != NULL)
+			log_result(worker, known, result);
 		call_confirm(call_add(worker, &result->name));
 		if (node_worker_result(node, worker->connection, &result->message, result->payload, &error) != 0)
 			end_call(worker, &worker->cancel, result->name, 0);
@@ -472,11 +580,10 @@ static void handle_poll(struct exchange *exchange)
 {
 	struct http *http = exchange->http;
 	struct poll poll = {0};
-	struct error error = {0};
 	struct worker *worker;
 	if (!read_poll(exchange, &poll))
 		return;
-	uint64_t id = content_receipt(slice_of(parameter_text(exchange, "worker")), &(uint64_t){0}, 1) | 1;
+	uint64_t id = worker_id_of(parameter_text(exchange, "worker"));
 	HASH_FIND(hh, http->workers->by_id, &id, sizeof id, worker);
 	if (worker == NULL && workers_count(http) >= WORKERS_MAX) {
 		reply_problem(exchange, 429, "busy", "this node already serves %d HTTP workers", WORKERS_MAX);
@@ -487,10 +594,8 @@ static void handle_poll(struct exchange *exchange)
 	memcpy(worker->identity, exchange->identity, sizeof worker->identity);
 	node_connection_authenticated(http->node, worker->connection, worker->identity);
 	mark_changed(worker); /* A new worker whose offer is refused is destroyed from there. */
-	if (offer(exchange, worker, &poll, &error) != 0) {
-		reply_error(exchange, error.code, error.text);
+	if (!offer(exchange, worker, &poll))
 		return;
-	}
 	take_reports(worker, &poll);
 	if (worker->poll != NULL)
 		respond(worker);
@@ -541,16 +646,22 @@ const struct route worker_routes[] = {
 	{"POST", "/v1/workers/poll", "poll", "Hand in results and heartbeats, and wait for calls and cancellations", handle_poll,
 	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
-	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer}],cancel:[string],taken:[string],reset:boolean}",
+	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer}],cancel:[string],taken:[string],reset:boolean,"
+	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
-		MEMBER("processes", AS_ARRAY, "The processes that it serves", .required = true, .shape = "[string]"),
+		MEMBER("processes", AS_ARRAY, "What it serves: names, or objects with a name and a signature", .required = true,
+		       .shape = "[any]"),
 		MEMBER("concurrency", AS_NUMBER, "The number of calls that it may run in total", .required = true),
 		MEMBER("wait", AS_DURATION, "How long to wait for something to respond with; at most 60s"),
 		MEMBER("held", AS_ARRAY, "The calls received and not yet taken or cancelled", .shape = "[string]"),
 		MEMBER("heartbeats", AS_ARRAY, "The calls that are making progress", .shape = "[string]"),
 		MEMBER("results", AS_ARRAY, "The calls that have finished",
-		       .shape = "[{call:string,output?:any,metadata?:object,error?:string,retry?:boolean}]"),
+		       .shape = "[{call:string,output?:any,metadata?:object,error?:string,retry?:boolean,type?:string,"
+		                "traceback?:string,timed_out?:boolean}]"),
+		MEMBER("logs", AS_ARRAY, "What its calls have logged", .shape = "[{call:string,ref?:integer,text:string}]"),
+		MEMBER("host", AS_TEXT, "Where it runs, for the list of workers"),
+		MEMBER("pid", AS_NUMBER, "Its process id there"),
 		MEMBER("leave", AS_BOOL, "This is the worker's last poll"))},
 	{.method = NULL},
 };

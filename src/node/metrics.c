@@ -1,6 +1,7 @@
 /* Counts the outcomes of workflows, calls and tasks as the leader applies them. */
 #include "node/metrics.h"
 
+#include "coordinator/state/code.h"
 #include "node/calls/calls.h"
 
 const char *const workflow_outcomes[METRIC_OUTCOMES] = {"completed", "failed", "cancelled", "stuck"};
@@ -35,6 +36,8 @@ void metrics_count_command(struct node *node, const struct command *command)
 	msec now = node->host->clock.now(node->context);
 	for (size_t i = 0; i < command->results.count; i++) {
 		const struct command_returned *returned = &command->results.returned[i];
+		if (ref_is_activation(returned->ref))
+			continue;
 		struct call_id call = {command->results.instance, returned->ref, returned->attempt};
 		msec started = dispatch_started(calls_dispatcher(node), call);
 		count(node->metrics.calls, call_outcomes, outcome_of(returned));

@@ -55,6 +55,8 @@ static const struct request_type types[] = {
 	[BODY(SIGNAL)]           = {"signal",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(CONTROL)]          = {"control",        REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(EXPLAIN_INSTANCE)] = {"explain_instance", REQUEST_READ,  ROUTE_LEADER,     never,          PERMISSION_READ},
+	[BODY(READ_JOURNAL)]     = {"read_journal",   REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ_OR_WORK},
+	[BODY(LIST_WORKERS)]     = {"list_workers",   REQUEST_READ,    ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(WATCH)]            = {"watch",          REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
 	[BODY(INSPECT)]          = {"inspect",        REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
 

@@ -73,6 +73,10 @@ int definition_accept_args(const struct definition *definition, struct slice jso
 	json = json_trim(json);
 	if (json_kind(json) != JSON_OBJECT)
 		return error_set(error, ERR_TYPE, "the arguments must be one JSON object keyed by parameter name");
+	if (definition->open) {
+		buffer_append_slice(out, json);
+		return 0;
+	}
 	struct slice *values = mem_array((size_t)definition->param_count + 1, sizeof *values);
 	result = take_values(definition, json, values, error);
 	buffer_append_char(out, '{');

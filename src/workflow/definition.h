@@ -101,6 +101,16 @@ struct signal_type {
 
 struct job_settings;
 
+/* What a call asks of a worker. All but the first belong to a workflow that is a function in that worker. */
+enum duty {
+	DUTY_CALL,
+	DUTY_RUN,        /* a step that exists only inside the function */
+	DUTY_STARTED,    /* the same, which one worker has begun already */
+	DUTY_ACTIVATION, /* continuing the function */
+	DUTY_SUSPECT,    /* the same, after workers have been lost with it */
+	DUTY_COUNT,
+};
+
 struct definition {
 	enum definition_kind kind;
 	struct slice name;
@@ -122,6 +132,10 @@ struct definition {
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;
 	bool scoped;                      /* workflows: it, or one that it calls, has try, race, undo or with */
+	bool declared;                    /* by a worker, and not in a .flow file */
+	bool open;                        /* it takes any object as its arguments */
+	enum duty duty;
+	const struct definition *duties;  /* declared workflows, which have no program: a process for each duty */
 	bool decides;                     /* workflows: it, or one that it calls, has a fail, signal or sleep of its own */
 	const struct definition *newer;   /* the next version, once that is registered */
 };

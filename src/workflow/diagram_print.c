@@ -189,6 +189,9 @@ int diagram_print(const struct definition *workflow, const char *format, struct 
 	if (workflow->kind != DEFINITION_WORKFLOW)
 		return error_set(error, ERR_INVALID, "%.*s is a %s; only a workflow has a graph",
 		                 SLICE_ARGS(workflow->name), definition_kind_name(workflow->kind));
+	if (workflow->duties != NULL)
+		return error_set(error, ERR_INVALID, "%.*s is a function in a worker, and has no graph",
+		                 SLICE_ARGS(workflow->name));
 	int code = diagram_build(workflow, &diagram, error);
 	if (code == 0 && dialect != NULL)
 		print_text(&diagram, dialect, out);

@@ -1,9 +1,11 @@
 #include "workflow/registry.h"
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "lang/parser.h"
 #include "workflow/check/check.h"
+#include "workflow/code/declaration.h"
 #include "workflow/compile.h"
 #include "workflow/fingerprint.h"
 #include "workflow/latest.h"
@@ -373,6 +375,56 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 	return result;
 }
 
+/* Declarations. */
+
+static bool is_object(struct slice text)
+{
+	const char *first = text.size != 0 ? json_skip_space(text.data, text.data + text.size) : NULL;
+	return first != NULL && first < text.data + text.size && *first == '{';
+}
+
+/* Any earlier version counts, so that a restarted old worker does not become the newest. */
+static const struct definition *find_declared(const struct registry *registry, const struct definition *definition)
+{
+	const struct named *named = find_named(registry, definition->name);
+	for (size_t i = 0; named != NULL && i < named->count; i++) {
+		if (named->versions[i]->declared && named->versions[i]->fingerprint == definition->fingerprint)
+			return named->versions[i];
+	}
+	return NULL;
+}
+
+static int declare_unit(struct registry *registry, uint64_t version, struct unit *unit, struct registration *registration,
+                        struct error *error)
+{
+	struct definition *definitions;
+	if (version < FEATURE_CODE_WORKFLOWS)
+		return error_set(error, ERR_VERSION,
+		                 "declaring steps and workflows needs state machine version %d; upgrade all servers first",
+		                 FEATURE_CODE_WORKFLOWS);
+	int result = declarations_read(&unit->arena, unit->source_text, &definitions, &registration->count, error);
+	if (result != 0)
+		return result;
+	unit->since = registry->units != NULL ? registry->units->since : 0;
+	unit->since = unit->since > FEATURE_CODE_WORKFLOWS ? unit->since : FEATURE_CODE_WORKFLOWS;
+	registration->entries = mem_array((size_t)registration->count + 1, sizeof *registration->entries);
+	for (uint32_t i = 0; i < registration->count; i++) {
+		struct definition *definition = &definitions[i];
+		const struct definition *same = find_declared(registry, definition);
+		const struct definition *newest = registry_find(registry, definition->name, 0);
+		if (same == NULL && newest != NULL && !newest->declared) {
+			mem_free(registration->entries);
+			return error_set(error, ERR_INVALID, "%.*s is a %s of a .flow file; choose another name",
+			                 SLICE_ARGS(newest->name), definition_kind_name(newest->kind));
+		}
+		if (same == NULL)
+			declaration_complete(&unit->arena, definition, newest != NULL ? newest->version + 1 : 1, unit->since);
+		registration->entries[i] = (struct registered){same != NULL ? same : definition, same == NULL};
+		registration->new_count += same == NULL;
+	}
+	return 0;
+}
+
 int registry_register(struct registry *registry, const struct source_file *files, size_t file_count,
                       const struct attachment *attachments, size_t attachment_count, bool dry_run,
                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
@@ -390,7 +442,11 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
 	if (result < 0)
 		return result;
 	struct unit *unit = unit_create(files, file_count);
-	result = check_unit(registry, version, unit, attachments, attachment_count, &registration, diagnostics, error);
+	/* No .flow file starts with a brace, so this does not change what older versions accepted. */
+	if (file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))
+		result = declare_unit(registry, version, unit, &registration, error);
+	else
+		result = check_unit(registry, version, unit, attachments, attachment_count, &registration, diagnostics, error);
 	if (result < 0) {
 		unit_destroy(unit);
 		return result;

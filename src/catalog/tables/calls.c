@@ -64,6 +64,23 @@ int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_
 	return result;
 }
 
+int catalog_call_read(struct catalog *catalog, uint64_t instance, uint32_t ref,
+                      void (*found)(void *context, const struct catalog_call *call), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_CALL_READ, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	bind_number(statement, 2, ref);
+	if ((result = statement_row(catalog, statement)) == 1) {
+		struct catalog_call call = call_of(statement);
+		found(context, &call);
+	}
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
 int catalog_history_append(struct catalog *catalog, uint64_t seq, uint64_t instance, msec time, struct slice kind,
                            uint32_t ref, struct slice detail)
 {

@@ -28,12 +28,12 @@ uint32_t call_attempt_number(const struct machine *machine, const struct call *c
  * do not come back together. */
 static msec backoff_of(const struct call *call)
 {
-	const struct process_settings *settings = &call->process->settings;
-	msec wait = settings->backoff;
-	for (uint32_t i = 1; i < attempts_used(call) && wait < settings->backoff_max; i++)
+	const struct retry_policy policy = call_retry_policy(call);
+	msec wait = policy.backoff;
+	for (uint32_t i = 1; i < attempts_used(call) && wait < policy.backoff_max; i++)
 		wait *= 2;
-	if (wait > settings->backoff_max)
-		wait = settings->backoff_max;
+	if (wait > policy.backoff_max)
+		wait = policy.backoff_max;
 	uint64_t mixed = (call->owner->id * 1000003u + call->ref) * 1000003u + call->attempts;
 	mixed = (mixed ^ (mixed >> 29)) * 0xBF58476D1CE4E5B9u;
 	return wait - (msec)((mixed >> 32) % (uint64_t)(wait / 10 + 1));
@@ -134,8 +134,10 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
 	bool wanted = !running->failing && call->stop == INSTANCE_STOP_NONE;
-	if (wanted && !returned->final && attempts_used(call) <= call->process->settings.retries)
+	if (wanted && !returned->final && attempts_used(call) <= call_retry_policy(call).retries)
 		return back_off(machine, call, returned);
+	if (runs_code(running))
+		return code_call_failed(machine, call, cause_names[returned->cause], returned->value, returned->metadata);
 	call->state = CALL_FAILED;
 	call->returned_ms = machine->now;
 	failure_detail(machine, call, returned);
@@ -182,7 +184,9 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->state = state;
 	effect->result = take_result;
 	effect->error = take_error;
-	int code = cancel_calls(machine, running, true);
+	int code = code_finishing(machine, running, effect, strcmp(event, "terminated") == 0);
+	if (code == 0)
+		code = cancel_calls(machine, running, true);
 	if (code == 0)
 		code = running_leave_queue(machine, running);
 	if (code == 0)
@@ -237,6 +241,8 @@ int apply_cancel(struct machine *machine, const struct command *command, struct 
 	int code = machine_load(machine, command->cancel.instance, &running, error);
 	if (code != 0)
 		return code;
+	if (running != NULL && running->code != NULL)
+		return code_cancel(machine, running, error);
 	if (running != NULL && running->workflow->scoped && !running->failing && !running_waits(running) &&
 	    instance_must_unwind(running->engine))
 		return (code = running_mark_cancelling(machine, running, error)) != 0 ? code : scopes_cancel(machine, running, error);
@@ -417,6 +423,8 @@ static int go_on_after_retry(struct machine *machine, struct running *running, s
 
 int running_resume_failed(struct machine *machine, struct running *running, struct error *error)
 {
+	if (runs_code(running))
+		return code_resume(machine, running, error);
 	int code = reopen_calls(machine, running, error);
 	return code != 0 ? code : go_on_after_retry(machine, running, error);
 }
@@ -456,6 +464,8 @@ static int prepare_retry(struct machine *machine, const struct command *command,
 		code = read_retried(machine, command, retried, ret_answer);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+	if (retried->workflow != NULL && retried->workflow->duties != NULL)
+		return code_prepare_retry(machine, command->retry.instance, ret_answer, error);
 	if (retried->workflow != NULL && retried->workflow->scoped)
 		return scopes_prepare_retry(machine, command, retried->step, ret_answer, error);
 	return 0;
@@ -464,7 +474,11 @@ static int prepare_retry(struct machine *machine, const struct command *command,
 int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
 {
 	struct retried retried = {0};
-	int code = prepare_retry(machine, command, &retried, ret_answer, error);
+	bool was_blocked;
+	int code = code_retry_blocked(machine, command->retry.instance, &was_blocked, error);
+	if (code != 0 || was_blocked)
+		return code;
+	code = prepare_retry(machine, command, &retried, ret_answer, error);
 	if (code == 0 && ret_answer->code == 0)
 		code = reopen(machine, command->retry.instance, &retried, error);
 	if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)

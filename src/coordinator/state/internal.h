@@ -7,6 +7,7 @@
  *   reducer.c   steps of instances: results, timers, signals
  *   ending.c    how instances end: completion, failure, cancellation, retry
  *   scopes.c    what workflows with try, race and undo need in addition
+ *   code_*.c    workflows that are functions in a worker; see code_internal.h
  *   replay.c    the state of an instance from its checkpoint and its recorded results
  *   keys.c      keys and values, transactions over them, what has changed
  *   leases.c    leases, which keys may be bound to
@@ -26,6 +27,7 @@
 
 #include "base/buffer.h"
 #include "base/heap.h"
+#include "coordinator/state/code_hooks.h"
 #include "coordinator/state/job_internal.h"
 #include "coordinator/state/jobs.h"
 #include "coordinator/state/machine.h"
@@ -111,6 +113,7 @@ struct machine {
 	LIST_HEAD(, call) kept_calls;  /* changed before it, and open: written by the commit */
 	struct running *dirty_instances;
 	struct running *finished; /* out of the table, released when its calls are written; linked by idle_next */
+	struct code_shared code;
 	struct session *dirty_sessions;
 	struct job *dirty_jobs;              /* those that are over are released when they are written */
 	struct allocation *dirty_allocations; /* these too */

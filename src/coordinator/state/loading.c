@@ -37,7 +37,8 @@ static enum phase phase_parse(struct slice name)
 	return phase;
 }
 
-static const char *const call_kind_names[] = {"process", "sleep", "signal"};
+static const char *const call_kind_names[] = {"process", "sleep",    "signal",  "child",  "send",
+                                              "stop",    "identify", "changed", "restart"};
 
 struct instance_limits machine_limits(const struct machine *machine)
 {
@@ -112,6 +113,7 @@ static void call_destroy(struct machine *machine, struct call *call)
 		call->next->prev = call->prev;
 	else
 		running->last_call = call->prev;
+	text_release(call->own_name);
 	text_release(call->args);
 	text_release(call->result);
 	text_release(call->error);
@@ -124,6 +126,7 @@ void running_destroy(struct machine *machine, struct running *running)
 	while (running->calls != NULL)
 		call_destroy(machine, running->calls);
 	instance_destroy(running->engine);
+	code_release(running);
 	text_release(running->args);
 	text_release(running->error);
 	text_release(running->queue);
@@ -215,10 +218,13 @@ static struct slice optional(const struct text *text)
 
 static int call_flush(struct machine *machine, const struct call *call)
 {
+	if (ref_is_activation(call->ref))
+		return 0;
+	bool is_run = call->process != NULL && call->process->duty != DUTY_CALL;
 	struct catalog_call row = {
 		.instance = call->owner->id,
 		.ref = call->ref,
-		.kind = slice_of(call_kind_names[call->kind]),
+		.kind = is_run ? SLICE("run") : slice_of(call_kind_names[call->kind]),
 		.process = call->name,
 		.version = call->process != NULL ? definition_version(call->process) : 0,
 		.state = slice_of(call_state_names[call->state]),
@@ -305,6 +311,8 @@ int machine_flush_closed(struct machine *machine)
 int machine_flush(struct machine *machine)
 {
 	int code = machine_flush_closed(machine);
+	if (code == 0)
+		code = code_flush(machine);
 	return code != 0 ? code : flush_kept_calls(machine);
 }
 
@@ -332,7 +340,7 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	if (state >= CALL_DONE)
 		return 0;
 	enum instance_call_kind kind = INSTANCE_CALL_PROCESS;
-	while (!slice_is(row->kind, call_kind_names[kind]))
+	while (!slice_is(row->kind, call_kind_names[kind]) && !slice_is(row->kind, "run"))
 		kind++;
 	struct call *call = call_create(loader->machine, running, row->ref, kind);
 	call->state = state;
@@ -346,7 +354,9 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	call->called_ms = row->called_ms;
 	call->started_ms = row->started_ms;
 	call->due_ms = row->due_ms;
-	if (kind == INSTANCE_CALL_PROCESS) {
+	if (runs_code(running) && !slice_is(row->kind, "process")) {
+		code_call_loaded(call, row);
+	} else if (kind == INSTANCE_CALL_PROCESS) {
 		call->process = registry_find(loader->machine->registry, row->process, row->version);
 		if (call->process == NULL)
 			return error_set(loader->error, ERR_CORRUPT,
@@ -418,6 +428,8 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	code = running_read(machine, id, ret_running, error);
+	if (code == 0 && *ret_running != NULL && runs_code(*ret_running) && !running_waits(*ret_running))
+		code = code_load(machine, *ret_running, error);
 	/* Only the engine knows which of its calls have a `with`, and which are being stopped. */
 	if (code == 0 && *ret_running != NULL && (*ret_running)->workflow->scoped && !running_waits(*ret_running))
 		code = running_need_engine(machine, *ret_running, error);

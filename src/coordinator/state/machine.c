@@ -615,7 +615,7 @@ static int execute(struct machine *machine, const struct command *command, struc
 	if (code == 0 && ((code = idempotency_record(machine, command, ret_answer)) != 0 ||
 	                  (code = audit_record(machine, command, ret_answer)) != 0))
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
-	return code == 0 ? job_calls_settle(machine, error) : code;
+	return code == 0 ? code_settle(machine, error) : code;
 }
 
 int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,

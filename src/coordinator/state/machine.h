@@ -55,6 +55,8 @@ struct call {
 	enum call_state state;
 	const struct definition *process; /* atomic processes */
 	struct slice name;                /* of the process or signal; points into the definition */
+	struct text *own_name;            /* holds the name instead, if the workflow is a function in a worker */
+	uint64_t worker;                  /* DUTY_STARTED: the one that has begun it */
 	struct text *args;
 	struct text *result;              /* DONE */
 	struct text *error;               /* FAILED, or the last attempt's */
@@ -98,6 +100,7 @@ struct running {
 	uint64_t id;
 	const struct definition *workflow;
 	struct instance *engine; /* NULL: not needed so far */
+	struct code_state *code; /* in its place, if the workflow is a function in a worker and has begun */
 	struct instance_limits limits; /* those of its start: under others its steps would not come out the same. A retry may give
 	                                  more reductions and larger values, which no step has needed that was made */
 	bool renewed;            /* by a retry: it calls the newest versions of processes that have the same signature */

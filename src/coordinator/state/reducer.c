@@ -254,6 +254,8 @@ int running_reduce(struct machine *machine, struct running *running, struct erro
 
 int running_begin(struct machine *machine, struct running *running)
 {
+	if (runs_code(running))
+		return code_begin(machine, running);
 	struct instance_step step;
 	struct instance_limits limits = running->limits;
 	limits.no_each_allowance = machine->version < FEATURE_EACH_ALLOWANCE;
@@ -280,6 +282,10 @@ int call_return(struct machine *machine, struct call *call, struct text *take_re
 		code = job_call_end(machine, call);
 	if (code == 0 && call->due_ms != 0 && call->state != CALL_READY)
 		code = catalog_timer_delete(machine->catalog, call->due_ms, running->id, call->ref);
+	if (runs_code(running)) {
+		int recorded = code_call_returned(machine, call, take_result, metadata);
+		return code != 0 ? code : recorded;
+	}
 	call->state = CALL_DONE;
 	call->result = take_result;
 	call->returned_ms = machine->now;
@@ -334,10 +340,41 @@ static int take_returned(struct machine *machine, struct running *running, const
 	return call_return(machine, call, text_create(returned->value), returned->metadata);
 }
 
+/* A run whose worker could not reach it in a replay has not been attempted. */
+static bool missed_run(const struct call *call, const struct command_returned *returned)
+{
+	struct slice type;
+	return call->process->duty != DUTY_CALL && returned->failed && failure_counts(call, returned) &&
+	       json_check(returned->metadata, NULL) == 0 && json_kind(returned->metadata) == JSON_OBJECT &&
+	       json_member(returned->metadata, SLICE("type"), &type) && slice_is(type, "\"Mismatch\"");
+}
+
+static int take_for_code(struct machine *machine, struct running *running, struct command_returned returned,
+                         struct error *error)
+{
+	struct call *call = machine_call(machine, running->id, returned.ref);
+	bool open = call != NULL && call->state < CALL_DONE && call->kind == INSTANCE_CALL_PROCESS;
+	if (open && ref_is_activation(returned.ref)) {
+		call_over(machine, running->id, returned.ref, returned.attempt);
+		return code_take_answer(machine, call, &returned, error);
+	}
+	if (open && missed_run(call, &returned)) {
+		call->lost++;
+		returned.final = false;
+	}
+	return catalog_failed(machine, take_returned(machine, running, &returned), error);
+}
+
 int running_take(struct machine *machine, struct running *running, const struct command_returned *returned, size_t count,
                  struct error *error)
 {
-	int code = running->failing || running_waits(running) ? 0 : running_need_engine(machine, running, error);
+	int code = 0;
+	if (runs_code(running)) {
+		for (size_t i = 0; i < count && code == 0; i++)
+			code = take_for_code(machine, running, returned[i], error);
+		return code != 0 ? code : catalog_failed(machine, code_continue(machine, running), error);
+	}
+	code = running->failing || running_waits(running) ? 0 : running_need_engine(machine, running, error);
 	for (size_t i = 0; i < count && code == 0; i++) {
 		code = catalog_failed(machine, take_returned(machine, running, &returned[i]), error);
 		bool ends_step = running->workflow->scoped || i + 1 == count;
@@ -440,6 +477,9 @@ static int fire(struct machine *machine, const struct catalog_timer *timer, stru
 	if (timer->ref == 0)
 		return running_wake(machine, running, error);
 	struct call *call = machine_call(machine, timer->instance, timer->ref);
+	if (call != NULL && call->state < CALL_DONE && runs_code(running) &&
+	    (call->kind != INSTANCE_CALL_PROCESS || ref_is_activation(call->ref)))
+		return catalog_failed(machine, code_fire(machine, call, timer->due), error);
 	/* One before it may have made the instance fail, which has cancelled this call; its due_ms stays. */
 	if (call == NULL || call->state >= CALL_DONE || call->due_ms != timer->due)
 		return 0;
@@ -487,14 +527,15 @@ int apply_timers(struct machine *machine, struct error *error)
 	return code;
 }
 
-/* Not one with a timer: signals that wait come before this one. */
+/* Not one with a timer: signals that wait come before this one. In a workflow function, a timer is only a timeout. */
 static struct call *waiting_signal(const struct machine *machine, const struct running *running, struct slice name,
                                    struct slice key)
 {
 	struct buffer own = BUFFER_EMPTY;
 	struct call *found = NULL;
 	for (struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING && call->due_ms == 0 &&
+		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING &&
+		    (call->due_ms == 0 || runs_code(running)) &&
 		    slice_equal(call->name, name) &&
 		    slice_equal(signal_key(machine, text_slice(call->args), &own), key) &&
 		    (found == NULL || call->ref < found->ref))
@@ -531,6 +572,8 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 	buffer_finish(&own);
 	if (call == NULL)
 		return catalog_failed(machine, code, error);
+	if (runs_code(running))
+		return catalog_failed(machine, code_signal_arrived(machine, call, command->signal.value), error);
 	code = running_need_engine(machine, running, error);
 	if (code != 0)
 		return code;

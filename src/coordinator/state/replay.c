@@ -132,6 +132,10 @@ int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct 
 		return catalog_unreadable(machine, code, error);
 	replay.workflow = registry_find(machine->registry, row.process, row.version);
 	assert(replay.workflow != NULL);
+	if (replay.workflow->duties != NULL)
+		return error_set(error, ERR_NOT_FOUND,
+		                 "workflow %" PRIu64 " is a function in a worker, so the cluster has only its calls and history",
+		                 id);
 	if (!limits_parse(row.limits, &replay.limits, &renewed))
 		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has no limits in the catalog", id);
 	replay.args = text_create(row.args);

@@ -24,6 +24,8 @@ static const struct request_handler handlers[] = {
 	[BODY(CONTROL)] = {.handle = request_control, .frees_space = true},
 	[BODY(EXPLAIN_INSTANCE)] = {.handle = request_explain_instance},
 	[BODY(WATCH)] = {.handle = request_watch},
+	[BODY(READ_JOURNAL)] = {.handle = request_read_journal},
+	[BODY(LIST_WORKERS)] = {.handle = request_list_workers},
 	[BODY(INSPECT)] = {.handle = request_inspect},
 
 	/* The catalog */

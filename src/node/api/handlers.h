@@ -72,6 +72,10 @@ void request_control(const struct request *request);
 void request_retry(const struct request *request);
 void request_explain_instance(const struct request *request);
 
+/* requests_workers.c */
+void request_read_journal(const struct request *request);
+void request_list_workers(const struct request *request);
+
 /* requests_jobs.c */
 void request_dispatch_job(const struct request *request);
 void request_set_eligible(const struct request *request);

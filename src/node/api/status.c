@@ -109,6 +109,8 @@ int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *wha
 	if (definition->kind != DEFINITION_WORKFLOW)
 		return error_set(error, ERR_INVALID, "%s is a %s; only a workflow can be shown as a term", what->name,
 		                 definition_kind_name(definition->kind));
+	if (definition->duties != NULL)
+		return error_set(error, ERR_INVALID, "%s is a function in a worker, and has no term", what->name);
 	program_print(definition->program, out);
 	return 0;
 }

@@ -1,6 +1,7 @@
 #include "node/calls/internal.h"
 
 #include "wire/frame.h"
+#include "workflow/code/signature.h"
 
 /* Calls between nodes: call_reports.h as frames. */
 
@@ -101,6 +102,9 @@ static Clusterd__Wire__Place *pack_place(struct arena *arena, const struct place
 	place->id = report->place;
 	place->credit = report->credit;
 	place->gone = report->gone;
+	place->worker = report->origin.id;
+	place->host = arena_string(arena, slice_of(report->origin.host));
+	place->pid = report->origin.pid;
 	return place;
 }
 
@@ -110,7 +114,7 @@ static Clusterd__Wire__PlaceOffer *pack_offer(struct arena *arena, uint64_t plac
 	clusterd__wire__place_offer__init(packed);
 	packed->place = place;
 	packed->name = arena_string(arena, offer->process);
-	packed->signature = arena_string(arena, offer->signature);
+	*(offer_is_json(offer->signature) ? &packed->accepts : &packed->signature) = arena_string(arena, offer->signature);
 	return packed;
 }
 
@@ -179,10 +183,13 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 	for (size_t i = 0, next = 0; i < message->n_places; i++) {
 		const Clusterd__Wire__Place *place = message->places[i];
 		size_t first = next;
-		for (; next < message->n_offers && message->offers[next]->place == place->id; next++)
-			offers[next] = (struct offer){slice_of(message->offers[next]->name),
-			                              slice_of(message->offers[next]->signature)};
-		places[i] = (struct place_report){place->id, place->gone != 0, place->credit, offers + first, next - first};
+		for (; next < message->n_offers && message->offers[next]->place == place->id; next++) {
+			const Clusterd__Wire__PlaceOffer *offer = message->offers[next];
+			offers[next] = (struct offer){slice_of(offer->name),
+			                              slice_of(offer->accepts[0] != '\0' ? offer->accepts : offer->signature)};
+		}
+		places[i] = (struct place_report){place->id, place->gone != 0, place->credit, offers + first, next - first,
+		                                  worker_origin_of(place->worker, place->host, place->pid)};
 	}
 	for (size_t i = 0; i < message->n_runs; i++) {
 		const Clusterd__Wire__Run *run = message->runs[i];

@@ -33,6 +33,13 @@ struct call_result {
 	struct text *metadata;   /* NULL: none */
 };
 
+/* Who a worker says that it is. */
+struct worker_origin {
+	uint64_t id;
+	char host[256];
+	uint32_t pid;
+};
+
 /* A connected worker of a node. */
 struct place_report {
 	uint64_t place;          /* its number: not given twice in the life of a node */
@@ -40,6 +47,7 @@ struct place_report {
 	uint32_t credit;
 	const struct offer *offers;
 	size_t offer_count;
+	struct worker_origin origin;
 };
 
 /* A call that a node has: it runs, or its result was not taken so far. */

@@ -162,7 +162,9 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	if (call->process->settings.pool_count > 0)
 		sites_need_pool(node, call->process);
 	load_rate_window(node, call->process);
-	struct ready_options options = {sites_before(node, call), call->owner->priority, call->owner->paused, refused};
+	struct code_affinity affinity = code_affinity_of(call);
+	struct ready_options options = {sites_before(node, call), call->owner->priority, call->owner->paused, refused,
+	                                affinity.worker, affinity.turn};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
 }
 
@@ -253,12 +255,22 @@ void node_calls_scan(struct node *node)
 void node_calls_note(struct node *node, struct site *site, struct call_id call, bool after_refusal)
 {
 	struct calls *calls = node->calls;
+	unrecorded_add(node, call);
+	if (ref_is_activation(call.ref))
+		return; /* It has no row. */
 	mem_grow(site->assigned, site->assigned_capacity, site->assigned_count + 1);
 	if (calls->assigned_count == 0)
 		calls->assigned_since = node->host->clock.now(node->context);
 	site->assigned[site->assigned_count++] = (struct command_assignment){call.instance, call.ref, call.attempt, after_refusal};
 	calls->assigned_count++;
-	unrecorded_add(node, call);
+}
+
+/* The state machine hears of an activation's attempt only through its result. */
+static void activation_closed(struct node *node, struct call_id call)
+{
+	struct unrecorded *latest = ref_is_activation(call.ref) ? unrecorded_find(node, call.instance, call.ref) : NULL;
+	if (latest != NULL && machine_call(node->machine, call.instance, call.ref) == NULL)
+		unrecorded_remove(node, latest);
 }
 
 void node_calls_recorded(struct node *node, const struct command *command)
@@ -287,7 +299,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.timeout_ms = (uint64_t)process->settings.timeout,
 		.heartbeat_ms = (uint64_t)process->settings.heartbeat,
 		.definition = process,
-		.args = call->args,
+		.args = code_call_input(call),
 	};
 	struct buffer secrets = BUFFER_EMPTY;
 	if (process->settings.secrets.count > 0) {
@@ -298,6 +310,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		runner_order(node, &order);
 	else
 		frames_send_order(node, spot->site->member, &order);
+	text_release(order.args);
 	buffer_finish(&secrets);
 }
 
@@ -390,6 +403,10 @@ static void take_output(struct node *node, const struct call *call, struct call_
 {
 	struct error error = {0};
 	struct buffer *accepted = &node->scratch;
+	if (ref_is_activation(id.ref)) {
+		activation_add_answer(node, id, value, metadata);
+		return;
+	}
 	const char *fault = metadata != NULL ? metadata_fault(text_slice(metadata)) : NULL;
 	int code = node_calls_accept(node, call, text_slice(value), &error);
 	if (code == ERR_LIMIT) {
@@ -507,6 +524,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		node->counts.results_ignored++;
 		if (call == NULL)
 			dispatch_close(calls->dispatch, id);
+		activation_closed(node, id);
 		give_back(node, member, id);
 		return;
 	}
@@ -524,6 +542,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.retryable = !result->final,
 		.cause = result->timed_out ? CAUSE_TIMEOUT : CAUSE_ERROR,
 		.value = message_text(text_slice(result->value)),
+		.metadata = exception_metadata(call, result->metadata),
 	};
 	sequencer_add(calls->sequencer, id.instance, &returned);
 }
@@ -585,6 +604,7 @@ void node_calls_closed(struct node *node, struct call_id call)
 {
 	struct calls *calls = node->calls;
 	struct report *report = calls->reports != NULL ? report_find(node, call) : NULL;
+	activation_closed(node, call);
 	dispatch_close(calls->dispatch, call);
 	sites_forget(node, call);
 	if (report != NULL) {

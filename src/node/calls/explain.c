@@ -83,6 +83,13 @@ static long long seconds_until(const struct node *node, msec time)
 /* Returns the reason's code, or NULL if the call is running. */
 static const char *explain_call(const struct node *node, const struct call *call, struct buffer *message)
 {
+	const char *obstacle = ref_is_activation(call->ref) ? code_obstacle(call, message) : NULL;
+	if (obstacle != NULL)
+		return obstacle;
+	if (call->kind == INSTANCE_CALL_CHILD) {
+		buffer_format(message, "waiting for the child workflow %.*s", SLICE_ARGS(call->name));
+		return "child";
+	}
 	if (call->kind == INSTANCE_CALL_SLEEP) {
 		buffer_format(message, "sleeping for another %lld s", seconds_until(node, call->due_ms));
 		return "sleep";
@@ -127,7 +134,7 @@ void node_calls_explain(const struct node *node, const struct running *running, 
 		if (reason == NULL)
 			continue;
 		json_begin_object(&json, NULL);
-		json_write_uint(&json, "ref", call->ref);
+		json_write_uint(&json, "ref", ref_is_activation(call->ref) ? 0 : call->ref);
 		json_write_string(&json, "reason", reason);
 		json_write_slice(&json, "message", buffer_slice(&message));
 		json_end_object(&json);

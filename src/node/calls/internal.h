@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_NODE_CALLS_INTERNAL_H
 #define CLUSTERD_NODE_CALLS_INTERNAL_H
 
+#include "coordinator/state/code.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/replication/replication.h"
@@ -60,6 +61,11 @@ void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id ca
 
 /* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
 void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
+
+/* activations.c */
+void activation_add_answer(struct node *node, struct call_id call, struct text *answer, struct text *metadata);
+/* The part of a failure's metadata that the state machine needs, as a new reference, or NULL. */
+struct text *exception_metadata(const struct call *call, struct text *metadata);
 
 /* reencrypt.c */
 void reencrypt_turn(struct node *node);

@@ -210,6 +210,7 @@ static void part_add_worker(struct report_parts *parts, struct worker *worker)
 		.credit = takes ? worker->credit : 0,
 		.offers = worker->offers,
 		.offer_count = worker->offer_count,
+		.origin = worker->origin,
 	});
 	worker->changed = false;
 }

@@ -62,7 +62,7 @@ TAILQ_HEAD(run_list, run);
 struct worker {
 	uint64_t place;        /* its number; the key */
 	uint64_t connection;   /* 0: none */
-	uint64_t id;           /* that it drew; 0: it does not come back */
+	struct worker_origin origin; /* its id is the one that it drew; 0: it does not come back */
 	msec away_until;       /* without a connection */
 	struct offer *offers;
 	size_t offer_count;
@@ -125,6 +125,7 @@ void run_done(struct node *node, struct run *run, bool failed, bool final, struc
 void runner_heartbeat(struct node *node, struct call_id call);
 
 /* workers.c */
+struct worker_origin worker_origin_of(uint64_t id, const char *host, uint32_t pid);
 void workers_release(struct runner *runner);
 /* Those that did not come back in time are gone for good. */
 void workers_expire(struct node *node, msec now);

@@ -242,6 +242,8 @@ static void take_place(struct node *node, struct site *site, const struct place_
 		HASH_ADD(hh, site->workers, spot.place, sizeof worker->spot.place, worker);
 	}
 	worker->credit = report->credit;
+	worker->origin = report->origin;
+	dispatch_place_identify(worker->place, worker_hint(report->origin.id));
 	dispatch_place_offer(node->calls->dispatch, worker->place, report->offers, report->offer_count,
 	                     site->reported ? worker->credit : 0);
 }

@@ -51,6 +51,7 @@ struct orphan_list {
 
 struct site_worker {
 	struct spot spot;         /* its place is the key */
+	struct worker_origin origin;
 	struct place *place;
 	uint32_t credit;
 	UT_hash_handle hh;

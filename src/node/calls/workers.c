@@ -1,10 +1,13 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "wire/content.h"
 #include "wire/frame.h"
+#include "workflow/code/signature.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* Connected workers of this node. What a worker was given it may answer for as long as the call is open: on this connection, on a
  * later one, through another node, after a restart of all. On a later one it shows the receipt that came with the call, which
@@ -28,13 +31,25 @@ struct worker *worker_at(const struct runner *runner, uint64_t place)
 	return worker;
 }
 
-/* The leader goes by what it was told last: the worker may have come back since, and want less. */
+/* The leader goes by what it was told last: the worker may have come back since, and want less. The credit of a worker
+ * with workflows is left to the leader, since some of its calls need none. */
 bool worker_takes(const struct worker *worker, struct slice process)
 {
 	bool offered = false;
-	for (size_t i = 0; i < worker->offer_count && !offered; i++)
-		offered = slice_equal(worker->offers[i].process, process);
-	return offered && worker->connection != 0 && worker->running < worker->credit;
+	bool has_workflows = false;
+	for (size_t i = 0; i < worker->offer_count; i++) {
+		offered = offered || slice_equal(worker->offers[i].process, process);
+		has_workflows = has_workflows || offer_is_of_workflow(worker->offers[i].signature);
+	}
+	return offered && worker->connection != 0 && (has_workflows || worker->running < worker->credit);
+}
+
+struct worker_origin worker_origin_of(uint64_t id, const char *host, uint32_t pid)
+{
+	struct worker_origin origin = {.id = id, .pid = pid};
+	struct slice shown = utf8_cut(slice_of(host), sizeof origin.host - 1);
+	memcpy(origin.host, shown.data, shown.size);
+	return origin;
 }
 
 static void offers_release(struct worker *worker)
@@ -86,9 +101,14 @@ static uint64_t receipt_of(const struct node *node, uint64_t worker, struct call
 	return content_receipt(slice_of(node->identity.cluster_id), fields, sizeof fields / sizeof fields[0]);
 }
 
+bool worker_receipt_fits(const struct node *node, uint64_t worker, struct call_id call, uint64_t receipt)
+{
+	return worker != 0 && receipt_of(node, worker, call) == receipt;
+}
+
 static bool receipt_fits(const struct node *node, const struct worker *worker, struct call_id call, uint64_t receipt)
 {
-	return worker->id != 0 && receipt_of(node, worker->id, call) == receipt;
+	return worker_receipt_fits(node, worker->origin.id, call, receipt);
 }
 
 /* --- to workers ----------------------------------------------------------------------------------------------------- */
@@ -102,8 +122,8 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	message.version = order->version & DEFINITION_VERSION_MASK;
 	message.timeout_ms = order->timeout_ms;
 	message.heartbeat_ms = order->heartbeat_ms;
-	if (worker->id != 0)
-		message.receipt = receipt_of(node, worker->id, order->call);
+	if (worker->origin.id != 0)
+		message.receipt = receipt_of(node, worker->origin.id, order->call);
 	buffer_clear(&node->scratch);
 	buffer_append_slice(&node->scratch, order->process);
 	message.process = (char *)(uintptr_t)buffer_string(&node->scratch);
@@ -148,7 +168,8 @@ static int check_offer(const struct node *node, const Clusterd__Wire__Offer *off
 	for (size_t i = 0; i < offer->n_processes; i++) {
 		const Clusterd__Wire__OfferedProcess *offered = offer->processes[i];
 		const struct definition *definition = registry_find(machine_registry(node->machine), slice_of(offered->name), 0);
-		if (definition != NULL && definition->kind != DEFINITION_PROCESS)
+		if (definition != NULL && definition->kind != DEFINITION_PROCESS &&
+		    !offer_is_of_workflow(slice_of(offered->signature)))
 			return error_set(error, ERR_INVALID, "%s is a %s; a worker can serve only processes",
 			                 offered->name, definition_kind_name(definition->kind));
 	}
@@ -158,7 +179,7 @@ static int check_offer(const struct node *node, const Clusterd__Wire__Offer *off
 static struct worker *known_worker(const struct runner *runner, uint64_t id)
 {
 	struct worker *worker = id != 0 ? runner->workers : NULL;
-	while (worker != NULL && worker->id != id)
+	while (worker != NULL && worker->origin.id != id)
 		worker = worker->hh.next;
 	return worker;
 }
@@ -167,7 +188,7 @@ static struct worker *worker_create(struct runner *runner, uint64_t id)
 {
 	struct worker *worker = mem_zero(sizeof *worker);
 	worker->place = runner->next_place++;
-	worker->id = id;
+	worker->origin.id = id;
 	TAILQ_INIT(&worker->runs);
 	HASH_ADD(hh, runner->workers, place, sizeof worker->place, worker);
 	return worker;
@@ -232,6 +253,7 @@ int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__O
 		                                   {mem_copy(signature.data, signature.size), signature.size}};
 	}
 	worker->credit = offer->credit;
+	worker->origin = worker_origin_of(worker->origin.id, offer->host, offer->pid);
 	worker_changed(runner, worker);
 	return 0;
 }
@@ -260,8 +282,15 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 		}
 		run = run_create(runner, call, worker);
 	}
-	if (run->state != RUN_DONE) /* said twice: the first counts */
-		run_done(node, run, result->failed != 0, result->final != 0, payload, metadata);
+	if (run->state == RUN_DONE) /* said twice: the first counts */
+		return 0;
+	char sender[40]; /* so that the next activation prefers this worker */
+	if (ref_is_activation(call.ref)) {
+		snprintf(sender, sizeof sender, "{\"worker\":%" PRIu64 "}", worker_hint(worker->origin.id));
+		metadata = slice_of(sender);
+	}
+	run->timed_out = result->failed && result->timed_out;
+	run_done(node, run, result->failed != 0, result->final != 0, payload, metadata);
 	return 0;
 }
 
@@ -302,7 +331,7 @@ void worker_gone(struct node *node, uint64_t connection)
 	if (worker == NULL)
 		return;
 	worker_disconnect(runner, worker);
-	if (worker->id == 0 || TAILQ_EMPTY(&worker->runs)) {
+	if (worker->origin.id == 0 || TAILQ_EMPTY(&worker->runs)) {
 		worker_end(node, worker);
 		return;
 	}

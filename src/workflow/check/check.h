@@ -176,6 +176,8 @@ bool check_params(struct checker *checker, struct span span, const struct syntax
 /* `settings` may be NULL. What is there already (a variant's base) stays unless it is set. */
 void check_settings(struct checker *checker, struct declared *declared, const struct syntax_settings *settings);
 void check_settings_default(struct process_settings *settings);
+/* Sets the rate from a text such as "10/s". Returns NULL, or what was expected instead. */
+const char *check_parse_rate(struct slice text, struct process_settings *settings);
 
 /* check_word.c */
 struct core *check_with(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);

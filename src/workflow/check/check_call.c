@@ -135,6 +135,12 @@ struct core *check_call(struct checker *checker, const struct syntax_expr *expr,
 		                 SLICE_ARGS(target.definition->name));
 		args.callee = NULL;
 	}
+	if (target.definition != NULL && target.definition->duties != NULL) {
+		diagnostics_error(checker->diagnostics, expr->call.ref.span,
+		                  "`%.*s` is a function in a worker, and a .flow workflow cannot call one",
+		                  SLICE_ARGS(target.definition->name));
+		args.callee = NULL;
+	}
 	if (target.declared != NULL && target.declared->broken)
 		args.callee = NULL;
 	if (args.callee != NULL) {

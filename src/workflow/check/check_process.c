@@ -253,27 +253,34 @@ static msec period_unit(struct slice name)
 	return 0;
 }
 
-static void apply_rate(struct setting_context *context, const struct syntax_setting *setting)
+static const char rate_form[] = "a number of calls per period in quotes, such as \"10/s\" or \"100/15m\"";
+
+const char *check_parse_rate(struct slice text, struct process_settings *settings)
 {
-	static const char expected[] = "a number of calls per period in quotes, such as \"10/s\" or \"100/15m\"";
-	struct slice text;
 	msec period = 0;
-	if (!setting_text(context, &setting->key, setting->value, expected, &text))
-		return;
 	uint64_t count = take_count(&text, 0);
 	if (text.size > 0 && text.data[0] == '/') {
 		text = (struct slice){text.data + 1, text.size - 1};
 		period = (msec)take_count(&text, 1);
 		period *= period_unit(text);
 	}
-	if (count == 0 || period == 0) {
+	if (count == 0 || period == 0)
+		return rate_form;
+	if (count > SETTING_RATE_MAX || period > SETTING_RATE_PERIOD_MAX)
+		return "at most 1000000 calls in a period of at most 31d";
+	settings->rate_count = (uint32_t)count;
+	settings->rate_period = period;
+	return NULL;
+}
+
+static void apply_rate(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct slice text;
+	if (!setting_text(context, &setting->key, setting->value, rate_form, &text))
+		return;
+	const char *expected = check_parse_rate(text, settings_of(context));
+	if (expected != NULL)
 		setting_refuse(context, &setting->key, setting->value, expected);
-	} else if (count > SETTING_RATE_MAX || period > SETTING_RATE_PERIOD_MAX) {
-		setting_refuse(context, &setting->key, setting->value, "at most 1000000 calls in a period of at most 31d");
-	} else {
-		settings_of(context)->rate_count = (uint32_t)count;
-		settings_of(context)->rate_period = period;
-	}
 }
 
 /* What can do nothing as it stands. No errors: catalogs may have such definitions, which are registered again at each start. */

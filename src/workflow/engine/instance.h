@@ -21,7 +21,18 @@
 
 struct instance;
 
-enum instance_call_kind { INSTANCE_CALL_PROCESS, INSTANCE_CALL_SLEEP, INSTANCE_CALL_SIGNAL };
+enum instance_call_kind {
+	INSTANCE_CALL_PROCESS,
+	INSTANCE_CALL_SLEEP,
+	INSTANCE_CALL_SIGNAL,
+	/* Only a workflow that is a function in a worker makes the rest; see workflow/code/answer.h. */
+	INSTANCE_CALL_CHILD,
+	INSTANCE_CALL_SEND,
+	INSTANCE_CALL_STOP,
+	INSTANCE_CALL_IDENTIFY,
+	INSTANCE_CALL_CHANGED,
+	INSTANCE_CALL_RESTART,
+};
 
 /* A call that a step opened. Valid until the next function of the instance is called; `args` is held by it. */
 struct instance_call {

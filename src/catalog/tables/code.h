@@ -1,0 +1,51 @@
+/* What the state machine reads and writes for workflows that are functions in a worker: their journals, which are a view
+ * of pi_history and pi_call, the links between parents and children, and published values. */
+#ifndef CLUSTERD_CATALOG_CODE_H
+#define CLUSTERD_CATALOG_CODE_H
+
+#include "catalog/catalog.h"
+
+struct catalog_journal_row {
+	uint64_t seq;
+	msec time_ms;
+	struct slice event; /* call, return, call_failed, cancel_raised or restarted */
+	struct slice detail;
+	uint32_t ref; /* the rest is from its call, if it has one */
+	uint32_t step;
+	struct slice kind;
+	struct slice name;
+	struct slice state;
+	struct slice value;
+};
+
+/* Calls `each` for the rows after `seq`, until it returns false. */
+int catalog_journal(struct catalog *catalog, uint64_t instance, uint64_t seq,
+                    bool (*each)(void *context, const struct catalog_journal_row *row), void *context);
+/* Appends, each as a uint32_t and in order, the calls from `first_ref` on that were cancelled by the end of the instance,
+ * and those whose failure was recorded after `seq`. */
+int catalog_calls_unsettled(struct catalog *catalog, uint64_t instance, uint32_t first_ref, uint64_t seq,
+                            struct buffer *out);
+/* Turns the events of those failures into events of failed attempts, which are not part of the journal. */
+int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t seq);
+int catalog_saved_state_delete(struct catalog *catalog, uint64_t instance);
+
+struct catalog_link {
+	uint64_t child;
+	uint64_t parent;
+	uint32_t ref;
+	bool started;
+	bool detached;
+};
+
+int catalog_link_put(struct catalog *catalog, const struct catalog_link *link);
+/* Returns 1 if there is any link, 0 if not, or an ERR_. */
+int catalog_has_links(struct catalog *catalog);
+int catalog_links_of_child(struct catalog *catalog, uint64_t child,
+                           void (*each)(void *context, const struct catalog_link *link), void *context);
+/* The newest child of an operation. Sets `child` to 0 if there is none. */
+int catalog_link_of_parent(struct catalog *catalog, uint64_t parent, uint32_t ref, struct catalog_link *ret_link);
+
+/* Returns 1 if the name is new, 0 if it had a value, or an ERR_. */
+int catalog_publish(struct catalog *catalog, uint64_t instance, struct slice name, struct slice value, msec now);
+
+#endif

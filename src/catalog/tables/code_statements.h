@@ -1,0 +1,38 @@
+/* The statements of tables/code.c, for the list in statement.h and the table in statement.c. */
+#ifndef CLUSTERD_CATALOG_CODE_STATEMENTS_H
+#define CLUSTERD_CATALOG_CODE_STATEMENTS_H
+
+/* clang-format off */
+#define CODE_STATEMENTS(X) \
+	X(STATEMENT_JOURNAL, \
+	  "SELECT h.seq, h.kind, h.ref, h.detail, c.kind, c.process, c.state," \
+	  " CASE h.kind WHEN 'call' THEN NULL WHEN 'restarted' THEN c.args ELSE c.result END, h.time_ms, c.step" \
+	  " FROM pi_history AS h LEFT JOIN pi_call AS c ON c.instance = h.instance AND c.ref = h.ref" \
+	  " WHERE h.instance = ?1 AND h.seq > ?2" \
+	  " AND h.kind IN ('call', 'return', 'call_failed', 'cancel_raised', 'restarted') ORDER BY h.seq") \
+	X(STATEMENT_CALL_READ, "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_CALLS_UNSETTLED, \
+	  "SELECT ref FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'cancelled' AND step = 0" \
+	  " UNION SELECT ref FROM pi_history WHERE instance = ?1 AND seq > ?3 AND kind = 'call_failed' ORDER BY ref") \
+	X(STATEMENT_FAILURES_FORGET, \
+	  "UPDATE pi_history SET kind = 'attempt_failed' WHERE instance = ?1 AND seq > ?2 AND kind = 'call_failed'") \
+	X(STATEMENT_LINK_PUT, "INSERT OR REPLACE INTO instance_parent (instance, parent, ref, started, detached)" \
+	  " VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_LINKS_ANY, "SELECT 1 FROM instance_parent LIMIT 1") \
+	X(STATEMENT_LINKS_OF_CHILD, "SELECT instance, parent, ref, started, detached FROM instance_parent" \
+	  " WHERE instance = ?1 ORDER BY parent, ref") \
+	X(STATEMENT_LINK_OF_PARENT, "SELECT instance, parent, ref, started, detached FROM instance_parent" \
+	  " WHERE parent = ?1 AND ref = ?2 ORDER BY instance DESC LIMIT 1") \
+	X(STATEMENT_LINKS_DELETE, "DELETE FROM instance_parent WHERE instance = ?1 AND ?2 > 0") \
+	X(STATEMENT_RANGE_LINKS, "DELETE FROM instance_parent WHERE instance BETWEEN ?1 AND ?2") \
+	X(STATEMENT_PUBLISHED_PUT, \
+	  "INSERT OR REPLACE INTO published (instance, name, time_ms, value) VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_PUBLISHED_HAS, "SELECT 1 FROM published WHERE instance = ?1 AND name = ?2") \
+	X(STATEMENT_PUBLISHED_DELETE, "DELETE FROM published WHERE instance = ?1 AND ?2 > 0") \
+	X(STATEMENT_RANGE_PUBLISHED, "DELETE FROM published WHERE instance BETWEEN ?1 AND ?2")
+/* clang-format on */
+
+#define CODE_STATEMENT_ID(id, sql) id,
+#define CODE_STATEMENT_TEXT(id, sql) [id] = (sql),
+
+#endif

@@ -1,0 +1,37 @@
+/* Instances of workflows that are functions in a worker, as the rest of the node sees them. code_internal.h describes
+ * the design. */
+#ifndef CLUSTERD_COORDINATOR_STATE_CODE_H
+#define CLUSTERD_COORDINATOR_STATE_CODE_H
+
+#include "coordinator/state/machine.h"
+
+/* Activations are numbered from here on, so that they take no references from operations. */
+#define ACTIVATION_REF_FIRST 0x80000000u
+
+static inline bool ref_is_activation(uint32_t ref)
+{
+	return ref >= ACTIVATION_REF_FIRST;
+}
+
+/* The form of a worker's id that the state machine keeps. The metadata of an answer is {"worker": THIS}. */
+static inline uint64_t worker_hint(uint64_t id)
+{
+	return id & INT64_MAX;
+}
+
+/* Which worker should get an activation or a run. */
+struct code_affinity {
+	uint64_t worker; /* the one that probably has the function in its cache; 0: none */
+	uint32_t turn;   /* not 0: earlier attempts got nowhere, so try the workers in turn */
+};
+
+struct code_affinity code_affinity_of(const struct call *call);
+/* The input that a worker gets with a call. The caller releases it. */
+struct text *code_call_input(const struct call *call);
+/* Why the last attempt of an activation got nowhere, or NULL. Appends the details to `message`. */
+const char *code_obstacle(const struct call *activation, struct buffer *message);
+
+/* Appends a page of the journal as JSON. ERR_NOT_FOUND or ERR_INVALID for the client; other errors end the node. */
+int machine_read_journal(struct machine *machine, uint64_t id, uint64_t after, struct buffer *out, struct error *error);
+
+#endif

@@ -1,0 +1,455 @@
+/* Sends the activations of a code instance, and applies their answers.
+ *
+ * Each activation has a reference of its own, so a second answer to it finds no call and is ignored. Where it runs is
+ * not recorded: it stays ready in the log until it is answered, and a new leader learns of it from the nodes' reports.
+ * An attempt that gets nowhere changes nothing but the activation, which is offered again after a delay. */
+#include "coordinator/state/code_internal.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "catalog/tables/code.h"
+
+#include <assert.h>
+
+#define DELAY_FIRST_MS 100
+#define DELAY_MAX_MS 60000
+#define SUSPECT_LOSSES 2 /* after which a worker gets such activations one at a time */
+#define CULPRIT_LOSSES 3
+#define CULPRIT_DELAY_MAX_MS 3600000
+
+/* --- sending --- */
+
+static struct text *activation_input(const struct code_state *state)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	json_begin_object(&json, "activation");
+	json_write_uint(&json, "after", state->is.answered);
+	json_write_uint(&json, "until", state->is.until);
+	if (state->token[0] != '\0')
+		json_write_string(&json, "token", state->token);
+	if (state->inbox_whole) {
+		json_begin_array(&json, "entries");
+		buffer_append_slice(&text, buffer_slice(&state->inbox));
+		json_end_array(&json);
+	}
+	json_end_object(&json);
+	json_end_object(&json);
+	struct text *input = text_create(buffer_slice(&text));
+	buffer_finish(&text);
+	return input;
+}
+
+static const struct definition *activation_duty(const struct code_state *state)
+{
+	return &state->owner->workflow->duties[state->is.losses >= SUSPECT_LOSSES ? DUTY_SUSPECT : DUTY_ACTIVATION];
+}
+
+struct call *activation_create(struct machine *machine, struct code_state *state)
+{
+	uint32_t ref = ACTIVATION_REF_FIRST | (uint32_t)state->is.activations;
+	struct call *activation = state->activation = call_create(machine, state->owner, ref, INSTANCE_CALL_PROCESS);
+	activation->process = activation_duty(state);
+	activation->name = activation->process->name;
+	activation->args = activation_input(state);
+	return activation;
+}
+
+int activation_offer(struct machine *machine, struct call *activation)
+{
+	code_dirty(machine, activation->owner->code);
+	running_leave_idle(machine, activation->owner);
+	return call_ready(machine, activation);
+}
+
+static bool has_active_run(const struct running *running)
+{
+	for (const struct call *call = running->calls; call != NULL; call = call->next) {
+		if (call->kind == INSTANCE_CALL_PROCESS && call->state <= CALL_RUNNING && call->process->duty != DUTY_CALL)
+			return true;
+	}
+	return false;
+}
+
+int code_continue(struct machine *machine, struct running *running)
+{
+	struct code_state *state = running->code;
+	if (running->finished || state == NULL || state->activation != NULL)
+		return 0;
+	if (state->is.cancel == CANCEL_PENDING) {
+		if (has_active_run(running))
+			return 0;
+		int code = journal_raise_cancel(machine, state);
+		if (code != 0)
+			return code;
+	}
+	if (state->is.latest == state->is.answered) {
+		running_note_idle(machine, running);
+		return 0;
+	}
+	state->is.activations++;
+	state->is.until = state->is.latest;
+	state->inbox_sent = state->inbox.size;
+	return activation_offer(machine, activation_create(machine, state));
+}
+
+int code_begin(struct machine *machine, struct running *running)
+{
+	struct code_state *state = code_create(running);
+	running->step = 1;
+	state->is.first_ref = state->is.next_ref = 1;
+	state->is.start_seq = FIRST_START_SEQ;
+	state->is.start_ms = (uint64_t)machine->now;
+	journal_start(state, text_slice(running->args));
+	return code_continue(machine, running);
+}
+
+int code_cancel(struct machine *machine, struct running *running, struct error *error)
+{
+	struct code_state *state = running->code;
+	if (state->is.cancel != CANCEL_NONE)
+		return 0;
+	state->is.cancel = CANCEL_PENDING;
+	code_dirty(machine, state);
+	int code = running_mark_cancelling(machine, running, error);
+	if (code != 0)
+		return code;
+	code = history(machine, running->id, "cancelling", 0, SLICE("{}"));
+	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
+}
+
+int code_fire(struct machine *machine, struct call *call, msec due)
+{
+	struct running *running = call->owner;
+	int code = 0;
+	/* A clock correction may have moved the timer of an activation, whose own time is in the checkpoint. */
+	if (ref_is_activation(call->ref))
+		return call->state == CALL_BACKOFF ? activation_offer(machine, call) : 0;
+	if (call->due_ms != due)
+		return 0;
+	if (call->kind == INSTANCE_CALL_SLEEP)
+		code = code_call_returned(machine, call, text_create(SLICE("null")), SLICE(""));
+	else
+		code = code_call_failed(machine, call, "timeout", SLICE("no signal came in time"), SLICE(""));
+	return code != 0 ? code : code_continue(machine, running);
+}
+
+/* --- what the dispatcher needs --- */
+
+struct code_affinity code_affinity_of(const struct call *call)
+{
+	const struct code_state *state = call->owner->code;
+	if (state == NULL || call->process->duty == DUTY_CALL)
+		return (struct code_affinity){0};
+	if (call->process->duty == DUTY_STARTED)
+		return (struct code_affinity){call->worker, 0};
+	return (struct code_affinity){state->is.worker, call == state->activation ? (uint32_t)state->is.failures : call->lost};
+}
+
+struct text *code_call_input(const struct call *call)
+{
+	if (call->process->duty != DUTY_RUN && call->process->duty != DUTY_STARTED)
+		return text_hold(call->args);
+	struct buffer text = BUFFER_EMPTY;
+	buffer_append_string(&text, "{\"run\":{\"name\":");
+	json_quote(&text, call->name);
+	buffer_append_string(&text, "}}");
+	struct text *input = text_create(buffer_slice(&text));
+	buffer_finish(&text);
+	return input;
+}
+
+const char *code_obstacle(const struct call *activation, struct buffer *message)
+{
+	static const char *const reasons[] = {"mismatch", "error", "stalled", "invalid", "lost"};
+	const struct text *obstacle = activation->owner->code->obstacle;
+	for (size_t i = 0; obstacle != NULL && i < sizeof reasons / sizeof reasons[0]; i++) {
+		size_t size = strlen(reasons[i]);
+		if (obstacle->size >= size + 2 && memcmp(obstacle->data, reasons[i], size) == 0) {
+			buffer_append_string(message, obstacle->data + size + 2);
+			return reasons[i];
+		}
+	}
+	return NULL;
+}
+
+/* --- attempts that get nowhere --- */
+
+static msec doubled(msec first, uint64_t times, msec limit)
+{
+	return times < 20 && first << times < limit ? first << times : limit;
+}
+
+/* An event is added only when the reason changes, so an instance that stays blocked does not grow. */
+static int note_obstacle(struct machine *machine, struct code_state *state, struct slice reason, struct slice message)
+{
+	struct buffer *text = &machine->scratch;
+	buffer_clear(text);
+	buffer_format(text, "%.*s: %.*s", SLICE_ARGS(reason), SLICE_ARGS(message));
+	if (state->is.losses >= CULPRIT_LOSSES)
+		buffer_append_string(text, "; this has happened several times in a row, so the function may never yield");
+	bool known = state->obstacle != NULL && state->obstacle->size > reason.size &&
+	             memcmp(state->obstacle->data, reason.data, reason.size) == 0;
+	text_release(state->obstacle);
+	state->obstacle = text_create(buffer_slice(text));
+	if (known)
+		return 0;
+	struct json_writer json = {.out = text};
+	buffer_clear(text);
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "reason", reason);
+	json_write_slice(&json, "message", message);
+	json_end_object(&json);
+	return history(machine, state->owner->id, "blocked", 0, buffer_slice(text));
+}
+
+static int block(struct machine *machine, struct call *activation, uint64_t attempt, struct slice reason,
+                 struct slice message)
+{
+	struct code_state *state = activation->owner->code;
+	if (activation->state != CALL_READY || attempt <= activation->attempt)
+		return 0;
+	bool lost = slice_is(reason, "lost") || slice_is(reason, "stalled");
+	state->is.losses = lost ? state->is.losses + 1 : 0;
+	msec delay = state->is.losses >= CULPRIT_LOSSES
+	                     ? doubled(DELAY_MAX_MS, state->is.losses - CULPRIT_LOSSES, CULPRIT_DELAY_MAX_MS)
+	                     : doubled(DELAY_FIRST_MS, state->is.failures, DELAY_MAX_MS);
+	state->is.failures++;
+	code_dirty(machine, state);
+	call_withdraw(machine, activation);
+	activation->process = activation_duty(state);
+	activation->attempt = attempt;
+	activation->state = CALL_BACKOFF;
+	activation->due_ms = machine->now + delay;
+	effect_add(machine, EFFECT_TIMERS_CHANGED, state->owner->id);
+	int code = catalog_timer_insert(machine->catalog, activation->due_ms, state->owner->id, activation->ref);
+	return code != 0 ? code : note_obstacle(machine, state, reason, message);
+}
+
+/* --- commands other than operations --- */
+
+/* A retry replays the function from before this answer, and keeps every outcome. */
+static int fail_by_limit(struct machine *machine, struct running *running, const struct error *why)
+{
+	struct buffer *text = &machine->scratch;
+	running->code->is.settled = machine->history_seq;
+	running->code->is.compensated = false;
+	buffer_clear(text);
+	buffer_format(text, "limit: %s", why->text);
+	return running_finish(machine, running, "failed", "failed", NULL, text_create(buffer_slice(text)));
+}
+
+static int publish(struct machine *machine, struct running *running, const struct code_command *command)
+{
+	struct json_writer json = {.out = &machine->scratch};
+	struct error why;
+	if (value_check_size(machine, "a published value", command->value, &why) != 0)
+		return fail_by_limit(machine, running, &why);
+	int is_new = catalog_publish(machine->catalog, running->id, command->name, command->value, machine->now);
+	if (is_new < 0)
+		return is_new;
+	if (is_new && ++running->code->is.published > PUBLISHED_NAMES_MAX) {
+		error_set(&why, ERR_LIMIT, "an instance can publish at most %d different names", PUBLISHED_NAMES_MAX);
+		return fail_by_limit(machine, running, &why);
+	}
+	buffer_clear(json.out);
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "name", command->name);
+	json_write_raw(&json, "value", command->value);
+	json_end_object(&json);
+	return history(machine, running->id, "published", 0, buffer_slice(json.out));
+}
+
+static int fail(struct machine *machine, struct running *running, const struct code_command *command)
+{
+	struct buffer *text = &machine->scratch;
+	running->code->is.settled = command->settled;
+	running->code->is.compensated = command->compensated;
+	buffer_clear(text);
+	code_error_print(command->error, text);
+	if (command->error.traceback.size != 0)
+		buffer_append_char(text, '\n');
+	buffer_append_slice(text, command->error.traceback);
+	return running_finish(machine, running, "failed", "failed", NULL, text_create(slice_of(buffer_string(text))));
+}
+
+static int end_cancelled(struct machine *machine, struct running *running)
+{
+	return running_finish(machine, running, "cancelled", "cancelled", NULL, text_create(SLICE("cancelled")));
+}
+
+/* The new arguments are those of a call, so that they expire with the journal that they begin. */
+static int restart(struct machine *machine, struct running *running, const struct code_command *command)
+{
+	struct code_state *state = running->code;
+	struct error why;
+	int code = 0;
+	if (state->is.cancel != CANCEL_NONE)
+		return end_cancelled(machine, running);
+	if (value_check_size(machine, "the arguments of restart", command->value, &why) != 0)
+		return fail_by_limit(machine, running, &why);
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (call->state < CALL_DONE && call != state->activation)
+			code = operation_cancel(machine, running, call->ref);
+	}
+	struct call *call = operation_create(machine, running, (uint32_t)state->is.next_ref++, CODE_RESTART,
+	                                     command->name);
+	call->args = text_create(command->value);
+	call->state = CALL_DONE;
+	call->returned_ms = machine->now;
+	if (code == 0)
+		code = history(machine, running->id, "restarted", call->ref, SLICE("{}"));
+	state->is.first_ref = state->is.next_ref;
+	state->is.start_seq = machine->history_seq;
+	state->is.start_ms = (uint64_t)machine->now;
+	state->token[0] = '\0';
+	journal_start(state, command->value);
+	return code;
+}
+
+static int apply_other(struct machine *machine, struct running *running, const struct code_command *command)
+{
+	struct error why;
+	switch (command->op) {
+	case CODE_CANCEL:
+		return operation_cancel(machine, running, command->ref);
+	case CODE_PUBLISH:
+		return publish(machine, running, command);
+	case CODE_RETURN:
+		if (value_check_size(machine, "the result", command->value, &why) != 0)
+			return fail_by_limit(machine, running, &why);
+		return running_finish(machine, running, "completed", "result", text_create(command->value), NULL);
+	case CODE_FAIL:
+		return fail(machine, running, command);
+	case CODE_RESTART:
+		return restart(machine, running, command);
+	default:
+		assert(command->op == CODE_CANCELLED);
+		return end_cancelled(machine, running);
+	}
+}
+
+/* --- answers --- */
+
+static int apply_operation(struct machine *machine, struct running *running, const struct code_command *command,
+                           struct error *error)
+{
+	struct code_numbers *numbers = &running->code->is;
+	uint64_t count = numbers->next_ref - numbers->first_ref;
+	struct error why;
+	int code = 0;
+	if (count >= JOURNAL_OPERATIONS_MAX || numbers->next_ref >= INT32_MAX - 1) {
+		error_set(&why, ERR_LIMIT,
+		          "the journal is full with %d operations; divide the work with restart or child workflows",
+		          JOURNAL_OPERATIONS_MAX);
+		return code_catalog_error(machine, fail_by_limit(machine, running, &why), error);
+	}
+	if (count == JOURNAL_OPERATIONS_WARNING)
+		code = history_format(machine, running->id, "journal_warning", 0,
+		                      "{\"message\":\"the journal has %d operations, and the instance fails at %d; "
+		                      "use restart or child workflows\"}",
+		                      JOURNAL_OPERATIONS_WARNING, JOURNAL_OPERATIONS_MAX);
+	numbers->next_ref++;
+	return code != 0 ? code_catalog_error(machine, code, error) : operation_open(machine, running, command, error);
+}
+
+static int apply_commands(struct machine *machine, struct running *running, const struct code_answer *answer,
+                          struct error *error)
+{
+	/* What a failing function cancels is left to the failure, so that a retry opens it again. */
+	bool fails = answer->count > 0 && answer->commands[answer->count - 1].op == CODE_FAIL;
+	int code = 0;
+	for (uint32_t i = 0; i < answer->count && code == 0 && !running->finished; i++) {
+		const struct code_command *command = &answer->commands[i];
+		if (command->op <= CODE_CHANGED)
+			code = apply_operation(machine, running, command, error);
+		else if (command->op != CODE_CANCEL || !fails)
+			code = code_catalog_error(machine, apply_other(machine, running, command), error);
+	}
+	return code;
+}
+
+static void note_answer(struct code_state *state, const struct code_answer *answer, struct slice metadata)
+{
+	struct slice member;
+	long long worker = 0;
+	if (json_check(metadata, NULL) == 0 && json_kind(metadata) == JSON_OBJECT &&
+	    json_member(metadata, SLICE("worker"), &member))
+		json_integer(member, 0, INT64_MAX, &worker);
+	state->is.worker = (uint64_t)worker;
+	state->is.failures = state->is.losses = 0;
+	text_release(state->obstacle);
+	state->obstacle = NULL;
+	memcpy(state->token, answer->token.data, answer->token.size);
+	state->token[answer->token.size] = '\0';
+	state->owner->step++;
+}
+
+static void advance(struct code_state *state, bool more)
+{
+	if (more) {
+		/* A worker that saw the start again would begin a new function. */
+		state->inbox_whole = state->inbox_whole && state->is.answered >= state->is.start_seq;
+		return;
+	}
+	state->is.answered = state->is.until;
+	if (state->is.latest == state->is.answered) {
+		buffer_finish(&state->inbox);
+		state->inbox_whole = true;
+	} else if (state->inbox_whole && state->inbox_sent != 0) {
+		buffer_consume(&state->inbox, state->inbox_sent + 1); /* with the comma */
+	}
+}
+
+static int close_activation(struct machine *machine, struct code_state *state)
+{
+	struct call *activation = state->activation;
+	state->activation = NULL;
+	code_dirty(machine, state);
+	return call_cancel(machine, activation);
+}
+
+/* The activation stays open meanwhile, so that no command causes another one. */
+static int apply_answer(struct machine *machine, struct code_state *state, const struct code_answer *answer,
+                        struct slice metadata, struct error *error)
+{
+	struct running *running = state->owner;
+	uint64_t answered = state->is.answered;
+	note_answer(state, answer, metadata);
+	advance(state, answer->more);
+	/* A failure saves the earlier position, so that a retry treats these outcomes as new. */
+	uint64_t advanced = state->is.answered;
+	state->is.answered = answered;
+	int code = apply_commands(machine, running, answer, error);
+	if (code != 0 || running->finished)
+		return code;
+	state->is.answered = advanced;
+	return code_catalog_error(machine, close_activation(machine, state), error);
+}
+
+int code_take_answer(struct machine *machine, struct call *activation, const struct command_returned *returned,
+                     struct error *error)
+{
+	struct code_state *state = activation->owner->code;
+	struct arena arena = {0};
+	struct code_answer answer;
+	struct error why;
+	int code;
+	if (returned->failed) {
+		bool lost = returned->cause == CAUSE_ERROR || returned->cause == CAUSE_TIMEOUT;
+		code = block(machine, activation, returned->attempt, lost ? SLICE("lost") : SLICE("invalid"),
+		             returned->value);
+	} else if (answer_read(&arena, returned->value, (uint32_t)state->is.next_ref, &answer, &why) != 0) {
+		error_prefix(&why, "a worker's answer is invalid");
+		code = block(machine, activation, returned->attempt, SLICE("invalid"), slice_of(why.text));
+	} else if (answer.blocked.size != 0) {
+		code = block(machine, activation, returned->attempt, answer.blocked, answer.message);
+	} else {
+		code = apply_answer(machine, state, &answer, returned->metadata, error);
+		arena_finish(&arena);
+		return code;
+	}
+	arena_finish(&arena);
+	return code_catalog_error(machine, code, error);
+}

@@ -1,0 +1,113 @@
+/* The state machine's part of workflows that are functions in a worker. Private to the files code_*.c.
+ *
+ * An operation of the function is an ordinary row of pi_call, and the journal is the instance's history: the events that
+ * open and close those rows, in their order. Each value is therefore stored once, and no server runs user code.
+ *
+ * An activation is a call to a worker that has no row. It tells the function of the outcomes up to a position in the
+ * history, and its result is a list of commands. The little state beyond the rows is the instance's checkpoint. Like an
+ * open call it is written only when the catalog commits, so a short instance never has one.
+ *
+ *   code_state.c        that state, between memory and the catalog
+ *   code_activations.c  sending activations and applying their answers
+ *   code_operations.c   runs, calls, sleeps and signal waits
+ *   code_children.c     operations on other instances
+ *   code_journal.c      recording outcomes, and reading them back
+ *   code_retry.c        retrying a failed instance */
+#ifndef CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
+#define CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
+
+#include "coordinator/state/internal.h"
+#include "workflow/code/answer.h"
+
+#define JOURNAL_OPERATIONS_MAX 100000
+#define JOURNAL_OPERATIONS_WARNING 80000
+#define PUBLISHED_NAMES_MAX 1000
+#define FIRST_START_SEQ 1 /* the position of the first journal's start: before every event but the first */
+
+enum cancel_state { CANCEL_NONE, CANCEL_PENDING, CANCEL_RAISED };
+
+/* The numbers in a checkpoint, in this order. Append new ones. */
+struct code_numbers {
+	uint64_t first_ref, next_ref;
+	uint64_t start_seq, start_ms;
+	uint64_t answered; /* the function's commands for the outcomes up to here are recorded */
+	uint64_t until;    /* the last outcome of the open or the previous activation */
+	uint64_t latest;   /* the last outcome */
+	uint64_t activations;
+	uint64_t worker; /* that answered last */
+	uint64_t cancel; /* enum cancel_state */
+	uint64_t published;
+	uint64_t failures; /* attempts of the open activation that got nowhere */
+	uint64_t losses;   /* the last of those, as far as they were lost or stalled */
+	uint64_t settled, compensated; /* of a failed instance; see the command `fail` */
+	/* The open activation, as of the checkpoint. */
+	uint64_t is_open, attempt, due_ms;
+};
+
+struct code_state {
+	struct running *owner;
+	struct code_numbers is;
+	char token[ANSWER_TOKEN_MAX + 1];
+	struct text *obstacle; /* "REASON: MESSAGE" of the last attempt that got nowhere, or NULL */
+	struct call *activation;
+
+	/* Not replicated: the entries of the outcomes after `answered`, which spare the worker a read of the journal. */
+	struct buffer inbox;
+	size_t inbox_sent; /* the bytes up to `until` */
+	bool inbox_whole;
+
+	bool saved; /* the catalog has a checkpoint */
+	bool dirty;
+	LIST_ENTRY(code_state) dirty_link;
+};
+
+static inline int code_catalog_error(const struct machine *machine, int code, struct error *error)
+{
+	return code == 0 ? 0 : error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+}
+
+/* code_state.c */
+struct code_state *code_create(struct running *running);
+void code_dirty(struct machine *machine, struct code_state *state);
+/* Returns 1, 0 if the instance has no checkpoint, or an ERR_. */
+int code_read_numbers(struct machine *machine, uint64_t id, struct code_numbers *ret_numbers);
+/* Writes or deletes the checkpoint of an instance that finishes. */
+int code_save_finished(struct machine *machine, struct code_state *state, bool failed);
+
+/* code_activations.c */
+/* Creates the call of the activation, with the input that the state describes. */
+struct call *activation_create(struct machine *machine, struct code_state *state);
+int activation_offer(struct machine *machine, struct call *activation);
+
+/* code_operations.c */
+/* Creates the call of an operation, and adds it to the journal. */
+int operation_open(struct machine *machine, struct running *running, const struct code_command *command,
+                   struct error *error);
+struct call *operation_create(struct machine *machine, struct running *running, uint32_t ref, enum code_op op,
+                              struct slice name);
+/* Carries out an operation whose call exists. */
+int operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
+                    struct error *error);
+int operation_cancel(struct machine *machine, struct running *running, uint32_t ref);
+int operation_refuse(struct machine *machine, struct call *call, const struct error *why);
+/* Appends the arguments as the newest version that accepts them has them, and returns that version, or NULL. */
+const struct definition *operation_resolve(struct machine *machine, const struct code_command *command,
+                                           enum definition_kind kind, struct buffer *out, struct error *why);
+int value_check_size(const struct machine *machine, const char *what, struct slice value, struct error *why);
+/* A copy of a closed call's row, in the arena. Its `ref` is 0 if there is none. */
+int operation_read(struct machine *machine, struct arena *arena, uint64_t instance, uint32_t ref,
+                   struct catalog_call *ret_row);
+enum code_op operation_of_kind(struct slice kind);
+
+/* code_children.c */
+int child_operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
+                          struct error *error);
+int child_abandon(struct machine *machine, const struct call *call, bool terminate);
+/* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */
+int child_resume(struct machine *machine, struct call *call, bool *ret_done, struct error *error);
+
+/* code_journal.c */
+void journal_start(struct code_state *state, struct slice args);
+int journal_raise_cancel(struct machine *machine, struct code_state *state);
+
+#endif

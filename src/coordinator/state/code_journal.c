@@ -1,0 +1,259 @@
+/* The journal of a code instance. An outcome is recorded as an event of its history, and also appended to the inbox for
+ * the next activation. Reading the journal makes the same entries from the catalog.
+ *
+ * The event's detail repeats its time, because a clock correction may change pi_history.time_ms, and a replay must see
+ * the time that the function saw. */
+#include "coordinator/state/code_internal.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "catalog/tables/code.h"
+
+#include <inttypes.h>
+
+#define INBOX_MAX (2u << 20)
+#define PAGE_BYTES (1u << 20)
+#define PAGE_ENTRIES 2000
+
+/* --- entries --- */
+
+static void entry_begin(struct json_writer *json, uint64_t seq, msec time, const char *type)
+{
+	json_begin_object(json, NULL);
+	json_write_uint(json, "seq", seq);
+	json_write_int(json, "time_ms", time);
+	json_write_string(json, "type", type);
+}
+
+static void write_start(struct json_writer *json, uint64_t id, const struct code_numbers *numbers, struct slice args)
+{
+	struct buffer seed = BUFFER_EMPTY;
+	buffer_append_decimal(&seed, (int64_t)id);
+	buffer_append_char(&seed, '-');
+	buffer_append_decimal(&seed, (int64_t)numbers->first_ref);
+	buffer_append_char(&seed, '-');
+	buffer_append_decimal(&seed, (int64_t)numbers->start_ms);
+	entry_begin(json, numbers->start_seq, (msec)numbers->start_ms, "start");
+	json_write_raw(json, "args", args);
+	json_write_uint(json, "first_ref", numbers->first_ref);
+	json_write_slice(json, "seed", buffer_slice(&seed));
+	json_end_object(json);
+	buffer_finish(&seed);
+}
+
+/* Without a reference it is the cancellation. */
+static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uint32_t ref, bool failed,
+                          struct slice value)
+{
+	entry_begin(json, seq, time, ref == 0 ? "cancel" : failed ? "failure" : "result");
+	if (ref != 0) {
+		json_write_uint(json, "ref", ref);
+		json_write_raw(json, failed ? "error" : "value", value);
+	}
+	json_end_object(json);
+}
+
+/* --- recording --- */
+
+void journal_start(struct code_state *state, struct slice args)
+{
+	buffer_clear(&state->inbox);
+	state->inbox_sent = 0;
+	state->inbox_whole = true;
+	state->is.latest = state->is.start_seq;
+	write_start(&(struct json_writer){.out = &state->inbox}, state->owner->id, &state->is, args);
+}
+
+/* `detail` is an open object in the machine's scratch buffer. */
+static int record(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
+                  struct json_writer *detail)
+{
+	uint32_t ref = call != NULL ? call->ref : 0;
+	struct slice value = call != NULL ? text_slice(call->result) : SLICE("");
+	json_write_int(detail, "now", machine->now);
+	json_end_object(detail);
+	int code = history(machine, state->owner->id, event, ref, buffer_slice(detail->out));
+	state->is.latest = machine->history_seq;
+	code_dirty(machine, state);
+	if (state->inbox.size != 0 && state->inbox.size + value.size > INBOX_MAX)
+		state->inbox_whole = false;
+	if (state->inbox_whole)
+		write_outcome(&(struct json_writer){.out = &state->inbox, .comma = state->inbox.size != 0},
+		              machine->history_seq, machine->now, ref, call != NULL && call->state == CALL_FAILED, value);
+	return code;
+}
+
+static struct json_writer begin_detail(struct machine *machine)
+{
+	struct json_writer json = {.out = &machine->scratch};
+	buffer_clear(json.out);
+	json_begin_object(&json, NULL);
+	return json;
+}
+
+static void close_call(struct machine *machine, struct call *call, enum call_state state, struct text *take_result)
+{
+	call->state = state;
+	call->result = take_result;
+	call->returned_ms = machine->now;
+	call->step = call->owner->step + 1;
+	call_dirty(machine, call);
+}
+
+int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata)
+{
+	close_call(machine, call, CALL_DONE, take_result);
+	struct json_writer detail = begin_detail(machine);
+	json_write_uint(&detail, "step", call->step);
+	if (metadata.size != 0)
+		json_write_raw(&detail, "metadata", metadata);
+	return record(machine, call->owner->code, "return", call, &detail);
+}
+
+/* Undoes code_error_print. */
+static struct slice without_type(struct slice message, struct slice type_json)
+{
+	struct buffer type = BUFFER_EMPTY;
+	json_unquote(&type, type_json);
+	if (slice_equal(message, buffer_slice(&type)))
+		message.size = 0;
+	buffer_append_string(&type, ": ");
+	if (message.size >= type.size && memcmp(message.data, type.data, type.size) == 0)
+		message = (struct slice){message.data + type.size, message.size - type.size};
+	buffer_finish(&type);
+	return message;
+}
+
+static bool text_member(struct slice metadata, const char *name, struct slice *ret_json)
+{
+	return metadata.size != 0 && json_check(metadata, NULL) == 0 && json_kind(metadata) == JSON_OBJECT &&
+	       json_member(metadata, slice_of(name), ret_json) && json_kind(*ret_json) == JSON_STRING;
+}
+
+int code_call_failed(struct machine *machine, struct call *call, const char *cause, struct slice message,
+                     struct slice metadata)
+{
+	struct slice type;
+	struct slice traceback;
+	struct text *error = text_create(message); /* `message` may be in the scratch buffer, or be the old error. */
+	text_release(call->error);
+	call->error = error;
+	bool has_type = text_member(metadata, "type", &type);
+	struct json_writer json = begin_detail(machine);
+	json_write_string(&json, "cause", cause);
+	json_write_slice(&json, "message", has_type ? without_type(text_slice(error), type) : text_slice(error));
+	if (has_type)
+		json_write_raw(&json, "type", type);
+	if (text_member(metadata, "traceback", &traceback))
+		json_write_raw(&json, "traceback", traceback);
+	json_end_object(&json);
+	close_call(machine, call, CALL_FAILED, text_create(buffer_slice(json.out)));
+	struct json_writer detail = begin_detail(machine);
+	json_write_uint(&detail, "attempt", call->attempts);
+	json_write_string(&detail, "cause", cause);
+	json_write_slice(&detail, "message", text_slice(error));
+	return record(machine, call->owner->code, "call_failed", call, &detail);
+}
+
+int journal_raise_cancel(struct machine *machine, struct code_state *state)
+{
+	struct json_writer detail = begin_detail(machine);
+	state->is.cancel = CANCEL_RAISED;
+	return record(machine, state, "cancel_raised", NULL, &detail);
+}
+
+/* --- reading --- */
+
+struct page {
+	uint64_t id;
+	struct code_numbers numbers;
+	struct json_writer json;
+	size_t end; /* of the buffer, at which the page is full */
+	uint32_t count;
+	uint64_t next;
+	bool more;
+};
+
+static msec recorded_time(const struct catalog_journal_row *row)
+{
+	struct slice member;
+	long long time = row->time_ms;
+	if (row->detail.size != 0 && json_member(row->detail, SLICE("now"), &member))
+		json_integer(member, 0, INT64_MAX, &time);
+	return time;
+}
+
+static bool add_row(void *context, const struct catalog_journal_row *row)
+{
+	struct page *page = context;
+	bool cancelled = slice_is(row->state, "cancelled");
+	if (page->count == PAGE_ENTRIES || page->json.out->size >= page->end) {
+		page->more = true;
+		return false;
+	}
+	page->count++;
+	page->next = row->seq;
+	if (slice_is(row->event, "restarted")) {
+		write_start(&page->json, page->id, &page->numbers, row->value);
+	} else if (slice_is(row->event, "call")) {
+		entry_begin(&page->json, row->seq, row->time_ms, "operation");
+		json_write_uint(&page->json, "ref", row->ref);
+		json_write_string(&page->json, "op", code_op_names[operation_of_kind(row->kind)]);
+		json_write_slice(&page->json, "name", row->name);
+		if (cancelled && row->step != 0)
+			json_write_bool(&page->json, "cancelled", true);
+		json_end_object(&page->json);
+	} else if (!cancelled) { /* A cancelled wait has given its signal back. */
+		write_outcome(&page->json, row->seq, recorded_time(row), row->ref, slice_is(row->event, "call_failed"),
+		              row->value);
+	}
+	return true;
+}
+
+/* Returns the instance's row, and the numbers of its journal, which one without a checkpoint has by default. */
+static int find_journal(struct machine *machine, struct page *page, struct catalog_instance *ret_row,
+                        struct error *error)
+{
+	int found = machine_flush(machine);
+	if (found == 0)
+		found = code_read_numbers(machine, page->id, &page->numbers);
+	int code = found < 0 ? found : catalog_instance_read(machine->catalog, page->id, ret_row);
+	if (code == ERR_NOT_FOUND || (code == 0 && slice_is(ret_row->state, "expired")))
+		return error_set(error, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, page->id);
+	if (code != 0)
+		return code_catalog_error(machine, code, error);
+	const struct definition *workflow = registry_find(machine->registry, ret_row->process, ret_row->version);
+	if (workflow == NULL || workflow->duties == NULL)
+		return error_set(error, ERR_INVALID, "%.*s is defined in a .flow file, so workflow %" PRIu64 " has no journal",
+		                 SLICE_ARGS(ret_row->process), page->id);
+	if (found == 0)
+		page->numbers = (struct code_numbers){.first_ref = 1,
+		                                      .start_seq = FIRST_START_SEQ,
+		                                      .start_ms = (uint64_t)ret_row->started_ms,
+		                                      .answered = ret_row->finished_ms != 0 ? machine->history_seq : 0};
+	return 0;
+}
+
+int machine_read_journal(struct machine *machine, uint64_t id, uint64_t after, struct buffer *out, struct error *error)
+{
+	struct page page = {.id = id, .json = {.out = out}, .end = out->size + PAGE_BYTES, .next = after};
+	struct catalog_instance row;
+	int code = find_journal(machine, &page, &row, error);
+	if (code != 0)
+		return code;
+	json_begin_object(&page.json, NULL);
+	json_begin_array(&page.json, "entries");
+	if (after < page.numbers.start_seq && page.numbers.start_seq == FIRST_START_SEQ) {
+		write_start(&page.json, id, &page.numbers, row.args);
+		page.next = FIRST_START_SEQ;
+	} else if (after < page.numbers.start_seq) {
+		page.next = page.numbers.start_seq - 1;
+	}
+	code = catalog_journal(machine->catalog, id, page.next, add_row, &page);
+	json_end_array(&page.json);
+	json_write_uint(&page.json, "next", page.next);
+	json_write_bool(&page.json, "more", page.more);
+	json_write_uint(&page.json, "answered", page.numbers.answered);
+	json_end_object(&page.json);
+	return code_catalog_error(machine, code, error);
+}

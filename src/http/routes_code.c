@@ -1,0 +1,121 @@
+/* The routes for reading journals and published values, for listing workers, and for naming an instance by its key. */
+#include "http/workers.h"
+
+#include <stdio.h>
+
+/* --- instances by key --- */
+
+static void found_by_key(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	struct parameter_value *id = &exchange->values[0];
+	struct slice row;
+	char digits[24];
+	if (!row_first(payload, &row)) {
+		reply_problem(exchange, 404, "not_found", "there is no workflow with the key \"%.256s\"",
+		              id->text.data + strlen(INSTANCE_KEY_PREFIX));
+		return;
+	}
+	id->number = row_number(row, 0);
+	snprintf(digits, sizeof digits, "%" PRId64, id->number);
+	id->text = slice_of(arena_string(&exchange->arena, slice_of(digits)));
+	exchange->route->handle(exchange);
+}
+
+void handle_by_key(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT id FROM pi_instance");
+	query_add_text(exchange, &query, "WHERE key = ?", exchange->values[0].text.data + strlen(INSTANCE_KEY_PREFIX));
+	query_send(exchange, &query, 1, found_by_key);
+}
+
+/* --- journals and published values --- */
+
+static void read_journal_of_call(struct exchange *exchange)
+{
+	struct call_name call;
+	if (parameter_find(exchange, "worker") == NULL || parameter_find(exchange, "call") == NULL) {
+		reply_invalid(exchange, "worker and call are required");
+		return;
+	}
+	if (!call_name_parse(exchange, parameter_find(exchange, "call")->text, &call))
+		return;
+	Clusterd__Wire__ReadJournal *body = native_bind(exchange);
+	body->worker = worker_id_of(parameter_text(exchange, "worker"));
+	body->instance = call.instance;
+	body->ref = (uint32_t)call.ref;
+	body->attempt = call.attempt;
+	body->receipt = call.receipt;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+static void reply_published(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	struct json_writer *json = &exchange->json;
+	struct json_iterator rows;
+	struct slice key;
+	struct slice row;
+	struct slice name = SLICE("null");
+	json_begin_object(json, NULL);
+	json_begin_array(json, "items");
+	json_iterate(&rows, payload);
+	while (json_next(&rows, &key, &row)) {
+		struct json_iterator cells;
+		struct slice value;
+		json_iterate(&cells, row);
+		json_next(&cells, &key, &name);
+		json_next(&cells, &key, &value);
+		json_begin_object(json, NULL);
+		json_write_raw(json, "name", name);
+		json_write_raw(json, "value", slice_of(unquote(exchange, value)));
+		json_write_int(json, "time_ms", row_number(row, 2));
+		json_end_object(json);
+	}
+	json_end_array(json);
+	json_write_raw(json, "next", response->rows->truncated ? name : SLICE("null"));
+	json_end_object(json);
+	reply_json(exchange);
+}
+
+static void list_published(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT name, value, time_ms FROM published");
+	query_filter(exchange, &query, "WHERE instance = ?", "id");
+	query_filter(exchange, &query, "AND name > ?", "after");
+	buffer_append_string(&query.sql, " ORDER BY name");
+	query_send(exchange, &query, 1001, reply_published);
+}
+
+static void get_published(struct exchange *exchange)
+{
+	query_require(exchange, "pi_instance", "workflow", list_published);
+}
+
+#define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
+#define AFTER QUERY("after", AS_NUMBER, "The `next` of the previous page", .field = "after")
+#define JOURNAL_SHAPE                                                                                               \
+	"{entries:[{seq:integer,time_ms:integer,type:string,ref?:integer,op?:string,name?:string,cancelled?:boolean," \
+	"value?:any,error?:object,args?:any,first_ref?:integer,seed?:string}],next:integer,more:boolean,answered:integer}"
+
+/* clang-format off */
+const struct route code_routes[] = {
+	{"GET", "/v1/instances/{id}/published", "listPublished", "List the latest values that an instance has published",
+	 get_published, .request = BODY(QUERY), .response = LIST_OF("{name:string,value:any,time_ms:integer}"),
+	 .parameters = PARAMETERS(INSTANCE, QUERY("after", AS_TEXT, "The `next` of the previous page"), CONSISTENCY)},
+	{"GET", "/v1/instances/{id}/journal", "readJournal", "Read the journal of a workflow that is a function",
+	 handle_native, .request = BODY(READ_JOURNAL), .permission = PERMISSION_READ, .response = JOURNAL_SHAPE,
+	 .parameters = PARAMETERS(INSTANCE, AFTER)},
+	{.method = NULL},
+};
+
+const struct route worker_query_routes[] = {
+	{"GET", "/v1/workers", "listWorkers", "List the connected workers", handle_native, .request = BODY(LIST_WORKERS),
+	 .response = "{items:[{id:string,node:string?,host:string?,pid:integer?,processes:[string],concurrency:integer,"
+	             "running:integer,activations:integer}]}"},
+	{"GET", "/v1/workers/journal", "readJournalOfCall", "Read the journal that a worker needs for one of its calls",
+	 read_journal_of_call, .request = BODY(READ_JOURNAL), .permission = PERMISSION_WORK, .response = JOURNAL_SHAPE,
+	 .parameters = PARAMETERS(QUERY("worker", AS_TEXT, "The id that the worker polls with"),
+		QUERY("call", AS_TEXT, "An activation or a run that it was given"), AFTER)},
+	{.method = NULL},
+};
+/* clang-format on */

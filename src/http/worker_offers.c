@@ -1,0 +1,164 @@
+/* What an HTTP worker offers to serve. An element of a poll's `processes` becomes a name and a signature for the
+ * dispatcher. The offers are compared with the definitions from time to time, to warn the worker of those that get no
+ * calls, and to pin those that ask for it to the signature that is the newest when it first exists. */
+#include "http/workers.h"
+#include "workflow/code/signature.h"
+
+#define OFFER_NAME_MAX 256
+#define OFFERS_SIZE_MAX (1u << 20)
+
+/* The signature of an offer that is still to be pinned. It is told from an absent one by its address. */
+static char to_be_pinned[] = "";
+
+enum { OFFER_NAME, OFFER_WORKFLOW, OFFER_OPEN, OFFER_PARAMETERS, OFFER_SIGNATURE, OFFER_MEMBERS };
+
+static const struct parameter *const offer_members = PARAMETERS(
+	MEMBER("name", AS_TEXT, "", .required = true), MEMBER("workflow", AS_BOOL, ""), MEMBER("open", AS_BOOL, ""),
+	MEMBER("parameters", AS_ARRAY, ""), MEMBER("signature", AS_TEXT, ""));
+
+static char *json_signature(struct exchange *exchange, const struct parameter_value *members)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	json_write_bool(&json, "workflow", members[OFFER_WORKFLOW].number != 0);
+	json_write_bool(&json, "open", members[OFFER_OPEN].number != 0);
+	json_write_raw(&json, "parameters", members[OFFER_PARAMETERS].text);
+	json_end_object(&json);
+	char *signature = arena_string(&exchange->arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return signature;
+}
+
+static bool read_object(struct exchange *exchange, struct slice json, Clusterd__Wire__OfferedProcess *process)
+{
+	struct parameter_value members[OFFER_MEMBERS] = {0};
+	struct error error;
+	if (!parameters_of_object(exchange, offer_members, json, members))
+		return false;
+	process->name = arena_string(&exchange->arena, members[OFFER_NAME].text);
+	if (members[OFFER_WORKFLOW].number || members[OFFER_PARAMETERS].given)
+		process->signature = json_signature(exchange, members);
+	else if (members[OFFER_SIGNATURE].given)
+		process->signature = members[OFFER_SIGNATURE].text.size != 0
+		                             ? arena_string(&exchange->arena, members[OFFER_SIGNATURE].text)
+		                             : to_be_pinned;
+	if (offer_check(slice_of(process->signature), &error) == 0)
+		return true;
+	reply_invalid(exchange, "the parameters of %.100s: %s", process->name, error.text);
+	return false;
+}
+
+static void *read_process(struct exchange *exchange, struct slice json)
+{
+	Clusterd__Wire__OfferedProcess *process = arena_alloc(&exchange->arena, sizeof *process);
+	clusterd__wire__offered_process__init(process);
+	if (json_kind(json) == JSON_STRING)
+		process->name = unquote(exchange, json);
+	else if (json_kind(json) == JSON_OBJECT && !read_object(exchange, json, process))
+		return NULL;
+	if ((json_kind(json) == JSON_STRING || json_kind(json) == JSON_OBJECT) && strlen(process->name) <= OFFER_NAME_MAX)
+		return process;
+	reply_invalid(exchange, "processes must be an array of process names, or of objects with a name");
+	return NULL;
+}
+
+bool offers_read(struct exchange *exchange, struct worker_offers *offers)
+{
+	struct slice json = parameter_find(exchange, "processes")->text;
+	size_t count;
+	if (json.size > OFFERS_SIZE_MAX) {
+		reply_error(exchange, ERR_LIMIT, "processes can have at most 1 MiB");
+		return false;
+	}
+	Clusterd__Wire__OfferedProcess **read = parameter_array(exchange, "processes", read_process, &count);
+	if (exchange->request == NULL)
+		return false;
+	arena_reset(&offers->arena);
+	offers->processes = arena_alloc(&offers->arena, (count + 1) * sizeof(void *));
+	offers->count = count;
+	for (size_t i = 0; i < count; i++) {
+		Clusterd__Wire__OfferedProcess *own = offers->processes[i] = arena_alloc(&offers->arena, sizeof *own);
+		*own = *read[i];
+		own->name = arena_string(&offers->arena, slice_of(own->name));
+		if (own->signature != to_be_pinned)
+			own->signature = arena_string(&offers->arena, slice_of(own->signature));
+	}
+	buffer_clear(&offers->json);
+	buffer_append_slice(&offers->json, json);
+	offers->definitions = UINT64_MAX;
+	return true;
+}
+
+static void write_pair(struct buffer *list, const char *process, const char *key, struct slice value)
+{
+	struct json_writer json = {.out = list, .comma = list->size != 0};
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "process", process);
+	json_write_slice(&json, key, value);
+	json_end_object(&json);
+}
+
+bool offers_pin(struct http *http, struct worker_offers *offers)
+{
+	struct buffer ignored = BUFFER_EMPTY;
+	bool pinned = false;
+	for (size_t i = 0; i < offers->count; i++) {
+		Clusterd__Wire__OfferedProcess *process = offers->processes[i];
+		struct slice newest = process->signature == to_be_pinned ? node_worker_advice(http->node, process, &ignored)
+		                                                         : SLICE("");
+		if (newest.size == 0)
+			continue;
+		process->signature = arena_string(&offers->arena, newest);
+		write_pair(&offers->pinned, process->name, "signature", newest);
+		pinned = true;
+	}
+	buffer_finish(&ignored);
+	return pinned;
+}
+
+bool offers_review(struct http *http, struct worker_offers *offers)
+{
+	struct buffer warnings = BUFFER_EMPTY;
+	struct buffer message = BUFFER_EMPTY;
+	uint64_t definitions = node_worker_definitions(http->node);
+	if (definitions == offers->definitions)
+		return false;
+	offers->definitions = definitions;
+	bool pinned = offers_pin(http, offers);
+	for (size_t i = 0; i < offers->count; i++) {
+		buffer_clear(&message);
+		node_worker_advice(http->node, offers->processes[i], &message);
+		if (message.size != 0)
+			write_pair(&warnings, offers->processes[i]->name, "message", buffer_slice(&message));
+	}
+	offers->warn = offers->warn || !slice_equal(buffer_slice(&warnings), buffer_slice(&offers->warnings));
+	buffer_finish(&offers->warnings);
+	offers->warnings = warnings;
+	buffer_finish(&message);
+	return pinned;
+}
+
+void offers_write_advice(struct worker_offers *offers, struct json_writer *json)
+{
+	if (offers->warn) {
+		json_begin_array(json, "warnings");
+		buffer_append_slice(json->out, buffer_slice(&offers->warnings));
+		json_end_array(json);
+	}
+	if (offers->pinned.size != 0) {
+		json_begin_array(json, "signatures");
+		buffer_append_slice(json->out, buffer_slice(&offers->pinned));
+		json_end_array(json);
+	}
+	offers->warn = false;
+	buffer_finish(&offers->pinned);
+}
+
+void offers_finish(struct worker_offers *offers)
+{
+	buffer_finish(&offers->json);
+	buffer_finish(&offers->pinned);
+	buffer_finish(&offers->warnings);
+	arena_finish(&offers->arena);
+}

@@ -1,0 +1,61 @@
+/* What the files about HTTP workers share: workers.c has their polls, worker_offers.c what they serve, worker_logs.c
+ * their logs, and routes_code.c the routes for workflows that are functions. */
+#ifndef CLUSTERD_HTTP_WORKERS_H
+#define CLUSTERD_HTTP_WORKERS_H
+
+#include "http/internal.h"
+
+#define ATTEMPT_NUMBER_MASK 0xFFFF /* the higher bits of an attempt are the term of the leader */
+
+/* What a worker knows a call by. The receipt lets it continue on another node. */
+struct call_name {
+	uint64_t instance;
+	uint64_t ref;
+	uint64_t attempt;
+	uint64_t receipt;
+};
+
+/* workers.c */
+uint64_t worker_id_of(const char *name);
+/* Returns false if it has responded with an error. */
+bool call_name_parse(struct exchange *exchange, struct slice text, struct call_name *ret_name);
+
+/* worker_offers.c */
+struct worker_offers {
+	struct buffer json; /* as the worker last sent them */
+	struct arena arena;
+	Clusterd__Wire__OfferedProcess **processes;
+	size_t count;
+	uint64_t definitions; /* the node's, as of the last review; UINT64_MAX: there was none */
+	struct buffer warnings; /* JSON objects, separated by commas */
+	struct buffer pinned;   /* the same, for the signatures that the worker does not know yet */
+	bool warn;              /* the worker does not know these warnings yet */
+};
+
+/* Replaces the offers with the poll's. Returns false if it has responded with an error. */
+bool offers_read(struct exchange *exchange, struct worker_offers *offers);
+/* Pins the offers that ask for it. Returns true if there were any. */
+bool offers_pin(struct http *http, struct worker_offers *offers);
+/* Compares the offers with the definitions, if those have changed. Returns true if that has changed an offer. */
+bool offers_review(struct http *http, struct worker_offers *offers);
+void offers_write_advice(struct worker_offers *offers, struct json_writer *json); /* members of a response */
+void offers_finish(struct worker_offers *offers);
+
+/* worker_logs.c */
+struct worker_log {
+	char *process; /* NULL: not known */
+	void *open;
+	uint32_t ref; /* of the open log */
+	bool failed;
+};
+
+/* `ref` is that of a run within an activation, or 0. */
+void worker_log_write(struct http *http, struct worker_log *log, const struct call_name *call, uint32_t ref,
+                      struct slice text);
+/* Logs the traceback of a failed result, and those within the answer to an activation. */
+void worker_log_failure(struct http *http, struct worker_log *log, const struct call_name *call, uint32_t ref,
+                        struct slice traceback);
+void worker_log_answer(struct http *http, struct worker_log *log, const struct call_name *call, struct slice answer);
+void worker_log_finish(struct http *http, struct worker_log *log);
+
+#endif

@@ -1,0 +1,42 @@
+/* Requests about connected workers, and for the journals that they replay. */
+#include "node/api/handlers.h"
+
+#include "coordinator/state/code.h"
+#include "wire/crypto/credential.h"
+
+void request_list_workers(const struct request *request)
+{
+	struct buffer json = BUFFER_EMPTY;
+	node_calls_list_workers(request->node, &json);
+	respond_text(request, buffer_slice(&json));
+	buffer_finish(&json);
+}
+
+static bool may_read_journal(const struct request *request)
+{
+	const Clusterd__Wire__ReadJournal *body = request->message->read_journal;
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	struct call_id call = {body->instance, body->ref, body->attempt};
+	return caller == NULL || token_role_allows(caller->role, PERMISSION_READ) ||
+	       worker_receipt_fits(request->node, body->worker, call, body->receipt);
+}
+
+void request_read_journal(const struct request *request)
+{
+	const Clusterd__Wire__ReadJournal *body = request->message->read_journal;
+	struct buffer json = BUFFER_EMPTY;
+	struct error error = {0};
+	if (!may_read_journal(request)) {
+		request_refuse(request, ERR_DENIED,
+		               "the role work can read a journal only with a call of that instance which the worker was given");
+		return;
+	}
+	int code = machine_read_journal(request->node->machine, body->instance, body->after, &json, &error);
+	if (code == 0)
+		respond_text(request, buffer_slice(&json));
+	else if (code == ERR_NOT_FOUND || code == ERR_INVALID)
+		request_refuse(request, code, "%s", error.text);
+	else
+		node_fail(request->node, &error);
+	buffer_finish(&json);
+}

@@ -1,0 +1,39 @@
+/* What the leader does with the results of a workflow that is a function in a worker before it proposes them. The state
+ * machine checks an answer's contents, because only it knows which operations the instance has by then. */
+#include "node/calls/internal.h"
+
+#include "base/json.h"
+#include "workflow/code/answer.h"
+
+#define EXCEPTION_METADATA_MAX (80u << 10) /* a type and a traceback in which every byte is escaped */
+
+static bool is_object(const struct text *json)
+{
+	return json != NULL && json_check(text_slice(json), NULL) == 0 && json_kind(text_slice(json)) == JSON_OBJECT;
+}
+
+void activation_add_answer(struct node *node, struct call_id call, struct text *answer, struct text *metadata)
+{
+	struct returned returned = {.ref = call.ref, .attempt = call.attempt, .outcome = OUTCOME_RETURNED};
+	struct error error = {0};
+	if (answer->size > ANSWER_SIZE_MAX)
+		error_set(&error, ERR_LIMIT, "a worker's answer has %u bytes; at most %u are allowed", answer->size,
+		          ANSWER_SIZE_MAX);
+	else if (json_check(text_slice(answer), &error) != 0)
+		error_prefix(&error, "a worker's answer is not valid JSON");
+	if (error.code != 0) {
+		returned.outcome = OUTCOME_FAILED;
+		returned.cause = CAUSE_LIMIT;
+		returned.value = text_create(slice_of(error.text));
+	} else {
+		returned.value = text_hold(answer);
+		returned.metadata = text_hold(metadata);
+	}
+	sequencer_add(node->calls->sequencer, call.instance, &returned);
+}
+
+struct text *exception_metadata(const struct call *call, struct text *metadata)
+{
+	bool wanted = call->owner->code != NULL && is_object(metadata) && metadata->size <= EXCEPTION_METADATA_MAX;
+	return wanted ? text_hold(metadata) : NULL;
+}

@@ -1,0 +1,292 @@
+/* Parses and checks a worker's answer before any of it takes effect, so that an answer is recorded completely or not at
+ * all. Every server does this when it applies the answer, so what is accepted here is part of the state machine. */
+#include "workflow/code/answer.h"
+
+#include "base/utf8.h"
+#include "workflow/code/members.h"
+
+#define NAME_SIZE_MAX 256
+#define TIME_MAX (INT64_C(1) << 53)
+#define RETRIES_MAX 1000000
+#define PRIORITY_MAX 1000
+
+const char *const code_op_names[CODE_OP_COUNT + 1] = {
+	"run",     "call",   "sleep",   "signal", "start", "send",      "stop",    "identify",
+	"changed", "cancel", "publish", "return", "fail",  "cancelled", "restart", NULL,
+};
+
+/* clang-format off */
+enum {
+	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
+	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED, MEMBERS
+};
+
+static const char *const member_names[MEMBERS + 1] = {
+	"op", "ref", "name", "output", "value", "args", "key", "ms", "until_ms", "timeout_ms", "delay_ms", "queue",
+	"priority", "detached", "child", "instance", "retries", "backoff_ms", "backoff_max_ms", "started", "error",
+	"type", "traceback", "retry", "timed_out", "settled", "compensated", NULL,
+};
+
+#define HAS(member) (1u << (member))
+#define EXCEPTION (HAS(ERROR) | HAS(TYPE) | HAS(TRACEBACK))
+
+/* The members of each command. It needs at least one of `either`. */
+static const struct {
+	uint32_t required, either, optional;
+} shapes[CODE_OP_COUNT] = {
+	[CODE_RUN] = {HAS(REF) | HAS(NAME), 0, HAS(OUTPUT) | HAS(RETRIES) | HAS(BACKOFF) | HAS(BACKOFF_MAX) |
+	              HAS(STARTED) | EXCEPTION | HAS(RETRY) | HAS(TIMED_OUT)},
+	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS)},
+	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
+	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT)},
+	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
+	                HAS(ARGS) | HAS(KEY) | HAS(QUEUE) | HAS(DELAY) | HAS(PRIORITY) | HAS(DETACHED)},
+	[CODE_SEND] = {HAS(REF) | HAS(NAME), HAS(CHILD) | HAS(INSTANCE), HAS(KEY) | HAS(VALUE)},
+	[CODE_STOP] = {HAS(REF) | HAS(CHILD), 0, HAS(NAME)},
+	[CODE_IDENTIFY] = {HAS(REF) | HAS(CHILD), 0, HAS(NAME)},
+	[CODE_CHANGED] = {HAS(REF) | HAS(NAME), 0, 0},
+	[CODE_CANCEL] = {HAS(REF), 0, 0},
+	[CODE_PUBLISH] = {HAS(NAME), 0, HAS(VALUE)},
+	[CODE_RETURN] = {0, 0, HAS(VALUE)},
+	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED)},
+	[CODE_CANCELLED] = {0, 0, 0},
+	[CODE_RESTART] = {0, 0, HAS(ARGS)},
+};
+/* clang-format on */
+
+struct code_error code_error_cut(struct code_error error)
+{
+	size_t skip = error.traceback.size > ERROR_TRACEBACK_MAX ? error.traceback.size - ERROR_TRACEBACK_MAX : 0;
+	while (skip > 0 && skip < error.traceback.size && ((unsigned char)error.traceback.data[skip] & 0xC0) == 0x80)
+		skip++;
+	if (skip > 0)
+		error.traceback = (struct slice){error.traceback.data + skip, error.traceback.size - skip};
+	error.message = utf8_cut(error.message, ERROR_MESSAGE_MAX);
+	error.type = utf8_cut(error.type, ERROR_TYPE_MAX);
+	return error;
+}
+
+void code_error_print(struct code_error error, struct buffer *out)
+{
+	buffer_append_slice(out, error.type);
+	if (error.type.size != 0 && error.message.size != 0)
+		buffer_append_string(out, ": ");
+	buffer_append_slice(out, error.message);
+}
+
+void code_error_write(struct code_error error, struct json_writer *json)
+{
+	json_begin_object(json, NULL);
+	if (error.type.size != 0)
+		json_write_slice(json, "type", error.type);
+	if (error.traceback.size != 0)
+		json_write_slice(json, "traceback", error.traceback);
+	json_end_object(json);
+}
+
+static int check_shape(enum code_op op, const struct slice *values, struct error *error)
+{
+	uint32_t allowed = HAS(OP) | shapes[op].required | shapes[op].either | shapes[op].optional;
+	int either = 0;
+	for (int i = 0; i < MEMBERS; i++) {
+		bool given = member_given(values[i]);
+		if (given && (allowed & HAS(i)) == 0)
+			return error_set(error, ERR_INVALID, "%s has no member %s", code_op_names[op], member_names[i]);
+		if (!given && (shapes[op].required & HAS(i)) != 0)
+			return error_set(error, ERR_INVALID, "%s needs %s", code_op_names[op], member_names[i]);
+		either += given && (shapes[op].either & HAS(i)) != 0;
+	}
+	if (shapes[op].either != 0 && either != 1)
+		return error_set(error, ERR_INVALID, "%s needs either %s", code_op_names[op],
+		                 op == CODE_SLEEP ? "ms or until_ms" : "child or instance");
+	return 0;
+}
+
+static int read_numbers(const struct slice *values, struct code_command *command, struct error *error)
+{
+	int64_t ref = 0, child = 0, instance = 0, priority = 0, settled = 0;
+	const struct {
+		int member;
+		int64_t low, high, *number;
+	} rules[] = {
+		{REF, 1, INT32_MAX, &ref},
+		{CHILD, 1, INT32_MAX, &child},
+		{INSTANCE, 1, INT64_MAX, &instance},
+		{PRIORITY, -PRIORITY_MAX, PRIORITY_MAX, &priority},
+		{SETTLED, 0, INT64_MAX, &settled},
+		{MS, 0, TIME_MAX, &command->ms},
+		{TIMEOUT, 0, TIME_MAX, &command->ms},
+		{DELAY, 0, TIME_MAX, &command->ms},
+		{UNTIL, 0, TIME_MAX, &command->until_ms},
+		{RETRIES, 0, RETRIES_MAX, &command->retries},
+		{BACKOFF, 0, TIME_MAX, &command->backoff_ms},
+		{BACKOFF_MAX, 0, TIME_MAX, &command->backoff_max_ms},
+	};
+	int code = 0;
+	for (size_t i = 0; i < sizeof rules / sizeof rules[0] && code == 0; i++)
+		code = member_integer(member_names[rules[i].member], values[rules[i].member], rules[i].low,
+		                      rules[i].high, rules[i].number, error);
+	command->ref = (uint32_t)ref;
+	command->child = (uint32_t)child;
+	command->instance = (uint64_t)instance;
+	command->priority = (int32_t)priority;
+	command->settled = (uint64_t)settled;
+	return code;
+}
+
+static int read_flags(const struct slice *values, struct code_command *command, struct error *error)
+{
+	static const int members[] = {DETACHED, STARTED, RETRY, TIMED_OUT, COMPENSATED};
+	bool *const flags[] = {&command->detached, &command->started, &command->retry, &command->timed_out,
+	                       &command->compensated};
+	int code = 0;
+	for (size_t i = 0; i < sizeof members / sizeof members[0] && code == 0; i++)
+		code = member_flag(member_names[members[i]], values[members[i]], flags[i], error);
+	return code;
+}
+
+static int read_texts(struct arena *arena, const struct slice *values, struct code_command *command,
+                      struct error *error)
+{
+	static const int members[] = {NAME, QUEUE, ERROR, TYPE, TRACEBACK, KEY};
+	struct slice *const texts[] = {&command->name,       &command->queue,           &command->error.message,
+	                               &command->error.type, &command->error.traceback, &command->key};
+	size_t count = sizeof members / sizeof members[0] - (command->op != CODE_START);
+	int code = 0;
+	for (size_t i = 0; i < count && code == 0; i++) {
+		*texts[i] = SLICE("");
+		code = member_text(arena, member_names[members[i]], values[members[i]], texts[i], error);
+	}
+	command->error = code_error_cut(command->error);
+	if ((shapes[command->op].required & HAS(NAME)) == 0)
+		command->name = slice_of(code_op_names[command->op]);
+	if (code == 0 && (command->name.size == 0 || command->name.size > NAME_SIZE_MAX))
+		return error_set(error, ERR_INVALID, "name must have 1 to %d bytes", NAME_SIZE_MAX);
+	return code;
+}
+
+static int read_values(const struct slice *values, struct code_command *command, struct error *error)
+{
+	command->failed = member_given(values[ERROR]);
+	if (command->op != CODE_START)
+		command->key = values[KEY].data != NULL ? values[KEY] : SLICE("null");
+	if ((shapes[command->op].optional & HAS(ARGS)) != 0)
+		command->value = member_given(values[ARGS]) ? values[ARGS] : SLICE("{}");
+	else if (command->op == CODE_RUN)
+		command->value = values[OUTPUT];
+	else
+		command->value = values[VALUE].data != NULL ? values[VALUE] : SLICE("null");
+	if (command->op == CODE_RUN && (command->value.data != NULL) + command->failed + command->started > 1)
+		return error_set(error, ERR_INVALID, "a run can have only one of output, error and started");
+	return 0;
+}
+
+int answer_read_command(struct arena *arena, struct slice json, struct code_command *ret_command, struct error *error)
+{
+	struct slice values[MEMBERS];
+	struct slice op = SLICE("");
+	struct code_command command = {.json = json,
+	                               .ms = -1,
+	                               .until_ms = -1,
+	                               .retries = -1,
+	                               .backoff_ms = -1,
+	                               .backoff_max_ms = -1,
+	                               .retry = true};
+	int code = members_read(json, member_names, values, error);
+	if (code != 0 || (code = member_text(arena, "op", values[OP], &op, error)) != 0)
+		return code;
+	while (command.op < CODE_OP_COUNT && !slice_is(op, code_op_names[command.op]))
+		command.op++;
+	if (command.op == CODE_OP_COUNT)
+		return error_set(error, ERR_INVALID, "unknown op \"%.*s\"", SLICE_ARGS(utf8_cut(op, 40)));
+	if ((code = check_shape(command.op, values, error)) != 0 || (code = read_numbers(values, &command, error)) != 0 ||
+	    (code = read_flags(values, &command, error)) != 0 ||
+	    (code = read_texts(arena, values, &command, error)) != 0 ||
+	    (code = read_values(values, &command, error)) != 0)
+		return code;
+	*ret_command = command;
+	return 0;
+}
+
+static int check_place(const struct code_command *command, bool is_last, uint32_t *next_ref, struct error *error)
+{
+	if (command->child >= *next_ref || (command->op == CODE_CANCEL && command->ref >= *next_ref))
+		return error_set(error, ERR_INVALID, "operation %u has not been issued",
+		                 command->op == CODE_CANCEL ? command->ref : command->child);
+	if (command->op <= CODE_CHANGED && command->ref != (*next_ref)++)
+		return error_set(error, ERR_INVALID, "ref must be %u, not %u", *next_ref - 1, command->ref);
+	if (command->op >= CODE_RETURN && !is_last)
+		return error_set(error, ERR_INVALID, "%s must be the last command", code_op_names[command->op]);
+	return 0;
+}
+
+static int read_commands(struct arena *arena, struct slice json, uint32_t next_ref, struct code_answer *answer,
+                         struct error *error)
+{
+	struct json_iterator items;
+	struct slice key;
+	struct slice item;
+	if (json.data == NULL || json_kind(json) != JSON_ARRAY)
+		return error_set(error, ERR_INVALID, "commands must be an array");
+	size_t count = json_count(json);
+	if (count > ANSWER_COMMANDS_MAX)
+		return error_set(error, ERR_INVALID, "it has %zu commands; send at most %d, with \"more\": true", count,
+		                 ANSWER_COMMANDS_MAX);
+	if (count == 0 && answer->more)
+		return error_set(error, ERR_INVALID, "an answer with \"more\": true needs a command");
+	answer->commands = arena_alloc(arena, (count + 1) * sizeof *answer->commands);
+	json_iterate(&items, json);
+	while (json_next(&items, &key, &item)) {
+		struct code_command *command = &answer->commands[answer->count++];
+		if (answer_read_command(arena, item, command, error) != 0 ||
+		    check_place(command, answer->count == count && !answer->more, &next_ref, error) != 0)
+			return error_prefix(error, "command %u", answer->count);
+	}
+	return 0;
+}
+
+static int read_blocked(struct arena *arena, struct slice json, struct code_answer *answer, struct error *error)
+{
+	static const char *const names[] = {"reason", "message", NULL};
+	struct slice values[2];
+	int code = members_read(json, names, values, error);
+	if (code != 0 || (code = member_text(arena, "reason", values[0], &answer->blocked, error)) != 0 ||
+	    (code = member_text(arena, "message", values[1], &answer->message, error)) != 0)
+		return code;
+	answer->message = utf8_cut(answer->message, ERROR_MESSAGE_MAX);
+	if (!slice_is(answer->blocked, "mismatch") && !slice_is(answer->blocked, "error") &&
+	    !slice_is(answer->blocked, "stalled"))
+		return error_set(error, ERR_INVALID, "the reason must be mismatch, error or stalled");
+	return 0;
+}
+
+static bool is_valid_token(struct slice token)
+{
+	bool valid = token.size <= ANSWER_TOKEN_MAX;
+	for (size_t i = 0; i < token.size && valid; i++) {
+		char c = token.data[i];
+		valid = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
+	}
+	return valid;
+}
+
+int answer_read(struct arena *arena, struct slice json, uint32_t next_ref, struct code_answer *ret_answer,
+                struct error *error)
+{
+	enum { TOKEN, COMMANDS, MORE, BLOCKED, COUNT };
+	static const char *const names[] = {"token", "commands", "more", "blocked", NULL};
+	struct slice values[COUNT];
+	*ret_answer = (struct code_answer){.token = SLICE(""), .blocked = SLICE(""), .message = SLICE("")};
+	int code = json_check(json, error);
+	if (code != 0 || (code = members_read(json_trim(json), names, values, error)) != 0)
+		return code;
+	if (member_given(values[BLOCKED]))
+		return read_blocked(arena, values[BLOCKED], ret_answer, error);
+	if ((code = member_text(arena, "token", values[TOKEN], &ret_answer->token, error)) != 0 ||
+	    (code = member_flag("more", values[MORE], &ret_answer->more, error)) != 0)
+		return code;
+	if (!is_valid_token(ret_answer->token))
+		return error_set(error, ERR_INVALID, "token must have at most %d letters, digits, - and _",
+		                 ANSWER_TOKEN_MAX);
+	return read_commands(arena, values[COMMANDS], next_ref, ret_answer, error);
+}

@@ -1,0 +1,93 @@
+/* A worker's answer to an activation: the commands that a workflow function has issued, or the reason why it cannot
+ * continue. docs/reference/code-protocol.md describes the JSON. */
+#ifndef CLUSTERD_WORKFLOW_CODE_ANSWER_H
+#define CLUSTERD_WORKFLOW_CODE_ANSWER_H
+
+#include "base/arena.h"
+#include "base/error.h"
+#include "base/json_writer.h"
+#include "base/time.h"
+
+#define ANSWER_COMMANDS_MAX 2000
+#define ANSWER_SIZE_MAX (12u << 20) /* so that it fits into a log entry together with other results */
+#define ANSWER_TOKEN_MAX 64
+#define ERROR_MESSAGE_MAX 4096
+#define ERROR_TYPE_MAX 256
+#define ERROR_TRACEBACK_MAX (12u << 10)
+
+enum code_op {
+	/* Operations, which take a reference. */
+	CODE_RUN,
+	CODE_CALL,
+	CODE_SLEEP,
+	CODE_SIGNAL,
+	CODE_START,
+	CODE_SEND,
+	CODE_STOP,
+	CODE_IDENTIFY,
+	CODE_CHANGED,
+	/* Other commands. */
+	CODE_CANCEL,
+	CODE_PUBLISH,
+	/* Final commands. */
+	CODE_RETURN,
+	CODE_FAIL,
+	CODE_CANCELLED,
+	CODE_RESTART,
+	CODE_OP_COUNT,
+};
+
+extern const char *const code_op_names[CODE_OP_COUNT + 1];
+
+/* An exception in a worker. All three are plain text, within the limits above, and may be empty. */
+struct code_error {
+	struct slice message;
+	struct slice type;
+	struct slice traceback;
+};
+
+struct code_command {
+	enum code_op op;
+	uint32_t ref;
+	struct slice json;  /* the whole command */
+	struct slice name;  /* plain text */
+	struct slice value; /* JSON: `args`, `value` or `output`. A run that has not succeeded has no data here. */
+	struct slice key;   /* JSON for a signal; plain text for a child */
+	struct slice queue;
+	msec ms;       /* of a sleep or a delay, or a signal's timeout; -1: none */
+	msec until_ms; /* -1: none */
+	uint32_t child;
+	uint64_t instance;
+	int32_t priority;
+	bool detached;
+	/* Runs; a negative number stands for the default. */
+	int64_t retries, backoff_ms, backoff_max_ms;
+	bool started, failed, retry, timed_out;
+	struct code_error error; /* also of `fail` */
+	uint64_t settled;
+	bool compensated;
+};
+
+struct code_answer {
+	struct slice token;
+	bool more;
+	struct code_command *commands;
+	uint32_t count;
+	struct slice blocked; /* the reason; empty: it is not blocked */
+	struct slice message;
+};
+
+/* Checks the whole answer, including that its operations are numbered from `next_ref` on. The result points into the
+ * arena and into `json`. ERR_INVALID. */
+int answer_read(struct arena *arena, struct slice json, uint32_t next_ref, struct code_answer *ret_answer,
+                struct error *error);
+/* Reads one command from valid JSON. */
+int answer_read_command(struct arena *arena, struct slice json, struct code_command *ret_command, struct error *error);
+/* Applies the limits: keeps the start of the message and the end of the traceback. */
+struct code_error code_error_cut(struct code_error error);
+/* Appends "TYPE: MESSAGE", which is how an exception is shown. */
+void code_error_print(struct code_error error, struct buffer *out);
+/* Writes the type and the traceback as an object, the metadata of a failed result. */
+void code_error_write(struct code_error error, struct json_writer *json);
+
+#endif

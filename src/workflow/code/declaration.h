@@ -1,0 +1,19 @@
+/* The steps and workflows that workers declare in JSON instead of a .flow file. A declaration is registered, stored and
+ * passed to other nodes as a source file with a special path. */
+#ifndef CLUSTERD_WORKFLOW_CODE_DECLARATION_H
+#define CLUSTERD_WORKFLOW_CODE_DECLARATION_H
+
+#include "workflow/definition.h"
+
+#define DECLARATION_PATH "<declaration>"
+
+/* A worker that holds an activation for this long without a sign of life has lost it. */
+#define ACTIVATION_HEARTBEAT_MS 15000
+
+/* Returns definitions that have no version yet. They point into the arena and into `json`. ERR_INVALID. */
+int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
+                      struct error *error);
+/* Gives a new definition its version, and a workflow its duties. */
+void declaration_complete(struct arena *arena, struct definition *definition, uint32_t version, uint32_t since);
+
+#endif

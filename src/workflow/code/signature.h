@@ -1,0 +1,34 @@
+/* The signatures that workers write in JSON (docs/reference/code-protocol.md), and whether a worker can serve a
+ * definition. What these functions return points into the arena and into the JSON text. */
+#ifndef CLUSTERD_WORKFLOW_CODE_SIGNATURE_H
+#define CLUSTERD_WORKFLOW_CODE_SIGNATURE_H
+
+#include "workflow/definition.h"
+
+/* An offer's signature is either the text of a definition's signature, or a JSON object with the members `workflow`,
+ * `open` and `parameters`. That of a workflow begins with exactly these bytes. */
+#define OFFER_OF_WORKFLOW "{\"workflow\":true"
+
+/* An absent type is Json. */
+int signature_read_type(struct arena *arena, struct slice json, const struct type **ret_type, struct error *error);
+/* Reads a list of parameters as a record type. */
+int signature_read_parameters(struct arena *arena, struct slice json, const struct type **ret_record,
+                              struct error *error);
+
+static inline bool offer_is_json(struct slice signature)
+{
+	return signature.size != 0 && signature.data[0] == '{';
+}
+
+static inline bool offer_is_of_workflow(struct slice signature)
+{
+	size_t size = sizeof OFFER_OF_WORKFLOW - 1;
+	return signature.size >= size && memcmp(signature.data, OFFER_OF_WORKFLOW, size) == 0;
+}
+
+/* ERR_INVALID if the signature is malformed JSON. */
+int offer_check(struct slice signature, struct error *error);
+/* Whether a worker that offers the definition's name with this signature can take its calls. */
+bool offer_fits(struct slice signature, const struct definition *definition);
+
+#endif
