@@ -4,6 +4,14 @@
 #include <assert.h>
 #include <string.h>
 
+/* A sync or a round trip may take much longer than the election timeout. Elections converge all the same, because:
+ *   - a member that is saving its vote neither campaigns nor helps another one to, and its timer starts when the vote is durable;
+ *   - a candidate that has timed out still counts the votes of its term;
+ *   - after a split vote all but one candidate yield, for a time that grows with what an election costs them.
+ * With fast disks and short round trips none of this adds more than a few milliseconds. */
+
+#define YIELD_MAX_MS 15000
+
 /* --- candidates ---------------------------------------------------------------------------------------------------- */
 
 static msec patience(const struct raft *raft)
@@ -11,10 +19,16 @@ static msec patience(const struct raft *raft)
 	return raft->patient ? raft->election_ms : raft->promise_ms;
 }
 
+/* Time for a rival to ask for pre-votes, save its vote and ask for votes. */
+static msec election_cost(const struct raft *raft)
+{
+	return msec_earlier(3 * (raft->save_ms + raft->round_trip), YIELD_MAX_MS);
+}
+
 void election_timer(struct raft *raft)
 {
 	uint64_t spread = random_below(&raft->random, (uint64_t)raft->promise_ms + 1);
-	raft->election_deadline = raft->now + patience(raft) + (msec)spread;
+	raft->election_deadline = raft->now + patience(raft) + (msec)spread + (raft->yielding ? election_cost(raft) : 0);
 }
 
 void election_peer_down(struct raft *raft, uint64_t peer)
@@ -26,20 +40,20 @@ void election_peer_down(struct raft *raft, uint64_t peer)
 		raft->election_deadline -= raft->election_ms - raft->promise_ms;
 }
 
-static void count_vote(struct raft *raft, uint64_t voter, enum vote vote)
+static void count_vote(const struct raft *raft, enum vote *votes, uint64_t voter, enum vote vote)
 {
 	const struct raft_configuration *configuration = latest(raft);
 	const struct raft_member *member = configuration_find(configuration, voter);
 	/* Each member counts once, however often it answers; learners and others do not. */
 	if (member != NULL && member->voter)
-		raft->votes[member - configuration->members] = vote;
+		votes[member - configuration->members] = vote;
 }
 
-static uint32_t votes_that_are(const struct raft *raft, enum vote vote)
+static uint32_t votes_that_are(const struct raft *raft, const enum vote *votes, enum vote vote)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < latest(raft)->count; i++)
-		count += raft->votes[i] == vote;
+		count += votes[i] == vote;
 	return count;
 }
 
@@ -64,23 +78,28 @@ static void lead(struct raft *raft)
 {
 	assert(vote_is_durable(raft) && raft->voted_for == raft->id);
 	assert(raft->leader == 0);
+	if (raft->role != RAFT_CANDIDATE)
+		set_role(raft, RAFT_CANDIDATE);
 	set_role(raft, RAFT_LEADER);
+	raft->counting = raft->yielding = false;
+	raft->answers_due = raft->now + raft->election_ms + msec_earlier(raft->now - raft->asked_at, ROUND_TRIP_MAX_MS);
 	set_leader(raft, raft->id);
 	raft->effects.became_leader = true;
 	replication_lead(raft);
 }
 
-/* Candidate or pre-candidate: is it decided? */
-static void count_up(struct raft *raft)
+/* Is the vote, or the pre-vote, decided? */
+static void count_up(struct raft *raft, bool pre)
 {
+	const enum vote *votes = pre ? raft->pre_votes : raft->votes;
 	uint32_t quorum = configuration_quorum(latest(raft));
 	uint32_t voters = configuration_voters(latest(raft));
-	if (votes_that_are(raft, VOTE_GRANTED) >= quorum) {
-		if (raft->role == RAFT_PRE_CANDIDATE)
+	if (votes_that_are(raft, votes, VOTE_GRANTED) >= quorum) {
+		if (pre)
 			election_campaign(raft, false);
 		else
 			lead(raft);
-	} else if (votes_that_are(raft, VOTE_REFUSED) > voters - quorum) {
+	} else if (votes_that_are(raft, votes, VOTE_REFUSED) > voters - quorum && (pre || raft->role == RAFT_CANDIDATE)) {
 		follow(raft, 0);
 	}
 }
@@ -92,16 +111,16 @@ static void pre_vote(struct raft *raft)
 		return;
 	set_role(raft, RAFT_PRE_CANDIDATE);
 	raft->counts.pre_votes++;
-	memset(raft->votes, 0, sizeof raft->votes);
-	count_vote(raft, raft->id, VOTE_GRANTED);
+	memset(raft->pre_votes, 0, sizeof raft->pre_votes);
+	count_vote(raft, raft->pre_votes, raft->id, VOTE_GRANTED);
 	request_votes(raft, true);
-	count_up(raft);
+	count_up(raft, true);
 }
 
 void election_campaign(struct raft *raft, bool transfer)
 {
 	raft->counts.elections++;
-	raft->patient = false;
+	raft->patient = raft->yielding = false;
 	set_role(raft, RAFT_CANDIDATE);
 	set_leader(raft, 0);
 	enter_term(raft, raft->term + 1);
@@ -115,10 +134,10 @@ void election_campaign(struct raft *raft, bool transfer)
 void election_timeout(struct raft *raft)
 {
 	set_leader(raft, 0);
-	raft->requests_wait = false;
 	raft->patient = false;
+	raft->yielding = raft->yielding && raft->saving;
 	election_timer(raft);
-	if (raft->reception.installing)
+	if (raft->reception.installing || raft->saving)
 		return;
 	if (configurations_may_lead(&raft->configurations, raft->id))
 		pre_vote(raft);
@@ -133,26 +152,36 @@ void election_durable(struct raft *raft)
 		struct raft_message *message = raft_send(raft, RAFT_VOTE_RESPONSE, raft->grant_waits);
 		message->vote_response = (struct raft_vote_response){.granted = true, .for_term = raft->term};
 		raft->grant_waits = 0;
+		raft->granted_at = raft->now;
+		election_timer(raft);
 	}
 	if (raft->role == RAFT_CANDIDATE && raft->requests_wait) {
 		raft->requests_wait = false;
-		count_vote(raft, raft->id, VOTE_GRANTED);
+		raft->counting = true;
+		raft->asked_at = raft->now;
+		election_timer(raft);
+		count_vote(raft, raft->votes, raft->id, VOTE_GRANTED);
 		request_votes(raft, false);
-		count_up(raft);
+		count_up(raft, false);
 	}
 }
 
 void election_vote_response(struct raft *raft, const struct raft_message *message)
 {
 	const struct raft_vote_response *response = &message->vote_response;
-	enum raft_role role = response->pre ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE;
+	bool wanted = response->pre ? raft->role == RAFT_PRE_CANDIDATE : raft->counting;
 	uint64_t for_term = response->pre ? raft->term + 1 : raft->term;
-	if (raft->role != role || response->for_term != for_term || raft->requests_wait) {
+	if (!wanted || response->for_term != for_term) {
 		raft->counts.stale++;
 		return;
 	}
-	count_vote(raft, message->from, response->granted ? VOTE_GRANTED : VOTE_REFUSED);
-	count_up(raft);
+	if (!response->pre && !response->granted) { /* a refusal waits for no disk */
+		raft->round_trip = msec_earlier(raft->now - raft->asked_at, ROUND_TRIP_MAX_MS);
+		if (raft->yielding)
+			election_timer(raft);
+	}
+	count_vote(raft, response->pre ? raft->pre_votes : raft->votes, message->from, response->granted ? VOTE_GRANTED : VOTE_REFUSED);
+	count_up(raft, response->pre);
 }
 
 /* --- voters -------------------------------------------------------------------------------------------------------- */
@@ -168,6 +197,27 @@ static bool log_is_up_to_date(const struct raft *raft, const struct raft_vote_re
 	uint64_t last_term = log_terms_last_term(&raft->log);
 	return request->last_term > last_term ||
 	       (request->last_term == last_term && request->last_index >= raft->log.last_index);
+}
+
+/* Its vote is being saved, or went to another member a moment ago: that election may still succeed. */
+static bool is_voting(const struct raft *raft, uint64_t asker)
+{
+	bool for_another = raft->voted_for != 0 && raft->voted_for != raft->id && raft->voted_for != asker;
+	return raft->saving || (for_another && raft->granted_at != 0 && raft->now < raft->granted_at + raft->promise_ms);
+}
+
+/* Of two candidates of one term, the one with the better log, or else the higher id, tries again first. */
+static void meet_rival(struct raft *raft, const struct raft_message *message)
+{
+	const struct raft_vote_request *request = &message->vote_request;
+	bool level = request->last_term == log_terms_last_term(&raft->log) && request->last_index == raft->log.last_index;
+	if (raft->voted_for != raft->id || raft->leader != 0 || !log_is_up_to_date(raft, request) || (level && message->from < raft->id))
+		return;
+	raft->yielding = true;
+	if (raft->role == RAFT_PRE_CANDIDATE)
+		follow(raft, 0);
+	else
+		election_timer(raft);
 }
 
 static void answer_vote(struct raft *raft, const struct raft_message *message, bool granted)
@@ -186,7 +236,7 @@ void election_vote_request(struct raft *raft, const struct raft_message *message
 	bool wanted = (request->transfer && !request->pre) || !leader_is_recent(raft);
 	if (request->pre) {
 		answer_vote(raft, message,
-		            wanted && request->for_term > raft->term && log_is_up_to_date(raft, request));
+		            wanted && request->for_term > raft->term && log_is_up_to_date(raft, request) && !is_voting(raft, message->from));
 		return;
 	}
 	if (message->term < raft->term) {
@@ -201,11 +251,13 @@ void election_vote_request(struct raft *raft, const struct raft_message *message
 	}
 	if (raft->role != RAFT_FOLLOWER || (raft->voted_for != 0 && raft->voted_for != message->from) ||
 	    !log_is_up_to_date(raft, request)) {
+		meet_rival(raft, message);
 		answer_vote(raft, message, false);
 		return;
 	}
 	vote_for(raft, message->from);
-	election_timer(raft);
+	raft->patient = false;
+	raft->yielding = true;
 	raft->grant_waits = message->from;
 	if (vote_is_durable(raft))
 		election_durable(raft);
@@ -247,7 +299,7 @@ int transfer_begin(struct raft *raft, uint64_t peer)
 	if (!configuration_is_voter(latest(raft), peer))
 		return ERR_NOT_FOUND;
 	raft->transferee = peer;
-	raft->transfer_deadline = raft->now + raft->election_ms;
+	raft->transfer_deadline = raft->now + raft->election_ms + election_cost(raft);
 	find_peer(raft, peer)->asked_to_lead = false;
 	return 0;
 }

@@ -10,6 +10,7 @@ void follower_heard(struct raft *raft, uint64_t leader, uint64_t round)
 	set_leader(raft, leader);
 	raft->leader_heard = raft->now;
 	raft->patient = true;
+	raft->counting = raft->yielding = false;
 	election_timer(raft);
 	if (round > raft->heard_round) {
 		raft->heard_round = round;

@@ -113,7 +113,7 @@ static void step_to_leader(struct raft *raft, const struct raft_message *message
 	}
 	peer->heard_at = raft->now;
 	if (round > peer->acked_round)
-		peer->acked_round = round;
+		round_acked(raft, peer, round);
 	if (is_append)
 		replication_response(raft, peer, &message->append_response);
 	else

@@ -141,6 +141,7 @@ void enter_term(struct raft *raft, uint64_t term)
 	raft->term = term;
 	raft->voted_for = 0;
 	raft->grant_waits = 0;
+	raft->counting = false;
 	raft->heard_round = 0;
 	raft->ack_waits = false;
 	/* What is committed stands in the log of every later leader (§3.6.3). */
@@ -220,6 +221,7 @@ static void vote_saved(struct raft *raft)
 {
 	assert(raft->saving);
 	raft->saving = false;
+	raft->save_ms = raft->now - raft->saving_since;
 	raft->saved_term = raft->saving_term;
 	raft->saved_vote = raft->saving_vote;
 	if (vote_is_durable(raft))
@@ -299,6 +301,7 @@ void raft_step(struct raft *raft, msec now, const struct raft_event *event, stru
 	follower_acknowledge(raft);
 	if (!raft->saving && !vote_is_durable(raft)) {
 		raft->effects.save_vote = raft->saving = true;
+		raft->saving_since = raft->now;
 		raft->saving_term = raft->term;
 		raft->saving_vote = raft->voted_for;
 	}

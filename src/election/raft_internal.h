@@ -18,6 +18,7 @@
 #include "election/progress.h"
 #include "election/raft.h"
 
+#define ROUND_TRIP_MAX_MS 1000 /* a longer one was a pause, not the network */
 #define ROUNDS_KEPT 128 /* rounds that the leader remembers the time of */
 
 enum vote { VOTE_NONE, VOTE_GRANTED, VOTE_REFUSED };
@@ -58,6 +59,8 @@ struct raft {
 	uint64_t saving_term; /* under way */
 	uint64_t saving_vote;
 	bool saving;
+	msec saving_since;
+	msec save_ms;           /* how long the last save took */
 
 	struct log_terms log;
 	struct configurations configurations;
@@ -74,7 +77,13 @@ struct raft {
 	bool patient;           /* it waits a whole election timeout for the leader that it heard last */
 
 	/* Candidates. */
-	enum vote votes[RAFT_MEMBERS_MAX]; /* by place in the latest configuration */
+	enum vote pre_votes[RAFT_MEMBERS_MAX]; /* by place in the latest configuration */
+	enum vote votes[RAFT_MEMBERS_MAX];
+	bool counting;          /* it has asked for votes in this term, and knows no leader of it: late votes still count */
+	bool yielding;          /* another candidate has the better claim, and gets time to try again */
+	msec asked_at;          /* when it asked for votes */
+	msec granted_at;        /* when it sent its vote for another member */
+	msec round_trip;        /* to the voters, as last measured by a candidate or leader */
 	bool transfer_campaign;
 	bool requests_wait;     /* for the own vote to be durable */
 	uint64_t grant_waits;   /* the vote for this member, likewise; 0: none */
@@ -91,6 +100,7 @@ struct raft {
 	size_t peer_count;
 	size_t peer_capacity;
 	msec heartbeat_at;
+	msec answers_due;       /* no quorum is missed before this: the first answers may still be on their way */
 	uint64_t round;
 	msec round_at[ROUNDS_KEPT];
 	struct read *reads;
@@ -161,6 +171,7 @@ int change_begin(struct raft *raft, const struct raft_change *change);
 /* read.c */
 /* Asks all whether this is still the leader: every message from now on carries the new round. */
 void round_begin(struct raft *raft);
+void round_acked(struct raft *raft, struct progress *peer, uint64_t round);
 uint64_t round_heard(const struct raft *raft); /* the newest one that a quorum has heard */
 int read_begin(struct raft *raft, uint64_t id, bool lease);
 void read_request(struct raft *raft, const struct raft_message *message);

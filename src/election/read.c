@@ -42,6 +42,18 @@ uint64_t round_heard(const struct raft *raft)
 	return rounds[configuration_quorum(configuration) - 1];
 }
 
+/* The estimate of the round trip falls at once and rises in small steps, so that a pause does not pass for a slow network. */
+void round_acked(struct raft *raft, struct progress *peer, uint64_t round)
+{
+	uint64_t before = round_heard(raft);
+	peer->acked_round = round;
+	uint64_t heard = round_heard(raft);
+	if (heard == before || raft->round - heard >= ROUNDS_KEPT)
+		return;
+	msec most = msec_earlier(raft->round_trip + raft->heartbeat_ms / 2, ROUND_TRIP_MAX_MS);
+	raft->round_trip = msec_earlier(raft->now - raft->round_at[heard % ROUNDS_KEPT], most);
+}
+
 /* Counted from when it was asked: those who answered elect no other for promise_ms after they heard it. */
 static msec leads_for(const struct raft *raft, msec time)
 {
@@ -62,7 +74,9 @@ msec raft_lease_end(const struct raft *raft)
 
 msec raft_heard_until(const struct raft *raft)
 {
-	return leads_for(raft, raft->election_ms);
+	/* On a slow network even the newest answer is to an old question. */
+	bool far = raft->round_trip + raft->heartbeat_ms > raft->election_ms * 3 / 4;
+	return leads_for(raft, raft->election_ms + (far ? raft->round_trip : 0));
 }
 
 msec raft_sure_until(const struct raft *raft)

@@ -146,7 +146,7 @@ void replication_tick(struct raft *raft)
 	bool heartbeat = raft->now + raft->heartbeat_slack_ms >= raft->heartbeat_at || reads_want_round(raft);
 	if (raft->peer_count == 0)
 		return;
-	if (raft->now - quorum_heard_at(raft) >= raft->election_ms) {
+	if (raft->now >= raft->answers_due && raft->now - quorum_heard_at(raft) >= raft->election_ms) {
 		raft->counts.cut_off++;
 		follow(raft, 0);
 		return;

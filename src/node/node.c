@@ -262,6 +262,8 @@ void node_turn(struct node *node)
 		lead(node);
 	if (!node->failed && !node->installing)
 		cluster_turn(node, now);
+	if (!node->failed && !node->installing)
+		slow_disks_turn(node, now);
 	if (!node->failed)
 		replica_turn(node, now);
 	if (!node->failed && !node->leader)

@@ -49,6 +49,10 @@ bool cluster_entered(const struct node *node); /* this node takes part in its cl
 void cluster_status_comparison(const struct node *node, struct buffer *out);
 void cluster_status_members(const struct node *node, struct buffer *out);
 
+/* slow_disks.c */
+void slow_disks_turn(struct node *node, msec now);
+void slow_disks_problem(const struct node *node, struct error *problem); /* untouched if no disk is slow */
+
 /* comparing.c */
 /* The leader's: whether it is time again. */
 void comparing_ask(struct node *node);

@@ -193,7 +193,7 @@ static void tell_paused(const struct node *node, struct error *problem)
 const char *node_problem(const struct node *node, struct error *ret_problem)
 {
 	static void (*const tell[])(const struct node *node, struct error *problem) = {
-		tell_mistake, tell_apart, tell_held_up, correction_tell, tell_paused};
+		tell_mistake, tell_apart, tell_held_up, correction_tell, tell_paused, slow_disks_problem};
 	*ret_problem = node->cluster->problem;
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_outside(node, ret_problem);

@@ -58,6 +58,10 @@ struct cluster {
 	size_t known_count;
 	bool seeds_due;    /* gossip is to be told of them */
 	msec others_heard; /* when a node of another cluster was, last; 0: never */
+	struct slow_disk {
+		msec announced;    /* the time of a sync, as told by gossip; 0: not slow */
+		msec hand_over_at; /* a leader tries no earlier */
+	} slow_disk;
 	bool saving_identity;
 	bool entering;           /* the cluster, once the vote is saved */
 	bool entered;            /* it takes part in the cluster; before, it does not listen to its leader */

@@ -4,7 +4,19 @@
 
 /* Linearizable reads (Raft dissertation §6.4): Raft says which entry must have been applied before a read may be answered. */
 
-#define ANSWER_MS 500 /* without the leader's word for so long, question or answer were lost */
+/* Without the leader's word for so long, question or answer were lost. The time grows on a slow network. */
+#define ANSWER_MIN_MS 500
+#define ANSWER_MAX_MS 4000
+
+static msec answer_ms(const struct node *node)
+{
+	return node->replica->read_patience > ANSWER_MIN_MS ? node->replica->read_patience : ANSWER_MIN_MS;
+}
+
+static void expect_answers_in(struct node *node, msec time)
+{
+	node->replica->read_patience = msec_earlier(2 * time, ANSWER_MAX_MS);
+}
 
 static void finish(struct node *node, struct pending_read *read, int result)
 {
@@ -38,6 +50,8 @@ void reads_take(struct node *node, const struct raft_read *answer)
 	if (read == NULL)
 		return; /* it was given up */
 	read->index = answer->index;
+	if (answer->result == 0)
+		expect_answers_in(node, node->host->clock.now(node->context) - read->asked_at);
 	if (answer->result != 0 || (!node->installing && machine_applied_index(node->machine) >= answer->index))
 		finish(node, read, answer->result);
 }
@@ -57,20 +71,23 @@ void reads_expire(struct node *node, msec now)
 {
 	struct pending_read *read;
 	struct pending_read *next;
+	msec patience = answer_ms(node);
 	HASH_ITER(hh, node->replica->reads, read, next) {
-		if (read->asked_at + ANSWER_MS > now)
+		if (read->asked_at + patience > now)
 			return;
-		if (read->index == 0)
+		if (read->index == 0) {
+			expect_answers_in(node, patience);
 			finish(node, read, ERR_NOT_LEADER);
-		else
+		} else {
 			read->asked_at = now; /* it waits for nothing but this node itself */
+		}
 	}
 }
 
 /* The oldest stands first; one that only waits to be applied may stand before it, and costs a turn now and then. */
 msec reads_deadline(const struct node *node)
 {
-	return node->replica->reads != NULL ? node->replica->reads->asked_at + ANSWER_MS : MSEC_NEVER;
+	return node->replica->reads != NULL ? node->replica->reads->asked_at + answer_ms(node) : MSEC_NEVER;
 }
 
 void reads_destroy(struct node *node)

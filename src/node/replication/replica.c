@@ -102,6 +102,7 @@ void replica_flush(struct node *node)
 	replica->batch_cuts = replica->cuts;
 	replica->urgent = replica->given < raft_last_index(node->raft) && replica->urgent;
 	replica->disk_busy = true;
+	replica->batch_since = node->host->clock.now(node->context);
 	node->counts.batches++;
 	tail_lend(&replica->tail, records[0].index, replica->batch_last);
 	node->host->log.append(node->context, records, count);
@@ -294,6 +295,7 @@ void node_synced(struct node *node, uint64_t index)
 	struct replica *replica = node->replica;
 	(void)index; /* batches are synced whole */
 	replica->disk_busy = false;
+	replica->sync_times[node->counts.batches % 3] = node->host->clock.now(node->context) - replica->batch_since;
 	tail_return(&replica->tail);
 	replica_step(node, &(struct raft_event){.kind = RAFT_SYNCED, .index = replica->batch_last, .cuts = replica->batch_cuts});
 }

@@ -59,6 +59,12 @@ bool replica_disk_busy(const struct node *node)
 	return node->replica->disk_busy;
 }
 
+msec replica_sync_ms(const struct node *node)
+{
+	const msec *times = node->replica->sync_times;
+	return msec_earlier(times[0], msec_earlier(times[1], times[2]));
+}
+
 bool replica_urgent(const struct node *node)
 {
 	return node->replica->urgent;

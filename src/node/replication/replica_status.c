@@ -44,4 +44,5 @@ void replica_status_writes(const struct node *node, struct buffer *out)
 {
 	status_number(out, "log_entries", node->counts.entries);
 	status_number(out, "log_batches", node->counts.batches);
+	status_number(out, "log_sync_ms", (uint64_t)replica_sync_ms(node));
 }

@@ -3,7 +3,7 @@
 /* Health is that the applied index moves: a disk that hangs holds up all writes of a leader, while its loop runs on and the others hear
  * from it as before. */
 
-#define STANDSTILL_MS 5000 /* longer than any sync of a disk that works */
+#define STANDSTILL_MS 5000 /* beyond the two syncs that an entry may have to wait for */
 
 void standstill_look(struct node *node, msec now)
 {
@@ -21,6 +21,7 @@ msec standstill_time(const struct node *node)
 {
 	const struct replica *replica = node->replica;
 	msec now = node->host->clock.now(node->context);
-	bool lasts = replica->standstill.since != MSEC_NEVER && now - replica->standstill.since >= STANDSTILL_MS;
+	msec limit = STANDSTILL_MS + 2 * replica_sync_ms(node);
+	bool lasts = replica->standstill.since != MSEC_NEVER && now - replica->standstill.since >= limit;
 	return lasts ? now - replica->standstill.since : 0;
 }
