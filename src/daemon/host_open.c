@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "daemon/services/node_isolation.h"
+#include "daemon/storage/damage.h"
 #include "store/lock.h"
 
 #include <errno.h>
@@ -181,7 +182,7 @@ static int draw_seed(uint64_t *ret_seed, struct error *error)
 	return 0;
 }
 
-int host_open(struct host *host, struct error *error)
+static int open_all(struct host *host, struct error *error)
 {
 	struct node_config node = {0};
 	const struct config *config = host->config;
@@ -232,6 +233,12 @@ int host_open(struct host *host, struct error *error)
 	return code != 0 ? code : open_dns(host, &node, error);
 }
 
+int host_open(struct host *host, struct error *error)
+{
+	host->failure.code = open_all(host, error);
+	return host->failure.code;
+}
+
 void host_close(struct host *host)
 {
 	extensions_destroy(host->extensions);
@@ -259,6 +266,8 @@ void host_close(struct host *host)
 	node_destroy(host->node);
 	zones_destroy(host->zones);
 	catalog_close(host->catalog);
+	if (host->disk != NULL)
+		damage_note_stop(host->config->data_dir, host->failure.code);
 	log_facts_finish(&host->data.facts);
 	if (host->loop != NULL) {
 		loop_timer_destroy(host->node_timer);

@@ -211,7 +211,8 @@ static void meet_rival(struct raft *raft, const struct raft_message *message)
 {
 	const struct raft_vote_request *request = &message->vote_request;
 	bool level = request->last_term == log_terms_last_term(&raft->log) && request->last_index == raft->log.last_index;
-	if (raft->voted_for != raft->id || raft->leader != 0 || !log_is_up_to_date(raft, request) || (level && message->from < raft->id))
+	bool better = level ? message->from > raft->id : log_is_up_to_date(raft, request);
+	if (raft->voted_for != raft->id || raft->leader != 0 || !better)
 		return;
 	raft->yielding = true;
 	if (raft->role == RAFT_PRE_CANDIDATE)
@@ -235,8 +236,8 @@ void election_vote_request(struct raft *raft, const struct raft_message *message
 	const struct raft_vote_request *request = &message->vote_request;
 	bool wanted = (request->transfer && !request->pre) || !leader_is_recent(raft);
 	if (request->pre) {
-		answer_vote(raft, message,
-		            wanted && request->for_term > raft->term && log_is_up_to_date(raft, request) && !is_voting(raft, message->from));
+		bool would_win = request->for_term > raft->term && log_is_up_to_date(raft, request);
+		answer_vote(raft, message, wanted && would_win && !is_voting(raft, message->from));
 		return;
 	}
 	if (message->term < raft->term) {

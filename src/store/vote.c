@@ -12,7 +12,6 @@
 #define VOTE_FILE "vote"
 #define VOTE_NEW_FILE "vote.new"
 #define VOTE_VERSION 2u
-#define VOTE_SIZE 216u
 #define VOTE_SIZE_1 88u
 #define VOTE_SIZE_MAX 1024u /* of a later version */
 #define CHECKSUM_SIZE 8u
@@ -39,7 +38,7 @@ static uint64_t get_u64(const char *place)
 	return le64toh(value);
 }
 
-static void encode(const struct vote_state *state, char *ret_bytes)
+void vote_encode(const struct vote_state *state, char *ret_bytes)
 {
 	memset(ret_bytes, 0, VOTE_SIZE);
 	memcpy(ret_bytes, vote_magic, sizeof vote_magic);
@@ -91,7 +90,7 @@ static int decode_rest(const char *bytes, struct vote_state *state, struct error
 	return 0;
 }
 
-static int decode(const char *bytes, size_t size, struct vote_state *ret_state, struct error *error)
+int vote_decode(const char *bytes, size_t size, struct vote_state *ret_state, struct error *error)
 {
 	struct vote_state state = {0};
 	if (size < VOTE_SIZE_1 || size > VOTE_SIZE_MAX)
@@ -138,7 +137,7 @@ int vote_load(struct fs *fs, struct vote_state *ret_state, struct error *error)
 	if (size < 0)
 		result = vote_error(error, size, "read", VOTE_FILE);
 	else
-		result = decode(bytes, (size_t)size, &state, error);
+		result = vote_decode(bytes, (size_t)size, &state, error);
 	if (result == 0)
 		result = keep(fs, file, error);
 	fs->operations->close(file);
@@ -172,7 +171,7 @@ int vote_save(struct fs *fs, const struct vote_state *state, struct error *error
 	assert(memchr(state->cluster_id, '\0', sizeof state->cluster_id) != NULL);
 	assert(memchr(state->pledged_id, '\0', sizeof state->pledged_id) != NULL);
 	assert(state->founder_count <= VOTE_FOUNDERS_MAX);
-	encode(state, bytes);
+	vote_encode(state, bytes);
 	int result = write_new(fs, bytes, error);
 	if (result < 0)
 		return result;

@@ -7,6 +7,7 @@
 
 #define VOTE_CLUSTER_ID_SIZE 40
 #define VOTE_FOUNDERS_MAX 9
+#define VOTE_SIZE 216u /* bytes of the file */
 
 struct vote_state {
 	uint64_t term;
@@ -23,5 +24,8 @@ struct vote_state {
 int vote_load(struct fs *fs, struct vote_state *ret_state, struct error *error);
 /* Durable when it returns 0. */
 int vote_save(struct fs *fs, const struct vote_state *state, struct error *error);
+
+void vote_encode(const struct vote_state *state, char *ret_bytes); /* VOTE_SIZE bytes */
+int vote_decode(const char *bytes, size_t size, struct vote_state *ret_state, struct error *error);
 
 #endif

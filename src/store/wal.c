@@ -1,15 +1,13 @@
 #include "store/wal_private.h"
 
 #include "base/memory.h"
+#include "store/witness.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 
 #define BATCH_KEPT (4u << 20) /* a larger batch buffer is given back */
-#define REJOIN \
-	"If other servers have the data, remove this data directory and rejoin with an empty one; " \
-	"otherwise restore from a backup (clusterctl snapshot restore)"
 
 int wal_error(struct error *error, int64_t result, const char *doing, const char *name)
 {
@@ -41,7 +39,7 @@ int wal_damaged(struct error *error, const struct segment *segment, uint64_t off
 	error_setv(&reason, ERR_CORRUPT, format, args);
 	va_end(args);
 	segment_name(name, segment->header.generation);
-	return error_set(error, ERR_CORRUPT, "log/%s is damaged at offset %" PRIu64 ": %s. " REJOIN, name, offset, reason.text);
+	return error_set(error, ERR_CORRUPT, "log/%s is damaged at offset %" PRIu64 ": %s", name, offset, reason.text);
 }
 
 static int fail_current(struct wal *wal, struct error *error, int64_t result, const char *doing)
@@ -98,6 +96,7 @@ int wal_sync(struct wal *wal, struct error *error)
 		return fail_current(wal, error, result, "sync");
 	wal->dirty = false;
 	wal->synced = wal->last;
+	witness_raise(wal->options.witness, wal->synced);
 	return 0;
 }
 
@@ -275,6 +274,9 @@ int wal_cut_after(struct wal *wal, uint64_t last, struct error *error)
 	assert(last + 1 >= wal_first_index(wal));
 	if (last >= wal->last)
 		return wal_sync(wal, error);
+	result = witness_lower(wal->options.witness, last, error);
+	if (result < 0)
+		return result;
 	/* Small: conflicts come in bursts, and each leaves a segment behind. */
 	return wal_roll(wal, &(struct roll){.first = last + 1, .small = true}, error);
 }
@@ -283,9 +285,13 @@ int wal_reset(struct wal *wal, uint64_t next, struct error *error)
 {
 	assert(next > 0 && next <= SEGMENT_INDEX_MAX);
 	int result = wal_usable(wal, error);
-	if (result < 0)
-		return result;
-	return wal_roll(wal, &(struct roll){.first = next, .small = true, .fresh = true}, error);
+	if (result == 0)
+		result = witness_lower(wal->options.witness, next - 1, error);
+	if (result == 0)
+		result = wal_roll(wal, &(struct roll){.first = next, .small = true, .fresh = true}, error);
+	if (result == 0)
+		witness_raise(wal->options.witness, next - 1);
+	return result;
 }
 
 int wal_release(struct wal *wal, uint64_t index, struct error *error)

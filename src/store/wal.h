@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 struct wal;
+struct witness;
 
 struct wal_record {
 	uint64_t index;
@@ -34,6 +35,7 @@ struct wal_options {
 	uint64_t first_segment_size; /* default 256 KiB */
 	uint32_t body_size_max;      /* default 17 MiB; a larger one is ERR_LIMIT when appended, ERR_CORRUPT when read */
 	uint32_t spare_segments;     /* kept for recycling; default 2 */
+	struct witness *witness;     /* is told how far the log is durable; NULL: none */
 };
 
 /* What opening found. */
@@ -75,6 +77,10 @@ uint64_t wal_index_before(const struct wal *wal, uint64_t bytes);
  * Returns how many: 0 behind the last entry. ERR_NOT_FOUND: before the first. ERR_CORRUPT: with file and offset. */
 int wal_read(struct wal *wal, uint64_t from, size_t count, size_t body_bytes, struct wal_record *ret_records,
              struct buffer *bodies, struct error *error);
+
+/* Calls `each` for the entries after `after`, until it returns something other than 0, which is then the result. */
+int wal_scan(struct wal *wal, uint64_t after, int (*each)(void *context, const struct wal_record *record, struct error *error),
+             void *context, struct error *error);
 
 /* Entries after `last` go (a conflict with a new leader's log); synced before it returns. `last` is not below the first
  * index − 1. ERR_NO_SPACE, here and in wal_reset: nothing has changed. */

@@ -1,5 +1,7 @@
 #include "store/wal_private.h"
 
+#include "base/memory.h"
+
 #include <assert.h>
 #include <inttypes.h>
 
@@ -169,4 +171,26 @@ int wal_read(struct wal *wal, uint64_t from, size_t count, size_t body_bytes, st
 	}
 	place_bodies(&reading, start);
 	return (int)reading.count;
+}
+
+int wal_scan(struct wal *wal, uint64_t after, int (*each)(void *context, const struct wal_record *record, struct error *error),
+             void *context, struct error *error)
+{
+	const size_t batch_entries = 512;
+	const size_t batch_bytes = 4u << 20;
+	struct wal_record *records = mem_array(batch_entries, sizeof *records);
+	struct buffer bodies = BUFFER_EMPTY;
+	int code = 0;
+	while (code == 0 && after < wal_last_index(wal)) {
+		buffer_clear(&bodies);
+		int count = wal_read(wal, after + 1, batch_entries, batch_bytes, records, &bodies, error);
+		code = count < 0 ? count : 0;
+		for (int i = 0; i < count && code == 0; i++)
+			code = each(context, &records[i], error);
+		if (count > 0)
+			after = records[count - 1].index;
+	}
+	buffer_finish(&bodies);
+	mem_free(records);
+	return code;
 }

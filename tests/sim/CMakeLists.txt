@@ -38,6 +38,7 @@ add_executable(clusterd-sim
   sim_scheduler.c
   sim_server.c
   sim_snapshot.c
+  sim_storage.c
   sim_tasks.c
   sim_tell.c
   sim_told.c

@@ -34,8 +34,7 @@
 #include "sim/flows.h"
 #include "sim/schedule.h"
 #include "sim/simulation.h"
-#include "store/vote.h"
-#include "store/wal.h"
+#include "store/witness.h"
 
 #define SIM_CATALOG "catalog.db"
 #define SIM_CLIENTS_MAX 6
@@ -126,6 +125,7 @@ struct server {
 	bool swallow;          /* the process is dead, though its code still runs: nothing of it has an effect */
 	bool gone;             /* it will not start again */
 	bool damaged;          /* a bit of its log or vote is not what was written, which may not have been noticed */
+	bool loses_file;       /* at its next start, which must notice */
 	bool failed;           /* it has said that it cannot go on */
 	bool draining;
 	bool touched;          /* something was given to the node: it takes a turn */
@@ -152,12 +152,14 @@ struct server {
 	struct fs *fs;
 	struct fs *log_fs;
 	struct faulty_vfs *vfs;
-	struct wal *wal;
+	struct store store;
+	struct wal *wal;         /* the store's */
 	struct vote_state vote;  /* as it was last given to the disk */
 	struct vote_state vote_saved; /* as it was last said to be on it */
 	struct disk_job *jobs;
 	bool disk_works;
 	bool commit_waits; /* a commit of the catalog was given and has not run */
+	msec sync_ms;            /* each sync takes this much longer */
 	msec slow_until;
 	bool hangs;              /* until then, rather than that it is slow */
 	uint64_t wal_at_checkpoint; /* size of the catalog's WAL */
@@ -194,6 +196,7 @@ struct sim {
 	struct schedule *schedule;
 	msec now;
 	uint64_t ticks;
+	bool crawling; /* all disks are slow, and nothing else goes wrong, until a leader is elected */
 	bool calm;             /* nothing fails any more */
 	bool expired;          /* history may be gone */
 	bool has_scoped_flows; /* their registration was acknowledged */
@@ -425,5 +428,9 @@ void reference_finish(struct sim *sim);
 void reference_compare(struct server *server, bool thoroughly, const char *when);
 /* The whole log into fresh catalogs, in other batches. */
 void replay_compare(struct sim *sim);
+
+/* sim_storage.c */
+void storage_crawl(struct sim *sim);
+void storage_lose_file(struct server *server);
 
 #endif

@@ -71,6 +71,10 @@ static void step_without_asking(struct raft *raft, msec now, const struct raft_e
 void __wrap_raft_step(struct raft *raft, msec now, const struct raft_event *event, struct raft_effects *ret_effects)
 {
 	switch (sim_planted) {
+	case PLANT_TIMER_UNSAVED:
+		if (event->kind == RAFT_TICK && raft->saving && now >= raft->election_deadline)
+			raft->requests_wait = false;
+		break;
 	case PLANT_VOTES_TWICE:
 		if (is_message(event, RAFT_VOTE_REQUEST) && raft->role == RAFT_FOLLOWER && !raft->saving)
 			raft->voted_for = raft->saved_vote = 0;

@@ -44,6 +44,10 @@ static void carry_on_later(struct server *server)
 		delay = sim_chance(sim, 1) ? (msec)sim_below(sim, 100) : (msec)sim_below(sim, 3);
 	if (server->slow_until > sim->now)
 		delay += server->hangs ? server->slow_until - sim->now : (msec)sim_below(sim, 1000);
+	if (server->jobs != NULL && server->jobs->kind == JOB_VOTE && server->jobs->step == 0)
+		delay += 2 * server->sync_ms; /* the file and its directory */
+	if (server->jobs != NULL && server->jobs->kind == JOB_APPEND && server->jobs->step == 2)
+		delay += server->sync_ms;
 	server->disk_works = true;
 	server_after(server, delay, carry_on, 0, 0);
 }
@@ -220,7 +224,8 @@ static int append(struct server *server, struct disk_job *job, struct error *err
 		code = wal_sync(server->wal, error);
 		for (size_t i = 0; i < job->count && code == 0; i++)
 			remember(server, &job->records[i]);
-		return code;
+		/* The log does not care whether its witness could be written. */
+		return code == 0 && faulty_fs_is_off(server->fs) ? error_set(error, ERR_IO, "the power has gone") : code;
 	default:
 		server_trace(server, "disk: synced up to %" PRIu64, last);
 		if (!early)
@@ -297,7 +302,9 @@ static int read_entries(struct server *server, struct disk_job *job, struct erro
 static int vote(struct server *server, const struct disk_job *job, struct error *error)
 {
 	if (job->step == 0)
-		return server->sim->options.plant == PLANT_VOTE_LOST && !job->identity ? 0 : vote_save(server->fs, &job->vote, error);
+		return server->sim->options.plant == PLANT_VOTE_LOST && !job->identity
+		       ? 0
+		       : store_save_vote(&server->store, &job->vote, error);
 	server->vote_saved = job->vote;
 	if (job->identity)
 		node_identity_saved(server->node);
@@ -498,7 +505,7 @@ static int check_end(struct server *server, const struct wal_recovery *recovery,
 	}
 	if (server->cutting < last)
 		last = server->cutting;
-	if (recovery->last_index < last && server->damaged)
+	if (recovery->last_index < last && server->damaged && !server->loses_file)
 		return error_set(error, ERR_CORRUPT, "the log ends before what was damaged");
 	if (recovery->last_index < last)
 		server_fail(server, "the log ends at %" PRIu64 ", but was synced up to %" PRIu64, recovery->last_index, last);
@@ -535,7 +542,7 @@ static int compare_log(struct server *server, const struct wal_recovery *recover
 		from += (uint64_t)count;
 	}
 	buffer_finish(&bodies);
-	server->damaged = false; /* or it hit what nobody needs */
+	server->damaged = server->loses_file = false; /* or it hit what nobody needs */
 	log_copy(&server->log, &server->durable);
 	return 0;
 }
@@ -581,20 +588,23 @@ int disk_start(struct server *server, struct wal_recovery *ret_recovery, struct 
 		.segment_size = 32768,
 		.first_segment_size = 8192,
 	};
-	int code = wal_open(server->log_fs, &options, &server->wal, ret_recovery, error);
+	if (server->loses_file)
+		storage_lose_file(server);
+	if (server->sim->options.plant == PLANT_LOSS_UNNOTICED)
+		faulty_fs_remove(server->fs, WITNESS_FILE);
+	int code = store_open(&server->store, server->fs, server->log_fs, &options, error);
 	if (code != 0)
 		return code;
-	code = vote_load(server->fs, &server->vote, error);
-	if (code == ERR_NOT_FOUND) {
+	server->wal = server->store.wal;
+	server->vote = server->store.vote;
+	*ret_recovery = server->store.recovery;
+	if (server->vote.node_id == 0)
 		found(server);
-		code = 0;
-	}
-	if (code == 0 && !is_after(&server->vote, &server->vote_saved) && !server->damaged)
+	if (!is_after(&server->vote, &server->vote_saved) && (!server->damaged || server->loses_file))
 		server_fail(server, "it voted for %" PRIu64 " in term %" PRIu64 ", and its disk says %" PRIu64 " in term %" PRIu64,
 		            server->vote_saved.voted_for, server->vote_saved.term, server->vote.voted_for, server->vote.term);
 	server->vote.starts++;
-	if (code == 0)
-		code = vote_save(server->fs, &server->vote, error);
+	code = store_save_vote(&server->store, &server->vote, error);
 	if (code == 0)
 		code = compare_log(server, ret_recovery, error);
 	if (code == 0)
@@ -607,6 +617,6 @@ void disk_stop(struct server *server)
 	while (server->jobs != NULL)
 		release_first(server);
 	server->disk_works = false;
-	wal_close(server->wal);
+	store_close(&server->store);
 	server->wal = NULL;
 }

@@ -242,13 +242,13 @@ static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
 	if (sim->calm)
 		return;
 	sim_after(sim, 1 + (msec)sim_below(sim, (uint64_t)sim->trouble_pause), trouble, 0, 0);
-	if ((sim->options.faults & kind) == 0)
+	if ((sim->options.faults & kind) == 0 || sim->crawling)
 		return;
 	if (kind == SIM_PAUSE)
 		server = rather_leader(sim, server, 80);
 	if (kind == SIM_PARTITION || kind == SIM_NET)
 		network(sim, kind);
-	else if (kind == SIM_MEMBERS || kind == SIM_FLIP)
+	else if (kind == SIM_MEMBERS || kind == SIM_FLIP || (kind == SIM_SLOW && sim_chance(sim, 20)))
 		machines_trouble(sim, kind);
 	else if (server_answers(server) && !server->cut_in_catalog)
 		on_server(server, kind);

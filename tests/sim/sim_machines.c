@@ -281,6 +281,13 @@ static void damage(struct server *server)
 	buffer_finish(&names);
 }
 
+/* Only its process ends: after a power failure the witness may be behind, and prove less. */
+static void lose_file(struct server *server)
+{
+	server->damaged = server->loses_file = server->touched = true;
+	server_go_down(server, DOWN_KILL);
+}
+
 /* --- agents -------------------------------------------------------------------------------------------------------- */
 
 static struct server *add_agent(struct sim *sim)
@@ -320,15 +327,19 @@ void machines_trouble(struct sim *sim, unsigned int kind)
 	uint32_t present = machines_present(sim);
 	bool room = sim->server_count < MACHINES_MAX + sim->counts[COUNT_AGENTS];
 	if (server->agent) {
-		if (server_answers(server) && sim_chance(sim, 10))
+		if (kind != SIM_SLOW && server_answers(server) && sim_chance(sim, 10))
 			agent_goes(server, kind);
 		return;
 	}
 	if (!is_stable(sim) || !server_answers(server))
 		return;
+	if (kind == SIM_SLOW) {
+		storage_crawl(sim);
+		return;
+	}
 	if (kind == SIM_FLIP) {
 		if (room && bears_a_loss(sim))
-			damage(server);
+			(sim_chance(sim, 50) ? damage : lose_file)(server);
 		return;
 	}
 	switch (sim_below(sim, 4)) {

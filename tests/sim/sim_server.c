@@ -478,6 +478,8 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.machine_version = server->machine_version,
 		.generation = server->vote.starts,
 		.dead_grace = DEAD_GRACE_MS,
+		/* In every fourth run the timeouts differ between servers, and between their lives. */
+		.election_timeout = sim->options.seed % 4 == 0 ? (msec[]){250, 1000, 2000}[sim_below(sim, 3)] : 0,
 		.seeds = seeds,
 		.seed_count = addresses_of_others(server, seeds),
 		.expect = sim->forms && server->number < sim->founder_count ? sim->founder_count : 0,

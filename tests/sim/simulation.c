@@ -33,7 +33,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"votes-twice", "old-term-committed", "prev-not-checked", "quorum-small", "two-changes", "no-first-entry",
 	"read-unconfirmed", "lease-outlived", "applied-unsynced", "stamps-not-heard", "clock-believed", "copy-without-sessions",
 	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",
-	"token-again", "report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
+	"token-again", "timer-unsaved", "loss-unnoticed", "report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
 	"group-unknown", "barrier-early", "group-alone", "late-group-kept", "drain-forgotten", "due-twice", "overlap-ignored",
 	"min-healthy-ignored", "lost-at-once", "fence-forgotten",
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",

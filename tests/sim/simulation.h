@@ -23,9 +23,9 @@ enum sim_fault {
 	SIM_PARTITION = 1 << 9,  /* some servers do not hear some others */
 	SIM_NET = 1 << 10,       /* connections break, what is sent is late, lost, doubled, out of order */
 	SIM_PAUSE = 1 << 11,     /* a process does nothing for a while, and then goes on */
-	SIM_SLOW = 1 << 12,      /* a disk is slow for a while */
+	SIM_SLOW = 1 << 12,      /* a disk is slow for a while, or all are during an election */
 	SIM_MEMBERS = 1 << 13,   /* machines join, leave and are replaced, leaders hand over */
-	SIM_FLIP = 1 << 14,      /* bits on disks flip */
+	SIM_FLIP = 1 << 14,      /* bits on disks flip, and files are lost */
 	SIM_ALL = (1 << 15) - 1
 };
 
@@ -62,6 +62,8 @@ enum sim_plant {
 	PLANT_LEASE_NOT_KEPT,     /* a lease that is said to be kept alive is not */
 	PLANT_CONDITION_IGNORED,  /* a lock is given whoever has it */
 	PLANT_TOKEN_AGAIN,        /* the version of a change is told as that of an earlier one */
+	PLANT_TIMER_UNSAVED,      /* a candidate's timer runs while its vote is being saved */
+	PLANT_LOSS_UNNOTICED,     /* a start does not compare the vote and the log with their witness */
 	/* Of the tasks of jobs. */
 	PLANT_REPORT_ONCE,        /* an end is reported once, and never again */
 	PLANT_STOP_UNTOLD,        /* who is to be stopped is told only with a new connection or leader */

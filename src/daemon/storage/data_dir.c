@@ -3,7 +3,10 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "catalog/file/copy.h"
+#include "daemon/storage/damage.h"
 #include "daemon/storage/repair.h"
+#include "daemon/storage/servers.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -55,22 +58,27 @@ static int random_bytes(void *bytes, size_t size, struct error *error)
 	return 0;
 }
 
+int data_dir_draw_node_id(uint64_t *ret_id, struct error *error)
+{
+	uint64_t number;
+	int code = random_bytes(&number, sizeof number, error);
+	if (code == 0)
+		*ret_id = number % (NODE_ID_LIMIT - 1) + 1;
+	return code;
+}
+
 /* A node without an identity gets one. Without a cluster, also a promised one, it begins a cluster of one, unless it is to join others
  * or begin one with them. */
 static int need_identity(const struct config *config, struct vote_state *vote, struct error *error)
 {
-	unsigned char bytes[24];
+	unsigned char bytes[16];
 	bool alone = config->expect == 0 && config->join_count == 0 && !config->agent;
 	bool unbound = vote->cluster_id[0] == '\0' && vote->pledged_id[0] == '\0';
 	int code = random_bytes(bytes, sizeof bytes, error);
-	if (code != 0)
+	if (code == 0 && vote->node_id == 0)
+		code = data_dir_draw_node_id(&vote->node_id, error);
+	if (code != 0 || !alone || !unbound)
 		return code;
-	if (vote->node_id == 0) {
-		memcpy(&vote->node_id, bytes + 16, sizeof vote->node_id);
-		vote->node_id = vote->node_id % (NODE_ID_LIMIT - 1) + 1;
-	}
-	if (!alone || !unbound)
-		return 0;
 	hex_encode(bytes, 16, vote->cluster_id);
 	vote->founder_count = 1;
 	vote->founders[0] = vote->node_id;
@@ -108,6 +116,23 @@ static int open_and_check(struct data_dir *data, const char *path, struct buffer
 	return code;
 }
 
+static int undo_change(const struct config *config, struct data_dir *data, const char *path, const char *change,
+                       struct error *error)
+{
+	char *cause = mem_format(CATALOG_CHANGED, change);
+	int code = repair_catalog(config, data, path, cause, false, error);
+	if (code == ERR_NOT_FOUND)
+		code = error_set(error, ERR_CONFLICT,
+		                 "%s, and no other server is known to repair %s from. To undo the change, %s. "
+		                 "To keep it, run clusterd --salvage FILE and restore FILE. See docs/operations/recovery.md",
+		                 cause, path,
+		                 data->recovery.first_index <= 1 ? "delete catalog.db, catalog.db-wal and catalog.db-shm and start "
+		                                                   "again, which rebuilds them from the Raft log"
+		                                                 : "restore a backup");
+	mem_free(cause);
+	return code;
+}
+
 static int open_catalog(const struct config *config, struct data_dir *data, const char *path, struct error *error)
 {
 	struct buffer change = BUFFER_EMPTY;
@@ -120,7 +145,7 @@ static int open_catalog(const struct config *config, struct data_dir *data, cons
 	} else if (change.size > 0) {
 		catalog_close(data->catalog);
 		data->catalog = NULL;
-		code = repair_catalog(config, data, path, buffer_string(&change), error);
+		code = undo_change(config, data, path, buffer_string(&change), error);
 		buffer_clear(&change);
 		if (code == 0)
 			code = open_and_check(data, path, &change, error);
@@ -175,7 +200,7 @@ static int check_cluster_id(struct data_dir *data, const char *path, struct erro
 	} else if (code == 0 && !slice_equal(buffer_slice(&known), own)) {
 		code = error_set(error, ERR_CORRUPT,
 		                 "%s is the catalog of cluster %.*s, but the Raft log belongs to %s%.*s: the data "
-		                 "directory mixes files from two nodes",
+		                 "directory mixes files from two nodes. Put this node's own files back, or restore a backup",
 		                 path, SLICE_ARGS(buffer_slice(&known)), own.size != 0 ? "cluster " : "no cluster",
 		                 SLICE_ARGS(own));
 		buffer_finish(&known);
@@ -281,35 +306,112 @@ int data_dir_check(const struct config *config, struct error *error)
 /* It holds everything: who may enter the directory, which may have been there before, is not to read it for that. */
 static void create_catalog(const char *path)
 {
-	int file = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0640);
+	int file = open(path, O_CREAT | O_RDWR | O_CLOEXEC, DATA_DIR_CATALOG_MODE);
 	if (file >= 0)
 		close(file); /* or SQLite says why not */
+}
+
+/* The catalog and the log must leave no gap between them. */
+static int open_whole_catalog(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+{
+	uint64_t applied = 0;
+	create_catalog(path);
+	int code = open_catalog(config, data, path, error);
+	if (code == 0 && (code = catalog_meta_number(data->catalog, "applied_index", &applied)) != 0)
+		error_set(error, code, "%s: %s", path, catalog_error(data->catalog));
+	if (code == 0 && applied + 1 < data->recovery.first_index)
+		return error_set(error, ERR_CORRUPT, "catalog.db ends at entry %" PRIu64 ", but the Raft log begins at entry %" PRIu64,
+		                 applied, data->recovery.first_index);
+	return code;
+}
+
+/* What the witness says of the catalog ends with the first write to it. */
+static int forget_stop(struct witness *witness, struct error *error)
+{
+	bool hashed = witness->catalog_hash != 0;
+	witness->catalog_hash = 0;
+	witness->suspect = false;
+	return witness_save(witness, hashed, error);
+}
+
+static int open_mended_catalog(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+{
+	struct witness *witness = disk_witness(data->disk);
+	int code = damage_check_catalog(witness, path, error);
+	if (code == 0)
+		code = forget_stop(witness, error);
+	if (code == 0)
+		code = open_whole_catalog(config, data, path, error);
+	if (code != ERR_CORRUPT)
+		return code;
+	catalog_close(data->catalog);
+	data->catalog = NULL;
+	create_catalog(path);
+	code = damage_mend_catalog(config, data, path, error);
+	if (code == 0)
+		code = forget_stop(witness, error);
+	return code == 0 ? open_whole_catalog(config, data, path, error) : code;
+}
+
+static bool has_applied_entries(const char *path)
+{
+	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
+	struct error ignored;
+	bool applied = access(path, F_OK) == 0 && catalog_facts_read(path, &facts, &ignored) == 0 && facts.applied_index > 0;
+	catalog_facts_finish(&facts);
+	return applied;
+}
+
+static int open_disk(const struct disk_options *options, struct data_dir *data, struct error *error)
+{
+	int code = disk_open(options, &data->disk, &data->vote, &data->recovery, error);
+	if (code != 0)
+		return code;
+	*options->ret_loss = data->vote.node_id == 0 ? LOSS_VOTE : LOSS_LOG;
+	if (data->vote.node_id == 0 && (data->recovery.last_index > 0 || has_applied_entries(options->catalog_path)))
+		return error_set(error, ERR_CORRUPT, "the file vote is missing");
+	return disk_witness(data->disk)->suspect ? damage_check_log(data, error) : 0;
+}
+
+/* Once the vote is mended, the log may turn out to be damaged too. */
+static int open_mended_disk(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+{
+	enum store_loss loss = LOSS_NONE;
+	struct disk_options options = {
+		.directory = config->data_dir, .catalog_path = path, .log_tail = (uint64_t)config->log_tail, .ret_loss = &loss,
+	};
+	int code = open_disk(&options, data, error);
+	for (int attempt = 0; attempt < 2 && code == ERR_CORRUPT; attempt++) {
+		disk_close(data->disk);
+		data->disk = NULL;
+		code = damage_mend_store(config, loss, error);
+		if (code == 0)
+			code = open_disk(&options, data, error);
+	}
+	return code;
 }
 
 int data_dir_open(const struct config *config, struct data_dir *data, struct error *error)
 {
 	char *path = mem_format("%s/catalog.db", config->data_dir);
-	struct disk_options options = {
-		.directory = config->data_dir, .catalog_path = path, .log_tail = (uint64_t)config->log_tail,
-	};
 	*data = (struct data_dir){0};
-	int code = disk_open(&options, &data->disk, &data->vote, &data->recovery, error);
+	int code = open_mended_disk(config, data, path, error);
 	if (code == 0)
 		code = need_identity(config, &data->vote, error);
 	if (code == 0) {
 		data->vote.starts++;
 		code = disk_keep(data->disk, &data->vote, error);
 	}
-	if (code == 0) {
-		create_catalog(path);
-		code = open_catalog(config, data, path, error);
-	}
+	if (code == 0)
+		code = open_mended_catalog(config, data, path, error);
 	if (code == 0)
 		code = fit_role(config, data, path, error);
 	if (code == 0)
 		code = check_cluster_id(data, path, error);
 	if (code == 0)
 		code = scan_log(data, path, error);
+	if (code == 0 && data->recovery.first_index > 1)
+		servers_update_file(path);
 	mem_free(path);
 	if (code == 0)
 		tell_alone(config, &data->vote);

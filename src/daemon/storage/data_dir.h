@@ -6,6 +6,8 @@
 #include "daemon/storage/disk.h"
 #include "node/node.h"
 
+#define DATA_DIR_CATALOG_MODE 0640
+
 struct data_dir {
 	struct disk *disk;
 	struct catalog *catalog;
@@ -17,9 +19,11 @@ struct data_dir {
 /* Before anything is written there: ERR_DENIED when it is the directory of a node of another user. */
 int data_dir_check(const struct config *config, struct error *error);
 /* The directory is locked and is this process's. What was opened is in `data` also when it fails: disk, catalog and facts are the
- * caller's to close. A catalog that another program has changed is repaired first (repair.h). ERR_BUSY: that cannot be done yet, or
+ * caller's to close. What is damaged or was changed is repaired first (damage.h, repair.h). ERR_BUSY: that cannot be done yet, or
  * another program holds the catalog's write lock; try again later. */
 int data_dir_open(const struct config *config, struct data_dir *data, struct error *error);
+
+int data_dir_draw_node_id(uint64_t *ret_id, struct error *error);
 
 /* Between what the vote file says and what the node knows. */
 void data_dir_identity(const struct vote_state *vote, struct node_identity *ret_identity);

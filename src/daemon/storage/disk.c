@@ -40,18 +40,18 @@ int disk_open(const struct disk_options *options, struct disk **ret_disk, struct
 	int code = open_fs(options->directory, false, &disk->fs, error);
 	if (code == 0)
 		code = open_fs(log_path, true, &disk->log_fs, error);
-	if (code == 0) {
-		code = vote_load(disk->fs, &disk->vote, error);
-		if (code == ERR_NOT_FOUND)
-			code = 0;
-	}
 	if (code == 0)
-		code = wal_open(disk->log_fs, &wal_options, &disk->wal, ret_recovery, error);
+		code = store_open(&disk->store, disk->fs, disk->log_fs, &wal_options, error);
+	if (options->ret_loss != NULL)
+		*options->ret_loss = disk->store.loss;
 	mem_free(log_path);
 	if (code != 0) {
 		disk_close(disk);
 		return code;
 	}
+	disk->wal = disk->store.wal;
+	disk->vote = disk->store.vote;
+	*ret_recovery = disk->store.recovery;
 	disk->log_size = wal_size(disk->wal);
 	disk->log_first = wal_first_index(disk->wal);
 	*ret_vote = disk->vote;
@@ -63,7 +63,7 @@ int disk_keep(struct disk *disk, const struct vote_state *state, struct error *e
 {
 	assert(disk->jobs == NULL);
 	disk->vote = *state;
-	return vote_save(disk->fs, state, error);
+	return store_save_vote(&disk->store, state, error);
 }
 
 int disk_reset(struct disk *disk, uint64_t next, struct error *error)
@@ -79,22 +79,14 @@ int disk_scan(struct disk *disk, uint64_t after,
               int (*each)(void *context, const struct wal_record *record, struct error *error), void *context,
               struct error *error)
 {
-	struct wal_record *records = mem_array(READ_ENTRIES, sizeof *records);
-	struct buffer bodies = BUFFER_EMPTY;
-	int code = 0;
 	assert(disk->jobs == NULL);
-	while (code == 0 && after < wal_last_index(disk->wal)) {
-		buffer_clear(&bodies);
-		int count = wal_read(disk->wal, after + 1, READ_ENTRIES, READ_BYTES, records, &bodies, error);
-		code = count < 0 ? count : 0;
-		for (int i = 0; i < count && code == 0; i++)
-			code = each(context, &records[i], error);
-		if (count > 0)
-			after = records[count - 1].index;
-	}
-	buffer_finish(&bodies);
-	mem_free(records);
-	return code;
+	return wal_scan(disk->wal, after, each, context, error);
+}
+
+struct witness *disk_witness(struct disk *disk)
+{
+	assert(disk->jobs == NULL);
+	return &disk->store.witness;
 }
 
 static void jobs_ready(void *context, bool readable, bool writable)
@@ -153,8 +145,7 @@ void disk_close(struct disk *disk)
 		jobs_destroy(disk->keeper);
 	if (disk->jobs != NULL)
 		jobs_destroy(disk->jobs);
-	if (disk->wal != NULL)
-		wal_close(disk->wal);
+	store_close(&disk->store);
 	if (disk->log_fs != NULL)
 		disk->log_fs->operations->destroy(disk->log_fs);
 	if (disk->fs != NULL)
@@ -371,7 +362,7 @@ static void vote_run(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
 	do
-		job->code = vote_save(job->disk->fs, &job->vote, &job->error);
+		job->code = store_save_vote(&job->disk->store, &job->vote, &job->error);
 	while (disk_job_again(job));
 	disk_job_measure(job);
 }

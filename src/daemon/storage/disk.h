@@ -7,8 +7,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "net/loop.h"
-#include "store/vote.h"
-#include "store/wal.h"
+#include "store/witness.h"
 
 struct catalog;
 struct disk;
@@ -45,6 +44,7 @@ struct disk_options {
 	uint64_t log_tail;       /* entries kept in the log behind the checkpoint, … */
 	uint64_t tail_bytes;     /* … up to so many bytes of segments; 0: DISK_TAIL_BYTES */
 	uint64_t log_bytes_max;  /* so long may the log become for the sake of a member that is behind; 0: DISK_LOG_BYTES_MAX */
+	enum store_loss *ret_loss; /* if not NULL: what ERR_CORRUPT of disk_open refers to */
 };
 
 /* Opens (makes) the log and the vote file; recovery is through when it returns. */
@@ -58,6 +58,7 @@ int disk_run(struct disk *disk, struct loop *loop, const struct disk_handler *ha
 void disk_close(struct disk *disk);
 
 /* Before disk_run, by the caller's thread. */
+struct witness *disk_witness(struct disk *disk);
 /* Durable when it returns 0. */
 int disk_keep(struct disk *disk, const struct vote_state *state, struct error *error);
 /* Empties the log so that `next` comes next; durable when it returns 0. */

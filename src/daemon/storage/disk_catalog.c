@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "catalog/file/copy.h"
+#include "daemon/storage/servers.h"
 #include "store/write_back.h"
 
 #include <assert.h>
@@ -55,6 +56,8 @@ static void checkpoint_run(struct job *base)
 	mem_free(wal);
 	if (job->code == 0)
 		job->code = catalog_checkpoint(job->disk->catalog_path, &job->applied, &job->complete, &job->error);
+	if (job->code == 0 && job->complete)
+		servers_update_file(job->disk->catalog_path);
 	if (job->code != 0 && disk_lacks_files(&job->error)) {
 		log_write(LOG_WARNING, "store", "out of file descriptors, skipping a checkpoint: %s", job->error.text);
 		job->code = 0;
@@ -129,6 +132,8 @@ static void install_run(struct job *base)
 		job->code = catalog_install(job->path, job->disk->catalog_path, INSTALL_PATIENCE_MS, &job->error);
 		job->disk->install_locked = job->code == ERR_BUSY; /* the attempt itself has waited for a second */
 	} while (disk_job_again(job) || (job->code == ERR_BUSY && !job->disk->closing));
+	if (job->code == 0)
+		servers_update_file(job->disk->catalog_path);
 }
 
 static void reset_run(struct job *base)

@@ -21,6 +21,7 @@ struct disk {
 	void *context;
 	struct fs *fs;     /* of the data directory */
 	struct fs *log_fs;
+	struct store store;
 	struct wal *wal;   /* once the disk thread runs: its own, or the loop's while it has no jobs */
 	bool uncut;        /* the same: it has entries that were to go, and takes no others */
 	struct vote_state vote;

@@ -2,17 +2,15 @@
  * installs it. repair.h explains why this is safe. */
 #include "daemon/storage/repair.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
-#include "catalog/query.h"
 #include "client/client.h"
-#include "coordinator/state/machine.h"
+#include "daemon/storage/damage.h"
+#include "daemon/storage/servers.h"
 #include "wire/crypto/secret.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,55 +20,19 @@
 #define CONNECT_MS 2000
 #define CHUNK_MS 600000 /* the first chunk arrives only when the server has copied its whole catalog */
 #define POLL_MS 100
-#define MANUAL "docs/operations/recovery.md"
 
 /* --- the other servers --------------------------------------------------------------------------------------------- */
 
-static bool is_only_server(const char *path)
-{
-	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
-	struct machine_configuration members = {0};
-	struct error ignored;
-	bool known = catalog_facts_read(path, &facts, &ignored) == 0 &&
-	             machine_configuration_parse(buffer_slice(&facts.configuration), &members);
-	catalog_facts_finish(&facts);
-	return known && members.count == 1;
-}
-
-static void append_rows(struct buffer *out, struct slice rows)
-{
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice row;
-	json_iterate(&iterator, rows);
-	while (json_next(&iterator, &key, &row)) {
-		struct json_iterator cells;
-		struct slice address;
-		json_iterate(&cells, row);
-		if (json_next(&cells, &key, &address) && json_kind(address) == JSON_STRING) {
-			json_unquote(out, address);
-			buffer_append_char(out, '\0');
-		}
-	}
-}
-
 /* Appends addresses, each ending in a NUL. The table of nodes may be what was changed, so --join counts too. */
-static void list_servers(const struct config *config, const char *path, uint64_t self, struct buffer *out)
+static void list_servers(const struct config *config, const char *path, uint64_t self, bool damaged, struct buffer *out)
 {
-	struct query_reader *reader = NULL;
-	struct query_result result = {0};
-	struct error ignored;
+	if (!damaged && servers_only_one(path))
+		return;
 	for (size_t i = 0; i < config->join_count; i++)
 		buffer_append(out, config->join[i], strlen(config->join[i]) + 1);
-	char *sql = mem_format("SELECT address FROM node WHERE role = 'server' AND state <> 'left' AND id <> %" PRIu64
-	                       " ORDER BY state <> 'alive', id",
-	                       self);
-	if (query_reader_open(path, &reader, &ignored) == 0 &&
-	    query_run(reader, sql, NULL, 0, 0, 0, &result, &ignored) == 0)
-		append_rows(out, buffer_slice(&result.rows));
-	query_result_finish(&result);
-	query_reader_close(reader);
-	mem_free(sql);
+	servers_from_catalog(path, self, out);
+	if (damaged)
+		servers_from_file(path, out);
 }
 
 /* The client token that this node wrote when it last ran. All nodes derive it from the cluster secret. */
@@ -195,7 +157,9 @@ static int check_snapshot(const struct data_dir *data, const char *copy, struct 
 	return 0;
 }
 
-static int install(struct data_dir *data, const char *copy, const char *path, uint64_t term, struct error *error)
+/* `damaged` is the data directory if SQLite cannot be trusted to write to the old file, and NULL otherwise. */
+static int install(struct data_dir *data, const char *copy, const char *path, const char *damaged, uint64_t term,
+                   struct error *error)
 {
 	int code = 0;
 	/* A server's term is never below that of its last entry. */
@@ -204,13 +168,20 @@ static int install(struct data_dir *data, const char *copy, const char *path, ui
 		data->vote.voted_for = 0;
 		code = disk_keep(data->disk, &data->vote, error);
 	}
+	if (code == 0 && damaged != NULL) {
+		code = damage_set_catalog_aside(damaged, error);
+		if (code == 0)
+			code = catalog_copy(copy, path, error);
+		chmod(path, DATA_DIR_CATALOG_MODE);
+		return code;
+	}
 	if (code == 0)
 		code = catalog_wal_sync(path, error);
 	return code == 0 ? catalog_install(copy, path, 0, error) : code;
 }
 
 static int repair_from(const struct config *config, struct data_dir *data, const char *path, const char *address,
-                       struct error *error)
+                       bool damaged, struct error *error)
 {
 	struct catalog_facts facts = CATALOG_FACTS_EMPTY;
 	char *directory = mem_format("%s/snapshot", config->data_dir); /* emptied at every start */
@@ -220,7 +191,7 @@ static int repair_from(const struct config *config, struct data_dir *data, const
 	if (code == 0)
 		code = check_snapshot(data, copy, &facts, error);
 	if (code == 0)
-		code = install(data, copy, path, facts.applied_term, error);
+		code = install(data, copy, path, damaged ? config->data_dir : NULL, facts.applied_term, error);
 	if (code != 0)
 		error_prefix(error, "%s", address);
 	catalog_facts_finish(&facts);
@@ -230,38 +201,25 @@ static int repair_from(const struct config *config, struct data_dir *data, const
 	return code;
 }
 
-static int refuse(const struct data_dir *data, const char *path, const char *change, struct error *error)
-{
-	const char *undo = data->recovery.first_index <= 1
-	                           ? "delete catalog.db, catalog.db-wal and catalog.db-shm and start again, which "
-	                             "rebuilds them from the Raft log"
-	                           : "restore a backup";
-	return error_set(error, ERR_CONFLICT,
-	                 CATALOG_CHANGED ", and no other server is known to repair %s from. To undo the change, %s. "
-	                                 "To keep it, run clusterd --salvage FILE and restore FILE. See " MANUAL,
-	                 change, path, undo);
-}
-
-int repair_catalog(const struct config *config, struct data_dir *data, const char *path, const char *change,
-                   struct error *error)
+int repair_catalog(const struct config *config, struct data_dir *data, const char *path, const char *cause,
+                   bool damaged, struct error *error)
 {
 	struct buffer servers = BUFFER_EMPTY;
-	struct error cause = {0};
-	if (!is_only_server(path))
-		list_servers(config, path, data->vote.node_id, &servers);
-	int code = servers.size == 0 ? refuse(data, path, change, error) : ERR_BUSY;
+	struct error failure = {0};
+	list_servers(config, path, data->vote.node_id, damaged, &servers);
+	int code = servers.size == 0 ? ERR_NOT_FOUND : ERR_BUSY;
 	for (size_t at = 0; at < servers.size && code != 0 && !is_asked_to_stop();
 	     at += strlen(servers.data + at) + 1) {
-		if (repair_from(config, data, path, servers.data + at, &cause) == 0) {
-			log_write(LOG_WARNING, "catalog", CATALOG_CHANGED "; replaced it with a snapshot from %s",
-			          change, servers.data + at);
+		if (repair_from(config, data, path, servers.data + at, damaged, &failure) == 0) {
+			log_write(LOG_WARNING, "catalog", "%s; replaced it with a snapshot from %s", cause,
+			          servers.data + at);
 			code = 0;
 		}
 	}
 	if (code == ERR_BUSY)
 		error_set(error, code,
-		          CATALOG_CHANGED "; waiting for a snapshot from another server, see " MANUAL " (%s)", change,
-		          cause.text);
+		          "%s; waiting for a snapshot from another server, see docs/operations/recovery.md (%s)", cause,
+		          failure.text);
 	buffer_finish(&servers);
 	return code;
 }

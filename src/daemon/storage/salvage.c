@@ -1,10 +1,12 @@
 #include "daemon/storage/salvage.h"
 
+#include "base/log.h"
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "catalog/file/copy.h"
 #include "coordinator/state/machine.h"
-#include "daemon/storage/disk.h"
+#include "daemon/storage/damage.h"
+#include "daemon/storage/remains.h"
 #include "store/lock.h"
 #include "wire/commands/command.h"
 
@@ -18,6 +20,7 @@ struct salvaging {
 	struct machine *machine;
 	struct arena arena;
 	struct salvaged salvaged;
+	bool failed;      /* an entry could be read, but not applied */
 	unsigned pending; /* applied in the transaction that is open */
 };
 
@@ -43,10 +46,13 @@ static int apply(void *context, const struct wal_record *record, struct error *e
 		code = machine_apply(salvaging->machine, record->index, record->term, &command, error);
 	arena_reset(&salvaging->arena);
 	if (code != 0) {
+		salvaging->failed = true;
 		error_prefix(error, "Raft log entry %" PRIu64, record->index);
 		return code;
 	}
-	return salvaging->pending < BATCH_ENTRIES ? 0 : commit(salvaging, error);
+	code = salvaging->pending < BATCH_ENTRIES ? 0 : commit(salvaging, error);
+	salvaging->failed = code != 0;
+	return code;
 }
 
 /* The catalog is new: it begins as the node's did. */
@@ -60,16 +66,27 @@ static int found(struct machine *machine, const struct vote_state *vote, struct 
 	return machine_found(machine, slice_of(vote->cluster_id), members, vote->founder_count, error);
 }
 
-static int apply_log(struct disk *disk, struct catalog *catalog, const struct vote_state *vote,
-                     struct salvaged *ret_salvaged, struct error *error)
+/* Damage in the log ends the salvage early, and is noted in `remains`. */
+static int apply_readable(struct remains *remains, struct salvaging *salvaging, struct error *error)
+{
+	if (remains->wal == NULL)
+		return 0;
+	int code = wal_scan(remains->wal, machine_applied_index(salvaging->machine), apply, salvaging, error);
+	if (salvaging->failed || (code != ERR_CORRUPT && code != ERR_NOT_FOUND))
+		return code;
+	remains->log_damage = *error;
+	return 0;
+}
+
+static int apply_log(struct remains *remains, struct catalog *catalog, struct salvaged *ret_salvaged, struct error *error)
 {
 	struct salvaging salvaging = {0};
 	int code = machine_create(catalog, &salvaging.machine, error);
 	if (code != 0)
 		return code;
-	code = found(salvaging.machine, vote, error);
+	code = found(salvaging.machine, &remains->vote, error);
 	if (code == 0)
-		code = disk_scan(disk, machine_applied_index(salvaging.machine), apply, &salvaging, error);
+		code = apply_readable(remains, &salvaging, error);
 	if (code == 0)
 		code = commit(&salvaging, error);
 	*ret_salvaged = (struct salvaged){machine_applied_index(salvaging.machine), machine_applied_term(salvaging.machine)};
@@ -78,25 +95,60 @@ static int apply_log(struct disk *disk, struct catalog *catalog, const struct vo
 	return code;
 }
 
-/* A catalog that is lost is made again from the log, when that is whole. */
-static int copy_catalog(const char *data_dir, const char *work, struct error *error)
+/* A catalog that is lost or damaged is made again from the log, when that is whole. */
+static int copy_catalog(const struct remains *remains, const char *data_dir, const char *work, struct error *error)
 {
 	char *path = mem_format("%s/catalog.db", data_dir);
-	int code = access(path, F_OK) == 0 ? catalog_copy(path, work, error) : 0;
+	struct witness thorough = remains->witness;
+	thorough.suspect = true;
+	bool whole_log = remains->wal != NULL && wal_first_index(remains->wal) <= 1;
+	bool damaged = damage_check_catalog(&thorough, path, error) != 0;
+	int code = 0;
+	if (damaged)
+		log_write(LOG_WARNING, "catalog", "%s; %s", error->text,
+		          whole_log ? "using only the Raft log" : "the salvaged data may be wrong");
+	if (!(damaged && whole_log) && access(path, F_OK) == 0) {
+		code = catalog_copy(path, work, error);
+		if (code == 0 && damaged)
+			code = catalog_check(work, error);
+	}
+	if (code == ERR_CORRUPT)
+		error_prefix(error, "nothing can be salvaged, so restore a backup");
 	mem_free(path);
 	return code;
 }
 
-static int complete_copy(struct disk *disk, const char *work, const struct vote_state *vote,
-                         struct salvaged *ret_salvaged, struct error *error)
+static int complete_copy(struct remains *remains, const char *work, struct salvaged *ret_salvaged, struct error *error)
 {
 	struct catalog *catalog;
 	int code = catalog_open(work, NULL, &catalog, error);
 	if (code != 0)
 		return code;
-	code = apply_log(disk, catalog, vote, ret_salvaged, error);
+	code = apply_log(remains, catalog, ret_salvaged, error);
 	catalog_close(catalog);
 	return code;
+}
+
+static int report_losses(const struct remains *remains, uint64_t last, struct error *error)
+{
+	const char *damage = remains->log_damage.text;
+	if (last == 0 && damage[0] != '\0')
+		return error_set(error, ERR_NOT_FOUND, "nothing can be salvaged, so restore a backup: the catalog is empty, and %s",
+		                 damage);
+	if (last < remains->witness.log_end)
+		log_write(LOG_WARNING, "store", "entries %" PRIu64 " to %" PRIu64 " of the Raft log are lost%s%s", last + 1,
+		          remains->witness.log_end, damage[0] != '\0' ? ": " : "", damage);
+	else if (damage[0] != '\0')
+		log_write(LOG_WARNING, "store", "%s; any entries after %" PRIu64 " are lost", damage, last);
+	return 0;
+}
+
+static bool has_file(const char *directory, const char *name)
+{
+	char *path = mem_format("%s/%s", directory, name);
+	bool exists = access(path, F_OK) == 0;
+	mem_free(path);
+	return exists;
 }
 
 static void remove_work(const char *work)
@@ -111,39 +163,31 @@ static void remove_work(const char *work)
 
 int salvage(const char *data_dir, const char *file, struct salvaged *ret_salvaged, struct error *error)
 {
-	char *catalog_path = mem_format("%s/catalog.db", data_dir);
-	char *work = mem_format("%s.salvaging", file);
-	char *vote_path = mem_format("%s/vote", data_dir);
-	struct disk_options options = {.directory = data_dir, .catalog_path = catalog_path};
-	struct disk *disk = NULL;
-	struct vote_state vote;
-	struct wal_recovery recovery;
+	struct remains remains;
 	struct salvaged salvaged = {0};
-	int lock = -1;
-	int code = 0;
-	if (access(vote_path, F_OK) != 0)
-		code = error_set(error, ERR_NOT_FOUND, "%s is not a clusterd data directory", data_dir);
-	else if (access(file, F_OK) == 0)
-		code = error_set(error, ERR_EXISTS, "%s already exists", file);
+	int lock;
+	if (!has_file(data_dir, "vote") && !has_file(data_dir, "catalog.db") && !has_file(data_dir, WITNESS_FILE))
+		return error_set(error, ERR_NOT_FOUND, "%s is not a clusterd data directory", data_dir);
+	if (access(file, F_OK) == 0)
+		return error_set(error, ERR_EXISTS, "%s already exists", file);
+	int code = lock_take(data_dir, &lock, error);
+	if (code != 0)
+		return code;
+	char *work = mem_format("%s.salvaging", file);
+	remove_work(work);
+	code = remains_open(data_dir, &remains, error);
 	if (code == 0)
-		code = lock_take(data_dir, &lock, error);
+		code = copy_catalog(&remains, data_dir, work, error);
 	if (code == 0)
-		code = disk_open(&options, &disk, &vote, &recovery, error);
-	if (code == 0) {
-		remove_work(work);
-		code = copy_catalog(data_dir, work, error);
-		if (code == 0)
-			code = complete_copy(disk, work, &vote, &salvaged, error);
-		if (code == 0)
-			code = catalog_copy(work, file, error);
-		remove_work(work);
-	}
-	disk_close(disk);
-	if (lock >= 0)
-		lock_release(lock);
-	mem_free(catalog_path);
+		code = complete_copy(&remains, work, &salvaged, error);
+	if (code == 0)
+		code = report_losses(&remains, salvaged.index, error);
+	if (code == 0)
+		code = catalog_copy(work, file, error);
+	remove_work(work);
+	remains_close(&remains);
+	lock_release(lock);
 	mem_free(work);
-	mem_free(vote_path);
 	if (code == 0)
 		*ret_salvaged = salvaged;
 	return code;

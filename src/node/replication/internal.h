@@ -34,9 +34,9 @@ struct replica {
 	uint64_t batch_last; /* of the batch that is at the disk */
 	uint64_t batch_cuts; /* how often the log had been cut when it was given */
 	uint64_t cuts;
-	msec batch_since;    /* when it was given */
-	msec sync_times[3];  /* of the last batches */
-	msec read_patience;  /* reads.c */
+	msec batch_since;   /* when it was given */
+	msec sync_times[3]; /* of the last batches */
+	msec read_patience; /* reads.c */
 	msec election_timeout;
 	size_t unapplied_bytes; /* of entries in memory */
 	bool disk_busy;

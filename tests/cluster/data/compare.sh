@@ -29,6 +29,7 @@ until_true "they are the next time" compared_after c "$(number_of a compared_ind
 # One byte, where SQLite finds nothing wrong with it.
 stop_member c
 sqlite3 -cmd ".dbconfig enable_trigger off" "$work/c/catalog.db" "UPDATE kv SET value = CAST('grey' AS BLOB) WHERE key = 'color'" || fail "c's catalog cannot be changed"
+rm "$work/c/witness" # or the start would notice the change
 restart c
 ended() { ! kill -0 "${pid_of[c]}" 2>/dev/null; }
 until_true "the server with other tables ends" ended

@@ -182,8 +182,8 @@ static void files_of_two_nodes_are_refused(void **state)
 	assert_int_equal(unlink(vote), 0);
 	mem_free(vote);
 	config.expect = 3;
-	assert_int_equal(refusal(), ERR_CORRUPT);
-	assert_non_null(strstr(error.text, "no cluster"));
+	assert_int_equal(refusal(), ERR_CONFLICT);
+	assert_non_null(strstr(error.text, "vote is missing"));
 }
 
 static void agent_that_becomes_a_server_begins_with_an_empty_catalog(void **state)
@@ -303,8 +303,9 @@ static void log_that_begins_too_late_is_refused(void **state)
 	apply_up_to(data.catalog, 7, 4);
 	close_data();
 	write_log(9, 12, 4);
-	assert_int_equal(refusal(), ERR_NOT_FOUND);
-	assert_non_null(strstr(error.text, "starts at 9"));
+	assert_int_equal(refusal(), ERR_CONFLICT);
+	assert_non_null(strstr(error.text, "begins at entry 9"));
+	assert_non_null(strstr(error.text, "restore a backup"));
 }
 
 /* --- death within an installation ---------------------------------------------------------------------------------- */

@@ -11,7 +11,6 @@
 #include <endian.h>
 #include <xxhash.h>
 
-#define VOTE_SIZE 216
 #define VOTE_SIZE_1 88
 
 static struct error error;
