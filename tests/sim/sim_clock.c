@@ -23,11 +23,15 @@ static struct server *find_leader(const struct sim *sim)
 	return NULL;
 }
 
+/* They follow one time source, so they agree afterwards. */
 static void move_clocks(struct sim *sim, msec by)
 {
+	msec latest = 0;
 	sim_trace(sim, "--- all clocks move by %lld ms", (long long)by);
 	for (uint32_t i = 0; i < sim->server_count; i++)
-		sim->servers[i]->wall_offset += by;
+		latest = server_wall(sim->servers[i]) > latest ? server_wall(sim->servers[i]) : latest;
+	for (uint32_t i = 0; i < sim->server_count; i++)
+		sim->servers[i]->wall_offset += latest + by - server_wall(sim->servers[i]);
 }
 
 static bool follows_clocks(const struct sim *sim)
@@ -40,7 +44,8 @@ static bool follows_clocks(const struct sim *sim)
 		if (job->next_ms > server_wall(leader) + DAY_MS)
 			return false;
 	}
-	return ahead < SLACK_MS && ahead > -SLACK_MS;
+	return ahead < SLACK_MS && ahead > -SLACK_MS &&
+	       machine_time(leader->node->machine) < server_wall(leader) + SLACK_MS;
 }
 
 static int64_t ask(struct server *server, const char *sql)

@@ -4,6 +4,7 @@
 #include "node/cluster/internal.h"
 
 #define WRONG_MS 10000 /* a smaller difference is absorbed by letting time run slower */
+#define SLACK_MS 60000 /* the clock may have been slightly ahead before its jump */
 
 static msec time_ahead(const struct node *node)
 {
@@ -35,7 +36,7 @@ static bool undoes_jump(const struct node *node)
 {
 	msec ahead = time_ahead(node);
 	msec jumped = machine_jumped_since(node->machine, node_wall(node));
-	return ahead > WRONG_MS && jumped > 0 && ahead <= jumped + WRONG_MS;
+	return ahead > WRONG_MS && jumped > 0 && ahead <= jumped + SLACK_MS;
 }
 
 void correction_turn(struct node *node)
