@@ -11,7 +11,8 @@
 #define DEADLINE(column) " " #column " = iif(" #column " > ?1, max(" #column " - ?2, ?1), " #column ")"
 #define RECENT "(finished_ms IS NULL OR finished_ms > ?1)"
 #define OF_RECENT "instance IN (SELECT id FROM pi_instance WHERE " RECENT ")"
-#define EARLIER_SLEEP "(kind = 'sleep' AND called_ms <= ?1)"
+/* A wait for a signal may also have a timer that is due at once, which is no timeout. */
+#define EARLIER_WAIT "(called_ms <= ?1 AND (kind = 'sleep' OR (kind = 'signal' AND due_ms > ?1 + ?2)))"
 
 static const char floor_sql[] =
 	"SELECT max(1, ifnull((SELECT max(finished_ms) FROM pi_instance WHERE finished_ms <= ?1), 0),"
@@ -24,11 +25,11 @@ static const char floor_sql[] =
 /* clang-format off */
 static const char *const updates[] = {
 	"UPDATE timer SET" DEADLINE(due_ms) " WHERE NOT EXISTS"
-	" (SELECT 1 FROM pi_call AS c WHERE c.instance = timer.instance AND c.ref = timer.ref AND " EARLIER_SLEEP ")"
+	" (SELECT 1 FROM pi_call AS c WHERE c.instance = timer.instance AND c.ref = timer.ref AND " EARLIER_WAIT ")"
 	" AND NOT (ref = 0 AND EXISTS"
 	" (SELECT 1 FROM pi_instance WHERE id = timer.instance AND phase = 'delayed' AND started_ms <= ?1))",
 	"UPDATE pi_instance SET" DEADLINE(due_ms) " WHERE " RECENT " AND started_ms > ?1 AND due_ms > ?1",
-	"UPDATE pi_call SET" DEADLINE(due_ms) " WHERE " OF_RECENT " AND due_ms > ?1 AND NOT " EARLIER_SLEEP,
+	"UPDATE pi_call SET" DEADLINE(due_ms) " WHERE " OF_RECENT " AND due_ms > ?1 AND NOT " EARLIER_WAIT,
 	"UPDATE pi_call SET" EVENT(called_ms) "," EVENT(started_ms) "," EVENT(returned_ms)
 	" WHERE " OF_RECENT " AND (called_ms > ?1 OR started_ms > ?1 OR returned_ms > ?1)",
 	"UPDATE pi_history SET" EVENT(time_ms) " WHERE " OF_RECENT " AND time_ms > ?1",
@@ -75,5 +76,25 @@ int catalog_shift_times(struct catalog *catalog, struct time_shift *shift)
 		result = run(catalog, floor_sql, shift);
 	for (size_t i = 0; i < sizeof updates / sizeof updates[0] && result == 0; i++)
 		result = run(catalog, updates[i], shift);
+	return result;
+}
+
+int catalog_timers_from_ref(struct catalog *catalog, uint32_t first_ref, struct buffer *ret_timers)
+{
+	static const char sql[] = "SELECT due_ms, instance, ref FROM timer WHERE ref >= ?1 ORDER BY instance, ref";
+	sqlite3_stmt *statement = NULL;
+	int code = sqlite3_prepare_v2(catalog->database, sql, -1, &statement, NULL);
+	if (code == SQLITE_OK)
+		bind_number(statement, 1, first_ref);
+	while ((code == SQLITE_OK || code == SQLITE_ROW) && (code = sqlite3_step(statement)) == SQLITE_ROW) {
+		const struct catalog_timer timer = {
+			.due = (msec)column_number(statement, 0),
+			.instance = column_number(statement, 1),
+			.ref = (uint32_t)column_number(statement, 2),
+		};
+		buffer_append(ret_timers, &timer, sizeof timer);
+	}
+	int result = code == SQLITE_DONE ? 0 : catalog_failure(catalog, code, "read");
+	sqlite3_finalize(statement);
 	return result;
 }

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "catalog/tables/times.h"
+#include "coordinator/state/code_internal.h"
 #include "coordinator/state/internal.h"
 
 #define META_CLOCK "clock" /* [offset, from, to, from, to, ...]; absent until one of them exists */
@@ -141,6 +142,34 @@ static void shift_deadline(const struct time_shift *shift, msec *time)
 	*time = deadline_shifted(shift, *time);
 }
 
+static bool is_earlier_wait(const struct call *call, const struct time_shift *shift)
+{
+	return call->called_ms <= shift->now &&
+	       (call->kind == INSTANCE_CALL_SLEEP ||
+	        (call->kind == INSTANCE_CALL_SIGNAL && call->due_ms > shift->now + shift->back));
+}
+
+/* The activation of a function has no row. Its deadline is in the saved state of its instance, which may not be loaded. */
+static int shift_activations(struct machine *machine)
+{
+	struct buffer timers = BUFFER_EMPTY;
+	struct error error;
+	int code = catalog_timers_from_ref(machine->catalog, ACTIVATION_REF_FIRST, &timers);
+	for (size_t at = 0; at < timers.size && code == 0; at += sizeof(struct catalog_timer)) {
+		struct catalog_timer timer;
+		struct running *running = NULL;
+		memcpy(&timer, timers.data + at, sizeof timer);
+		code = machine_load(machine, timer.instance, &running, &error);
+		struct call *activation = code == 0 ? machine_call(machine, timer.instance, timer.ref) : NULL;
+		if (activation == NULL)
+			continue;
+		activation->due_ms = timer.due;
+		code_dirty(machine, running->code);
+	}
+	buffer_finish(&timers);
+	return code;
+}
+
 static void shift_instances(struct machine *machine, const struct time_shift *shift)
 {
 	for (struct running *running = machine->instances; running != NULL; running = running->hh.next) {
@@ -148,7 +177,7 @@ static void shift_instances(struct machine *machine, const struct time_shift *sh
 			shift_deadline(shift, &running->due_ms);
 		shift_event(shift, &running->started_ms);
 		for (struct call *call = running->calls; call != NULL; call = call->next) {
-			if (call->kind != INSTANCE_CALL_SLEEP || call->called_ms > shift->now)
+			if (!is_earlier_wait(call, shift))
 				shift_deadline(shift, &call->due_ms);
 			shift_event(shift, &call->called_ms);
 			shift_event(shift, &call->started_ms);
@@ -214,5 +243,5 @@ int apply_correct_clock(struct machine *machine, msec time)
 	machine->now = time;
 	effect_add(machine, EFFECT_TIMERS_CHANGED, 0);
 	effect_add(machine, EFFECT_CLOCK_CORRECTED, 0);
-	return 0;
+	return shift_activations(machine);
 }

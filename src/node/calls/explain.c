@@ -53,6 +53,10 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		buffer_append_string(message, "the workflow is paused");
 		return "paused";
 	}
+	if (machine_settings(node->machine)->paused) {
+		buffer_append_string(message, "the cluster is paused (setting paused)");
+		return "paused";
+	}
 	switch (obstacle) {
 	case OBSTACLE_NO_PLACE:
 		return explain_no_place(node, call, message);

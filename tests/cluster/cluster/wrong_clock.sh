@@ -23,7 +23,7 @@ set_clocks() { echo "$1" >"$work/offset.new" && mv "$work/offset.new" "$work/off
 soon() { echo $((($(date +%s) + 600) * 1000)); }
 schedule_is_ahead() { is a 1 "SELECT next_ms > $(soon) AS n FROM job WHERE type = 'periodic'"; }
 schedule_is_due() { is a 1 "SELECT next_ms < $(soon) AS n FROM job WHERE type = 'periodic'"; }
-accepts() { "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/$1" sql "SELECT 1" >/dev/null 2>&1; }
+accepts() { "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/$1.token" sql "SELECT 1" >/dev/null 2>&1; }
 refuses() { ! accepts "$1"; }
 tells() { [[ $(of a status) == *"$1"* ]]; }
 last_stamp() { value_of a "SELECT value FROM meta WHERE key = 'last_stamp'"; }
@@ -39,13 +39,13 @@ of a workflow start --wait Nap 1ms >/dev/null || fail "the workflow fails"
 long=$(of a workflow start Nap 1000d)
 due_of() { value_of a "SELECT due_ms FROM timer WHERE instance = $1"; }
 long_due=$(due_of "$long")
-of a token create monthly --role read --ttl 30d >monthly
+of a token create monthly --role read --ttl 30d >monthly.token
 of a setting set compare_every 1s
 
 set_clocks +400d
 until_true "the schedule follows the wrong clocks" schedule_is_ahead
 until_true "a token expires by them" refuses monthly
-of a token create hourly --role read --ttl 1h >hourly
+of a token create hourly --role read --ttl 1h >hourly.token
 nap=$(of a workflow start Nap 5m)
 stamp=$(last_stamp)
 set_clocks +0
@@ -87,7 +87,7 @@ run_job a tick >/dev/null
 until_true "its schedule is ahead" schedule_is_ahead
 set_clocks +0
 until_true "status suggests the command" tells "clusterctl time correct"
-of a token create brief --role read --ttl 1s >brief
+of a token create brief --role read --ttl 1s >brief.token
 of a time correct || fail "the time is not corrected"
 same "the problem is gone" "$(status_field a problem)" ""
 until_true "the schedule follows" schedule_is_due

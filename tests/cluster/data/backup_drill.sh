@@ -70,7 +70,8 @@ restart new
 until_true "it is ready after a restart" agree new
 sleep 2 # two times of the schedule
 same "no task is placed" "$(value_of new "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL")" 0
-[ ! -e ticks ] && [ ! -e steps ] || fail "a schedule or a step has run"
+[ ! -e ticks ] || fail "the schedule has fired"
+[ ! -e steps ] || fail "the step has run"
 
 of new setting set paused false || fail "it cannot be resumed"
 same "the step runs after resuming" "$(of new workflow wait "$instance")" '"content"'

@@ -52,7 +52,8 @@ cat /dev/zero >>"$data/filler" 2>/dev/null
 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 --name test >>node.log 2>&1 &
 node=$!
 until_true "a node that starts on a full disk waits" grep -q "will restart when disk space is available" node.log
-kill -0 "$pid" && [ -s "$directory/data" ] || fail "a small task has been evicted"
+kill -0 "$pid" || fail "a small task has been killed"
+[ -s "$directory/data" ] || fail "its files have been deleted"
 rm "$data/filler"
 ctl status --wait >/dev/null || fail "the node does not start when there is space"
 kill -0 "$pid" || fail "the task has ended"

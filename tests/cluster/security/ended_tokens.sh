@@ -9,14 +9,14 @@ PATH=$(dirname "$CLUSTERCTL"):$PATH start_node
 cd "$work" || exit 1
 with() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file "$@"; }
 
-ctl token create viewer --role read >viewer
+ctl token create viewer --role read >viewer.token
 ctl sql "SELECT 'private'" >/dev/null
 for query in "SELECT sql FROM sqlite_stmt" "SELECT count(*) FROM main.SQLITE_STMT WHERE sql LIKE '%private%'"; do
-	has "$query is refused" "$(with viewer sql "$query" 2>&1)" "prohibited"
+	has "$query is refused" "$(with viewer.token sql "$query" 2>&1)" "prohibited"
 done
 
-ctl token create brief --role read --ttl 1s >brief
-is_refused() { ! with brief job list >said 2>&1; }
+ctl token create brief --role read --ttl 1s >brief.token
+is_refused() { ! with brief.token job list >said 2>&1; }
 until_true "a token expires" is_refused
 has "the message names expiry" "$(cat said)" "expired"
 same "and does not recommend the cluster's token" "$(grep -c DIR/token said)" 0
@@ -55,7 +55,7 @@ ctl lock taken -- sh -c "touch held; exec sleep 100" &
 ctl topic publish others <&3 2>/dev/null &
 ctl collection publish shared <&3 2>/dev/null &
 until_true "another client holds a lock" test -e held
-ctl token create leaver --role admin >leaver
+ctl token create leaver --role admin >leaver.token
 commands=(
 	"workflow wait $id" "workflow history $id --follow" "workflow logs $id --follow" "workflow start --wait Waits"
 	"run long.flow" "worker run --process Served -- cat" "job wait sleeper" "job logs sleeper --follow"
@@ -68,7 +68,7 @@ commands=(
 for i in "${!commands[@]}"; do
 	# shellcheck disable=SC2086 # words
 	(
-		with leaver --timeout 5m ${commands[i]} <&3 >/dev/null 2>"said.$i"
+		with leaver.token --timeout 5m ${commands[i]} <&3 >/dev/null 2>"said.$i"
 		echo $? >"code.$i"
 	) &
 done

@@ -1,6 +1,9 @@
 /* Jumps and corrections of the state machine's time. The fixture's `now` is the timestamp, which never goes back. */
 #include "machine_fixture.h"
 
+#include "coordinator/state/code.h"
+#include "workflow/code/declaration.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -114,6 +117,28 @@ static void history_keeps_its_order_and_expires(void **state)
 	assert_tells(fixture, "SELECT count(*) FROM pi_instance", "0");
 }
 
+static void a_blocked_function_follows_a_correction(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"workflows\":[{\"name\":\"Code\"}]}")};
+	struct running *running;
+	machine_fixture_apply(
+		fixture, &(struct command){.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}});
+	msec right = fixture->now;
+	passes(fixture, YEAR);
+	uint64_t id = starts(fixture, "Code", "{}");
+	assert_int_equal(machine_load(fixture->machine, id, &running, NULL), 0);
+	uint32_t ref = running->calls->ref;
+	assert_true(ref_is_activation(ref));
+	fails(fixture, id, ref, 1 << 16 | 1, "lost");
+	assert_tells(fixture, "SELECT count(*) FROM timer", "1");
+	corrects(fixture, right);
+	machine_fixture_reload(fixture);
+	passes(fixture, MINUTE);
+	assert_int_equal(machine_load(fixture->machine, id, &running, NULL), 0);
+	assert_int_equal(running->calls->state, CALL_READY);
+}
+
 static void a_correction_never_moves_time_ahead(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -129,6 +154,7 @@ int main(void)
 		MACHINE_TEST(short_jumps_do_not_displace_a_long_one),
 		MACHINE_TEST(timers_follow_a_correction),
 		MACHINE_TEST(history_keeps_its_order_and_expires),
+		MACHINE_TEST(a_blocked_function_follows_a_correction),
 		MACHINE_TEST(a_correction_never_moves_time_ahead),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
