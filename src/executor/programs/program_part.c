@@ -81,10 +81,15 @@ static int fails(const char *what, const struct part *part, struct error *error)
 	                 strerror(failure));
 }
 
-bool program_has_room(const char *directory, uint64_t size)
+bool program_will_have_room(const char *directory, uint64_t size, uint64_t freed)
 {
 	struct statvfs room;
-	return statvfs(directory, &room) != 0 || room_bytes(&room) >= size + ROOM_LEFT;
+	return statvfs(directory, &room) != 0 || room_bytes(&room) + freed >= size + ROOM_LEFT;
+}
+
+bool program_has_room(const char *directory, uint64_t size)
+{
+	return program_will_have_room(directory, size, 0);
 }
 
 static int make(struct part *part, struct error *error)

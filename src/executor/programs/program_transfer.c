@@ -212,10 +212,19 @@ static uint64_t copied_bytes(const struct move *move, size_t count)
 	return bytes;
 }
 
+/* On an agent, a linked file is deleted from the store after its step, so its space comes back, too. */
+static uint64_t occupied_bytes(const struct move *move)
+{
+	uint64_t bytes = copied_bytes(move, move->at);
+	for (size_t i = 0; i < move->at && move->programs->agent; i++)
+		bytes += move->transfer->items[i].linked ? move->transfer->items[i].id.size : 0;
+	return bytes;
+}
+
 static void finish(struct move *move)
 {
 	if (!move->transfer->collects && !move->transfer->lasting && !move->programs->closing)
-		room_occupy(move->programs, move->transfer->directory, copied_bytes(move, move->at));
+		room_occupy(move->programs, move->transfer->directory, occupied_bytes(move));
 	TAILQ_REMOVE(&move->programs->moves, move, link);
 	if (move->transfer->collects && move->from >= 0)
 		program_remove(move->programs->jobs, move->part);
@@ -287,18 +296,19 @@ static uint64_t occupied_by_others(const struct move *move)
 {
 	struct programs *programs = move->programs;
 	const struct move *other;
+	uint64_t copies = programs->agent ? 2 : 1; /* an agent also deletes the one in its store */
 	evict_cached(programs);
 	uint64_t occupied = room_occupied(programs);
 	TAILQ_FOREACH (other, &programs->moves, link) {
 		if (other != move && is_placing(other) && !other->transfer->lasting)
-			occupied += copied_bytes(other, other->transfer->count);
+			occupied += copies * copied_bytes(other, other->transfer->count);
 	}
 	return occupied;
 }
 
 static bool will_fit(const struct move *move, uint64_t occupied)
 {
-	return program_has_room(move->programs->directory, move->needed > occupied ? move->needed - occupied : 0);
+	return program_will_have_room(move->programs->directory, move->needed, occupied);
 }
 
 /* False: waiting would not help. */

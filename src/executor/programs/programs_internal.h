@@ -137,6 +137,7 @@ void part_give(struct part *part, struct slice bytes);
 /* Its name is gone at once; what it takes of the disk is given back by the thread, since that lasts for a large one. */
 void program_remove(struct jobs *jobs, const char *path);
 bool program_has_room(const char *directory, uint64_t size); /* any thread */
+bool program_will_have_room(const char *directory, uint64_t size, uint64_t freed);
 
 /* program_upload.c */
 void upload_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__UploadProgram *body,

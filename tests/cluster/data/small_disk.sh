@@ -10,7 +10,7 @@ if ! mount -t tmpfs -o size=290m none "$data" 2>/dev/null; then
 	echo "skipped: no right to mount a small disk"
 	exit 77
 fi
-trap 'umount -l "$data"; cleanup' EXIT
+trap 'umount -l "$work/data"; cleanup' EXIT
 leave_free() { # MIB
 	rm -f "$data/filler"
 	fallocate -l $(($(df -m --output=avail "$data" | tail -n 1) - $1))M "$data/filler"
@@ -57,4 +57,23 @@ kill -0 "$pid" || fail "a small task has been killed"
 rm "$data/filler"
 ctl status --wait >/dev/null || fail "the node does not start when there is space"
 kill -0 "$pid" || fail "the task has ended"
+
+# An agent needs space for the copy in its store, too, and deletes those of earlier steps.
+ctl job stop cache >/dev/null
+stop_node
+small=$data
+data=$work/server
+start_node
+"$CLUSTERD" --data-dir "$small/agent" --listen 127.0.0.1:0 --name agent --role agent --tag small=1 --exec-slots 4 \
+	--join "$(head -n 1 "$data/endpoint")" >>agent.log 2>&1 &
+"$CLUSTERCTL" --data-dir "$small/agent" --timeout 60s status --wait >/dev/null || fail "the agent is not ready"
+cat >agent.flow <<'END'
+import File
+process Count(f: File) -> Number { exec = ["sh", "-c", "wc -c <$0", f]  retries = 0  on = "small" }
+workflow Three(a: File, b: File, c: File) -> Number { Count(a) + Count(b) + Count(c) }
+END
+ctl process register agent.flow >/dev/null || fail "the workflow is refused"
+for name in a b c; do yes "content of $name" | head -c 10000000 >"$name"; done
+data=$small leave_free 152
+same "steps take turns on an agent" "$(ctl workflow start --wait Three a b c 2>&1)" 30000000
 finish
