@@ -232,7 +232,7 @@ static uint32_t lower_body(struct compiler *compiler, struct block_draft *block,
 		return 0;
 	}
 	program->is_timer = from.pattern == NULL && from.value->kind == CORE_SLEEP;
-	program->is_cleanup = strcmp(word, "finally") == 0;
+	program->is_cleanup = strcmp(word, "finally") == 0 && !from.value->constant;
 	program->reads_only_params = only_params;
 	return draft_body(block->draft, program);
 }

@@ -134,6 +134,8 @@ static void add_scopes(struct builder *builder, const struct frame *frame, const
 		end = add_body(builder, frame, bodies[0], NULL, NONE, &captured);
 		ungated.gate = add_gate(builder, end, SLICE("undo"));
 		add_body(builder, &ungated, bodies[1], NULL, ungated.gate, &captured);
+	} else if (term->kind == TERM_FINALLY && !bodies[1]->is_cleanup) {
+		end = add_body(builder, frame, bodies[0], NULL, NONE, &captured);
 	} else if (term->kind == TERM_FINALLY) {
 		end = add_body(builder, frame, bodies[0], NULL, NONE, &captured);
 		ungated.gate = add_gate(builder, end, SLICE("finally"));

@@ -146,7 +146,7 @@ struct program {
 	struct program **bodies;    /* of TERM_EACH and of scopes */
 	uint32_t body_count;
 	bool is_timer;              /* an arm of a race that is only a sleep */
-	bool is_cleanup;            /* what follows `finally` */
+	bool is_cleanup;            /* what follows `finally`, unless that is a constant, which need not run */
 	bool reads_only_params;     /* a body that captures nothing but parameters of its workflow */
 	const struct type **types;  /* that OPERATION_CONVERT checks */
 	struct slice *channel_names; /* what the source calls channel i; empty where it has no name; may be NULL */

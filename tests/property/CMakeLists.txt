@@ -14,3 +14,7 @@ add_test(NAME property/released COMMAND clusterd-property-released ${CMAKE_CURRE
 add_executable(clusterd-property-scopes scopes_run.c scopes_generate.c scopes_evaluate.c)
 target_link_libraries(clusterd-property-scopes PRIVATE clusterd_flags clusterd_workflow clusterd_lang clusterd_base)
 add_test(NAME property/scopes COMMAND clusterd-property-scopes 1 2000)
+
+add_executable(clusterd-property-retries scopes_retry.c scopes_generate.c)
+target_link_libraries(clusterd-property-retries PRIVATE clusterd_flags clusterd_workflow clusterd_lang clusterd_base)
+add_test(NAME property/retries COMMAND clusterd-property-retries 1 1000)

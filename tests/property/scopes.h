@@ -57,6 +57,8 @@ struct outcome {
 
 /* scopes_generate.c */
 struct node *scopes_generate(struct random *random, struct arena *arena, struct buffer *source);
+/* The same without undos, and with a cleanup around everything. No cleanup uses a result. */
+void scopes_generate_retryable(struct random *random, struct arena *arena, struct buffer *source);
 
 /* scopes_evaluate.c */
 enum callee { CALLEE_PROCESS, CALLEE_UNDO, CALLEE_SLEEP };

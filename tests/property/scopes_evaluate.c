@@ -193,24 +193,33 @@ static struct timed evaluate_try(const struct node *node, const struct environme
 	return evaluate(node->b, environment, body.failure.time, scope);
 }
 
-/* The body is no scope of the language: it stops with its parent, and its failure is the parent's. */
+/* The value of a line of `do` or of what precedes `finally`, at the time that nothing of it runs any more. It is no
+ * scope of the language: it stops with its parent, and its failure is the parent's. */
+static struct timed evaluate_finished(const struct node *node, const struct environment *environment, int64_t start,
+                                      struct scope *scope)
+{
+	struct scope body;
+	struct timed value = evaluate_body(node, 0, environment, start, &body, scope->stop_at, scope->kill_at);
+	value.time = later(value.time, body.busy_until);
+	merge(scope, &body);
+	scope->blocked = scope->blocked || body.blocked;
+	fail_at(scope, body.failure.value, body.failure.time);
+	return body.blocked || body.failure.time != NEVER ? nothing : value;
+}
+
 static struct timed evaluate_finally(const struct node *node, const struct environment *environment, int64_t start,
                                      struct scope *scope)
 {
 	struct environment inner = *environment;
-	struct scope body;
 	int64_t key = node->id + environment->key_offset;
 	struct timed bound = call(scope, CALLEE_PROCESS, key, evaluate(node->a, environment, start, scope),
 	                          scope->kill_at);
 	if (bound.time >= scope->stop_at)
 		return nothing;
 	inner.variables[node->number] = bound;
-	struct timed value = evaluate_body(node->b, 0, &inner, bound.time, &body, scope->stop_at, scope->kill_at);
-	int64_t complete = later(value.time, body.busy_until);
-	merge(scope, &body);
-	scope->blocked = scope->blocked || body.blocked;
-	fail_at(scope, body.failure.value, body.failure.time);
-	if (body.blocked || body.failure.time != NEVER || complete >= scope->stop_at) {
+	struct timed value = evaluate_finished(node->b, &inner, bound.time, scope);
+	int64_t complete = value.time;
+	if (complete >= scope->stop_at) {
 		assert(scope->undo_count < UNDOS_MAX);
 		scope->undos[scope->undo_count++] = (struct undo){key, bound};
 		return nothing;
@@ -346,7 +355,8 @@ static struct timed evaluate(const struct node *node, const struct environment *
 	case NODE_UNDO:
 		return evaluate_binding(node, environment, start, scope);
 	case NODE_DO:
-		return evaluate(node->b, environment, evaluate(node->a, environment, start, scope).time, scope);
+		return evaluate(node->b, environment, evaluate_finished(node->a, environment, start, scope).time,
+		                scope);
 	case NODE_OPTIONAL:
 		a = evaluate(node->a, environment, start, scope);
 		return a.value % 2 == 0 ? a : evaluate(node->b, environment, a.time, scope);

@@ -80,7 +80,7 @@ static struct node *generate(struct generator *generator, struct context context
 }
 
 /* In a template, @a to @d are the parts, @k is the key, @n the number, @i the id and @s the sign. */
-static const char *template_of(const struct node *node)
+static const char *template_of(const struct node *node, bool retryable)
 {
 	static const char *const templates[NODE_KIND_COUNT] = {
 		[NODE_CONSTANT] = "@n",
@@ -105,6 +105,10 @@ static const char *template_of(const struct node *node)
 		[NODE_EACH] = "({ e@i = each i in range(2) { @a }  e@i[0] + e@i[1] })",
 		[NODE_RACE_EACH] = "(race each i in range(2) { @a })",
 	};
+	if (retryable && node->kind == NODE_UNDO)
+		return "({ v@n = P(@k, @a)  @b })";
+	if (retryable && node->kind == NODE_FINALLY)
+		return "({ v@n = P(@k, @a)  @b finally do { U(@i, 0)  U(@i, 1) } })";
 	if (node->kind == NODE_TRY && node->b == NULL)
 		return "(try @a else f -> fail f)";
 	if (node->kind == NODE_RACE && node->d == NULL)
@@ -112,14 +116,14 @@ static const char *template_of(const struct node *node)
 	return templates[node->kind];
 }
 
-static void print(const struct node *node, bool in_each, struct buffer *out)
+static void print(const struct node *node, bool in_each, bool retryable, struct buffer *out)
 {
 	const struct node *parts[] = {node->a, node->b, node->c, node->d};
-	for (const char *at = template_of(node); *at != '\0'; at++) {
+	for (const char *at = template_of(node, retryable); *at != '\0'; at++) {
 		if (*at != '@')
 			buffer_append_char(out, *at);
 		else if (*++at <= 'd')
-			print(parts[*at - 'a'], in_each || node->kind >= NODE_EACH, out);
+			print(parts[*at - 'a'], in_each || node->kind >= NODE_EACH, retryable, out);
 		else if (*at == 's')
 			buffer_append_char(out, node->sign);
 		else if (*at == 'k' && in_each)
@@ -129,14 +133,25 @@ static void print(const struct node *node, bool in_each, struct buffer *out)
 	}
 }
 
-struct node *scopes_generate(struct random *random, struct arena *arena, struct buffer *source)
+static struct node *generate_workflow(struct random *random, struct arena *arena, bool retryable, struct buffer *source)
 {
 	struct generator generator = {random, arena, (int64_t)random_below(random, KEY_STRIDE / 2)};
-	struct node *root = generate(&generator, (struct context){DEPTH, 0, false}, NODE_UNDO);
+	struct node *root = generate(&generator, (struct context){DEPTH, 0, false},
+	                             retryable ? NODE_FINALLY : NODE_UNDO);
 	buffer_append_string(source, "process P(key: Number, x: Number) -> Number\n"
 	                             "process U(key: Number, x: Number) -> ()\n"
 	                             "workflow Main() -> Number { ");
-	print(root, false, source);
+	print(root, false, retryable, source);
 	buffer_append_string(source, " }\n");
 	return root;
+}
+
+struct node *scopes_generate(struct random *random, struct arena *arena, struct buffer *source)
+{
+	return generate_workflow(random, arena, false, source);
+}
+
+void scopes_generate_retryable(struct random *random, struct arena *arena, struct buffer *source)
+{
+	generate_workflow(random, arena, true, source);
 }

@@ -114,6 +114,7 @@ struct checker {
 	uint32_t guards; /* how many arms, bodies, … are around */
 	uint32_t call_count;     /* calls so far */
 	uint32_t decision_count; /* `fail`, `signal` and `sleep` so far, except those that `after` waits for */
+	uint32_t loose_count;    /* expressions so far that may have their value while a part of them still runs */
 	struct idle_guard *idle_guards;
 	struct idle_guard *open_guards; /* those whose block is still being checked */
 	bool in_word;    /* in a word of `exec` or `env`, which cannot make calls */
@@ -274,6 +275,8 @@ struct core *check_fail(struct checker *checker, const struct syntax_expr *expr,
 /* Binds the pattern of a binding with an `undo`, whose value is checked already. False after an error. */
 bool check_undo(struct checker *checker, const struct syntax_binding *from, struct core_binding *binding);
 
+/* `value`, once nothing of it runs any more: a `finally` without a cleanup. */
+struct core *check_finished(struct checker *checker, struct core *value);
 struct core *check_finally(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 
 /* check_optional.c */
@@ -292,6 +295,7 @@ struct core *check_as(struct checker *checker, const struct syntax_expr *expr, c
 /* check_order.c */
 /* What the checker had seen before a line of a block. */
 struct line_start {
+	uint32_t loose_count;
 	uint32_t decision_count;
 	struct link **links;
 };
@@ -299,6 +303,8 @@ struct line_start check_line_start(const struct checker *checker);
 /* After a binding of a block is checked. */
 void check_line_end(struct checker *checker, const struct syntax_block *block, const struct syntax_binding *line,
                     struct line_start start);
+/* In `do`, makes the value of a line wait until nothing of the line runs any more. */
+void check_line_finishes(struct checker *checker, struct core_binding *line, struct line_start start);
 /* After the value of a block is checked. */
 void check_lines_end(struct checker *checker, const struct syntax_block *block);
 /* Makes each line of a block wait for the one before it. */

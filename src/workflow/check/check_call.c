@@ -155,6 +155,7 @@ struct core *check_call(struct checker *checker, const struct syntax_expr *expr,
 		return NULL;
 	fill_args(checker, &args, expr);
 	checker->call_count++;
+	checker->loose_count += args.callee->kind == DEFINITION_WORKFLOW;
 	struct core *core = check_new(checker, CORE_CALL, args.callee->result, expr->span);
 	core->call.target = target;
 	core->call.args = args.values;

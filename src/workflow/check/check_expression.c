@@ -248,6 +248,8 @@ struct core *check_block(struct checker *checker, const struct syntax_block *blo
 		struct line_start start = check_line_start(checker);
 		fine = check_binding(checker, block->sequential, &block->bindings[i], &core->block.bindings[i]) && fine;
 		check_line_end(checker, block, &block->bindings[i], start);
+		if (block->sequential && fine)
+			check_line_finishes(checker, &core->block.bindings[i], start);
 		checker->guards = guards + block->sequential;
 	}
 	core->block.result = check_expression(checker, block->result, expected);

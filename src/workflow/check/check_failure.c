@@ -184,6 +184,7 @@ struct core *check_race(struct checker *checker, const struct syntax_expr *expr,
 	uint32_t count = expr->race.arm_count;
 	struct span head = check_head(expr->span, 4);
 	check_needs_version(checker, FEATURE_SCOPES, head, "`race`");
+	checker->loose_count++;
 	if (expr->race.each != NULL)
 		return check_race_each(checker, expr, expected);
 	if (count > CHECK_ARMS_MAX) {
@@ -250,6 +251,16 @@ bool check_undo(struct checker *checker, const struct syntax_binding *from, stru
 	core->type = type;
 	binding->value = core;
 	return true;
+}
+
+struct core *check_finished(struct checker *checker, struct core *value)
+{
+	struct core *core = new_scopes(checker, TERM_FINALLY, 2, 1, value->span);
+	bodies_of(core)[0].value = value;
+	bodies_of(core)[1].value = check_constant(checker, &check_type_unit, SLICE("null"), value->span);
+	core->choice.arms[0].body = outcome_of(checker, core);
+	core->type = value->type;
+	return core;
 }
 
 struct core *check_finally(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected)

@@ -18,7 +18,8 @@ struct idle_guard {
 
 struct line_start check_line_start(const struct checker *checker)
 {
-	return (struct line_start){checker->decision_count, checker->in_word ? NULL : checker->current->last_link};
+	return (struct line_start){checker->loose_count, checker->decision_count,
+	                           checker->in_word ? NULL : checker->current->last_link};
 }
 
 static const struct syntax_expr *producer_of(const struct syntax_expr *expr)
@@ -48,6 +49,7 @@ static void warn_of_undo_on_each(struct checker *checker, const struct syntax_bi
 void check_line_end(struct checker *checker, const struct syntax_block *block, const struct syntax_binding *line,
                     struct line_start start)
 {
+	checker->loose_count += !block->sequential;
 	if (checker->in_word || checker->version < FEATURE_SEQUENCES)
 		return;
 	if (line->undo != NULL && producer_of(line->value)->kind == SYNTAX_EXPR_EACH)
@@ -116,6 +118,22 @@ static struct core *new_after(struct checker *checker, struct core *operand, str
 	core->after.operand = operand;
 	core->after.gate = new_use(checker, previous, operand->span);
 	return core;
+}
+
+/* A scope costs more than `after`, so only a line that needs one gets one. A value that is discarded stays inside it,
+ * where no limit on its size applies. */
+void check_line_finishes(struct checker *checker, struct core_binding *line, struct line_start start)
+{
+	if (checker->loose_count == start.loose_count || checker->in_word)
+		return;
+	checker->loose_count = start.loose_count;
+	if (line->pattern->variable == NULL && line->pattern->parts[0] == NULL) {
+		struct core *unit = check_new(checker, CORE_AFTER, &check_type_unit, line->value->span);
+		unit->after.operand = check_constant(checker, &check_type_unit, SLICE("null"), line->value->span);
+		unit->after.gate = line->value;
+		line->value = unit;
+	}
+	line->value = check_finished(checker, line->value);
 }
 
 /* The lines stay siblings, so that a long block does not nest deeply. */

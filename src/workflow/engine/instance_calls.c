@@ -369,7 +369,7 @@ bool instance_handles_failure(const struct instance *instance, uint32_t ref)
 {
 	const struct task *task = calls_find(instance, ref);
 	for (const struct scope *scope = task_scope(task); scope->parent != NULL; scope = scope->parent)
-		if (scope->kind != SCOPE_BINDING)
+		if (scope->kind != SCOPE_BINDING && scope->kind != SCOPE_GUARDED)
 			return true;
 	return instance->undo_count > 0 || instance->stopping_count > 0 || instance->undoable_count > is_undoable(task);
 }

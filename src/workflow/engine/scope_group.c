@@ -177,7 +177,8 @@ static void start_scopes(struct instance *instance, struct group *group)
 			start_scope(instance, group, SCOPE_ARM, first);
 	} else if (term->kind == TERM_FINALLY && undo_is_possible(group)) {
 		start_scope(instance, group, SCOPE_GUARDED, 0);
-		record_undo(instance, TAILQ_FIRST(&group->scopes), NULL);
+		if (body_of(group, 1)->is_cleanup)
+			record_undo(instance, TAILQ_FIRST(&group->scopes), NULL);
 	} else if (term->kind == TERM_TRY || undo_is_possible(group)) {
 		start_scope(instance, group, term->kind == TERM_TRY ? SCOPE_TRY : SCOPE_BINDING, 0);
 	}

@@ -29,6 +29,9 @@ workflow Undone() -> Text { x = (Log("booked") finally do { Log("tidy")  Insist(
 workflow Clock() -> [Number] { do { a = now()  signal("go")  [a, now()] } }
 workflow Codes() -> Json { [try Need("none") else f -> f.exit_code, try AsJob() else f -> f.exit_code] }
 workflow Layout(x: Json) -> Text { do { signal("go")  text(x) } }
+workflow Approve() -> () { _ = if !(signal("ok") as Bool) { fail "rejected" }  () }
+workflow Order() -> Text { do { Approve()  Check()  Log("shipped") } }
+workflow Check() -> () { Need("e") }
 workflow Nested() -> Text { do { Log("first")  Log("second") } finally Log(text(now())) }
 E
 ctl process register forms.flow >/dev/null || fail "forms.flow is refused"
@@ -70,6 +73,13 @@ ctl workflow cancel "$id"
 touch d
 ctl workflow wait "$id" >/dev/null 2>&1
 same "cancelling lets a cleanup finish, and undoes the value" "$(logged)" booked,tidy,tidied,unbooked
+
+id=$(ctl workflow start Order)
+ctl workflow signal "$id" ok true
+has "a line waits for all of the one before it" "$(ctl workflow wait "$id" 2>&1)" 'Need (call 2) failed'
+touch e
+ctl workflow retry "$id" >/dev/null
+same "and can be retried" "$(ctl workflow wait "$id")" '"shipped"'
 
 same "exit codes of a command and of a job" "$(ctl workflow start Codes --wait)" '[1,9]'
 
