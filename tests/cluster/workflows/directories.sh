@@ -1,5 +1,5 @@
 #!/bin/bash
-# Directories, permissions and equal names, through exec, a pool and a job.
+# Directories, permissions and equal names, through exec, a pool, a job and `worker run`.
 #   directories.sh CLUSTERD CLUSTERCTL
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/lib/node.sh
@@ -19,12 +19,16 @@ process InPool(d: Directory) -> Directory {
 }
 process Make(script: Text) -> Directory { exec = ["sh", "-c", f"mkdir d; {script}; echo d"]  stdout = text  retries = 0 }
 process Run(tool: File, inputs: [File], extra: File?) -> [Text] { exec = [tool, ...inputs, ...extra]  stdout = lines }
-workflow Round(d: Directory) -> Directory { InPool(InJob(Copy(d))) }
+process InWorker(d: Directory) -> Directory
+workflow Round(d: Directory) -> Directory { InWorker(InPool(InJob(Copy(d)))) }
 workflow Made(script: Text) -> Directory { Make(script) }
 workflow Tool(tool: File, inputs: [File], extra: File?) -> [Text] { Run(tool, inputs, extra) }
 workflow Forged(name: Text) -> Directory { InJob({name: name, files: []}) }
 E
 ctl process register tree.flow >/dev/null || fail "tree.flow is refused"
+"$CLUSTERCTL" --data-dir "$data" worker run -p InWorker -- sed -un 's/"input":{"d":\("[^"]*"\)}/"output":\1/p' 2>worker.log &
+worker=$!
+trap 'kill -KILL "$worker" 2>/dev/null; cleanup' EXIT
 listing() { (cd "$1" && find . -printf '%p %y %m\n' | sort && find . -type f -exec sha256sum {} + | sort); }
 
 mkdir -p 'in/a b/deep' in/void/inner one two hollow

@@ -270,7 +270,8 @@ static int find_signature(struct worker *worker)
 	else if (code == 0 && is_run_by_nodes(worker->context, buffer_slice(&source)))
 		fprintf(stderr, "clusterctl: %s is run by the nodes themselves, so this worker will receive no calls\n", worker->name);
 	buffer_finish(&source);
-	if (code == 0 && strstr(buffer_string(&worker->signature), "File") != NULL)
+	const char *signature = buffer_string(&worker->signature);
+	if (code == 0 && (strstr(signature, "File") != NULL || strstr(signature, "Directory") != NULL))
 		code = ask_file_shapes(worker->context, worker->name, worker->version, &worker->arena, &worker->process.argument_files,
 		                       &worker->process.result_files);
 	return code;
