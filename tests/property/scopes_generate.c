@@ -93,8 +93,8 @@ static const char *template_of(const struct node *node, bool retryable)
 		[NODE_CASE] = "(case @a % 3 { 0 -> @b  1 -> @c  _ -> @d })",
 		[NODE_LET] = "({ v@n = @a  v@n + @b })",
 		[NODE_DO] = "(do { @a\n @b })",
-		[NODE_OPTIONAL] = "({ t@i = @a  o@i = number(f\"x{t@i}\"[1:]) as Json as Number  "
-				  "((if o@i % 2 == 0 { o@i } else { null }) as Number?) ?? @b })",
+		[NODE_OPTIONAL] = ("({ t@i = @a  o@i = number(f\"x{t@i}\"[1:]) as Json as Number  "
+	                           "((if o@i % 2 == 0 { o@i } else { null }) as Number?) ?? @b })"),
 		[NODE_FINALLY] = "(do { v@n = P(@k, @a)  @b finally U(@k, v@n) })",
 		[NODE_ASIDE] = "({ _ = @a  @b })",
 		[NODE_UNDO] = "({ v@n = P(@k, @a) undo U(@k, v@n)  @b })",

@@ -27,8 +27,6 @@ workflow Forged(name: Text) -> Directory { InJob({name: name, files: []}) }
 E
 ctl process register tree.flow >/dev/null || fail "tree.flow is refused"
 "$CLUSTERCTL" --data-dir "$data" worker run -p InWorker -- sed -un 's/"input":{"d":\("[^"]*"\)}/"output":\1/p' 2>worker.log &
-worker=$!
-trap 'kill -KILL "$worker" 2>/dev/null; cleanup' EXIT
 listing() { (cd "$1" && find . -printf '%p %y %m\n' | sort && find . -type f -exec sha256sum {} + | sort); }
 
 mkdir -p 'in/a b/deep' in/void/inner one two hollow
@@ -41,6 +39,8 @@ printf '#!/bin/sh\nfor f; do cat "$f" "$f.idx" 2>/dev/null | paste -sd+; done\n'
 chmod 755 in/tool
 ctl run tree.flow -p Round in --output-dir out >/dev/null
 same "a tree keeps its files, empty directories and permissions" "$(listing out/copy)" "$(listing in)"
+ctl snapshot save --with-files backup.db >/dev/null 2>&1
+same "a backup finds the files of a directory" "$(find backup.db* -name "$(sha256sum <in/key | cut -c1-64)" | wc -l)" 1
 same "an empty directory" "$(ctl workflow start Round hollow --wait)" '{"name":"copy","files":[],"empty":[]}'
 
 echo 1 >one/x
