@@ -39,6 +39,7 @@ static const char *const tables[] = {
 	"SELECT * FROM allocation ORDER BY id",
 	"SELECT * FROM job_task ORDER BY job, task",
 	"SELECT * FROM rollout ORDER BY job",
+	"SELECT * FROM node_restart ORDER BY node",
 	"SELECT * FROM job_port ORDER BY job, version, position",
 	"SELECT * FROM topic ORDER BY id",
 	"SELECT * FROM publication ORDER BY id",

@@ -3,6 +3,7 @@
 #define CLUSTERD_COORDINATOR_COMMAND_H
 
 #include "base/slice.h"
+#include "coordinator/job_control.h"
 #include "base/time.h"
 #include "workflow/version.h"
 
@@ -46,6 +47,7 @@ enum command_kind {
 	COMMAND_DRAIN,         /* a node is to be emptied, is empty, or is used again */
 	COMMAND_JOB_DUE,       /* the time of a periodic job has come, or is known now */
 	COMMAND_ROLLOUT,       /* changes the rollout of a service or system job; since version 3 */
+	COMMAND_JOB_CONTROL,   /* since version 4 */
 	COMMAND_PUBLISH,
 	COMMAND_UNPUBLISH,
 	COMMAND_SUBSCRIBE,
@@ -155,6 +157,7 @@ enum rollout_action {
 	ROLLOUT_PAUSE,
 	ROLLOUT_COMPLETE,
 	ROLLOUT_FAIL,
+	ROLLOUT_RESUME, /* a canary has to be replaced; since version 4 */
 	ROLLOUT_ACTION_END,
 };
 
@@ -370,6 +373,7 @@ struct command {
 			uint64_t revision;   /* the leader's actions: the revision of the rollout on which it decided */
 			struct slice reason; /* FAIL */
 		} rollout;
+		struct job_control job_control;
 		struct {
 			struct slice topic;
 			enum topic_kind kind;

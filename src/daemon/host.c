@@ -1,6 +1,7 @@
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"
+#include "process/init.h"
 #include "daemon/notify.h"
 #include "daemon/signals.h"
 #include "store/room.h"
@@ -121,6 +122,8 @@ static void asked_to_stop(void *context)
 	notify_service_manager("STOPPING=1");
 	log_write(LOG_INFO, "node", "stopping: accepting no new calls, waiting up to %lld ms for running calls",
 	          (long long)host->config->drain_timeout);
+	if (init_is_running())
+		node_tasks_end_with_daemon(host->node);
 	node_drain(host->node);
 	loop_timer_set(host->drain_timer, loop_now(host->loop) + host->config->drain_timeout);
 }

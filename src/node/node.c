@@ -311,6 +311,8 @@ bool node_quiet(const struct node *node)
 {
 	if (node->commit_wanted) /* responses may be waiting for it */
 		return false;
+	if (!tasks_quiet(node))
+		return false;
 	/* What others lead goes on without this node. */
 	if (node->draining && !node->leader)
 		return !replica_disk_busy(node) && runner_quiet(node);

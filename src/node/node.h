@@ -371,6 +371,8 @@ int node_tag(struct node *node, const char *tags, struct error *error);
 
 /* No new calls, no new requests; ready to stop when node_quiet. */
 void node_drain(struct node *node);
+/* Call it before node_drain if the tasks cannot outlive the daemon. The leader then replaces them at once. */
+void node_tasks_end_with_daemon(struct node *node);
 bool node_quiet(const struct node *node);
 bool node_ready(const struct node *node);
 bool node_requires_tls(const struct node *node); /* the setting require_tls; agents know it too */

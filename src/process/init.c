@@ -6,6 +6,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+static bool running;
+
+bool init_is_running(void)
+{
+	return running;
+}
+
 static _Noreturn void serve(pid_t child, const sigset_t *signals)
 {
 	for (;;) {
@@ -26,6 +33,7 @@ int init_if_first_process(void)
 	sigset_t before;
 	if (getpid() != 1)
 		return 0;
+	running = true;
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGCHLD);
 	sigaddset(&signals, SIGTERM);

@@ -12,6 +12,7 @@
 #define JOB_PORTS_MAX 16u      /* of one allocation */
 #define JOB_NODES_MAX 256u     /* that one job is pinned to */
 #define JOB_CONSTRAINTS_MAX 32u
+#define JOB_NEEDS_MAX 32u
 #define JOB_PRIORITY_MAX 100u
 #define JOB_CPU_MAX 1000000u /* thousandths of a processor */
 #define JOB_MEMORY_MIN (UINT64_C(1) << 20) /* bytes */
@@ -54,6 +55,11 @@ enum job_group_policy {
 	JOB_GROUP_STOP,    /* all of the group are ended, and the job has failed */
 };
 
+enum job_stop_first { JOB_STOP_FIRST_UNSET, JOB_STOP_FIRST_ON, JOB_STOP_FIRST_OFF };
+
+#define JOB_DRAIN_UNSET (-1)
+#define JOB_DRAIN_DEFAULT_MS 2000 /* of a service with ports */
+
 /* How a new version replaces the tasks of a service or system job: `update = {…}`. */
 struct job_update {
 	uint32_t max_parallel; /* tasks that are replaced concurrently; default 1 */
@@ -61,12 +67,15 @@ struct job_update {
 	msec deadline;         /* the rollout fails after this long without progress; default 5 min */
 	bool auto_revert;      /* a failed update returns to the previous version */
 	uint32_t canary;       /* new tasks to start before waiting for `job promote`; default 0 */
+	enum job_stop_first stop_first;
+	msec drain;            /* from leaving the endpoints to the stop signal; or JOB_DRAIN_UNSET */
 };
 
 #define JOB_LOST_AFTER_UNSET (-1)
 #define JOB_FENCE_DEFAULT_MS 20000
 #define JOB_FENCE_MIN_MS 1000
 #define JOB_TAG_NO_FENCING "clusterd.no-fencing" /* the leader gives it to nodes that are too old to fence tasks */
+#define JOB_TAG_BEFORE_0_3 "clusterd.before-0.3" /* and this to nodes that would ignore a task setting of release 0.3 */
 
 enum job_check_kind { JOB_CHECK_NONE, JOB_CHECK_EXEC, JOB_CHECK_TCP, JOB_CHECK_HTTP };
 
@@ -84,6 +93,7 @@ struct job_check {
 	msec interval;     /* default 10 s, at least 100 ms */
 	msec timeout;      /* default 2 s */
 	uint32_t failures; /* in a row, until it is unwell and is restarted; default 3 */
+	bool no_restart;   /* `restart: false`: failures only make it unhealthy */
 	msec grace;        /* after its start, failures do not count so long; default 10 s */
 };
 
@@ -158,9 +168,25 @@ struct job_settings {
 	 * always has its own `lost_after`: node and leader must agree on it, and the cluster setting can change. */
 	bool fence;
 	struct job_update update;
+	struct slice *needs; /* names of jobs that must be ready before a task is placed */
+	uint32_t need_count;
 	uint64_t task_hash; /* equal for two versions whose tasks are interchangeable */
 };
 #define JOB_UNLIMITED UINT32_MAX
+
+/* Whether an old task must have exited before its replacement starts, because both would write the same files. */
+static inline bool job_stops_first(const struct job_settings *settings)
+{
+	return settings->update.stop_first == JOB_STOP_FIRST_ON ||
+	       (settings->update.stop_first == JOB_STOP_FIRST_UNSET && settings->isolation.writable_count > 0);
+}
+
+/* Whether a task returns to the node on which it ran before. */
+static inline bool job_has_homes(const struct job_settings *settings)
+{
+	return settings->type == JOB_SERVICE && !settings->group && settings->placement != JOB_RANDOM &&
+	       (settings->fence || job_stops_first(settings));
+}
 
 /* Appends the arguments with which a periodic job starts `workflow` for the time `due`. ERR_TYPE: they do not fit. */
 int job_workflow_args(const struct job_settings *settings, const struct definition *workflow, msec due, struct buffer *out,

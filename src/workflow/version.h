@@ -57,11 +57,12 @@ enum {
 	FEATURE_NORMAL_TEXT = 4,      /* `text` does not depend on the layout of its operand */
 	FEATURE_OPTIONAL_TYPES = 4,
 	FEATURE_PAUSED_JOB_STEPS = 4,
+	FEATURE_PLANNED_RESTARTS = 4, /* the tasks of a daemon that stops on purpose remain endpoints */
 	FEATURE_QUEUES = 4,
 	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
 	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */
 	FEATURE_SIGNAL_KEY_VALUES = 4,
-	FEATURE_STOP_FIRST = 4,
+	FEATURE_STOP_FIRST = 4,       /* also `needs`, `drain`, `restart: false` and the replacement of canaries */
 	FEATURE_TEMPLATES = 4,
 	FEATURE_UNLIMITED_RETRIES = 4, /* of a process */
 	FEATURE_VOLUMES = 4,

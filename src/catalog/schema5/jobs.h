@@ -2,6 +2,32 @@
 #ifndef CLUSTERD_CATALOG_SCHEMA5_JOBS_H
 #define CLUSTERD_CATALOG_SCHEMA5_JOBS_H
 
-#define SCHEMA_5_JOBS ""
+/* clang-format off */
+
+/* node_restart has the generation of each node's daemon that last announced a planned stop. Its tasks keep running, so
+ * they remain endpoints until they are lost. */
+#define SCHEMA_5_ROLLOUTS \
+	"CREATE INDEX job_name ON job (name) WHERE parent IS NULL;" \
+	"CREATE TABLE node_restart (" \
+	"  node INTEGER PRIMARY KEY," \
+	"  generation INTEGER NOT NULL" \
+	") STRICT;" \
+	"DROP VIEW endpoint;" \
+	"CREATE VIEW endpoint AS" \
+	" SELECT j.name AS job, n.name AS node, trim(rtrim(rtrim(n.address, '0123456789'), ':'), '[]') AS address," \
+	"  p.name AS port_name," \
+	"  CAST(substr(replace(trim(a.ports, '[]'), ',', printf('%100s', '')), 100 * p.position + 1, 100) AS INTEGER)" \
+	"  AS port, a.job AS job_id, a.task, a.id AS allocation, a.version" \
+	" FROM job_port AS p" \
+	" CROSS JOIN job AS j ON j.id = p.job" \
+	" CROSS JOIN allocation AS a ON a.job = p.job AND a.finished_ms IS NULL AND a.version = p.version" \
+	" CROSS JOIN node AS n ON n.id = a.node" \
+	" WHERE a.state = 'running' AND NOT a.stopping AND (a.healthy OR NOT p.checked) AND j.state <> 'stopping'" \
+	"  AND (n.state = 'alive' OR (n.state = 'failed' AND" \
+	"   EXISTS (SELECT 1 FROM node_restart AS r WHERE r.node = n.id AND r.generation = n.generation)));"
+
+#define SCHEMA_5_JOBS SCHEMA_5_ROLLOUTS
+
+/* clang-format on */
 
 #endif

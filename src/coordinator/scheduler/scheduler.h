@@ -137,6 +137,18 @@ bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct 
  * nothing is reserved until scheduler_allocated. False: no node has the capacity. */
 bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation, struct scheduler_placement *ret_placement);
 
+/* The node to which a task returns, if job_has_homes. A required home without a node keeps the task waiting. */
+struct scheduler_home {
+	uint64_t node; /* 0: none */
+	bool required;
+};
+typedef struct scheduler_home scheduler_home_finder(void *context, uint64_t job, uint32_t task);
+void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *find, void *context);
+/* Tries to place the job's tasks again, because their homes have changed. */
+void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
+/* Whether a task with these settings fits on the allocation's node once the allocation has ended. */
+bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings);
+
 /* How many waiting tasks are in backoff, and so do not wait for a node. */
 uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t job);
 

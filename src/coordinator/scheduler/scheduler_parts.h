@@ -196,6 +196,8 @@ struct allocation {
 struct scheduler {
 	struct random random;
 	msec now; /* of the last scheduler_next */
+	scheduler_home_finder *find_home;
+	void *home_context;
 
 	struct node **nodes; /* by slot; NULL: free */
 	struct room *rooms;
@@ -418,6 +420,11 @@ bool preemption_could_help(const struct scheduler *scheduler, const struct job *
 uint32_t preempt(struct scheduler *scheduler, struct job *job);
 /* Nobody was told. The placement has to be unmade. */
 void eviction_undo(struct scheduler *scheduler, uint32_t placement);
+
+/* --- scheduler_home.c ----------------------------------------------------------------------------------------------- */
+
+/* The slot of the task's home, if that node suits the job; else NO_SLOT. `ret_required`: no other node will do. */
+uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t task, bool *ret_required);
 
 /* --- scheduler_place.c ---------------------------------------------------------------------------------------------- */
 

@@ -231,6 +231,26 @@ static bool place_pinned(struct scheduler *scheduler, struct job *job)
 	return false;
 }
 
+/* A task that waits for its home does not hold up the others. */
+static bool place_at_home(struct scheduler *scheduler, struct job *job)
+{
+	for (size_t i = 0; i < job->range_count; i++) {
+		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
+			bool required;
+			uint32_t slot = home_slot(scheduler, job, task, &required);
+			if (slot == NO_SLOT || !node_fits(scheduler, job_request(job), slot))
+				slot = required ? NO_SLOT : find(scheduler, job);
+			if (slot != NO_SLOT) {
+				outbox_add(scheduler, place(scheduler, job, task, slot));
+				return true;
+			}
+			if (!required)
+				return false; /* no node has room */
+		}
+	}
+	return false;
+}
+
 /* --- replacements --------------------------------------------------------------------------------------------------- */
 
 static bool may_hold_replacement(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
@@ -338,6 +358,8 @@ static bool place_where_room_is(struct scheduler *scheduler, struct job *job, ui
 		return place_system(scheduler, job);
 	if (job->settings->placement == JOB_RANDOM)
 		return place_random(scheduler, job, ret_missing);
+	if (job_has_homes(job->settings))
+		return place_at_home(scheduler, job);
 	if (job->settings->placement == JOB_PINNED)
 		return job->settings->group ? place_pinned_group(scheduler, job) : place_pinned(scheduler, job);
 	if (job->settings->group)

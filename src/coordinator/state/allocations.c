@@ -191,7 +191,8 @@ static int try_to_place(struct machine *machine, const struct command_placement 
 	fits = fits && node_use_has_room(use, settings, ports);
 	if (placement->replaces != 0) { /* no refusal is reported: the scheduler has reserved nothing for it */
 		struct allocation *old = allocation_find(machine, placement->replaces);
-		if (fits && may_replace(old, job, use))
+		if (fits && may_replace(old, job, use) &&
+		    (machine->version < FEATURE_STOP_FIRST || !allocation_stops_first(old)))
 			place_replacement(machine, old, use, ports);
 		return 0;
 	}

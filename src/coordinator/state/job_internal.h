@@ -17,6 +17,9 @@ struct job *job_asked(struct machine *machine, uint64_t id, bool may_be_over, st
 /* Describes how an allocation ended: its error, signal or exit code. */
 void allocation_print_exit(const struct allocation *ended, struct buffer *out);
 
+/* job_control.c */
+int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer);
+
 /* job_rows.c */
 /* The position of `name` among the first `count` names, or -1. */
 int job_name_index(const char *const *names, int count, struct slice name);

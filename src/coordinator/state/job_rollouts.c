@@ -186,12 +186,24 @@ bool rollout_abandoned(const struct allocation *allocation)
 	       allocation->definition != job_placed_definition(job);
 }
 
+static bool has_healthy_canary(const struct job *job)
+{
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (!allocation_is_outdated(one) && one->phase == ALLOCATION_RUNS && !one->stopping &&
+		    (one->healthy || one->definition->job->check.kind == JOB_CHECK_NONE))
+			return true;
+	}
+	return job->allocations == NULL;
+}
+
 static int promote(struct machine *machine, struct job *job, struct answer *ret_answer)
 {
 	struct rollout *rollout = &job->rollout;
 	bool starting = rollout->state == ROLLOUT_RUNNING && is_unfinished_update(rollout) && !rollout->promoted &&
 	                job->definition->job->update.canary > 0;
-	if (rollout->state != ROLLOUT_PAUSED) {
+	if (rollout->state == ROLLOUT_PAUSED && machine->version >= FEATURE_STOP_FIRST)
+		starting = !has_healthy_canary(job);
+	if (rollout->state != ROLLOUT_PAUSED || starting) {
 		*ret_answer = answer_error(
 			ERR_CONFLICT, "cannot promote job %.*s: %s", SLICE_ARGS(job->definition->name),
 			starting ? "its canaries are not healthy yet; wait with `clusterctl job rollout --wait`"
@@ -243,6 +255,8 @@ static int apply_decision(struct machine *machine, const struct command *command
 		return 0; /* the rollout changed after the leader decided */
 	if (command->rollout.action == ROLLOUT_PAUSE)
 		return set_state(machine, job, ROLLOUT_PAUSED);
+	if (command->rollout.action == ROLLOUT_RESUME)
+		return set_state(machine, job, ROLLOUT_RUNNING);
 	if (command->rollout.action == ROLLOUT_FAIL)
 		return fail(machine, job, command->rollout.reason);
 	if (job->rollout.version != job->definition->version)

@@ -189,7 +189,20 @@ static int run_job(struct machine *machine, const struct definition *definition,
 	return job->definition != definition ? rollout_update(machine, job, definition) : 0;
 }
 
-static int run_registered(struct machine *machine, const struct registration *registration, struct slice diagnostics,
+static void warn_if_scaled(const struct machine *machine, const struct definition *definition, struct buffer *out)
+{
+	const struct job *job = job_named(machine, definition->name);
+	uint32_t count = definition->job->count;
+	if (machine->version < FEATURE_STOP_FIRST || job == NULL || job_kind(job) != JOB_SERVICE ||
+	    job_next_count(job, definition) == count || job->definition->job->count == count)
+		return;
+	buffer_format(out,
+	              "warning: job %.*s keeps the %u tasks that `job scale` gave it; to apply `count = %u`, run"
+	              " `clusterctl job scale %.*s %u`\n",
+	              SLICE_ARGS(definition->name), job->count, count, SLICE_ARGS(definition->name), count);
+}
+
+static int run_registered(struct machine *machine, const struct registration *registration, struct buffer *diagnostics,
                           struct answer *ret_answer)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -201,6 +214,7 @@ static int run_registered(struct machine *machine, const struct registration *re
 		enum change change;
 		if (definition->kind != DEFINITION_JOB)
 			continue;
+		warn_if_scaled(machine, definition, diagnostics);
 		code = run_job(machine, definition, &job, &change);
 		if (code != 0)
 			break;
@@ -211,7 +225,7 @@ static int run_registered(struct machine *machine, const struct registration *re
 			ret_answer->number = job->id;
 	}
 	buffer_append_string(&text, "],\"diagnostics\":");
-	json_quote(&text, diagnostics);
+	json_quote(&text, buffer_slice(diagnostics));
 	buffer_append_char(&text, '}');
 	ret_answer->text = text_create(buffer_slice(&text));
 	buffer_finish(&text);
@@ -268,7 +282,7 @@ int apply_run_jobs(struct machine *machine, const struct command *command, struc
 	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
 		if (can_run(machine, &registration, ret_answer))
-			code = run_registered(machine, &registration, buffer_slice(&diagnostics), ret_answer);
+			code = run_registered(machine, &registration, &diagnostics, ret_answer);
 		registration_finish(&registration);
 	}
 	buffer_finish(&diagnostics);

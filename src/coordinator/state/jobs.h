@@ -88,6 +88,7 @@ TAILQ_HEAD(allocation_list, allocation);
 enum rollout_kind { ROLLOUT_KIND_START, ROLLOUT_KIND_UPDATE, ROLLOUT_KIND_RESTART, ROLLOUT_KIND_REVERT };
 
 /*   running → paused → running     its canaries are healthy, and are promoted
+ *   paused → running               also when a canary is gone and has to be replaced
  *   running → completed
  *   running, paused → failed       a new task failed, or the deadline passed
  *   running, paused → reverting    the same with auto_revert; then → reverted, or failed
@@ -165,6 +166,7 @@ struct node_use {
 	char *datacenter;
 	char *tags; /* a JSON object */
 	bool alive;
+	bool left;
 	uint64_t failures; /* how often it stopped being alive. Not stored, so apply must not read it */
 	bool eligible;
 	enum drain_state drain; /* not NONE: it gets nothing */
@@ -244,6 +246,14 @@ static inline bool allocation_may_overlap(const struct allocation *allocation)
 	const struct job_settings *old = allocation->definition->job;
 	const struct job_settings *new = job_placed_definition(allocation->job)->job;
 	return job_kind(allocation->job) == JOB_SERVICE && !old->group && !new->group && !old->fence && !new->fence;
+}
+
+/* Whether the job's settings require that this allocation has exited before its replacement starts. */
+static inline bool allocation_stops_first(const struct allocation *allocation)
+{
+	const struct job_settings *new = job_placed_definition(allocation->job)->job;
+	return job_stops_first(new) ||
+	       (new->update.stop_first == JOB_STOP_FIRST_UNSET && job_stops_first(allocation->definition->job));
 }
 
 static inline bool job_is_over(enum job_state state)

@@ -481,6 +481,8 @@ static int execute_job(struct machine *machine, const struct command *command, s
 		return apply_job_due(machine, command);
 	case COMMAND_ROLLOUT:
 		return apply_rollout(machine, command, ret_answer);
+	case COMMAND_JOB_CONTROL:
+		return apply_job_control(machine, command, ret_answer);
 	default:
 		assert(false);
 		return ERR_INVALID;
@@ -577,6 +579,7 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_DRAIN:
 	case COMMAND_JOB_DUE:
 	case COMMAND_ROLLOUT:
+	case COMMAND_JOB_CONTROL:
 		code = execute_job(machine, command, ret_answer);
 		break;
 	case COMMAND_PUT_SECRET:

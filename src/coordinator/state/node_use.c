@@ -58,6 +58,7 @@ void node_use_set(struct machine *machine, const struct catalog_node *row)
 	use->tags = mem_format("%.*s", SLICE_ARGS(row->tags));
 	use->failures += use->alive && !slice_is(row->state, "alive");
 	use->alive = slice_is(row->state, "alive");
+	use->left = slice_is(row->state, "left");
 	use->cpu = row->cpu;
 	use->memory = row->memory;
 	use->port_low = (uint16_t)row->port_low;

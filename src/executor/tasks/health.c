@@ -112,7 +112,7 @@ static void fail(struct health *health, const char *why)
 	end_look(health);
 	if (loop_now(health->loop) < health->since + health->facts->check.grace)
 		return; /* it may still be starting */
-	if (++health->failures < health->facts->check.failures) {
+	if (health->facts->check.no_restart || ++health->failures < health->facts->check.failures) {
 		set_healthy(health, false);
 		return;
 	}

@@ -51,6 +51,8 @@ static void print_check(struct buffer *out, const struct task_facts *facts)
 	              "\"grace_ms\":%lld",
 	              (int)check->kind, (int)facts->check_port, (long long)check->interval, (long long)check->timeout,
 	              check->failures, (long long)check->grace);
+	if (check->no_restart)
+		buffer_append_string(out, ",\"no_restart\":1");
 	buffer_append_string(out, ",\"path\":");
 	json_quote(out, check->path);
 	buffer_append_string(out, ",\"exec\":[");
@@ -173,6 +175,7 @@ static void parse_check(struct slice object, struct arena *arena, struct task_fa
 	check->timeout = number(object, "timeout_ms");
 	check->failures = (uint32_t)number(object, "failures");
 	check->grace = number(object, "grace_ms");
+	check->no_restart = number(object, "no_restart") != 0;
 	if (json_member(object, SLICE("path"), &value) && json_kind(value) == JSON_STRING)
 		check->path = string(value, arena);
 	const struct slice *words = strings(object, "exec", arena, &check->exec_count);

@@ -16,7 +16,7 @@ bool job_is_paused_step(const struct node *node, const struct job *job)
 void job_review_hold(struct node *node, const struct job *job)
 {
 	scheduler_job_hold(node->placing->scheduler, job->id,
-	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job));
+	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job) || job_order_holds(node, job));
 }
 
 void placing_pause_changed(struct node *node, uint64_t instance)

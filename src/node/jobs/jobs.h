@@ -49,6 +49,8 @@ void tasks_peer_up(struct node *node, uint64_t member);
 /* What the host has reported in this turn goes to the leader. */
 void tasks_turn(struct node *node);
 msec tasks_deadline(const struct node *node);
+/* Whether a daemon that is stopping may exit: the leader knows of the stop, or has not answered in time. */
+bool tasks_quiet(const struct node *node);
 struct tasks *tasks_create(void);
 void tasks_destroy(struct node *node);
 

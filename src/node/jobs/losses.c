@@ -49,8 +49,10 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 	note_absence(tenant, use, now);
 	if (use->alive && use->fenced == 0)
 		return;
+	bool abandoned = !use->alive && !TAILQ_EMPTY(&use->allocations);
+	const char *ended = abandoned ? restarts_ended_tasks(node, tenant, use) : NULL;
 	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
-		msec at = lost_at(node, tenant, allocation);
+		msec at = ended != NULL && !allocation->definition->job->fence ? 0 : lost_at(node, tenant, allocation);
 		if (at > now) {
 			placing->losses_at = msec_earlier(placing->losses_at, msec_earlier(at, now + RECHECK_MS));
 		} else if (!allocation->definition->job->fence && at > applied_as_of(node, now)) {
@@ -62,7 +64,7 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 			placing_lose(placing, allocation->id,
 			             allocation->definition->job->fence
 			                     ? SLICE("fenced: its node lost contact with the leader")
-			                     : SLICE("its node is gone"));
+			                     : slice_of(ended != NULL ? ended : "its node is gone"));
 		}
 	}
 }

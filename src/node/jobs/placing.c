@@ -33,7 +33,8 @@ static void clear(struct placing *placing)
 	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
 		tenant_clear(tenant);
-		tenant->absent = false;
+		tenant->absent = tenant->stop_announced = tenant->tasks_end = false;
+		tenant->stop_entry = 0;
 		tenant->asked = tenant->confirmed = tenant->granted = (struct fence_request){0};
 	}
 	placing->mark = (struct log_mark){0};
@@ -42,7 +43,9 @@ static void clear(struct placing *placing)
 	placing->change_count = placing->stopping.count = placing->placed = 0;
 	arena_reset(&placing->texts);
 	periodic_clear(placing);
-	placing->groups.count = 0;
+	traffic_clear(placing);
+	placing->groups.count = placing->awaiting.count = 0;
+	placing->order_at = MSEC_NEVER;
 	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
 	placing->leading = false;
 }
@@ -63,6 +66,7 @@ void placing_destroy(struct placing *placing)
 	}
 	ids_finish(&placing->stopping);
 	ids_finish(&placing->groups);
+	ids_finish(&placing->awaiting);
 	mem_free(placing->changes);
 	arena_finish(&placing->texts);
 	mem_free(placing);
@@ -84,6 +88,11 @@ static void tell_node(struct node *node, const struct node_use *use)
 		size_t capacity = tag_count;
 		mem_grow(tags, capacity, tag_count + 1);
 		tags[tag_count++] = SLICE(JOB_TAG_NO_FENCING);
+	}
+	if (seen && versions_of_member(&member) < FEATURE_STOP_FIRST) {
+		size_t capacity = tag_count;
+		mem_grow(tags, capacity, tag_count + 1);
+		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_3);
 	}
 	struct scheduler_node known = {
 		.id = use->id,
@@ -127,7 +136,8 @@ static bool waits_for_itself(const struct job *job)
 	const struct allocation *allocation = job->definition->job->group ? job->allocations : NULL;
 	if (allocation == NULL || !group_is_placed(job))
 		return allocation != NULL;
-	while (allocation != NULL && (allocation->phase != ALLOCATION_PLACED || allocation->definition == job->definition))
+	while (allocation != NULL &&
+	       (allocation->phase != ALLOCATION_PLACED || allocation->definition == job->definition))
 		allocation = allocation->by_task.next;
 	return allocation != NULL;
 }
@@ -174,7 +184,8 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 		return; /* the scheduler gets it once all of it waits */
 	tell_tasks(placing, job, job->next_task);
 	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
-		scheduler_task_waits(placing->scheduler, job->id, waiting->task, anew ? 0 : monotonic(node, waiting->due_ms));
+		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
+		                     anew ? 0 : monotonic(node, waiting->due_ms));
 	job_review_hold(node, job);
 }
 
@@ -216,6 +227,7 @@ void placing_lead(struct node *node)
 	placing->leading = true;
 	placing->leading_since = node->host->clock.now(node->context);
 	placing->scheduler = scheduler_create(placing->seed ^ raft_term(node->raft));
+	scheduler_set_homes(placing->scheduler, homes_find, node);
 	tenant_of(placing, node->id)->up = true;
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		const struct allocation *allocation;
@@ -256,6 +268,7 @@ void placing_peer_up(struct node *node, uint64_t member)
 	struct tenant *tenant = tenant_of(node->placing, member);
 	tenant_clear(tenant);
 	tenant->up = tenant->whole = true;
+	tenant->tasks_end = false;
 	placing_member_changed(node, member);
 }
 
@@ -314,6 +327,7 @@ static void job_effect(struct node *node, uint64_t id)
 	} else if (job->count > known->count) {
 		tell_tasks(placing, job, known->count);
 		known->count = job->count;
+		job_review_hold(node, job);
 	}
 	if (job_kind(job) != JOB_BATCH)
 		updates_wake(placing, id);
@@ -342,6 +356,8 @@ static void task_effect(struct node *node, const struct effect *effect)
 	HASH_FIND(by_task, job->allocations, &task, sizeof task, other);
 	if (other != NULL)
 		return;
+	if (known->definition->job->need_count > 0)
+		job_review_hold(node, job);
 	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
 	if (waiting != NULL)
 		scheduler_task_waits(node->placing->scheduler, effect->job, task, monotonic(node, waiting->due_ms));
@@ -482,6 +498,8 @@ void placing_turn(struct node *node)
 		return;
 	fences_turn(node);
 	losses_turn(node);
+	traffic_turn(node);
+	job_order_turn(node);
 	if (!machine_settings(node->machine)->paused) {
 		periodic_turn(node);
 		groups_turn(node);
@@ -503,7 +521,8 @@ msec placing_deadline(const struct node *node)
 	if (machine_settings(node->machine)->paused)
 		return msec_earlier(placing->losses_at, fences_deadline(placing));
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
-	known = msec_earlier(known, placing->updates_at);
+	known = msec_earlier(known,
+	                     msec_earlier(placing->updates_at, msec_earlier(placing->traffic_at, placing->order_at)));
 	known = msec_earlier(known, msec_earlier(placing->losses_at, fences_deadline(placing)));
 	return msec_earlier(known, decisions_deadline(placing));
 }

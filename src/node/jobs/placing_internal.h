@@ -48,15 +48,18 @@ struct fence_request {
 struct tenant {
 	uint64_t member;
 	bool up;
-	bool whole; /* it is to be told all */
+	bool whole;    /* it is to be told all */
 	uint64_t list; /* so often it was, in this term */
 	struct ids orders;
 	struct ids stops;
 	struct ids taken;
-	bool absent;        /* the catalog does not list it as alive */
-	msec absent_since;  /* when this leader first saw that */
-	uint64_t failures;  /* node_use.failures at that time */
-	msec fences_from;   /* no deadline of its fenced tasks counts from later than this */
+	bool absent;                    /* the catalog does not list it as alive */
+	msec absent_since;              /* when this leader first saw that */
+	uint64_t failures;              /* node_use.failures at that time */
+	msec fences_from;               /* no deadline of its fenced tasks counts from later than this */
+	bool stop_announced;            /* its daemon waits for the confirmation of a planned stop */
+	uint64_t stop_entry;            /* the stamp of the entry that records the stop */
+	bool tasks_end;                 /* together with that daemon */
 	struct fence_request asked;     /* received */
 	struct fence_request confirmed; /* received before the entry `placing.fence_entry` was proposed */
 	struct fence_request granted;   /* answered in this turn */
@@ -75,13 +78,14 @@ struct known_job {
 	uint64_t id;
 	const struct definition *definition;
 	uint32_t count;
-	uint32_t missing; /* tasks that nodes did not have when it was told */
-	uint32_t reached; /* tasks before this one were placed once all is applied that is proposed */
-	bool updating;    /* it may have a rollout, or tasks to replace */
-	msec update_at;   /* when to examine it next */
-	uint64_t passed;  /* the last allocation for whose replacement there was no capacity */
-	uint64_t awaited; /* the stamp of the last command proposed for it by updates.c */
-	msec retry_at;    /* a task failed: no replacement starts before this */
+	uint32_t missing;   /* tasks that nodes did not have when it was told */
+	uint32_t reached;   /* tasks before this one were placed once all is applied that is proposed */
+	bool awaits_others; /* it is in placing.awaiting */
+	bool updating;      /* it may have a rollout, or tasks to replace */
+	msec update_at;     /* when to examine it next */
+	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
+	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
+	msec retry_at;      /* a task failed: no replacement starts before this */
 	struct {
 		uint64_t revision; /* of the rollout */
 		uint32_t proven;   /* the highest number of new tasks that were healthy for min_healthy */
@@ -97,20 +101,24 @@ struct placing {
 	struct tenant *tenants;
 	struct pending *pending;
 	struct known_job *jobs;
-	bool updating; /* one of them may be */
-	msec updates_at; /* when to look at those that had no place */
+	bool updating;        /* one of them may be */
+	msec updates_at;      /* when to look at those that had no place */
 	uint64_t last_update; /* the stamp of the last command that updates.c proposed for any job */
-	uint32_t placed; /* proposed, and not applied so far */
+	uint32_t placed;      /* proposed, and not applied so far */
 	struct command_allocation *changes;
 	size_t change_count;
 	size_t change_capacity;
-	struct ids stopping; /* to be proposed */
+	struct ids stopping;       /* to be proposed */
 	struct proposed_run *runs; /* of periodic jobs */
-	msec periodic_at;    /* when one may be due */
-	struct ids groups;   /* jobs of which not all may have registered */
-	msec groups_at;      /* when one of them may be late */
-	msec drains_at;      /* when to look at nodes that are drained */
-	msec losses_at;      /* when an allocation may be lost */
+	msec periodic_at;          /* when one may be due */
+	struct ids groups;         /* jobs of which not all may have registered */
+	msec groups_at;            /* when one of them may be late */
+	msec drains_at;            /* when to look at nodes that are drained */
+	msec losses_at;            /* when an allocation may be lost */
+	struct ids awaiting;       /* jobs that wait for other jobs */
+	msec order_at;             /* when to look at them again */
+	struct unlisted *unlisted; /* allocations whose stop signal is or was delayed */
+	msec traffic_at;           /* when the next delay ends */
 	struct log_mark {
 		msec applied_as_of; /* every entry that was proposed before this time has been applied */
 		msec time;          /* the next such time, once `index` is applied */
@@ -120,7 +128,7 @@ struct placing {
 	bool fences_asked;    /* a tenant has a request that is not confirmed */
 	uint64_t fence_entry; /* the stamp of the entry that confirms requests; 0: none is in progress */
 	msec fences_at;       /* no such entry is proposed before this */
-	struct arena texts;  /* of the changes */
+	struct arena texts;   /* of the changes */
 };
 
 void ids_add(struct ids *ids, uint64_t id);
@@ -150,6 +158,27 @@ void updates_wake(struct placing *placing, uint64_t job); /* examines the job in
 bool updates_is_healthy(struct placing *placing, const struct allocation *allocation);
 #define STOPPED_BY_DRAIN "its node is drained"
 
+/* homes.c */
+scheduler_home_finder homes_find; /* its context is the node */
+
+/* job_order.c */
+/* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */
+bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why);
+bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
+void job_order_turn(struct node *node);
+
+/* traffic.c */
+/* Removes the allocations whose traffic is still draining. traffic_turn stops them when it is time. */
+void traffic_withhold(struct node *node, struct ids *stops);
+void traffic_turn(struct node *node);
+void traffic_clear(struct placing *placing);
+
+/* restarts.c */
+void restarts_announced(struct node *node, uint64_t member, const Clusterd__Wire__DaemonStop *stop);
+void restarts_confirm(struct node *node, struct tenant *tenant);
+/* Why the tasks of an absent node are known to have ended; NULL if they may still run. */
+const char *restarts_ended_tasks(const struct node *node, const struct tenant *tenant, const struct node_use *use);
+
 /* losses.c */
 void losses_turn(struct node *node);
 
@@ -167,7 +196,7 @@ void fences_attach(struct node *node, const struct tenant *tenant, Clusterd__Wir
 
 /* placing.c */
 struct known_job *job_known(const struct placing *placing, uint64_t id); /* NULL: the scheduler does not have it */
-uint32_t job_missing(const struct job *job); /* so many of its tasks no node has */
+uint32_t job_missing(const struct job *job);                             /* so many of its tasks no node has */
 void placing_propose_stop(struct node *node, const struct ids *ids, struct slice reason);
 
 /* reports.c */
@@ -176,7 +205,7 @@ bool placing_note_stop(struct placing *placing, uint64_t id); /* false: it is pr
 bool placing_stays(const struct placing *placing, const struct allocation *allocation);
 bool placing_is_ending(const struct placing *placing, uint64_t id); /* its end is proposed, and not applied yet */
 void placing_forget_pending(struct placing *placing, uint64_t id, bool ended); /* a change of it was applied */
-void placing_cannot_order(struct placing *placing, uint64_t id); /* it has failed */
+void placing_cannot_order(struct placing *placing, uint64_t id);               /* it has failed */
 void placing_lose(struct placing *placing, uint64_t id, struct slice reason);
 
 /* groups.c */
@@ -191,8 +220,8 @@ void stop_if_unwanted(struct placing *placing, const struct allocation *allocati
 bool job_is_paused_step(const struct node *node, const struct job *job);
 void job_review_hold(struct node *node, const struct job *job);
 bool job_lacks_secrets(const struct node *node, const struct job *job); /* no new task of it may be placed */
-void task_order_add_secrets(const struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
-                            struct arena *arena);
+void task_order_add_secrets(const struct node *node, const struct allocation *allocation,
+                            Clusterd__Wire__TaskOrder *order, struct arena *arena);
 /* As secrets_obstacle, if tasks of the job are waiting for a secret. */
 const char *job_explain_secrets(const struct node *node, const struct job *job, struct buffer *why);
 

@@ -37,7 +37,8 @@ static void parsed_finish(struct parsed *parsed)
 
 static const struct syntax_settings *settings_of(const struct parsed *parsed)
 {
-	const struct syntax_file *file = parsed->whole && parsed->syntax.file_count > 0 ? &parsed->syntax.files[0] : NULL;
+	const struct syntax_file *file = parsed->whole && parsed->syntax.file_count > 0 ? &parsed->syntax.files[0]
+	                                                                                : NULL;
 	return file != NULL && file->declaration_count > 0 ? file->declarations[0].settings : NULL;
 }
 
@@ -59,8 +60,8 @@ static void print_value(struct buffer *out, const char *name, struct slice value
 		buffer_append_string(out, "null");
 }
 
-static void print_differences(struct buffer *out, const struct syntax_settings *these, const struct syntax_settings *others,
-                              bool these_are_old, const char **comma)
+static void print_differences(struct buffer *out, const struct syntax_settings *these,
+                              const struct syntax_settings *others, bool these_are_old, const char **comma)
 {
 	for (uint32_t i = 0; these != NULL && i < these->count; i++) {
 		struct slice key = these->entries[i].key.text;
@@ -93,18 +94,20 @@ static void print_settings(struct buffer *out, const struct definition *before, 
 /* --- places -------------------------------------------------------------------------------------------------------- */
 
 /* `job`: the one that is updated; NULL: none. */
-static void print_places(const struct node *node, const struct job *job, const struct definition *definition, struct buffer *out)
+static void print_places(const struct node *node, const struct job *job, const struct definition *definition,
+                         struct buffer *out)
 {
 	const struct job_settings *settings = definition->job;
 	struct scheduler_placement *placements = mem_array(TASKS_PLANNED_MAX, sizeof *placements);
 	struct buffer why = BUFFER_EMPTY;
 	struct scheduler *scheduler = node->placing->scheduler;
-	uint32_t count = job != NULL && job_kind(job) == JOB_SERVICE ? job_next_count(job, definition) : settings->count;
+	uint32_t count = job != NULL && job_kind(job) == JOB_SERVICE ? job_next_count(job, definition)
+	                                                             : settings->count;
 	if (settings->workflow.size != 0)
 		count = 0;
 	uint32_t tasks = count < TASKS_PLANNED_MAX ? count : TASKS_PLANNED_MAX;
-	size_t placed = scheduler != NULL ? scheduler_plan_update(scheduler, job != NULL ? job->id : 0, settings, tasks, placements,
-	                                                          TASKS_PLANNED_MAX, &why)
+	size_t placed = scheduler != NULL ? scheduler_plan_update(scheduler, job != NULL ? job->id : 0, settings, tasks,
+	                                                          placements, TASKS_PLANNED_MAX, &why)
 	                                  : 0;
 	bool everywhere = settings->type == JOB_SYSTEM;
 	buffer_format(out, ",\"tasks\":%zu,\"unplaced\":%zu,\"placements\":[", everywhere ? placed : (size_t)count,
@@ -123,14 +126,20 @@ static void print_places(const struct node *node, const struct job *job, const s
 
 static void print_job(const struct node *node, const struct definition *definition, struct buffer *out)
 {
-	const struct job *job =
-		definition->job->type != JOB_BATCH ? machine_job_named(node->machine, definition->name) : NULL;
+	const struct job *job = definition->job->type != JOB_BATCH ? machine_job_named(node->machine, definition->name)
+	                                                           : NULL;
 	bool same = job != NULL && job->definition->version == definition->version;
 	buffer_append_string(out, "{\"name\":");
 	json_quote(out, definition->name);
-	buffer_format(out, ",\"version\":%u,\"type\":\"%s\",\"id\":%" PRIu64 ",\"running_version\":%u,\"change\":\"%s\"",
+	buffer_format(out,
+	              ",\"version\":%u,\"type\":\"%s\",\"id\":%" PRIu64 ",\"running_version\":%u,\"change\":\"%s\"",
 	              definition->version, job_type_name(definition->job->type), job != NULL ? job->id : 0,
-	              job != NULL ? job->definition->version : 0, job == NULL ? "started" : same ? "unchanged" : "updated");
+	              job != NULL ? job->definition->version : 0,
+	              job == NULL ? "started"
+	              : same      ? "unchanged"
+	                          : "updated");
+	if (job != NULL && job_kind(job) == JOB_SERVICE && job_next_count(job, definition) != definition->job->count)
+		buffer_format(out, ",\"scaled_to\":%u", job->count);
 	buffer_append_string(out, ",\"settings\":[");
 	if (job != NULL && !same)
 		print_settings(out, job->definition, definition);
@@ -140,8 +149,8 @@ static void print_job(const struct node *node, const struct definition *definiti
 	buffer_append_char(out, '}');
 }
 
-int plan_print(const struct node *node, const struct registration *registration, struct slice warnings, struct buffer *out,
-               struct error *error)
+int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,
+               struct buffer *out, struct error *error)
 {
 	uint32_t count = 0;
 	int code = 0;
@@ -178,10 +187,14 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 			reason = "paused";
 			buffer_append_string(&why, "its workflow is paused");
 		}
+		bool needed = waiting > 0 || job->rollout.state == ROLLOUT_RUNNING;
+		if (reason == NULL && needed && job_awaits_others(node, job, &why))
+			reason = "other_job";
 		if (reason == NULL)
 			scheduler_explain(scheduler, id, &why);
 	}
-	buffer_format(out, "{\"waiting\":%u,\"in_backoff\":%u,\"why\":", waiting, delayed < waiting ? delayed : waiting);
+	buffer_format(out, "{\"waiting\":%u,\"in_backoff\":%u,\"why\":", waiting,
+	              delayed < waiting ? delayed : waiting);
 	json_quote(out, buffer_slice(&why));
 	if (reason != NULL)
 		buffer_format(out, ",\"reason\":\"%s\"", reason);

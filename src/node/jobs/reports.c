@@ -181,6 +181,8 @@ void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__T
 {
 	if (!node->placing->leading || !node->ready || reports->term != raft_term(node->raft))
 		return;
+	if (reports->stop != NULL)
+		restarts_announced(node, member, reports->stop);
 	if (reports->renew != NULL)
 		fences_request(node, member, reports->renew);
 	for (size_t i = 0; i < reports->n_reports && !node->failed; i++) {

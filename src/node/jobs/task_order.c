@@ -99,6 +99,7 @@ static void pack_check(const struct job_check *check, Clusterd__Wire__TaskOrder 
 	packed->interval_ms = (uint64_t)check->interval;
 	packed->timeout_ms = (uint64_t)check->timeout;
 	packed->failures = check->failures;
+	packed->no_restart = check->no_restart;
 	packed->grace_ms = (uint64_t)check->grace;
 }
 
@@ -116,7 +117,8 @@ static uint32_t isolation_elements(const struct isolation_settings *isolation)
 	return paths != 0 || isolation->user.size != 0 || isolation->sandbox != SANDBOX_UNSET ? paths + 1 : 0;
 }
 
-static void pack_isolation(const struct isolation_settings *isolation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+static void pack_isolation(const struct isolation_settings *isolation, Clusterd__Wire__TaskOrder *order,
+                           struct arena *arena)
 {
 	if (isolation_elements(isolation) == 0)
 		return;
@@ -187,15 +189,17 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 {
-	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts + order->n_ports +
+	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
+	       order->n_ports +
 	       (order->isolation != NULL ? 1 + order->isolation->n_read_only + order->isolation->n_writable : 0) +
 	       (order->check != NULL ? order->check->n_exec : 0) + (order->program != NULL ? order->program->n_at : 0);
 }
 
 int task_order_check(const struct job_settings *settings, uint32_t tasks, struct error *error)
 {
-	uint64_t own = UINT64_C(1) + settings->exec_count + settings->env_count + settings->file_count + settings->port_count +
-	               isolation_elements(&settings->isolation) + settings->check.exec_count + settings->program.at_count;
+	uint64_t own = UINT64_C(1) + settings->exec_count + settings->env_count + settings->file_count +
+	               settings->port_count + isolation_elements(&settings->isolation) + settings->check.exec_count +
+	               settings->program.at_count;
 	if (own > TASK_ORDER_ELEMENTS_MAX)
 		return error_set(error, ERR_LIMIT,
 		                 "a task has %" PRIu64
@@ -240,12 +244,14 @@ static int unpack_check(const Clusterd__Wire__TaskCheck *packed, struct arena *a
 		.interval = (msec)packed->interval_ms,
 		.timeout = (msec)packed->timeout_ms,
 		.failures = packed->failures,
+		.no_restart = packed->no_restart != 0,
 		.grace = (msec)packed->grace_ms,
 	};
 	return 0;
 }
 
-static int unpack_program(const Clusterd__Wire__TaskProgram *packed, struct arena *arena, struct job_program *ret_program)
+static int unpack_program(const Clusterd__Wire__TaskProgram *packed, struct arena *arena,
+                          struct job_program *ret_program)
 {
 	*ret_program = (struct job_program){0};
 	if (packed == NULL)
@@ -273,13 +279,16 @@ static bool paths_are_valid(const ProtobufCBinaryData *paths, size_t count)
 	return count <= ISOLATION_PATHS_MAX;
 }
 
-static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena, struct isolation_settings *ret_isolation)
+static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
+                            struct isolation_settings *ret_isolation)
 {
 	*ret_isolation = (struct isolation_settings){0};
 	if (packed == NULL)
 		return 0;
-	if (packed->sandbox > SANDBOX_OFF || (packed->user.len != 0 && !isolation_user_is_valid(to_slice(packed->user))) ||
-	    !paths_are_valid(packed->read_only, packed->n_read_only) || !paths_are_valid(packed->writable, packed->n_writable))
+	if (packed->sandbox > SANDBOX_OFF ||
+	    (packed->user.len != 0 && !isolation_user_is_valid(to_slice(packed->user))) ||
+	    !paths_are_valid(packed->read_only, packed->n_read_only) ||
+	    !paths_are_valid(packed->writable, packed->n_writable))
 		return ERR_INVALID;
 	*ret_isolation = (struct isolation_settings){
 		.user = to_slice(packed->user),
@@ -296,8 +305,9 @@ static bool sizes_fit(const Clusterd__Wire__TaskOrder *packed)
 {
 	return packed->n_argv > 0 && packed->n_argv <= ELEMENTS_MAX && packed->n_env <= ELEMENTS_MAX &&
 	       packed->n_files <= ELEMENTS_MAX && packed->n_hosts <= JOB_COUNT_MAX &&
-	       packed->n_ports <= JOB_PORTS_MAX && packed->output <= TASK_OUTPUT_UNIT && packed->stop_signal <= INT8_MAX &&
-	       packed->stop_grace_ms <= JOB_DELAY_MAX && packed->fence_ms <= JOB_DELAY_MAX && packed->timeout_ms <= INT64_MAX / 2;
+	       packed->n_ports <= JOB_PORTS_MAX && packed->output <= TASK_OUTPUT_UNIT &&
+	       packed->stop_signal <= INT8_MAX && packed->stop_grace_ms <= JOB_DELAY_MAX &&
+	       packed->fence_ms <= JOB_DELAY_MAX && packed->timeout_ms <= INT64_MAX / 2;
 }
 
 int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *ret_order)
@@ -306,13 +316,15 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 	struct job_program program;
 	struct isolation_settings isolation;
 	if (!sizes_fit(packed) || unpack_check(packed->check, arena, &check) != 0 ||
-	    unpack_program(packed->program, arena, &program) != 0 || unpack_isolation(packed->isolation, arena, &isolation) != 0)
+	    unpack_program(packed->program, arena, &program) != 0 ||
+	    unpack_isolation(packed->isolation, arena, &isolation) != 0)
 		return ERR_INVALID;
 	struct process_variable *env = arena_alloc(arena, packed->n_env * sizeof *env);
 	struct process_file *files = arena_alloc(arena, packed->n_files * sizeof *files);
 	struct job_port *ports = arena_alloc(arena, packed->n_ports * sizeof *ports);
 	for (size_t i = 0; i < packed->n_env; i++)
-		env[i] = (struct process_variable){to_slice(packed->env[i]->name), to_slice(packed->env[i]->value), NULL};
+		env[i] = (struct process_variable){to_slice(packed->env[i]->name), to_slice(packed->env[i]->value),
+		                                   NULL};
 	for (size_t i = 0; i < packed->n_files; i++)
 		files[i] = (struct process_file){to_slice(packed->files[i]->path), to_slice(packed->files[i]->hash),
 		                                 packed->files[i]->mode};
@@ -359,8 +371,12 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 	const Clusterd__Wire__TaskCall *call = packed->call;
 	if (call != NULL && call->output <= TASK_OUTPUT_UNIT) {
 		ret_order->output = (enum task_output)call->output;
-		ret_order->call = (struct allocation_call){call->instance, call->ref, call->attempt, to_slice(call->process),
-		                                           to_slice(call->result_path), to_slice(call->result_files)};
+		ret_order->call = (struct allocation_call){call->instance,
+		                                           call->ref,
+		                                           call->attempt,
+		                                           to_slice(call->process),
+		                                           to_slice(call->result_path),
+		                                           to_slice(call->result_files)};
 	}
 	return 0;
 }

@@ -10,6 +10,7 @@
 
 #define REPORTS_AT_ONCE 500 /* in one frame */
 #define LEASE_NONE (-1)
+#define STOP_NOTICE_MS 1000 /* how long a stopping daemon waits for the leader to confirm the stop (restarts.c) */
 #define OUTPUTS_AT_ONCE (4u << 20) /* bytes; no more reports once they have so many */
 
 struct task_report {
@@ -36,6 +37,13 @@ struct tasks {
 	size_t known_capacity;
 	msec renew_every; /* how often to ask for a renewal of fenced tasks (fences.c); 0: there are none */
 	msec renew_at;
+	bool ordered;      /* this daemon has been given a task */
+	bool end_together; /* the tasks cannot outlive the daemon */
+	struct {
+		msec until;    /* 0: not begun */
+		uint64_t term; /* of the leader that was told */
+		bool over;
+	} notice;
 };
 
 struct tasks *tasks_create(void)
@@ -128,13 +136,15 @@ static msec take_renewal(struct node *node, const Clusterd__Wire__FenceRenewal *
 	const Clusterd__Wire__FenceStamp *stamp = renewal->stamp;
 	msec now = node->host->clock.now(node->context);
 	node->tasks->renew_every = renewal->interval_ms < JOB_DELAY_MAX ? (msec)renewal->interval_ms : JOB_DELAY_MAX;
-	node->tasks->renew_at = msec_earlier(node->tasks->renew_at, stamp == NULL ? now : now + node->tasks->renew_every);
+	node->tasks->renew_at = msec_earlier(node->tasks->renew_at,
+	                                     stamp == NULL ? now : now + node->tasks->renew_every);
 	/* The clock of an earlier run of this daemon may be that of an earlier boot. */
 	if (stamp == NULL || stamp->generation != node->generation || stamp->clock_ms < 0 || stamp->clock_ms > now)
 		return LEASE_NONE;
 	for (size_t i = 0; i < renewal->n_ids && i < renewal->n_fence_ms; i++) {
 		if (renewal->fence_ms[i] <= JOB_DELAY_MAX)
-			node->host->tasks.extend(node->context, renewal->ids[i], stamp->clock_ms + (msec)renewal->fence_ms[i]);
+			node->host->tasks.extend(node->context, renewal->ids[i],
+			                         stamp->clock_ms + (msec)renewal->fence_ms[i]);
 	}
 	return stamp->clock_ms;
 }
@@ -147,7 +157,7 @@ static void take_order(struct node *node, const Clusterd__Wire__TaskOrder *packe
 		return;
 	}
 	if (packed->fence_ms != 0 && lease_from == LEASE_NONE && !order.begun)
-		return; /* it comes again with the next renewal */
+		return;            /* it comes again with the next renewal */
 	if (packed->fence_ms != 0) /* one that has begun is only reported, so its deadline is not used */
 		order.deadline = lease_from != LEASE_NONE ? lease_from + (msec)packed->fence_ms : 1;
 	node->host->tasks.start(node->context, &order);
@@ -162,6 +172,8 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 		node->tasks->list = 0;
 	node->tasks->term = message->term;
 	node->tasks->leader = member;
+	node->tasks->ordered = node->tasks->ordered || message->n_orders > 0;
+	node->tasks->notice.over = node->tasks->notice.over || (message->stop_noted && node->draining);
 	if (message->whole) {
 		node->host->tasks.keep_only(node->context, message->known, message->n_known);
 		node->tasks->list = message->list;
@@ -217,7 +229,8 @@ static void send_reports(struct node *node, Clusterd__Wire__TaskReports *message
 	if (node->tasks->leader == node->id)
 		placing_reports(node, node->id, message, payload);
 	else
-		node->host->peers.send(node->context, node->tasks->leader, FRAME_TASK_REPORTS, 0, &message->base, &payload, 1);
+		node->host->peers.send(node->context, node->tasks->leader, FRAME_TASK_REPORTS, 0, &message->base,
+		                       &payload, 1);
 }
 
 static void ask_for_renewal(struct node *node)
@@ -233,9 +246,38 @@ static void ask_for_renewal(struct node *node)
 	send_reports(node, &message, SLICE(""));
 }
 
+void node_tasks_end_with_daemon(struct node *node)
+{
+	node->tasks->end_together = true;
+}
+
+bool tasks_quiet(const struct node *node)
+{
+	return !node->tasks->ordered || node->tasks->notice.over;
+}
+
+static void announce_stop(struct node *node)
+{
+	struct tasks *tasks = node->tasks;
+	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
+	Clusterd__Wire__DaemonStop stop = CLUSTERD__WIRE__DAEMON_STOP__INIT;
+	msec now = node->host->clock.now(node->context);
+	if (tasks->notice.until == 0)
+		tasks->notice.until = now + STOP_NOTICE_MS;
+	tasks->notice.over = now >= tasks->notice.until;
+	if (tasks->notice.term == tasks->term)
+		return;
+	tasks->notice.term = tasks->term;
+	stop.generation = node->generation;
+	stop.tasks_end = tasks->end_together;
+	message.stop = &stop;
+	send_reports(node, &message, SLICE(""));
+}
+
 msec tasks_deadline(const struct node *node)
 {
-	return node->tasks->renew_every != 0 ? node->tasks->renew_at : MSEC_NEVER;
+	msec renewal = node->tasks->renew_every != 0 ? node->tasks->renew_at : MSEC_NEVER;
+	return node->draining && !tasks_quiet(node) ? msec_earlier(renewal, node->tasks->notice.until) : renewal;
 }
 
 void tasks_turn(struct node *node)
@@ -244,11 +286,14 @@ void tasks_turn(struct node *node)
 	struct buffer outputs = BUFFER_EMPTY;
 	if (node->tasks->renew_every != 0)
 		ask_for_renewal(node);
+	if (node->draining && !tasks_quiet(node))
+		announce_stop(node);
 	for (size_t i = 0; i < node->tasks->count;) {
 		Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
 		message.reports = arena_alloc(&arena, REPORTS_AT_ONCE * sizeof *message.reports);
 		buffer_clear(&outputs);
-		for (; i < node->tasks->count && message.n_reports < REPORTS_AT_ONCE && outputs.size < OUTPUTS_AT_ONCE; i++) {
+		for (; i < node->tasks->count && message.n_reports < REPORTS_AT_ONCE && outputs.size < OUTPUTS_AT_ONCE;
+		     i++) {
 			const struct task_report *report = &node->tasks->reports[i];
 			message.reports[message.n_reports++] = pack(report, &arena);
 			if (report->output != NULL)

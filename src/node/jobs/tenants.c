@@ -11,7 +11,7 @@
 #define ELEMENTS_AT_ONCE (MESSAGE_ELEMENTS_MAX - TASK_ORDER_ELEMENTS_MAX)
 #define BYTES_AT_ONCE (512u << 10)
 #define ORDER_SIZE_MAX (3u << 20) /* of one */
-#define IDS_AT_ONCE 4000u /* of each kind */
+#define IDS_AT_ONCE 4000u         /* of each kind */
 
 void ids_add(struct ids *ids, uint64_t id)
 {
@@ -164,6 +164,8 @@ void tenant_serve(struct node *node, struct tenant *tenant)
 		fences_renew(node, tenant);
 	send_orders(node, tenant);
 	tenant->granted.present = false;
+	restarts_confirm(node, tenant);
+	traffic_withhold(node, &tenant->stops);
 	for (size_t at = 0; at < tenant->stops.count || at < tenant->taken.count; at += IDS_AT_ONCE) {
 		Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
 		message.n_stop = ids_part(&tenant->stops, at, &message.stop);

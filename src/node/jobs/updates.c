@@ -2,8 +2,8 @@
  * draining node. Both share the job's `max_parallel`.
  *
  * Where there is capacity, the replacement starts first, and the old allocation is stopped when the new one has been
- * healthy for `min_healthy` ("proven"). Otherwise, and for groups, system jobs and fenced jobs, the old one is stopped
- * first, but only if its replacement will then fit.
+ * healthy for `min_healthy` ("proven"). Otherwise, and for groups, system jobs, fenced jobs and jobs with `stop_first`,
+ * the old one is stopped first, but only if its replacement will then fit.
  *
  * Each decision is derived from the catalog, so a new leader simply continues. A job is not examined again until the
  * last decision about it has been applied. */
@@ -35,6 +35,8 @@ struct review {
 	uint32_t proven;                       /* of the fresh ones */
 	bool shutting_down;                    /* an outdated allocation is within its stop_grace */
 	bool in_flux;                          /* a task has two allocations, or one on a draining node */
+	bool moving;                           /* an allocation is stopping, or is about to leave a draining node */
+	bool any_new;                          /* this rollout has started an allocation that has not ended */
 	bool any_candidate[2];                 /* to be replaced: unhealthy, healthy */
 	const struct allocation *candidate[2]; /* the first of each after known->passed */
 };
@@ -191,9 +193,10 @@ static bool replace(const struct review *review, const struct allocation *old)
 	const struct job *job = review->job;
 	const struct job_settings *settings = job_placed_definition(job)->job;
 	struct scheduler *scheduler = review->placing->scheduler;
-	if (job_lacks_secrets(review->node, job))
+	if (job_lacks_secrets(review->node, job) || job_awaits_others(review->node, job, NULL))
 		return false;
-	if (versions_current(review->node) >= FEATURE_ROLLOUTS && allocation_may_overlap(old) && start_replacement(review, old))
+	if (versions_current(review->node) >= FEATURE_ROLLOUTS && allocation_may_overlap(old) &&
+	    !allocation_stops_first(old) && start_replacement(review, old))
 		return true;
 	if (is_draining(old) ? !scheduler_can_move(scheduler, job->id, settings, 1)
 	                     : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1))
@@ -220,16 +223,30 @@ static bool is_complete(const struct review *review)
 {
 	const struct job *job = review->job;
 	bool enough = job_missing(job) == 0 || (job->rollout.kind != ROLLOUT_KIND_START && review->proven > 0);
+	if (review->canary_phase && job->allocations != NULL)
+		return false; /* even if the canaries are all of its tasks */
 	return enough && review->outdated == review->stranded && review->proven == review->fresh &&
 	       !lacks_tasks(review->placing, review->known, job);
 }
 
-static bool canaries_are_ready(const struct review *review)
+static uint32_t canaries_wanted(const struct review *review)
 {
 	uint32_t replaceable = HASH_CNT(by_task, review->job->allocations) - review->stranded;
-	uint32_t wanted = review->policy->canary < replaceable ? review->policy->canary : replaceable;
-	return review->canary_phase && review->proven > 0 && review->proven >= wanted &&
+	return review->policy->canary < replaceable ? review->policy->canary : replaceable;
+}
+
+static bool canaries_are_ready(const struct review *review)
+{
+	return review->canary_phase && review->proven > 0 && review->proven >= canaries_wanted(review) &&
 	       !lacks_tasks(review->placing, review->known, review->job);
+}
+
+/* Other tasks are put back first, while the pause still gives them the previous version. */
+static bool canary_is_gone(const struct review *review)
+{
+	return review->fresh < canaries_wanted(review) && !review->moving &&
+	       !lacks_tasks(review->placing, review->known, review->job) &&
+	       versions_current(review->node) >= FEATURE_STOP_FIRST;
 }
 
 static bool is_late(const struct review *review)
@@ -240,7 +257,7 @@ static bool is_late(const struct review *review)
 		known->progress.proven = review->proven;
 		known->progress.at = review->now;
 	}
-	if (review->shutting_down)
+	if (review->shutting_down || job_awaits_others(review->node, review->job, NULL))
 		known->progress.at = review->now;
 	return review->now - known->progress.at >= review->policy->deadline;
 }
@@ -257,6 +274,8 @@ static bool judge(const struct review *review)
 		decide(review, ROLLOUT_COMPLETE, "");
 	} else if (state == ROLLOUT_RUNNING && canaries_are_ready(review)) {
 		decide(review, ROLLOUT_PAUSE, "");
+	} else if (state == ROLLOUT_PAUSED && canary_is_gone(review)) {
+		decide(review, ROLLOUT_RESUME, "");
 	} else if (active && is_late(review)) {
 		snprintf(reason, sizeof reason, "no new task of version %u %s within the deadline of %lld ms",
 		         job->definition->version,
@@ -264,7 +283,7 @@ static bool judge(const struct review *review)
 		         (long long)review->policy->deadline);
 		decide(review, ROLLOUT_FAIL, reason);
 	}
-	return active || may_recover;
+	return active || may_recover || state == ROLLOUT_PAUSED;
 }
 
 static void update_job(struct node *node, struct known_job *known, const struct job *job, msec now)
@@ -282,9 +301,14 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		.now = now,
 		.time = node_time(node),
 		.rolling = rollout->state != ROLLOUT_FAILED && rollout->state != ROLLOUT_PAUSED,
-		.canary_phase = undecided && rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL &&
-	                        policy->canary > 0 && !rollout->promoted,
 	};
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		review.moving = review.moving || one->stopping || is_draining(one);
+		review.any_new = review.any_new || one->id >= rollout->first_allocation;
+	}
+	/* Running the old version again after a failed update replaces nothing, so there is nothing to promote. */
+	review.canary_phase = undecided && rollout->kind == ROLLOUT_KIND_UPDATE && policy->canary > 0 &&
+	                      !rollout->promoted && (rollout->previous != NULL || review.any_new);
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
 		bool outdated = allocation_is_outdated(one);
 		review.outdated += outdated;

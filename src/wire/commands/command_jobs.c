@@ -49,6 +49,16 @@ static Clusterd__Log__Allocations *encode_allocations(const struct command *comm
 	return allocations;
 }
 
+static Clusterd__Log__JobControl *encode_control(const struct job_control *from, struct arena *arena)
+{
+	Clusterd__Log__JobControl *to = arena_alloc(arena, sizeof *to);
+	clusterd__log__job_control__init(to);
+	to->action = (uint32_t)from->action;
+	to->node = from->node;
+	to->generation = from->generation;
+	return to;
+}
+
 void command_jobs_encode(const struct command *command, struct arena *arena, Clusterd__Log__Entry *entry)
 {
 	switch (command->kind) {
@@ -72,6 +82,9 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		break;
 	case COMMAND_PLACE:
 		entry->place = encode_place(command, arena);
+		break;
+	case COMMAND_JOB_CONTROL:
+		entry->job_control = encode_control(&command->job_control, arena);
 		break;
 	case COMMAND_ALLOCATIONS:
 		entry->allocations = encode_allocations(command, arena);
@@ -228,9 +241,23 @@ static int decode_rollout(const Clusterd__Log__Rollout *rollout, struct command 
 	return 0;
 }
 
+static int decode_control(const Clusterd__Log__JobControl *from, struct command *command, struct error *error)
+{
+	if (from->action >= JOB_ACTION_END)
+		return error_set(error, ERR_VERSION, "a log entry has unknown job action %u", from->action);
+	command->kind = COMMAND_JOB_CONTROL;
+	command->job_control = (struct job_control){
+		.action = (enum job_action)from->action,
+		.node = from->node,
+		.generation = from->generation,
+	};
+	return 0;
+}
+
 bool command_jobs_has(const Clusterd__Log__Entry *entry)
 {
-	if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_ROLLOUT)
+	if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_ROLLOUT ||
+	    entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_JOB_CONTROL)
 		return true;
 	return entry->command_case >= CLUSTERD__LOG__ENTRY__COMMAND_DISPATCH_JOB &&
 	       entry->command_case <= CLUSTERD__LOG__ENTRY__COMMAND_DRAIN;
@@ -273,6 +300,8 @@ int command_jobs_decode(const Clusterd__Log__Entry *entry, struct arena *arena, 
 		return decode_drain(entry->drain, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_ROLLOUT:
 		return decode_rollout(entry->rollout, command, error);
+	case CLUSTERD__LOG__ENTRY__COMMAND_JOB_CONTROL:
+		return decode_control(entry->job_control, command, error);
 	default:
 		return decode_job_due(entry->job_due, command, error);
 	}

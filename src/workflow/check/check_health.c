@@ -13,18 +13,20 @@ enum {
 	ENTRY_TIMEOUT,
 	ENTRY_FAILURES,
 	ENTRY_GRACE,
+	ENTRY_RESTART,
 	ENTRY_COUNT
 };
 
 static const char *const entry_names[ENTRY_COUNT] = {"exec",     "tcp",     "http",     "path",
-                                                     "interval", "timeout", "failures", "grace"};
+                                                     "interval", "timeout", "failures", "grace", "restart"};
 
 static void find_entry(const struct setting_context *context, const struct syntax_entry *entry,
                        const struct syntax_entry **found)
 {
 	struct suggestion suggestion;
 	suggestion_init(&suggestion, entry->key.text);
-	for (size_t i = 0; i < ENTRY_COUNT; i++) {
+	size_t count = context->checker->version >= FEATURE_STOP_FIRST ? ENTRY_COUNT : ENTRY_RESTART;
+	for (size_t i = 0; i < count; i++) {
 		if (slice_is(entry->key.text, entry_names[i])) {
 			found[i] = entry;
 			return;
@@ -38,7 +40,8 @@ static void find_entry(const struct setting_context *context, const struct synta
 		                 SLICE_ARGS(suggestion.nearest));
 	else
 		diagnostics_hint(context->checker->diagnostics, diagnostic,
-		                 "it has exec, tcp or http, and path, interval, timeout, failures, grace");
+		                 "it has exec, tcp or http, and path, interval, timeout, failures, grace%s",
+		                 count == ENTRY_COUNT ? ", restart" : "");
 }
 
 /* Which of `ports`. */
@@ -143,6 +146,12 @@ void job_health(struct setting_context *context, const struct syntax_setting *se
 	take_time(context, found[ENTRY_INTERVAL], JOB_CHECK_INTERVAL_MIN, &check->interval);
 	take_time(context, found[ENTRY_TIMEOUT], 1, &check->timeout);
 	take_time(context, found[ENTRY_GRACE], 0, &check->grace);
+	const struct syntax_entry *restart = found[ENTRY_RESTART];
+	check->no_restart = restart != NULL && restart->value->kind == SYNTAX_VALUE_FALSE;
+	if (check->no_restart)
+		job_avoid_nodes_before_0_3(context);
+	else if (restart != NULL && restart->value->kind != SYNTAX_VALUE_TRUE)
+		setting_refuse(context, &restart->key, restart->value, "true or false");
 	if (found[ENTRY_FAILURES] != NULL)
 		setting_integer(context, &found[ENTRY_FAILURES]->key, found[ENTRY_FAILURES]->value, 1,
 		                JOB_CHECK_FAILURES_MAX, &check->failures);

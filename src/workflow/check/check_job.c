@@ -186,6 +186,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "lost_after", .apply = job_lost_after, .since = FEATURE_LOST_TASKS},
 	{.name = "on_lost", .apply = job_on_lost, .since = FEATURE_LOST_TASKS},
 	{.name = "fence", .apply = job_fence, .since = FEATURE_LOST_TASKS},
+	{.name = "needs", .apply = job_needs, .since = FEATURE_STOP_FIRST},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 
@@ -207,6 +208,7 @@ static void fill_defaults(const struct setting_context *context)
 	job->workers = 1;
 	job->lost_after = JOB_LOST_AFTER_UNSET;
 	job->update = (struct job_update){.max_parallel = 1, .min_healthy = 10 * 1000, .deadline = 5 * 60 * 1000};
+	job->update.drain = JOB_DRAIN_UNSET;
 	job->args = SLICE("{}");
 	if (job->type == JOB_PERIODIC)
 		job->timezone = SLICE("UTC");
@@ -304,6 +306,7 @@ static void check_together(const struct setting_context *context)
 	check_placement(context);
 	check_periodic(context);
 	job_check_workflow(context);
+	job_check_overlap(context);
 	job_hash_tasks(context);
 }
 

@@ -95,15 +95,25 @@ void job_on_lost(struct setting_context *context, const struct syntax_setting *s
 		context->definition->job->fail_lost = index == 1;
 }
 
-void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
+static void avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag)
 {
-	if (job->on_count > 0 && slice_is(job->on[job->on_count - 1].text, JOB_TAG_NO_FENCING))
+	if (job->on_count > 0 && slice_is(job->on[job->on_count - 1].text, tag))
 		return;
 	struct job_tag *on = arena_alloc(&context->checker->unit->arena, (job->on_count + 1) * sizeof *on);
 	for (uint32_t i = 0; i < job->on_count; i++)
 		on[i] = job->on[i];
-	on[job->on_count++] = (struct job_tag){SLICE(JOB_TAG_NO_FENCING), true};
+	on[job->on_count++] = (struct job_tag){slice_of(tag), true};
 	job->on = on;
+}
+
+void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
+{
+	avoid_tag(context, job, JOB_TAG_NO_FENCING);
+}
+
+void job_avoid_nodes_before_0_3(const struct setting_context *context)
+{
+	avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_3);
 }
 
 /* After job_on and job_lost_after. */

@@ -146,9 +146,15 @@ void job_on_lost(struct setting_context *context, const struct syntax_setting *s
 void job_fence(struct setting_context *context, const struct syntax_setting *setting);
 /* Keeps the job off nodes that would ignore a setting of version 3. After job_on. */
 void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job);
+/* The same for a setting of version 4. */
+void job_avoid_nodes_before_0_3(const struct setting_context *context);
+
+/* job_needs.c */
+void job_needs(struct setting_context *context, const struct syntax_setting *setting);
 
 /* job_update.c */
 void job_update_policy(struct setting_context *context, const struct syntax_setting *setting);
+void job_check_overlap(const struct setting_context *context); /* after all settings */
 void job_hash_tasks(const struct setting_context *context); /* after all settings */
 
 /* job_workflow.c */

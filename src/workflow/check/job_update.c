@@ -21,12 +21,22 @@ static void take_entry(const struct setting_context *context, const struct synta
 		update->auto_revert = value->kind == SYNTAX_VALUE_TRUE;
 		if (!update->auto_revert && value->kind != SYNTAX_VALUE_FALSE)
 			setting_refuse(context, key, value, "true or false");
+	} else if (slice_is(key->text, "stop_first") && context->checker->version >= FEATURE_STOP_FIRST) {
+		update->stop_first = value->kind == SYNTAX_VALUE_TRUE ? JOB_STOP_FIRST_ON : JOB_STOP_FIRST_OFF;
+		if (value->kind != SYNTAX_VALUE_TRUE && value->kind != SYNTAX_VALUE_FALSE)
+			setting_refuse(context, key, value, "true or false");
+	} else if (slice_is(key->text, "drain") && context->checker->version >= FEATURE_STOP_FIRST) {
+		setting_duration(context, key, value, 0, JOB_DELAY_MAX, &update->drain);
 	} else {
 		struct diagnostics *diagnostics = context->checker->diagnostics;
 		struct diagnostic *diagnostic = diagnostics_error(diagnostics, key->span, "`update` has no `%.*s`",
 		                                                  SLICE_ARGS(key->text));
-		diagnostics_hint(diagnostics, diagnostic,
-		                 "it has max_parallel, min_healthy, deadline, auto_revert and canary");
+		diagnostics_hint(
+			diagnostics, diagnostic,
+			context->checker->version < FEATURE_STOP_FIRST
+				? "it has max_parallel, min_healthy, deadline, auto_revert and canary"
+				: "it has max_parallel, min_healthy, deadline, auto_revert, canary, stop_first "
+				  "and drain");
 	}
 }
 
@@ -50,6 +60,14 @@ void job_update_policy(struct setting_context *context, const struct syntax_sett
 		                  "a task group is replaced as a whole and cannot have a `canary`");
 }
 
+void job_check_overlap(const struct setting_context *context)
+{
+	const struct job_settings *job = context->definition->job;
+	if (job->update.stop_first == JOB_STOP_FIRST_OFF && (job->type == JOB_SYSTEM || job->group || job->fence))
+		diagnostics_error(context->checker->diagnostics, settings_get(context, "update")->value->span,
+		                  "`stop_first: false` is not possible for a system job, a task group or a fenced job");
+}
+
 void job_hash_tasks(const struct setting_context *context)
 {
 	struct job_settings *job = context->definition->job;
@@ -57,7 +75,7 @@ void job_hash_tasks(const struct setting_context *context)
 	for (size_t i = 0; i < context->rule_count; i++) {
 		const struct syntax_setting *setting = context->found[i];
 		/* Each task of a group is given the addresses of all others, so its count matters. */
-		if (setting == NULL || slice_is(setting->key.text, "update") ||
+		if (setting == NULL || slice_is(setting->key.text, "update") || slice_is(setting->key.text, "needs") ||
 		    (slice_is(setting->key.text, "count") && !job->group))
 			continue;
 		buffer_format(&text, "\n%s=", context->rules[i].name);

@@ -38,6 +38,14 @@ static bool row_is(const struct buffer *row, enum column column, const char *val
 	return equal;
 }
 
+/* A rollout with nothing to fall back to completes after a failure, once its tasks have stayed healthy. */
+static bool is_recovering(const struct buffer *row)
+{
+	return row_is(row, STATE, "failed") && (!row_is(row, KIND, "update") || row_number(row, PREVIOUS) == 0) &&
+	       row_number(row, OUTDATED) == 0 && row_number(row, HEALTHY) > 0 &&
+	       row_number(row, HEALTHY) >= row_number(row, DESIRED);
+}
+
 static void describe_state(const struct buffer *row, struct buffer *out)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -50,8 +58,13 @@ static void describe_state(const struct buffer *row, struct buffer *out)
 		              row_is(row, STATE, "reverted") ? "was" : "is being", row_number(row, PREVIOUS));
 	else if (row_is(row, STATE, "running"))
 		buffer_append_string(out, "is in progress");
-	else if (row_is(row, STATE, "paused"))
+	else if (is_recovering(row))
+		buffer_append_string(out, "is recovering from a failure");
+	else if (row_is(row, STATE, "paused") && row_number(row, HEALTHY) > 0 &&
+	         row_number(row, HEALTHY) >= row_number(row, UPDATED))
 		buffer_append_string(out, "is paused, its canaries are healthy");
+	else if (row_is(row, STATE, "paused"))
+		buffer_append_string(out, "is paused, and a canary is missing or unhealthy");
 	else
 		buffer_append_string(out, row_text(row, STATE, &text));
 	buffer_format(out, " (%lld of %lld tasks updated, %lld healthy, %lld outdated)\n", row_number(row, UPDATED),
@@ -118,7 +131,7 @@ static int read_rollout(struct context *context, const struct job_ref *job, stru
 
 static bool is_in_progress(const struct buffer *row)
 {
-	return row_is(row, STATE, "running") || row_is(row, STATE, "reverting");
+	return row_is(row, STATE, "running") || row_is(row, STATE, "reverting") || is_recovering(row);
 }
 
 /* Reports progress on stderr until the rollout ends or pauses. `ret_undone`: a `job revert` replaced it meanwhile. */

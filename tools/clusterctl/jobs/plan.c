@@ -109,9 +109,13 @@ static bool print_job(struct slice job)
 	if (sign == '~')
 		printf(" from version %lld\n", number(job, "running_version"));
 	if (number(job, "id") == 0)
-		printf("%s, new, %lld task%s\n", text(job, "type", &plain), number(job, "tasks"), number(job, "tasks") == 1 ? "" : "s");
+		printf("%s, new, %lld task%s\n", text(job, "type", &plain), number(job, "tasks"),
+		       number(job, "tasks") == 1 ? "" : "s");
 	if (changes) {
 		print_settings(job);
+		if (json_kind(member(job, "scaled_to")) == JSON_NUMBER)
+			printf("    `count` has no effect: `job scale` has set the number of tasks to %lld\n",
+			       number(job, "scaled_to"));
 		print_places(job);
 		print_why(job);
 	}

@@ -1,0 +1,22 @@
+/* What the leader looks up about earlier jobs and allocations, and the table node_restart. */
+#ifndef CLUSTERD_CATALOG_JOB_HISTORY_H
+#define CLUSTERD_CATALOG_JOB_HISTORY_H
+
+#include "catalog/catalog.h"
+
+/* The node of the task's newest allocation; 0 if there is none. */
+int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node);
+
+struct catalog_job_outcome {
+	uint64_t id; /* 0: there is no such job */
+	bool completed;
+	bool active;
+};
+
+/* The newest job of this name that is not a run of a periodic job. */
+int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalog_job_outcome *ret_outcome);
+
+/* Records that this generation of a node's daemon stops on purpose, so that the view `endpoint` keeps its tasks. */
+int catalog_node_restarts(struct catalog *catalog, uint64_t node, uint64_t generation);
+
+#endif

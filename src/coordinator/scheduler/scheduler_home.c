@@ -1,0 +1,58 @@
+/* Places tasks that have a home: the node of their volumes, which is the only one that they can use, or the node on
+ * which they ran before they were stopped first, which they prefer. The caller knows the homes (scheduler_set_homes).
+ * Such a job has a shape of its own, because it may have to wait while other jobs with the same needs fit. */
+#include "coordinator/scheduler/scheduler_parts.h"
+
+void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *find, void *context)
+{
+	scheduler->find_home = find;
+	scheduler->home_context = context;
+}
+
+void scheduler_job_wake(struct scheduler *scheduler, uint64_t id)
+{
+	struct job *job = scheduler_job_find(scheduler, id);
+	if (job != NULL && job->settings != NULL)
+		queue_wake(scheduler, job);
+}
+
+static bool suits(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
+{
+	const struct job_settings *settings = job->settings;
+	if (slot == NO_SLOT || !bit_get(job->shape->class->bits, slot))
+		return false;
+	return settings->placement != JOB_PINNED ||
+	       (task < settings->node_count && job_pins(scheduler, job)[task] == slot);
+}
+
+uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t task, bool *ret_required)
+{
+	struct scheduler_home home = {0};
+	if (scheduler->find_home != NULL)
+		home = scheduler->find_home(scheduler->home_context, job->id, task);
+	uint32_t slot = home.node != 0 ? table_get(&scheduler->node_slots, home.node, NO_SLOT) : NO_SLOT;
+	if (!home.required && job->settings->placement == JOB_PINNED) {
+		slot = task < job->settings->node_count ? job_pins(scheduler, job)[task] : NO_SLOT;
+		home.required = true;
+	}
+	*ret_required = home.required;
+	return suits(scheduler, job, task, slot) ? slot : NO_SLOT;
+}
+
+bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings)
+{
+	uint32_t slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);
+	if (slot == NO_SLOT || scheduler->allocations[slot].leaving)
+		return false;
+	uint32_t node = scheduler->allocations[slot].node;
+	uint32_t task = scheduler->allocations[slot].task;
+	if (settings->placement == JOB_PINNED &&
+	    (task >= settings->node_count || !node_is_named(scheduler->nodes[node], settings->nodes[task])))
+		return false;
+	struct shape *shape = shape_hold(scheduler, settings);
+	allocation_set_aside(scheduler, slot);
+	bool fits = bit_get(shape->class->bits, node) && node_fits(scheduler, &shape->key.request, node);
+	allocation_put_back(scheduler, slot);
+	shape_release(scheduler, shape);
+	return fits;
+}

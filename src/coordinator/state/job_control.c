@@ -1,0 +1,11 @@
+/* Applies COMMAND_JOB_CONTROL by passing each action to the file that has its subject. */
+#include "coordinator/state/internal.h"
+
+#include "catalog/tables/job_history.h"
+
+int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	const struct job_control *control = &command->job_control;
+	(void)ret_answer;
+	return catalog_node_restarts(machine->catalog, control->node, control->generation);
+}

@@ -1,0 +1,105 @@
+/* The order in which jobs start. The tasks of a job are not placed until the jobs in its `needs` are ready. A job that
+ * stops first also waits for the tasks of an earlier job of its name, which may still use its directories. The jobs
+ * that wait are polled, because their conditions depend on health, nodes and finished jobs alike. */
+#include "node/jobs/placing_internal.h"
+
+#include "catalog/tables/job_history.h"
+
+#include <inttypes.h>
+
+#define POLL_MS 100
+
+static bool has_healthy_task(const struct node *node, const struct job *job)
+{
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (!allocation_is_unwanted(one) && updates_is_healthy(node->placing, one))
+			return true;
+	}
+	return false;
+}
+
+static bool is_rolling_out(const struct job *job)
+{
+	return job->started_ms == 0 || job->rollout.state == ROLLOUT_RUNNING;
+}
+
+/* Why the need is not met, or NULL. A job that is already in service may restart its tasks after the batch job that it
+ * needed has expired, or a later one has failed. */
+static const char *unmet(const struct node *node, const struct job *job, struct slice name)
+{
+	const struct job *needed = machine_job_named(node->machine, name);
+	const struct definition *newest = registry_find(machine_registry(node->machine), name, 0);
+	struct catalog_job_outcome last;
+	if (needed != NULL && job_kind(needed) == JOB_PERIODIC)
+		return needed->completed > 0 ? NULL : "has not completed a run yet";
+	if (needed != NULL)
+		return has_healthy_task(node, needed) ? NULL : "has no healthy task";
+	if (newest == NULL || newest->kind != DEFINITION_JOB || newest->job->type != JOB_BATCH)
+		return "is not running";
+	if (catalog_job_newest(node->catalog, name, &last) != 0 || last.active)
+		return "has not completed yet";
+	if (last.id == 0)
+		return job->started_ms != 0 ? NULL : "has not been run";
+	return last.completed || !is_rolling_out(job) ? NULL : "has failed or was stopped; run it again";
+}
+
+static const struct job *predecessor(const struct node *node, const struct job *job)
+{
+	for (const struct job *other = machine_jobs(node->machine); other != job; other = other->hh.next) {
+		if (other->live > 0 && slice_equal(other->definition->name, job->definition->name))
+			return other;
+	}
+	return NULL;
+}
+
+bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why)
+{
+	const struct job_settings *settings = job_placed_definition(job)->job;
+	for (uint32_t i = 0; i < settings->need_count; i++) {
+		const char *reason = unmet(node, job, settings->needs[i]);
+		if (reason != NULL && why != NULL)
+			buffer_format(why, "it needs job %.*s, which %s", SLICE_ARGS(settings->needs[i]), reason);
+		if (reason != NULL)
+			return true;
+	}
+	bool exclusive = job_kind(job) != JOB_BATCH && job_stops_first(settings);
+	const struct job *earlier = exclusive ? predecessor(node, job) : NULL;
+	if (earlier != NULL && why != NULL)
+		buffer_format(why, "the tasks of job %" PRIu64 ", which has the same name, are still stopping",
+		              earlier->id);
+	return earlier != NULL;
+}
+
+bool job_order_holds(struct node *node, const struct job *job)
+{
+	struct placing *placing = node->placing;
+	struct known_job *known = job_known(placing, job->id);
+	if (known == NULL || !job_awaits_others(node, job, NULL))
+		return false;
+	if (!known->awaits_others)
+		ids_add(&placing->awaiting, job->id);
+	known->awaits_others = true;
+	placing->order_at = msec_earlier(placing->order_at, node->host->clock.now(node->context) + POLL_MS);
+	return true;
+}
+
+void job_order_turn(struct node *node)
+{
+	struct placing *placing = node->placing;
+	if (node->host->clock.now(node->context) < placing->order_at)
+		return;
+	struct ids polled = placing->awaiting;
+	placing->awaiting = (struct ids){0};
+	placing->order_at = MSEC_NEVER;
+	for (size_t i = 0; i < polled.count; i++) {
+		struct known_job *known = job_known(placing, polled.list[i]);
+		if (known != NULL)
+			known->awaits_others = false;
+	}
+	for (size_t i = 0; i < polled.count; i++) {
+		const struct job *job = machine_job(node->machine, polled.list[i]);
+		if (job != NULL)
+			job_review_hold(node, job);
+	}
+	ids_finish(&polled);
+}

@@ -1,0 +1,86 @@
+/* Delays the stop signal of a task by its `update.drain`. An allocation leaves the endpoints in the entry that makes it
+ * unwanted, so clients and proxies have that long to notice. A new leader starts the delay again. */
+#include "node/jobs/placing_internal.h"
+
+#include "base/memory.h"
+
+struct unlisted {
+	uint64_t id;
+	msec stop_at; /* MSEC_NEVER: the delay is over */
+	UT_hash_handle hh;
+};
+
+static msec delay_of(const struct node *node, const struct allocation *allocation)
+{
+	const struct job *job = allocation->job;
+	msec drain = job->definition->job->update.drain;
+	if (allocation->phase != ALLOCATION_RUNS || machine_version(node->machine) < FEATURE_STOP_FIRST ||
+	    (allocation->definition->job->check.kind != JOB_CHECK_NONE && !allocation->checked))
+		return 0; /* it has never been an endpoint */
+	if (drain != JOB_DRAIN_UNSET)
+		return drain;
+	return job_kind(job) == JOB_SERVICE && allocation->definition->job->port_count > 0 ? JOB_DRAIN_DEFAULT_MS : 0;
+}
+
+static bool is_draining(struct node *node, uint64_t id)
+{
+	struct placing *placing = node->placing;
+	const struct allocation *allocation = machine_allocation(node->machine, id);
+	struct unlisted *unlisted;
+	HASH_FIND(hh, placing->unlisted, &id, sizeof id, unlisted);
+	if (unlisted != NULL)
+		return unlisted->stop_at != MSEC_NEVER;
+	if (allocation == NULL || delay_of(node, allocation) == 0)
+		return false;
+	unlisted = mem_zero(sizeof *unlisted);
+	unlisted->id = id;
+	unlisted->stop_at = node->host->clock.now(node->context) + delay_of(node, allocation);
+	HASH_ADD(hh, placing->unlisted, id, sizeof unlisted->id, unlisted);
+	placing->traffic_at = msec_earlier(placing->traffic_at, unlisted->stop_at);
+	return true;
+}
+
+void traffic_withhold(struct node *node, struct ids *stops)
+{
+	size_t kept = 0;
+	for (size_t i = 0; i < stops->count; i++) {
+		if (!is_draining(node, stops->list[i]))
+			stops->list[kept++] = stops->list[i];
+	}
+	stops->count = kept;
+}
+
+static void forget(struct placing *placing, struct unlisted *unlisted)
+{
+	HASH_DELETE(hh, placing->unlisted, unlisted);
+	mem_free(unlisted);
+}
+
+void traffic_turn(struct node *node)
+{
+	struct placing *placing = node->placing;
+	struct unlisted *next;
+	msec now = node->host->clock.now(node->context);
+	if (now < placing->traffic_at)
+		return;
+	placing->traffic_at = MSEC_NEVER;
+	for (struct unlisted *unlisted = placing->unlisted; unlisted != NULL; unlisted = next) {
+		const struct allocation *allocation = machine_allocation(node->machine, unlisted->id);
+		next = unlisted->hh.next;
+		if (allocation == NULL) {
+			forget(placing, unlisted);
+		} else if (unlisted->stop_at <= now) {
+			unlisted->stop_at = MSEC_NEVER;
+			stop_if_unwanted(placing, allocation);
+		} else {
+			placing->traffic_at = msec_earlier(placing->traffic_at, unlisted->stop_at);
+		}
+	}
+}
+
+void traffic_clear(struct placing *placing)
+{
+	while (placing->unlisted != NULL)
+		forget(placing, placing->unlisted);
+	placing->traffic_at = MSEC_NEVER;
+}
