@@ -250,12 +250,14 @@ void election_vote_request(struct raft *raft, const struct raft_message *message
 		enter_term(raft, message->term);
 		follow(raft, 0);
 	}
-	if (raft->role != RAFT_FOLLOWER || (raft->voted_for != 0 && raft->voted_for != message->from) ||
-	    !log_is_up_to_date(raft, request)) {
+	if ((raft->voted_for != 0 && raft->voted_for != message->from) || !log_is_up_to_date(raft, request)) {
 		meet_rival(raft, message);
 		answer_vote(raft, message, false);
 		return;
 	}
+	if (raft->role == RAFT_PRE_CANDIDATE) /* it has learned of the term while the candidate was saving its vote */
+		follow(raft, 0);
+	assert(raft->role == RAFT_FOLLOWER);
 	vote_for(raft, message->from);
 	raft->patient = false;
 	raft->yielding = true;

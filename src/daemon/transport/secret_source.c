@@ -66,6 +66,14 @@ static bool shares_key(const struct secret *left, const struct secret *right)
 	return false;
 }
 
+static int explain_damage(const char *path, struct error *error)
+{
+	struct error cause = *error;
+	return error_set(error, cause.code,
+	                 "secret file %s: %s. Copy the file from another node or a backup, or correct it", path,
+	                 cause.text);
+}
+
 /* `ret_secret` stays NULL if the contents are those in use. The first part of a plain secret is a valid secret too, so
  * a running node takes only a file that has one of its keys. */
 static int load(struct secret_source *source, struct secret **ret_secret, struct error *error)
@@ -78,7 +86,7 @@ static int load(struct secret_source *source, struct secret **ret_secret, struct
 		secret_digest(buffer_slice(&text), digest);
 	if (code == 0 && strcmp(digest, source->digest) != 0 &&
 	    keyring_secret(buffer_slice(&text), &secret, error) != 0)
-		code = error_prefix(error, "secret file %s", source->path);
+		code = explain_damage(source->path, error);
 	if (secret != NULL && source->secret == NULL)
 		warn_of_encoding(source->path, buffer_slice(&text));
 	secret_file_forget(&text);

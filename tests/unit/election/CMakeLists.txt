@@ -1,6 +1,7 @@
 clusterd_unit_test(log_terms clusterd_election)
 clusterd_unit_test(configuration clusterd_election)
 clusterd_unit_test(progress clusterd_election)
+clusterd_unit_test(convergence clusterd_election)
 clusterd_unit_test(raft clusterd_election)
 clusterd_unit_test(raft_messages clusterd_election)
 
