@@ -85,6 +85,7 @@ export class Attempt implements Call {
   readonly attempt: number;
   cancelled = false;
   #ended = false;
+  #timer?: NodeJS.Timeout;
   #temporary?: Promise<string>;
   #controller?: AbortController;
   readonly #directory?: string;
@@ -110,6 +111,7 @@ export class Attempt implements Call {
   cancel(): void {
     if (this.#ended) return;
     this.cancelled = true;
+    this.#timer?.unref();
     this.#controller?.abort();
   }
 
@@ -137,36 +139,56 @@ export class Attempt implements Call {
     return copy;
   };
 
-  /** Never rejects. After a timeout the function goes on, because nothing but its signal can stop it. */
-  run({ work, timeoutMs }: Work): Promise<Result> {
-    if (timeoutMs === undefined) return this.#run(work, encode);
+  /**
+   * Never throws or rejects. A function that is not async gets its result at once, because promises and timers are most of
+   * the cost of a short step.
+   */
+  run({ work, timeoutMs }: Work): Result | Promise<Result> {
+    const exact = timeoutMs !== undefined;
+    let output: unknown;
+    try {
+      if (this.cancelled) throw new Error("the call was cancelled");
+      output = scopes.run({ call: this }, work, this);
+      if (!this.#temporary && typeof (output as Partial<PromiseLike<unknown>>)?.then !== "function")
+        return this.#encode(output, exact);
+    } catch (error) {
+      output = Promise.reject(error);
+    }
+    const result = this.#await(output, exact);
+    return exact && timeoutMs <= TIMER_MS_MAX ? this.#limit(result, timeoutMs) : result;
+  }
+
+  async #await(output: unknown, exact: boolean): Promise<Result> {
+    try {
+      return this.#encode(await output, exact);
+    } catch (error) {
+      this.#ended = true;
+      return { ...describe(error), retry: !(error instanceof NonRetryableError) };
+    } finally {
+      if (this.#temporary)
+        await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});
+    }
+  }
+
+  #encode(output: unknown, exact: boolean): Result {
+    this.#ended = true;
+    try {
+      return checkSize((exact ? encodeExact : encode)(output, "the result"), "the result");
+    } catch (error) {
+      return { ...describe(error), traceback: "", retry: false };
+    }
+  }
+
+  /** After a timeout the function goes on, because nothing but its signal can stop it. */
+  #limit(result: Promise<Result>, timeoutMs: number): Promise<Result> {
     return new Promise((settle) => {
       const expire = () => {
         settle({ ...failed(`the attempt took longer than ${timeoutMs} ms`, true, "TimeoutError"), timedOut: true });
         this.cancel();
       };
-      const timer = timeoutMs <= TIMER_MS_MAX ? setTimeout(expire, timeoutMs) : undefined;
-      void this.#run(work, encodeExact).then((result) => (clearTimeout(timer), settle(result)));
+      this.#timer = setTimeout(expire, timeoutMs);
+      void result.then((ended) => (clearTimeout(this.#timer), settle(ended)));
     });
-  }
-
-  async #run(work: Work["work"], encoder: typeof encode): Promise<Result> {
-    let output: unknown;
-    try {
-      if (this.cancelled) throw new Error("the call was cancelled");
-      output = await scopes.run({ call: this }, work, this);
-    } catch (error) {
-      return { ...describe(error), retry: !(error instanceof NonRetryableError) };
-    } finally {
-      this.#ended = true;
-      if (this.#temporary)
-        await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});
-    }
-    try {
-      return checkSize(encoder(output, "the result"), "the result");
-    } catch (error) {
-      return { ...describe(error), traceback: "", retry: false };
-    }
   }
 }
 
@@ -183,10 +205,21 @@ export class Slots {
     return this.#free > 0;
   }
 
-  async run(attempt: Attempt, work: Work): Promise<Result> {
-    if (this.#free > 0) this.#free--;
-    else await new Promise<void>((admit) => this.#queue.add(admit));
-    const result = await attempt.run(work);
+  run(attempt: Attempt, work: Work): Result | Promise<Result> {
+    if (this.#free === 0)
+      return new Promise<void>((admit) => this.#queue.add(admit)).then(() => this.#run(attempt, work));
+    this.#free--;
+    return this.#run(attempt, work);
+  }
+
+  #run(attempt: Attempt, work: Work): Result | Promise<Result> {
+    const result = attempt.run(work);
+    return result instanceof Promise
+      ? result.then((ended) => this.#leave(attempt, ended))
+      : this.#leave(attempt, result);
+  }
+
+  #leave(attempt: Attempt, result: Result): Result {
     if (typeof result !== "string" && !attempt.cancelled)
       console.error(`${attempt.process} failed in workflow ${attempt.instance}: ${result.traceback || result.message}`);
     const [admit] = this.#queue;
@@ -216,5 +249,5 @@ export function startStep(
     if (!handler) throw new NonRetryableError(`this program has no function for ${call.process}`);
     return handler(input as never, call);
   };
-  return { result: slots.run(attempt, { work }), release: () => attempt.cancel() };
+  return { result: Promise.resolve(slots.run(attempt, { work })), release: () => attempt.cancel() };
 }

@@ -85,6 +85,8 @@ export interface ListOptions {
   key?: string;
   queue?: string;
   phase?: string;
+  /** Only the children of this instance. */
+  parent?: number;
   /** Only instances started at or after this time. */
   since?: Date | number;
   /** Only instances started before this time. */
@@ -114,6 +116,12 @@ function fromDataDir(dataDir: string | undefined, name: string): string {
 function precondition(version: number | undefined): Record<string, string> {
   if (version === undefined) return {};
   return version ? { "if-match": `"${version}"` } : { "if-none-match": "*" };
+}
+
+function idOf(instance: InstanceId): string | number {
+  if (typeof instance !== "object") return instance;
+  if (instance?.key) return `key:${instance.key}`;
+  throw new TypeError("an instance is named by its id, or by an object with a key that is not empty");
 }
 
 function startQuery({ key = "", version, priority, queue, at, delayMs }: StartOptions): Query {
@@ -256,14 +264,6 @@ export class Client {
     });
   }
 
-  async #id(instance: InstanceId): Promise<number> {
-    if (typeof instance !== "object") return instance;
-    if (!instance.key)
-      throw new TypeError("an instance is named by its id, or by an object with a key that is not empty");
-    for await (const { id } of this.list({ key: instance.key })) return id;
-    throw new ApiError(404, { code: "not_found", detail: `there is no workflow with the key ${encode(instance.key)}` });
-  }
-
   /**
    * Waits until an instance has finished.
    * @returns Its result.
@@ -271,11 +271,11 @@ export class Client {
    */
   async wait<T = unknown>(instance: InstanceId, options: WaitOptions = {}): Promise<T> {
     const deadline = performance.now() + (options.timeoutMs ?? Infinity);
-    return this.#result(await this.#poll(await this.#id(instance), nextWait(deadline)), deadline);
+    return this.#result(await this.#poll(instance, nextWait(deadline)), deadline);
   }
 
-  #poll(instance: number, waitMs: number): Promise<Instance> {
-    const path = withQuery(route`/v1/instances/${instance}`, { wait: duration(waitMs) });
+  #poll(instance: InstanceId, waitMs: number): Promise<Instance> {
+    const path = withQuery(route`/v1/instances/${idOf(instance)}`, { wait: duration(waitMs) });
     return this.transport.request({ method: "GET", path, waitMs });
   }
 
@@ -290,11 +290,11 @@ export class Client {
 
   /** Returns the state, arguments, result and times of an instance. */
   async instance(instance: InstanceId): Promise<Instance> {
-    return this.#poll(await this.#id(instance), 0);
+    return this.#poll(instance, 0);
   }
 
   /** Yields the instances that match every given filter, newest first. */
-  list({ state, workflow, key, queue, phase, since, until }: ListOptions = {}): AsyncGenerator<Instance> {
+  list({ state, workflow, key, queue, phase, parent, since, until }: ListOptions = {}): AsyncGenerator<Instance> {
     const times = { since: since?.valueOf(), until: until?.valueOf() };
     return this.transport.list("/v1/instances", {
       state,
@@ -302,18 +302,19 @@ export class Client {
       key,
       queue,
       phase,
+      parent,
       ...times,
     });
   }
 
   /** Yields the steps, timers and waits of an instance, in the order in which they were called. */
   async *calls(instance: InstanceId): AsyncGenerator<CallRecord> {
-    yield* this.transport.list<CallRecord>(route`/v1/instances/${await this.#id(instance)}/calls`);
+    yield* this.transport.list<CallRecord>(route`/v1/instances/${idOf(instance)}/calls`);
   }
 
   /** Yields the events that an instance has had so far. Unlike `events`, it does not wait for more. */
   async *history(instance: InstanceId): AsyncGenerator<HistoryEvent> {
-    yield* this.transport.list<HistoryEvent>(route`/v1/instances/${await this.#id(instance)}/history`);
+    yield* this.transport.list<HistoryEvent>(route`/v1/instances/${idOf(instance)}/history`);
   }
 
   /**
@@ -322,7 +323,7 @@ export class Client {
    * @throws ClusterdError after the last record, if a node that has some of the logs could not be reached.
    */
   async *logs(instance: InstanceId, { ref }: { ref?: number } = {}): AsyncGenerator<LogRecord> {
-    const path = route`/v1/instances/${await this.#id(instance)}/logs`;
+    const path = route`/v1/instances/${idOf(instance)}/logs`;
     let page: LogPage | undefined;
     do {
       page = await this.transport.request<LogPage>({
@@ -339,7 +340,7 @@ export class Client {
 
   /** Returns the latest value of each name that an instance has published. It needs no worker. */
   async published<T = Record<string, unknown>>(instance: InstanceId): Promise<Partial<T>> {
-    const path = route`/v1/instances/${await this.#id(instance)}/published`;
+    const path = route`/v1/instances/${idOf(instance)}/published`;
     const { items } = await this.transport.request<{ items: { name: string; value: unknown }[] }>({
       method: "GET",
       path,
@@ -349,7 +350,7 @@ export class Client {
 
   /** Returns the reason why each waiting call of an instance has not started. */
   async waiting(instance: InstanceId): Promise<WaitingCall[]> {
-    const path = route`/v1/instances/${await this.#id(instance)}/waiting`;
+    const path = route`/v1/instances/${idOf(instance)}/waiting`;
     return (await this.transport.request<{ calls: WaitingCall[] }>({ method: "GET", path })).calls;
   }
 
@@ -359,14 +360,14 @@ export class Client {
    */
   async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
     const body = encode(value, "the signal");
-    const path = withQuery(route`/v1/instances/${await this.#id(instance)}/signals/${name}`, {
+    const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, {
       key: signalKey(options.key),
     });
     await this.transport.write({ method: "POST", path, body, headers: idempotency(options.idempotencyKey) });
   }
 
   async #control(instance: InstanceId, action: string): Promise<void> {
-    await this.transport.write({ method: "POST", path: route`/v1/instances/${await this.#id(instance)}/${action}` });
+    await this.transport.write({ method: "POST", path: route`/v1/instances/${idOf(instance)}/${action}` });
   }
 
   /** Cancels an instance. It may still be compensating when this returns. */
@@ -402,7 +403,7 @@ export class Client {
    * @throws ApiError "conflict" if it has not finished.
    */
   async deleteInstance(instance: InstanceId): Promise<void> {
-    await this.transport.write({ method: "DELETE", path: route`/v1/instances/${await this.#id(instance)}` });
+    await this.transport.write({ method: "DELETE", path: route`/v1/instances/${idOf(instance)}` });
   }
 
   /**
@@ -411,7 +412,8 @@ export class Client {
    * last event that the caller already has.
    */
   async *events(options: { instance?: InstanceId; after?: number } = {}): AsyncGenerator<HistoryEvent> {
-    const instance = options.instance === undefined ? undefined : await this.#id(options.instance);
+    const instance =
+      typeof options.instance === "object" ? (await this.instance(options.instance)).id : options.instance;
     let { after } = options;
     if (instance === undefined && after === undefined) {
       const query = "SELECT coalesce(max(value), 0) AS seq FROM meta WHERE key = 'history_seq'";

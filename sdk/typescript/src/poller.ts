@@ -10,7 +10,7 @@ import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { failed, resultMembers, type Assignment, type CallId, type Result, type Task } from "./calls.js";
-import { ApiError } from "./errors.js";
+import { ApiError, ClusterdError } from "./errors.js";
 import { backoff, duration, isTemporary, readJson, type Node, type Request, type Transport } from "./transport.js";
 
 const WAIT_MS = 4000;
@@ -44,7 +44,9 @@ export interface Session {
 
 interface Held {
   task?: Task;
-  heartbeat?: NodeJS.Timeout;
+  /** The time between heartbeats, or 0 for none, and the time of the next one. */
+  beatMs: number;
+  beatAt: number;
   result?: Result;
   /** A batch with this result was refused, so it is now sent by itself. */
   alone?: boolean;
@@ -93,6 +95,7 @@ export class Poller implements Session {
   #preparing = false;
   #open = 0;
   #scheduled = false;
+  #beat?: { at: number; timer: NodeJS.Timeout }; // One timer serves the heartbeats of all calls.
   #backoff?: NodeJS.Timeout;
   #offerChanged = false;
   #stops = 0;
@@ -127,7 +130,10 @@ export class Poller implements Session {
   }
 
   read = <T>(request: Request): Promise<T> =>
-    this.#transport.retry(async () => readJson<T>(await this.#transport.open(this.#node, request)));
+    this.#transport.retry(async () => {
+      if (!this.#finish) throw new ClusterdError("the worker has stopped");
+      return readJson<T>(await this.#transport.open(this.#node, request, this.#polls.signal));
+    });
 
   async serve(service: Service): Promise<void> {
     this.#service = service;
@@ -139,6 +145,7 @@ export class Poller implements Session {
     } finally {
       this.#finish = undefined;
       clearTimeout(this.#backoff);
+      clearTimeout(this.#beat?.timer);
       for (const call of this.#held.keys()) this.#forget(call);
       await this.#leave(this.#node);
       this.#polls.abort();
@@ -179,14 +186,13 @@ export class Poller implements Session {
   #finished(call: CallId, held: Held, result: Result): void {
     if (this.#held.get(call) !== held) return;
     held.result = result;
-    if (sizeOf(held) <= BATCH_CHARACTERS) clearInterval(held.heartbeat);
+    if (sizeOf(held) <= BATCH_CHARACTERS) held.beatMs = 0;
     this.#unsent.add(call);
     this.#schedule();
   }
 
   #forget(call: CallId): void {
     const held = this.#held.get(call);
-    clearInterval(held?.heartbeat);
     this.#held.delete(call);
     this.#unsent.delete(call);
     this.#heartbeats.delete(call);
@@ -327,12 +333,34 @@ export class Poller implements Session {
     for (const assignment of response.calls) {
       const { call, heartbeat_ms: every } = assignment;
       if (this.#held.has(call)) continue;
-      const beat = () => (this.#heartbeats.add(call), this.#schedule());
-      const held: Held = { heartbeat: every ? setInterval(beat, Math.min(every / 3, 60000)) : undefined };
+      const beatMs = Math.min(every / 3, 60000);
+      const held: Held = { beatMs, beatAt: performance.now() + beatMs };
+      if (beatMs) this.#beatBy(held.beatAt);
       this.#held.set(call, held);
       held.task = this.#service.start(assignment);
       void held.task.result.then((result) => this.#finished(call, held, result));
     }
+  }
+
+  #beatBy(at: number): void {
+    if (this.#beat && this.#beat.at <= at) return;
+    clearTimeout(this.#beat?.timer);
+    this.#beat = { at, timer: setTimeout(() => this.#sendHeartbeats(), Math.max(at - performance.now(), 1)) };
+  }
+
+  /** Heartbeats that are nearly due go along with those that are. */
+  #sendHeartbeats(): void {
+    const now = performance.now();
+    this.#beat = undefined;
+    for (const [call, held] of this.#held) {
+      if (!held.beatMs) continue;
+      if (held.beatAt <= now + held.beatMs / 2) {
+        this.#heartbeats.add(call);
+        held.beatAt = now + held.beatMs;
+      }
+      this.#beatBy(held.beatAt);
+    }
+    this.#schedule();
   }
 
   #warn(warnings: { process: string; message: string }[]): void {

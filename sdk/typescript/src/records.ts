@@ -33,6 +33,8 @@ export interface Instance {
   queue: string | null;
   phase: "delayed" | "queued" | "cancelling" | null;
   due_ms: number | null;
+  /** The instance whose function started this one. */
+  parent: number | null;
 }
 
 /** A step, timer or wait of an instance. */

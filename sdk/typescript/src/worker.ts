@@ -11,7 +11,7 @@ import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
-import { backoff } from "./transport.js";
+import { backoff, readJson } from "./transport.js";
 import { encode } from "./values.js";
 
 const STEP_SETTINGS = {
@@ -75,7 +75,7 @@ export class Worker {
   #client?: Client;
   #poller?: Poller;
   #serving = false;
-  #stopStarting?: () => void;
+  #starting?: AbortController;
 
   /** @throws RangeError if `concurrency` is less than 1, or `cache` is negative. */
   constructor({ client, concurrency = 16, cache = 1000 }: WorkerOptions = {}) {
@@ -174,7 +174,11 @@ export class Worker {
    * @returns The definitions, with their versions.
    * @throws ApiError if a name or setting is invalid, a name belongs to a .flow file, or the role is too low.
    */
-  async declare(): Promise<Definition[]> {
+  declare(): Promise<Definition[]> {
+    return this.#declare();
+  }
+
+  async #declare(signal?: AbortSignal): Promise<Definition[]> {
     const steps = [...this.functions.settings].map(([name, settings]) => ({
       name,
       settings: declaredSettings(settings),
@@ -183,7 +187,11 @@ export class Worker {
     if (steps.length + workflows.length === 0) return [];
     const request = { method: "POST", path: "/v1/declarations", body: encode({ steps, workflows }) };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
-    const { processes, diagnostics = [] } = await this.#connect().transport.request<Response>(request);
+    const { transport } = this.#connect();
+    const { processes, diagnostics = [] } = await transport.retry(async (node) => {
+      signal?.throwIfAborted();
+      return readJson<Response>(await transport.open(node, request, signal));
+    });
     for (const { message } of diagnostics) console.error(`warning: ${message}`);
     return processes;
   }
@@ -234,23 +242,21 @@ export class Worker {
 
   /** Declares, however long that takes. Returns false if the worker was stopped meanwhile. */
   async #prepare(): Promise<boolean> {
-    let stopped = false;
-    const stop = new Promise<void>((resolve) => (this.#stopStarting = () => ((stopped = true), resolve())));
-    const declare = async () => {
-      if (this.functions.workflows.size > 0) await watch(this.functions.workflows.keys());
-      while (!stopped) {
-        try {
-          return void (await this.declare());
-        } catch (error) {
-          if (error instanceof ApiError && error.status === 403) return; // It serves what others have declared.
-          if (!(error instanceof UnavailableError)) throw error;
-          console.error(`declaring failed, retrying: ${error.message}`);
-          await sleep(backoff(5));
-        }
+    const { signal } = (this.#starting = new AbortController());
+    if (this.functions.workflows.size > 0) await watch(this.functions.workflows.keys());
+    while (!signal.aborted) {
+      try {
+        await this.#declare(signal);
+        break;
+      } catch (error) {
+        // With the role work, it serves what others have declared.
+        if (signal.aborted || (error instanceof ApiError && error.status === 403)) break;
+        if (!(error instanceof UnavailableError)) throw error;
+        console.error(`declaring failed, retrying: ${error.message}`);
+        await sleep(backoff(5));
       }
-    };
-    await Promise.race([declare(), stop]);
-    return !stopped;
+    }
+    return !signal.aborted;
   }
 
   async #poll(): Promise<void> {
@@ -276,7 +282,7 @@ export class Worker {
 
   /** Stops accepting calls and lets the running ones finish. A second call abandons them. */
   stop(): void {
-    this.#stopStarting?.();
+    this.#starting?.abort();
     this.#poller?.stop();
   }
 }

@@ -106,6 +106,7 @@ export class Execution {
     return takeTurns(this, () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
+      if (this.over) return false;
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0) this.#fail(new ClusterdError(NOT_DURABLE), false);
       if (this.over || !outcome || outcome.seq > until) return false;

@@ -25,7 +25,7 @@ interface Activation {
 /** A first attempt that began before its command was recorded, and whose call has not arrived. */
 interface Early {
   attempt: Attempt;
-  result: Promise<Result>;
+  result: Result | Promise<Result>;
   ended?: Result;
   logged: string;
   expiry?: NodeJS.Timeout;
@@ -35,8 +35,16 @@ function blocked(reason: string, message: string): string {
   return encode({ blocked: { reason, message: sendableText(message, 4000) } });
 }
 
+/** Waits for these results, but only for a moment. */
+function quickly(results: unknown[]): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, QUICK_MS);
+    void Promise.all(results).then(() => (clearTimeout(timer), resolve()));
+  });
+}
+
 export class Host {
-  readonly #cache = new Map<number, { execution: Execution; token?: string }>(); // The least recently used comes first.
+  readonly #cache = new Map<number, { execution: Execution; token?: string; until: number }>(); // The least recently used comes first.
   readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
   readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
   readonly #tokenPrefix = randomUUID().slice(-12);
@@ -65,9 +73,7 @@ export class Host {
     if (!activation) return this.#startRun(assignment);
     const call = { released: false, started: [] as number[] };
     return {
-      result: this.#activate(assignment, activation, call).catch((error: unknown) =>
-        blocked("error", `the worker cannot read the journal: ${describe(error).message}`),
-      ),
+      result: this.#activate(assignment, activation, call),
       release: () => {
         call.released = true;
         for (const ref of call.started) this.#expireLater(assignment.instance, ref);
@@ -83,11 +89,11 @@ export class Host {
     return readJournal(this.session.read, "/v1/workers/journal", { worker: this.session.worker, call }, after);
   }
 
-  #keep(execution: Execution, token?: string): void {
+  #keep(execution: Execution, token?: string, until = 0): void {
     this.#cache.delete(execution.instance);
     const unsent = execution.commands.length > 0;
     if (execution.over && !unsent) return;
-    this.#cache.set(execution.instance, { execution, token });
+    this.#cache.set(execution.instance, { execution, token, until });
     // A function with unsent commands is needed again at once.
     for (const instance of this.#cache.keys()) {
       if (this.#cache.size <= Math.max(this.cacheSize, unsent ? 1 : 0)) break;
@@ -97,23 +103,36 @@ export class Host {
 
   // --- activations
 
-  async #catchUp(assignment: Assignment, { after, until, token, entries }: Activation): Promise<Execution> {
+  /** Returns the function, and a promise if it has yet to receive the outcomes. */
+  #catchUp(assignment: Assignment, { after, until, token, entries }: Activation): [Execution, Promise<unknown>?] {
     const cached = this.#cache.get(assignment.instance);
     if (token && cached?.token === token) {
       cached.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
-      await cached.execution.deliver(entries ?? (await this.#read(assignment, after)).outcomes, until);
-      return cached.execution;
+      const { execution } = cached;
+      // After an answer with more commands to follow, the function has had some or all of these outcomes.
+      if (execution.over || cached.until >= until) return [execution];
+      if (entries) return [execution, execution.deliver(entries, until)];
+      return [
+        execution,
+        this.#read(assignment, cached.until).then(({ outcomes }) => execution.deliver(outcomes, until)),
+      ];
     }
     const execution = this.#newExecution(assignment);
-    if (token || entries?.[0]?.type !== "start")
-      return replay(execution, { ...(await this.#read(assignment)), answered: after }, until);
-    await execution.deliver(entries, until);
-    return execution;
+    if (!token && entries?.[0]?.type === "start") return [execution, execution.deliver(entries, until)];
+    return [
+      execution,
+      this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until)),
+    ];
   }
 
   async #activate(assignment: Assignment, activation: Activation, call: { released: boolean; started: number[] }) {
     const { instance } = assignment;
-    const execution = await this.#catchUp(assignment, activation);
+    const [execution, caughtUp] = this.#catchUp(assignment, activation);
+    try {
+      await caughtUp;
+    } catch (error) {
+      return blocked("error", `the worker cannot read the journal: ${describe(error).message}`);
+    }
     if (call.released) return "null";
     if (execution.mismatch) {
       this.#cache.delete(instance);
@@ -124,39 +143,37 @@ export class Host {
     execution.logged = "";
     for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
     if (execution.over) this.#abandonAll(instance);
-    else await this.#startRuns(assignment, execution, call.started);
+    const begun = execution.over ? [] : this.#startRuns(execution);
+    for (const { early } of begun) call.started.push(early.attempt.ref);
+    if (begun.some(({ early }) => early.ended === undefined)) await quickly(begun.map(({ early }) => early.result));
+    for (const { command, early } of begun) this.#report(assignment, command, early);
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
     const answer = takeAnswer(execution, token);
-    if (!call.released) this.#keep(execution, token);
+    if (!call.released) this.#keep(execution, token, activation.until);
     return answer;
   }
 
-  /** Starts the new runs for which there is a slot, and notes in their commands how far they get in a moment. */
-  async #startRuns(assignment: Assignment, execution: Execution, started: number[]): Promise<void> {
-    const { instance } = assignment;
-    const begun: { command: Command; early: Early }[] = [];
+  /** Starts the new runs for which there is a slot. */
+  #startRuns(execution: Execution): { command: Command; early: Early }[] {
+    const { instance } = execution;
+    const begun = [];
     for (const command of execution.commands.slice(0, ANSWER_COMMANDS)) {
       if (!command.run || !execution.openRun(command.run.ref)) continue;
       // It has begun already if an earlier answer was not recorded.
       const early = this.#early.get(instance)?.get(command.run.ref) ?? this.#begin(instance, command.run);
       if (!early) continue;
       clearTimeout(early.expiry);
-      started.push(command.run.ref);
       begun.push({ command, early });
     }
-    if (begun.length === 0) return;
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, QUICK_MS);
-      let left = begun.length;
-      for (const { early } of begun) void early.result.then(() => --left === 0 && (clearTimeout(timer), resolve()));
-    });
-    for (const { command, early } of begun) {
-      if (early.ended !== undefined) {
-        this.#takeEarly(instance, early.attempt.ref);
-        if (early.logged) this.session.log(assignment.call, early.logged, early.attempt.ref);
-      }
-      extend(command, early.ended === undefined ? '"started":true' : resultMembers(early.ended));
-    }
+    return begun;
+  }
+
+  /** Notes in the command of a run how far it has got. */
+  #report({ call, instance }: Assignment, command: Command, early: Early): void {
+    if (early.ended === undefined) return extend(command, '"started":true');
+    this.#takeEarly(instance, early.attempt.ref);
+    if (early.logged) this.session.log(call, early.logged, early.attempt.ref);
+    extend(command, resultMembers(early.ended));
   }
 
   // --- runs
@@ -167,7 +184,9 @@ export class Host {
     early.attempt = new Attempt({ process: run.name, instance, ref: run.ref, attempt: 1 }, this.client, (text) => {
       if (early.logged.length < EARLY_LOG_CHARACTERS) early.logged += text;
     });
-    early.result = this.slots.run(early.attempt, run).then((result) => (early.ended = result));
+    const result = this.slots.run(early.attempt, run);
+    if (!(result instanceof Promise)) return Object.assign(early, { result, ended: result });
+    early.result = result.then((ended) => (early.ended = ended));
     this.#early.set(instance, (this.#early.get(instance) ?? new Map<number, Early>()).set(run.ref, early));
     return early;
   }
@@ -201,7 +220,7 @@ export class Host {
     if (early) {
       if (early.logged) writeLog(early.logged);
       early.attempt.writeLog = writeLog;
-      return { result: early.result, release: () => early.attempt.cancel() };
+      return { result: Promise.resolve(early.result), release: () => early.attempt.cancel() };
     }
     const { name } = (assignment.input as { run: { name: string } }).run;
     const attempt = new Attempt({ ...assignment, process: name }, this.client, writeLog);
