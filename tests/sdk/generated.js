@@ -46,7 +46,7 @@ function interpreter(ctx, received, onRun) {
       ctx.run(`flaky-${state}`, ({ attempt }) => (attempt > 1 ? attempt : Promise.reject(new Error("not yet"))), {
         backoffMs: ms + 1,
       }),
-    call: () => ctx.call("Echo", { state }),
+    call: () => ctx.call("Mirror", { state }),
     sleep: ({ ms }) => ctx.sleep(ms),
     signal: ({ ms }) => signal(ms + 1),
     values: () => (ctx.publish("state", state), [ctx.now(), ctx.random(), ctx.uuid(), ctx.changed(state)]),
@@ -71,7 +71,7 @@ function interpreter(ctx, received, onRun) {
 
 /** Adds the workflow Generated. It ends when it has had all the signals. `onRun` gets the call of each plain run. */
 export function addGenerated(worker, onRun) {
-  worker.step("Echo", ({ state }) => state);
+  worker.step("Mirror", ({ state }) => state);
   worker.workflow("Nap", async (ctx, { ms }) => (await ctx.sleep(ms), ms));
   worker.workflow("Generated", async (ctx, { seed }) => {
     const received = [];

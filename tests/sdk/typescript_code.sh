@@ -1,0 +1,23 @@
+#!/bin/bash
+# Tests workflow functions in TypeScript: in virtual time, against real nodes, and in the guide and the examples.
+# shellcheck source=typescript_lib.sh
+. "$(dirname "$0")/typescript_lib.sh"
+export CLUSTERD_PROGRAM=$CLUSTERD
+
+extract_guide
+compile typescript_types.ts checkout.ts serve.ts buy.ts checkout.test.ts check.ts
+ok "tsc accepts the guide's programs, and refuses each misuse of types"
+
+mkdir examples
+cp "$root"/examples/code/*.mjs examples/
+node --test functions.test.js checkout.test.js code.test.js examples.test.js || fail "node --test"
+
+start_node
+export CLUSTERD_DATA_DIR=${data:?}
+node serve.js &
+worker=$!
+until_true "the worker declares its workflow" ctl process show Checkout >/dev/null 2>&1
+has "the guide's workflow returns what it says" "$(cat "$guide")" "\`buy.ts\` prints \`$(timeout 60 node buy.js)\`"
+quietly node check.js
+kill $worker && wait $worker
+finish
