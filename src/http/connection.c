@@ -51,6 +51,7 @@ struct http_connection {
 	size_t overhead; /* an estimate of what evhttp has allocated for its headers */
 	size_t unsent;
 	bool watches_close;
+	uint64_t worker; /* the last one that has polled here; 0: none */
 	TAILQ_ENTRY(http_connection) link;
 	UT_hash_handle hh;
 };
@@ -139,7 +140,14 @@ static void on_close(struct evhttp_connection *evhttp, void *context)
 	share_the_loop(connection->listener);
 	if (connection->exchange != NULL)
 		exchange_abandon(connection->exchange);
+	if (connection->worker != 0)
+		workers_connection_closed(connection->listener->http, connection->worker);
 	connection_free(connection);
+}
+
+void connection_set_worker(struct http_connection *connection, uint64_t id)
+{
+	connection->worker = id;
 }
 
 void connection_abort(struct http_connection *connection)

@@ -123,6 +123,7 @@ bool listener_output_is_full(const struct http *http);               /* too much
 bool listener_certifies(const struct http *http, struct slice host); /* the TLS certificate is valid for this name */
 void listener_check_tokens(struct http *http);               /* calls auth_check_still_valid for each exchange */
 void connection_release(struct http_connection *connection); /* its exchange has finished */
+void connection_set_worker(struct http_connection *connection, uint64_t id); /* for workers_connection_closed */
 void connection_abort(struct http_connection *connection);
 
 /* exchange.c */
@@ -224,13 +225,14 @@ void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *r
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
 
 /* routes_code.c */
-#define INSTANCE_KEY_PREFIX "key:" /* in place of an instance's id in a path */
+#define INSTANCE_KEY_PREFIX "key:"             /* in place of an instance's id in a path */
 void handle_by_key(struct exchange *exchange); /* replaces the key by the id, and then runs the route's handler */
 
 /* workers.c */
 void workers_open(struct http *http);
 void workers_close(struct http *http);
 void workers_run(struct http *http);
+void workers_connection_closed(struct http *http, uint64_t id);
 void workers_check_tokens(struct http *http); /* after listener_check_tokens */
 uint32_t workers_count(const struct http *http);
 

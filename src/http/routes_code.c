@@ -93,9 +93,10 @@ static void get_published(struct exchange *exchange)
 
 #define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
 #define AFTER QUERY("after", AS_NUMBER, "The `next` of the previous page", .field = "after")
-#define JOURNAL_SHAPE                                                                                               \
+#define JOURNAL_SHAPE                                                                                                 \
 	"{entries:[{seq:integer,time_ms:integer,type:string,ref?:integer,op?:string,name?:string,cancelled?:boolean," \
-	"value?:any,error?:object,args?:any,first_ref?:integer,seed?:string}],next:integer,more:boolean,answered:integer}"
+	"value?:any,error?:object,args?:any,first_ref?:integer,seed?:string}],next:integer,more:boolean,answered:"    \
+	"integer}"
 
 /* clang-format off */
 const struct route code_routes[] = {

@@ -4,9 +4,11 @@
 #include "wire/start.h"
 
 #define INSTANCE_COLUMNS INSTANCE_QUERY_COLUMNS ", priority, " INSTANCE_WAIT_COLUMNS
+#define PARENT_COLUMN "(SELECT parent FROM instance_parent WHERE instance = pi_instance.id AND started)"
 #define INSTANCE_SHAPE                                                                                           \
 	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
-	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:string?,due_ms:integer?}"
+	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:string?,due_ms:integer?,"  \
+	"parent:integer?}"
 #define CALL_SHAPE                                                                                          \
 	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
 	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
@@ -166,6 +168,13 @@ static const char *filter_text(const struct exchange *exchange, const char *name
 	return parameter_text(exchange, name)[0] != '\0' ? parameter_text(exchange, name) : NULL;
 }
 
+/* The server that runs the query may be too old to have the table of parents, unless something has been declared. */
+static const char *instance_columns(const struct exchange *exchange)
+{
+	return node_has_functions(exchange->http->node) ? INSTANCE_COLUMNS ", " PARENT_COLUMN " AS parent"
+	                                                : INSTANCE_COLUMNS ", NULL AS parent";
+}
+
 static void list_instances(struct exchange *exchange)
 {
 	struct instance_query built;
@@ -178,9 +187,10 @@ static void list_instances(struct exchange *exchange)
 		.phase = filter_text(exchange, "phase"),
 		.since_ms = parameter_number(exchange, "since"),
 		.until_ms = parameter_number(exchange, "until"),
+		.parent = (uint64_t)parameter_number(exchange, "parent"),
 		.before_id = (uint64_t)parameter_number(exchange, "after"),
 	};
-	if (instance_query_build(&filter, INSTANCE_COLUMNS, &built, &error) != 0) {
+	if (instance_query_build(&filter, instance_columns(exchange), &built, &error) != 0) {
 		reply_error(exchange, error.code, error.text);
 		return;
 	}
@@ -193,7 +203,8 @@ static void list_instances(struct exchange *exchange)
 
 static void show_instance(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT " INSTANCE_COLUMNS " FROM pi_instance");
+	struct query query = query_begin("SELECT ");
+	buffer_format(&query.sql, "%s FROM pi_instance", instance_columns(exchange));
 	query_filter(exchange, &query, "WHERE id = ?", "id");
 	query_reply_row(exchange, &query, "workflow with the id", parameter_text(exchange, "id"));
 }
@@ -309,6 +320,7 @@ const struct route workflow_routes[] = {
 		QUERY("state", AS_TEXT, "Only instances in this state"),
 		QUERY("process", AS_TEXT, "Only instances of this workflow"),
 		QUERY("key", AS_TEXT, "Only the instance with this key"),
+		QUERY("parent", AS_NUMBER, "Only the children of this instance"),
 		QUERY("queue", AS_TEXT, "Only instances of this queue"),
 		QUERY("phase", AS_TEXT, "Only instances that are delayed, queued or cancelling"),
 		QUERY("since", AS_NUMBER, "Only instances started at or after this time, in ms since 1970"),

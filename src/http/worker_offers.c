@@ -57,7 +57,8 @@ static void *read_process(struct exchange *exchange, struct slice json)
 		process->name = unquote(exchange, json);
 	else if (json_kind(json) == JSON_OBJECT && !read_object(exchange, json, process))
 		return NULL;
-	if ((json_kind(json) == JSON_STRING || json_kind(json) == JSON_OBJECT) && strlen(process->name) <= OFFER_NAME_MAX)
+	if ((json_kind(json) == JSON_STRING || json_kind(json) == JSON_OBJECT) &&
+	    strlen(process->name) <= OFFER_NAME_MAX)
 		return process;
 	reply_invalid(exchange, "processes must be an array of process names, or of objects with a name");
 	return NULL;
@@ -105,8 +106,9 @@ bool offers_pin(struct http *http, struct worker_offers *offers)
 	bool pinned = false;
 	for (size_t i = 0; i < offers->count; i++) {
 		Clusterd__Wire__OfferedProcess *process = offers->processes[i];
-		struct slice newest = process->signature == to_be_pinned ? node_worker_advice(http->node, process, &ignored)
-		                                                         : SLICE("");
+		struct slice newest = process->signature == to_be_pinned
+		                              ? node_worker_advice(http->node, process, &ignored)
+		                              : SLICE("");
 		if (newest.size == 0)
 			continue;
 		process->signature = arena_string(&offers->arena, newest);

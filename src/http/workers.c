@@ -14,11 +14,11 @@
 #define NAME_MAX_BYTES 64
 #define CONCURRENCY_MAX 2000
 #define POLL_MAX_MS 60000
-#define SILENCE_MS 10000           /* without a poll, after which the worker is gone */
-#define BROKEN_MS 2000             /* the same, after the connection of a poll has closed */
-#define REDELIVER_MS 2000          /* without confirmation of a call */
-#define ACKNOWLEDGE_MS 100         /* acknowledgements wait this long for a call to share a response with */
-#define REVIEW_MS 1000 /* between comparisons of its offers with the definitions */
+#define SILENCE_MS 10000   /* without a poll, after which the worker is gone */
+#define BROKEN_MS 2000     /* the same, after the connection of a poll has closed */
+#define REDELIVER_MS 2000  /* without confirmation of a call */
+#define ACKNOWLEDGE_MS 100 /* acknowledgements wait this long for a call to share a response with */
+#define REVIEW_MS 1000     /* between comparisons of its offers with the definitions */
 
 #define CALL_KEY_SIZE offsetof(struct call_name, receipt)
 
@@ -45,6 +45,7 @@ struct worker {
 	struct worker_call *calls;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
 	struct buffer taken;
+	bool broken; /* it has no poll, and its connection has closed */
 	bool is_new;
 	bool changed; /* it is in the list of changed workers */
 	struct exchange *poll;
@@ -164,6 +165,7 @@ static void respond(struct worker *worker)
 	poll->cleanup = NULL;
 	if (poll->request == NULL) {
 		worker->gone_at = now + BROKEN_MS;
+		worker->broken = true;
 		return;
 	}
 	json_begin_object(json, NULL);
@@ -246,10 +248,16 @@ static void review(void *context)
 	msec due = worker->poll != NULL ? response_due(worker) : MSEC_NEVER;
 	if (due <= now)
 		respond(worker);
+	if (worker->broken && worker->offered && worker->concurrency != 0) {
+		struct error ignored;
+		worker->concurrency = 0; /* New calls go to other workers, until its next poll. */
+		send_offer(worker, &(Clusterd__Wire__Offer)CLUSTERD__WIRE__OFFER__INIT, &ignored);
+	}
 	if (worker->poll == NULL && worker->gone_at <= now)
 		worker_destroy(worker);
 	else
-		loop_timer_set(worker->timer, worker->poll != NULL ? msec_earlier(due, worker->review_at) : worker->gone_at);
+		loop_timer_set(worker->timer,
+		               worker->poll != NULL ? msec_earlier(due, worker->review_at) : worker->gone_at);
 }
 
 static void mark_changed(struct worker *worker)
@@ -385,8 +393,8 @@ static void read_exception(struct exchange *exchange, const struct parameter_val
 	result->message.timed_out = members[RESULT_TIMED_OUT].number != 0;
 	buffer_clear(&text);
 	code_error_write(error, &json);
-	result->message.metadata = (ProtobufCBinaryData){text.size,
-	                                                 (uint8_t *)arena_string(&exchange->arena, buffer_slice(&text))};
+	result->message.metadata = (ProtobufCBinaryData){
+		text.size, (uint8_t *)arena_string(&exchange->arena, buffer_slice(&text))};
 	buffer_finish(&text);
 }
 
@@ -556,7 +564,8 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 	for (size_t i = 0; i < poll->log_count; i++) {
 		struct worker_call *call = call_find(worker, &poll->logs[i]->name);
 		if (call != NULL)
-			worker_log_write(worker->http, &call->log, &call->name, poll->logs[i]->ref, poll->logs[i]->text);
+			worker_log_write(worker->http, &call->log, &call->name, poll->logs[i]->ref,
+			                 poll->logs[i]->text);
 	}
 	for (size_t i = 0; i < poll->result_count; i++) {
 		const struct result *result = poll->results[i];
@@ -600,12 +609,27 @@ static void handle_poll(struct exchange *exchange)
 	if (worker->poll != NULL)
 		respond(worker);
 	worker->poll = exchange;
+	worker->broken = false;
+	connection_set_worker(exchange->connection, id);
 	exchange->state = worker;
 	exchange->cleanup = poll_abandoned;
 	if (parameter_number(exchange, "leave")) {
 		respond(worker);
 		worker_destroy(worker);
 	}
+}
+
+/* A worker that tells its process id keeps its connections between polls, so this means that it has probably died. A
+ * script may well use a new connection for each poll, and pause in between. */
+void workers_connection_closed(struct http *http, uint64_t id)
+{
+	struct worker *worker;
+	HASH_FIND(hh, http->workers->by_id, &id, sizeof id, worker);
+	if (worker == NULL || worker->poll != NULL || worker->pid == 0)
+		return;
+	worker->gone_at = msec_earlier(worker->gone_at, loop_now(http->loop) + BROKEN_MS);
+	worker->broken = true;
+	mark_changed(worker);
 }
 
 void workers_check_tokens(struct http *http)

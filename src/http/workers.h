@@ -26,7 +26,7 @@ struct worker_offers {
 	struct arena arena;
 	Clusterd__Wire__OfferedProcess **processes;
 	size_t count;
-	uint64_t definitions; /* the node's, as of the last review; UINT64_MAX: there was none */
+	uint64_t definitions;   /* the node's, as of the last review; UINT64_MAX: there was none */
 	struct buffer warnings; /* JSON objects, separated by commas */
 	struct buffer pinned;   /* the same, for the signatures that the worker does not know yet */
 	bool warn;              /* the worker does not know these warnings yet */

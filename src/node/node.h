@@ -321,6 +321,8 @@ int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wi
 int node_worker_result(struct node *node, uint64_t connection, const Clusterd__Wire__Result *result,
                        struct slice payload, struct error *error);
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat);
+/* Whether this node knows of a step or workflow that a worker has declared. */
+bool node_has_functions(struct node *node);
 /* A number that rises when definitions are added. On an agent it also asks the leader for new ones. */
 uint64_t node_worker_definitions(struct node *node);
 /* Appends a warning if a worker with this offer would miss calls. Returns the newest version's signature, or "". */

@@ -69,6 +69,11 @@ int instance_query_build(const struct instance_filter *filter, const char *colum
 		buffer_append_string(&query.text, strcmp(filter->state, "running") == 0
 		                                          ? " AND finished_ms IS NULL"
 		                                          : " AND state <> 'running' AND state <> 'completed'");
+	if (filter->parent != 0)
+		buffer_format(&query.text,
+		              " AND id IN (SELECT instance FROM instance_parent WHERE parent = %" PRIu64
+		              " AND started)",
+		              filter->parent);
 	if (filter->before_id != 0)
 		buffer_format(&query.text, " AND id < %" PRIu64, filter->before_id);
 	if (filter->since_ms != 0)

@@ -26,6 +26,7 @@ struct instance_filter {
 	const char *phase;
 	msec since_ms;      /* started at or after this time */
 	msec until_ms;      /* started before this time */
+	uint64_t parent;    /* the instance that started them */
 	uint64_t before_id; /* for the next page: the last id of the previous one */
 	uint32_t limit;
 };

@@ -155,6 +155,11 @@ const struct definition *registry_resolve_call(const struct registry *registry, 
 	return registry_override(registry, process, options);
 }
 
+uint32_t registry_since(const struct registry *registry)
+{
+	return registry->units != NULL ? registry->units->since : 0;
+}
+
 struct slice registry_nearest(const struct registry *registry, struct slice name)
 {
 	struct suggestion suggestion;
@@ -405,8 +410,7 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 	int result = declarations_read(&unit->arena, unit->source_text, &definitions, &registration->count, error);
 	if (result != 0)
 		return result;
-	unit->since = registry->units != NULL ? registry->units->since : 0;
-	unit->since = unit->since > FEATURE_CODE_WORKFLOWS ? unit->since : FEATURE_CODE_WORKFLOWS;
+	unit->since = registry_since(registry) > FEATURE_CODE_WORKFLOWS ? registry_since(registry) : FEATURE_CODE_WORKFLOWS;
 	registration->entries = mem_array((size_t)registration->count + 1, sizeof *registration->entries);
 	for (uint32_t i = 0; i < registration->count; i++) {
 		struct definition *definition = &definitions[i];

@@ -53,6 +53,8 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
                          struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
 void registration_finish(struct registration *registration);
 
+/* The state machine version that the registered units need; 0: any. */
+uint32_t registry_since(const struct registry *registry);
 /* version 0: the newest. NULL: none. Definitions live as long as the registry. */
 const struct definition *registry_find(const struct registry *registry, struct slice name, uint32_t version);
 /* The newest version of an atomic process that can be called in place of this one: its parameters and its result are the same. */

@@ -41,7 +41,7 @@ def status(node: Node, token: str, path: str = "/v1/status") -> int:
 def intended_roles(route: str) -> set[str]:
     if route in ("GET /openapi.json", "GET /v1/status", "GET /v1/files/{sha256}"):
         return set(ROLES)
-    if route in ("POST /v1/workers/poll", "POST /v1/files"):
+    if route in ("POST /v1/workers/poll", "GET /v1/workers/journal", "POST /v1/files"):
         return {"work", "write", "admin"}
     if re.fullmatch(ADMINISTRATIVE, route):
         return {"admin"}

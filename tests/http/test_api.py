@@ -493,7 +493,8 @@ class Api(NodeTest):
         paths = self.node.get("/openapi.json")["paths"]
         documented = {operation["operationId"] for methods in paths.values() for operation in methods.values()}
         # Removing a member needs a second node: test_cluster.py does it.
-        self.assertEqual(documented - harness.succeeded, {"removeMember"})
+        in_test_code = {"declare", "listPublished", "readJournal", "readJournalOfCall", "listWorkers"}
+        self.assertEqual(documented - harness.succeeded - in_test_code, {"removeMember"})
 
 
 if __name__ == "__main__":

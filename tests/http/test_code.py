@@ -8,7 +8,7 @@ import os
 import unittest
 from typing import Any
 
-from harness import Node, NodeTest, leader_of, until
+from harness import Node, NodeTest, leader_of, succeeded, until
 
 names = (f"W{number}" for number in itertools.count())
 
@@ -142,6 +142,7 @@ class OneNode(CodeTest):
             ({"name": "S", "parameters": [{"name": "x", "type": "int"}]}, "is not a type"),
             ({"name": "S", "parameters": [{"name": "x", "type": "text", "default": 1}]}, "its default"),
             ({"name": "S", "settings": {"rate": "fast"}}, "rate must be"),
+            ({"name": "S", "parameters": [], "settings": {"limit_by": "x"}}, "limit_by must be"),
             ({"name": "S", "settings": {"retry": 1}}, 'unknown member "retry"'),
         ]:
             response = self.node.request("POST", "/v1/declarations", {"steps": [{"name": "Fine"}, step]})
@@ -155,7 +156,7 @@ class OneNode(CodeTest):
         self.assertIn("is a function in a worker", response.json["detail"])
         self.assertEqual(self.node.request("GET", f"/v1/definitions/{name}/graph").status, 400)
         self.assertIn("has no term", self.node.ctl("process", "show", name, "--term").stderr)
-        self.assertEqual(self.node.request("POST", f"/v1/workflows/{name}/start", {"x": 1}).problem[1], "type")
+        self.assertEqual(self.node.request("POST", f"/v1/workflows/{name}/start", {"x": 1}).problem[1], "type_mismatch")
 
     def test_a_quick_run_costs_one_log_entry(self) -> None:
         worker, path = self.begin()
@@ -169,8 +170,12 @@ class OneNode(CodeTest):
         self.assertEqual(self.end(path), ("completed", {"done": True}))
         calls = self.node.get(f"{path}/calls")["items"]
         self.assertEqual([(c["ref"], c["kind"], c["state"]) for c in calls], [(n, "run", "done") for n in range(1, 22)])
-        self.assertEqual([(v["name"], v["value"]) for v in self.node.get(f"{path}/published")["items"]], [("progress", [1])])
-        self.assertEqual(brief(self.node.get(f"{path}/journal")["entries"])[:3], [("start", {"n": 1}), ("run", 1, "a"), (1, 0)])
+        self.assertEqual(
+            [(v["name"], v["value"]) for v in self.node.get(f"{path}/published")["items"]], [("progress", [1])]
+        )
+        self.assertEqual(
+            brief(self.node.get(f"{path}/journal")["entries"])[:3], [("start", {"n": 1}), ("run", 1, "a"), (1, 0)]
+        )
         self.assertEqual(self.node.sql(f"SELECT count(*) FROM pi_checkpoint WHERE instance = {self.instance}"), [[0]])
 
     def test_slow_runs_stay_with_their_worker_and_hold_up_nothing(self) -> None:
@@ -180,10 +185,12 @@ class OneNode(CodeTest):
         other.poll()
         worker.answer(call, op("run", 1, "a", started=True), op("run", 2, "b", started=True), op("sleep", 3, ms=1))
         runs = [worker.next(), worker.next()]
-        self.assertEqual([(run["ref"], run["input"]) for run in runs], [(1, {"run": {"name": "a"}}), (2, {"run": {"name": "b"}})])
+        self.assertEqual(
+            [(run["ref"], run["input"]) for run in runs], [(1, {"run": {"name": "a"}}), (2, {"run": {"name": "b"}})]
+        )
         self.assertEqual(worker.turn(), [(3, None)])
         until(lambda: [c["state"] for c in self.node.get(f"{path}/calls")["items"]] == ["running", "running", "done"])
-        worker.poll(logs=[{"call": runs[0]["call"], "text": "halfway\n"}], host="ignored")
+        worker.poll(logs=[{"call": runs[0]["call"], "text": "halfway\n"}])
         self.assertEqual([(i["ref"], i["text"]) for i in self.node.get(f"{path}/logs")["items"]], [(1, "halfway\n")])
         other.poll()
         self.assertEqual(other.calls, [])
@@ -201,7 +208,9 @@ class OneNode(CodeTest):
         self.assertEqual(worker.journal(call)[-1], call["input"]["activation"]["entries"][0])
         worker.answer(call, op("fail", error="a failed", type="StepError", traceback="third", settled=1))
         self.assertEqual(self.end(path), ("failed", "StepError: a failed\nthird"))
-        self.assertEqual([i["text"] for i in self.node.get(f"{path}/logs")["items"]], ["first\n", "second\n", "third\n"])
+        self.assertEqual(
+            [i["text"] for i in self.node.get(f"{path}/logs")["items"]], ["first\n", "second\n", "third\n"]
+        )
 
     def test_retry_repeats_no_result(self) -> None:
         worker, path = self.begin()
@@ -212,7 +221,8 @@ class OneNode(CodeTest):
         run, call = sorted([worker.next(), worker.next()], key=lambda call: call["ref"])
         self.assertEqual((run["ref"], call["input"]["activation"].keys()), (3, {"after", "until"}))
         self.assertEqual(
-            brief(worker.journal(call)), [("start", {"n": 1}), ("run", 1, "a"), (1, 1), ("signal", 2, "s"), ("run", 3, "b")]
+            brief(worker.journal(call)),
+            [("start", {"n": 1}), ("run", 1, "a"), (1, 1), ("signal", 2, "s"), ("run", 3, "b")],
         )
         worker.report(run, output=3)
         self.node.post(f"{path}/signals/s", "2")
@@ -269,7 +279,7 @@ class OneNode(CodeTest):
         self.assertEqual(self.end(path), ("cancelled", "cancelled"))
 
     def test_children(self) -> None:
-        self.node.post("/v1/definitions", "workflow Echo() -> Json { signal(go) }  workflow Now() -> Number { 5 }")
+        self.node.post("/v1/definitions", 'workflow Echo() -> Json { signal("go") }  workflow Now() -> Number { 5 }')
         worker, path = self.begin()
         worker.turn(*(op("start", n, "Echo", detached=n == 4) for n in (1, 2, 3, 4)), op("start", 5, "Now", key="now"))
         outcomes = worker.turn(
@@ -282,12 +292,27 @@ class OneNode(CodeTest):
         self.assertEqual(outcomes, [(5, 5)])
         children = range(self.instance + 1, self.instance + 6)
         self.assertCountEqual(
-            worker.turn(op("return")),
-            [(1, "hi"), (2, "failure", "cancelled"), (6, None), (7, None), (8, children[2]), (9, 5), (10, "failure", "not_found")],
+            worker.turn() + worker.turn(op("publish", name="n", value=[1]), op("return")),
+            [
+                (1, "hi"),
+                (2, "failure", "cancelled"),
+                (6, None),
+                (7, None),
+                (8, children[2]),
+                (9, 5),
+                (10, "failure", "not_found"),
+            ],
         )
         listed = self.node.get(f"/v1/instances?parent={self.instance}")["items"][::-1]
         states = ["completed", "cancelled", "cancelled", "running", "completed"]
-        self.assertEqual([(c["id"], c["state"], c["parent"]) for c in listed], [(n, s, self.instance) for n, s in zip(children, states)])
+        self.assertEqual(
+            [(c["id"], c["state"], c["parent"]) for c in listed],
+            [(n, s, self.instance) for n, s in zip(children, states)],
+        )
+        [shown] = json.loads(self.node.ctl("workflow", "show", str(self.instance), "-o", "json").stdout)
+        self.assertEqual([child["id"] for child in shown["children"]], [*children, children[4]])
+        self.assertEqual(shown["published"], {"n": [1]})
+        self.assertRegex(self.node.ctl("workflow", "show", str(children[0])).stdout, f"(?i)parent +{self.instance}")
 
     def test_retry_retries_a_failed_child(self) -> None:
         worker, path = self.begin()
@@ -316,6 +341,7 @@ class OneNode(CodeTest):
         worker, path = self.begin()
         worker.report(worker.next(), output={"blocked": {"reason": "mismatch", "message": "at 1"}})
         self.assertEqual(self.waiting(path), [(0, "mismatch", "at 1")])
+        self.assertRegex(self.node.ctl("workflow", "show", str(self.instance)).stdout, "(?i)waiting +mismatch: at 1")
         other = self.worker(self.name)
 
         def refuse_until_offered_elsewhere() -> Any:
@@ -328,6 +354,20 @@ class OneNode(CodeTest):
         until(refuse_until_offered_elsewhere)
         other.turn(op("return", value=1))
         self.assertEqual(self.events(path), ["start", "blocked", "result"])
+
+    def test_a_worker_whose_connection_closes_gets_nothing_new(self) -> None:
+        worker, path = self.begin()
+        worker.turn(op("signal", 1, "s"))
+        worker.concurrency = 5
+        worker.poll(host=self.name, pid=1)  # The harness closes the connection after the response.
+        until(
+            lambda: [w["concurrency"] for w in self.node.get("/v1/workers")["items"] if w["host"] == self.name] != [5]
+        )
+        other = self.worker(self.name)
+        other.poll()
+        self.node.post(f"{path}/signals/s", "1")
+        self.assertEqual(other.turn(op("return")), [(1, 1)])
+        self.assertEqual(self.events(path), ["start", "call", "signal", "return", "result"])
 
     def test_the_third_loss_parks_an_instance(self) -> None:
         worker, path = self.begin()
@@ -410,16 +450,32 @@ class OneNode(CodeTest):
         self.node.post("/v1/definitions", "process Resize(a: Text) -> Text")
         worker = Worker(self.node, ["Resise", {"name": "Resize", "signature": ""}])
         self.addCleanup(worker.leave)
-        worker.poll(host="web-3", pid=7)
+        worker.poll(host="web-3")
         self.assertEqual(worker.told("signatures"), [{"process": "Resize", "signature": "(a: Text) -> Text"}])
         self.assertIn("did you mean Resize?", worker.told("warnings")[0]["message"])
         worker.responses.clear()
         self.node.post("/v1/definitions", "process Resize(b: Text) -> Text  process Resise() -> Text")
         self.assertEqual([warning["process"] for warning in worker.told("warnings")], ["Resize"])
         [listed] = [item for item in self.node.get("/v1/workers")["items"] if item["host"] == "web-3"]
-        self.assertEqual([listed[k] for k in ("node", "pid", "processes", "running")], ["n", 7, ["Resise", "Resize"], 0])
-        self.assertRegex(self.node.ctl("worker", "list").stdout, r"web-3 +7 .* 0/4 .*Resise, Resize")
-        self.assertIn(listed, json.loads(self.node.ctl("worker", "list", "--json").stdout))
+        self.assertEqual(
+            [listed[k] for k in ("node", "pid", "processes", "running")], ["n", None, ["Resise", "Resize"], 0]
+        )
+        self.assertRegex(self.node.ctl("worker", "list").stdout, r"web-3 .* 0/4 +0 +Resise, Resize")
+        self.assertIn(listed, json.loads(self.node.ctl("worker", "list", "-o", "json").stdout))
+
+    def test_a_pause_holds_everything_but_a_run_that_has_started(self) -> None:
+        worker, path = self.begin()
+        call = worker.next()
+        self.node.post(f"{path}/pause")
+        worker.answer(call, op("run", 1, "a", started=True, backoff_ms=1), op("run", 2, "b", output=2))
+        worker.report(worker.next(), error="once")
+        until(lambda: sorted(reason[:2] for reason in self.waiting(path)) == [(0, "paused"), (1, "paused")])
+        self.node.post(f"{path}/terminate")
+        self.assertEqual((self.end(path), worker.calls), (("cancelled", "terminated"), []))
+
+    def test_zz_every_operation_was_used(self) -> None:
+        """test_api.py leaves these to this file."""
+        self.assertLess({"declare", "listPublished", "readJournal", "readJournalOfCall", "listWorkers"}, succeeded)
 
 
 class Recovery(CodeTest):
@@ -428,8 +484,10 @@ class Recovery(CodeTest):
         self.node.await_ready()
         worker, path = self.begin()
         worker.turn(op("run", 1, "old", output=1), op("restart"))
-        worker.turn(op("run", 3, "a", output=3), op("signal", 4, "s"), op("start", 5, self.name), op("publish", name="p"))
-        self.assertEqual(self.node.ctl("config", "set", "retention", "1s").returncode, 0)
+        worker.turn(
+            op("run", 3, "a", output=3), op("signal", 4, "s"), op("start", 5, self.name), op("publish", name="p")
+        )
+        self.assertEqual(self.node.ctl("setting", "set", "retention", "1s").returncode, 0)
         until(lambda: self.events(path)[:2] == ["start", "restarted"], 60)
         self.node.kill()
         (self.node.directory / "http-endpoint").unlink()
@@ -438,7 +496,8 @@ class Recovery(CodeTest):
         worker = self.worker(self.name)
         parent, child = sorted([worker.next(), worker.next()], key=lambda call: call["instance"])
         self.assertEqual(
-            brief(worker.journal(parent)), [("start", {}), ("run", 3, "a"), (3, 3), ("signal", 4, "s"), ("start", 5, self.name)]
+            brief(worker.journal(parent)),
+            [("start", {}), ("run", 3, "a"), (3, 3), ("signal", 4, "s"), ("start", 5, self.name)],
         )
         worker.answer(child, op("return", value=5))
         self.node.post(f"{path}/signals/s", "4")

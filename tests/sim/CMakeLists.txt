@@ -19,6 +19,7 @@ add_executable(clusterd-sim
   sim_checks.c
   sim_clients.c
   sim_clock.c
+  sim_code.c
   sim_disk.c
   sim_faults.c
   sim_groups.c

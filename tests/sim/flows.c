@@ -43,7 +43,7 @@ static const char source[] =
 
 static const char *const names[FLOW_COUNT] = {
 	"Pair", "Choice", "Loop", "Each", "Slowly", "Sleep", "Signal", "Letters", "Turns", "Nested", "Brittle", "Jobs", "Versioned",
-	"Saga", "Race", "Rounds",
+	"Saga", "Race", "Rounds", "Function",
 };
 
 const char *flow_name(enum flow flow)
@@ -53,7 +53,7 @@ const char *flow_name(enum flow flow)
 
 uint32_t flow_signal_count(enum flow flow)
 {
-	return flow == FLOW_SIGNAL ? 1 : flow == FLOW_LETTERS || flow == FLOW_TURNS ? 2 : 0;
+	return flow == FLOW_SIGNAL ? 1 : flow == FLOW_LETTERS || flow == FLOW_TURNS || flow == FLOW_FUNCTION ? 2 : 0;
 }
 
 const char *flow_signal_name(enum flow flow)
@@ -202,6 +202,10 @@ void flow_expected(enum flow flow, uint64_t x, uint32_t depth, struct buffer *ou
 	case FLOW_RACE:
 	case FLOW_ROUNDS:
 		buffer_format(out, "%" PRIu64, 2 * (flow == FLOW_RACE ? x : x + 80));
+		break;
+	case FLOW_FUNCTION:
+		buffer_format(out, "[%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", x, 2 * x, 2 * x,
+		              2 * x + 1, x, x);
 		break;
 	case FLOW_COUNT:
 		break;

@@ -25,6 +25,7 @@ enum flow {
 	FLOW_SAGA,    /* a try fails with three bookings in any state */
 	FLOW_RACE,    /* the loser has a booking */
 	FLOW_ROUNDS,  /* a loop in scopes, long enough for checkpoints */
+	FLOW_FUNCTION, /* a function in a worker, which needs version 4; see sim_code.c */
 	FLOW_COUNT
 };
 

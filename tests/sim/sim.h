@@ -200,6 +200,7 @@ struct sim {
 	bool calm;             /* nothing fails any more */
 	bool expired;          /* history may be gone */
 	bool has_scoped_flows; /* their registration was acknowledged */
+	bool has_functions;    /* and so was the declaration of sim_code.h */
 	bool restless;         /* most jobs are services that change again and again */
 	bool remote;           /* who comes later is in another data centre */
 	bool closing;          /* services and system jobs are to end */
@@ -390,6 +391,9 @@ void workers_init(struct sim *sim);
 void workers_finish(struct sim *sim);
 void workers_frame(struct server *server, uint64_t connection, int frame_type, const ProtobufCMessage *message,
                    struct slice payload);
+/* false: the connection is not a worker's. */
+bool workers_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
+                      struct slice payload);
 void workers_down(struct server *server);
 
 /* sim_clients.c */

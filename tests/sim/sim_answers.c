@@ -1,4 +1,5 @@
 #include "sim/sim_client.h"
+#include "sim/sim_code.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_topics.h"
 
@@ -78,7 +79,7 @@ static void note_finished(struct sim *sim, struct flow_run *run, const Clusterd_
 	note_started(sim, run, finished->instance);
 	sim_trace(sim, "workflow %" PRIu64 " is %s: %.*s %s", run->id, finished->state, SLICE_ARGS(result), finished->error);
 	if (slice_is(state, "completed")) {
-		if (run->cancelled)
+		if (run->cancelled && run->flow != FLOW_FUNCTION) /* whose last answer may have been on its way */
 			sim_fail(sim, "workflow %" PRIu64 " was cancelled, and then completed", run->id);
 		check_result(sim, run, result);
 		run->ended = true;
@@ -87,7 +88,7 @@ static void note_finished(struct sim *sim, struct flow_run *run, const Clusterd_
 		if (!run->cancel_sent)
 			sim_fail(sim, "workflow %" PRIu64 " was cancelled by nobody", run->id);
 		run->ended = true;
-	} else if (slice_is(state, "failed") && run->flow == FLOW_BRITTLE) {
+	} else if (slice_is(state, "failed") && (run->flow == FLOW_BRITTLE || run->flow == FLOW_FUNCTION)) {
 		if (run->ended)
 			sim_fail(sim, "workflow %" PRIu64 " had ended before it failed", run->id);
 		run->failed = true;
@@ -118,6 +119,8 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 	case REQUEST_SIGNAL:
 		if (code == 0)
 			run->signals++;
+		else if (code == ERR_CONFLICT && run->flow == FLOW_FUNCTION)
+			break; /* it may have failed, and gets the signal after its retry */
 		else if (code != ERR_CONFLICT || !run->cancel_sent)
 			sim_fail(sim, "a signal to workflow %" PRIu64 " is refused: %s", run->id, response->error->text);
 		else
@@ -137,6 +140,7 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 	case REQUEST_REGISTER:
 		if (code != 0)
 			sim_fail(sim, "the workflows are refused: %s", response->error->text);
+		sim->has_functions |= request->number == CODE_DECLARATION;
 		sim->has_scoped_flows |= request->number == FLOWS_SCOPED_SOURCE;
 		client->prepared = client->prepared < 2 && request->number == client->prepared ? client->prepared + 1
 		                                                                               : client->prepared;
@@ -252,6 +256,8 @@ void clients_response(struct server *server, uint64_t connection, uint32_t strea
 {
 	struct sim *sim = server->sim;
 	if (keys_response(server, connection, stream, response, payload) || topics_response(server, connection, stream, response))
+		return;
+	if (workers_response(server, connection, stream, response, payload))
 		return;
 	struct sim_client *client = client_of(sim, connection);
 	if (client == NULL && groups_response(server, connection, stream, response))

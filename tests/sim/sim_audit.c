@@ -79,7 +79,9 @@ static const char *const always[] = {
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' was called ' || count(*) || ' times' FROM pi_history"
 	" WHERE kind = 'call' GROUP BY instance, ref HAVING count(*) > 1",
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' is ' || state || ', and its history says otherwise'"
-	" FROM pi_call AS c WHERE (state = 'done') <> EXISTS (SELECT 1 FROM pi_history AS h"
+	/* A function's cancelled wait may have given its signal back. */
+	" FROM pi_call AS c WHERE kind <> 'restart' AND NOT (kind = 'signal' AND state = 'cancelled' AND attempt <> 0)"
+	" AND (state = 'done') <> EXISTS (SELECT 1 FROM pi_history AS h"
 	" WHERE h.instance = c.instance AND h.ref = c.ref AND h.kind = 'return')",
 	"SELECT 'workflow ' || id || ' did not start once' FROM pi_instance AS i WHERE 1 <>"
 	" (SELECT count(*) FROM pi_history AS h WHERE h.instance = i.id AND h.kind = 'start')",
@@ -96,7 +98,7 @@ static const char *const always[] = {
 	"SELECT 'a timer for call ' || t.ref || ' of workflow ' || t.instance || ', which does not wait for it' FROM timer AS t"
 	" LEFT JOIN pi_call AS c ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
 	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind = 'sleep' OR c.process IN ('Fourfold', 'Hasty')))"
-	" WHERE c.instance IS NULL AND t.ref <> 0",
+	" WHERE c.instance IS NULL AND t.ref BETWEEN 1 AND 2147483647", /* the others are those of activations */
 	"SELECT 'call ' || c.ref || ' of workflow ' || c.instance || ' waits for no timer' FROM pi_call AS c"
 	" LEFT JOIN timer AS t ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
 	" WHERE (c.state = 'backoff' OR c.kind = 'sleep' AND c.state = 'running') AND t.instance IS NULL",
@@ -119,7 +121,7 @@ static const char *const when_done[] = {
 	 " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"),
 	("SELECT 'call ' || c.ref || ' of workflow ' || i.id || ' is ' || c.state FROM pi_call AS c"
 	 " JOIN pi_instance AS i ON i.id = c.instance WHERE i.state = 'completed' AND c.state <> 'done'"
-	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds')"),
+	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds', 'Function')"),
 	(BOOKINGS "SELECT 'call ' || ref || ' of workflow ' || id || ' is ' || iif(undo IS NULL, 'not ', '') || 'undone'"
 	 " FROM booking JOIN pi_instance AS i ON id = instance"
 	 " WHERE (booking.state IS 'done') = (i.process = 'Rounds' AND i.state = 'completed')"),
@@ -141,10 +143,11 @@ static void check_run(struct sim *sim, const struct flow_run *run, sqlite3_stmt 
 		sim_fail(sim, "x %" PRIu64 " was acknowledged as workflow %" PRIu64 ", and is %" PRIu64, run->x, run->id, id);
 	if (!slice_is(audit_text(found, 1), run->key) || !slice_is(audit_text(found, 2), flow_name(run->flow)))
 		sim_fail(sim, "workflow %" PRIu64 " is not what was started", id);
-	if (run->cancelled != slice_is(state, "cancelled"))
+	bool too_late = run->flow == FLOW_FUNCTION && slice_is(state, "completed");
+	if (!too_late && run->cancelled != slice_is(state, "cancelled"))
 		sim_fail(sim, "workflow %" PRIu64 " is %.*s, though its cancellation was%s acknowledged", id, SLICE_ARGS(state),
 		         run->cancelled ? "" : " not");
-	if (!run->cancelled) {
+	if (!run->cancelled || too_late) {
 		flow_expected(run->flow, run->x, flows_depth(audit_text(found, 6)), &expected);
 		if (!slice_equal(buffer_slice(&expected), audit_text(found, 5)))
 			sim_fail(sim, "workflow %" PRIu64 " (%s, x %" PRIu64 ") has the result %.*s instead of %.*s", id,
@@ -173,7 +176,7 @@ static void check_runs(struct sim *sim, sqlite3 *database)
 		sqlite3_reset(statement);
 	}
 	sqlite3_finalize(statement);
-	statement = audit_prepare(sim, database, "SELECT count(*) FROM pi_instance WHERE process <> 'Tick'"); /* scheduled */
+	statement = audit_prepare(sim, database, "SELECT count(*) FROM pi_instance WHERE process NOT IN ('Tick', 'Child')");
 	audit_row(sim, database, statement);
 	if ((uint64_t)sqlite3_column_int64(statement, 0) != count)
 		sim_fail(sim, "there are %" PRIu64 " workflows, and %" PRIu64 " were started",
@@ -228,6 +231,7 @@ void audit_empty(struct server *server)
 		"SELECT 'history of workflow ' || instance || ' is left' FROM pi_history",
 		"SELECT 'the checkpoint of workflow ' || instance || ' is left' FROM pi_checkpoint",
 		"SELECT 'a signal of workflow ' || instance || ' is left' FROM signal",
+		"SELECT 'the parent of workflow ' || instance || ' is left' FROM instance_parent",
 		"SELECT 'job ' || id || ' is left' FROM job",
 		"SELECT 'allocation ' || id || ' is left' FROM allocation",
 		"SELECT 'task ' || task || ' of job ' || job || ' waits' FROM job_task",

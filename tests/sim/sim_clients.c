@@ -1,9 +1,11 @@
 #include "sim/sim_client.h"
+#include "sim/sim_code.h"
 #include "sim/sim_queues.h"
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
 #include "wire/content.h"
+#include "workflow/code/declaration.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -139,11 +141,13 @@ static void send_start(struct sim *sim, const struct client_request *request, Cl
 
 static void send_register(struct sim *sim, const struct client_request *request, Clusterd__Wire__SourceFile *file)
 {
-	file->path = (char *)(uintptr_t)"sim.flow";
+	file->path = (char *)(uintptr_t)(request->number == CODE_DECLARATION ? DECLARATION_PATH : "sim.flow");
 	if (request->number == 0)
 		flows_source(net_latency(sim), &sim->scratch);
 	else if (request->number == FLOWS_SCOPED_SOURCE)
 		flows_scoped_source(&sim->scratch);
+	else if (request->number == CODE_DECLARATION)
+		buffer_append_string(&sim->scratch, CODE_DECLARATION_TEXT);
 	else
 		flows_versioned_source(request->number, &sim->scratch);
 	file->text.data = (uint8_t *)sim->scratch.data;
@@ -302,18 +306,20 @@ static void send_watch(struct sim *sim, struct sim_client *client, struct flow_r
 
 /* --- what a client wants next -------------------------------------------------------------------------------------- */
 
-static bool wants_scoped_flows(const struct sim *sim, const struct sim_client *client)
+static bool wants_flows_of(const struct sim *sim, const struct sim_client *client, uint64_t feature)
 {
 	const struct machine *machine = newest_machine(sim);
 	return client->runs_wanted > 0 && !client->may_desert && open_requests(client) == 0 && machine != NULL &&
-	       machine_version(machine) >= 3 && !sim->has_scoped_flows;
+	       machine_version(machine) >= feature;
 }
 
 static void want_start(struct sim *sim, struct sim_client *client)
 {
 	struct flow_run *run = mem_zero(sizeof *run);
 	do {
-		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_COUNT : FLOW_SAGA);
+		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_FUNCTION : FLOW_SAGA);
+		if (sim->has_functions && sim_chance(sim, 20))
+			run->flow = FLOW_FUNCTION;
 	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
 	run->x = 1000 + sim->next_x++;
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
@@ -389,7 +395,11 @@ static void want(struct sim *sim, struct sim_client *client)
 			request_add(client, REQUEST_REGISTER, NULL)->number = client->prepared;
 		return;
 	}
-	if (wants_scoped_flows(sim, client)) {
+	if (!sim->has_functions && wants_flows_of(sim, client, FEATURE_CODE_WORKFLOWS)) {
+		request_add(client, REQUEST_REGISTER, NULL)->number = CODE_DECLARATION;
+		return;
+	}
+	if (!sim->has_scoped_flows && wants_flows_of(sim, client, FEATURE_SCOPES)) {
 		request_add(client, REQUEST_REGISTER, NULL)->number = FLOWS_SCOPED_SOURCE;
 		return;
 	}

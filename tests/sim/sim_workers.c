@@ -1,6 +1,8 @@
 #include "sim/sim.h"
 
 #include "base/memory.h"
+#include "coordinator/state/code.h"
+#include "sim/sim_code.h"
 #include "wire/frame.h"
 
 #include <inttypes.h>
@@ -15,6 +17,8 @@ struct worker_call {
 	struct call_id id;
 	struct text *process;
 	struct text *args;
+	struct text *answer; /* of an activation, once its journal has come */
+	uint32_t stream;     /* of the last request for that */
 	uint64_t connection; /* through which it came */
 	uint64_t receipt;
 	bool abandoned;
@@ -27,12 +31,21 @@ struct sim_worker {
 	uint64_t id;
 	uint64_t connection; /* 0: none */
 	bool offered;
+	uint32_t last_stream;
 	bool serves_all;     /* it offers all that there is */
 	uint32_t credit;     /* the largest one offered on this connection */
 	struct worker_call calls[KEPT_MAX];
 };
 
-static const char *const offered_names[] = {"Right", "Even", "List"};
+static const char *const offered_names[] = {"Right", "Even", "List", "Function", "Child"};
+
+#define OFFERED_COUNT 5
+#define OFFERED_PROCESSES 3 /* the others are workflows */
+
+static bool is_of_function(const struct worker_call *call)
+{
+	return slice_is(text_slice(call->process), "Function") || slice_is(text_slice(call->process), "Child");
+}
 
 static struct sim_worker *worker_of(struct sim *sim, uint64_t connection)
 {
@@ -47,6 +60,7 @@ static void forget(struct worker_call *call)
 {
 	text_release(call->process);
 	text_release(call->args);
+	text_release(call->answer);
 	*call = (struct worker_call){.used = false};
 }
 
@@ -60,8 +74,8 @@ static bool answers(const struct sim_worker *worker)
 
 static void offer(struct sim *sim, struct sim_worker *worker)
 {
-	Clusterd__Wire__OfferedProcess processes[3];
-	Clusterd__Wire__OfferedProcess *list[3];
+	Clusterd__Wire__OfferedProcess processes[OFFERED_COUNT];
+	Clusterd__Wire__OfferedProcess *list[OFFERED_COUNT];
 	Clusterd__Wire__Offer message = CLUSTERD__WIRE__OFFER__INIT;
 	struct error error = {0};
 	Clusterd__Wire__Held held[KEPT_MAX];
@@ -80,12 +94,14 @@ static void offer(struct sim *sim, struct sim_worker *worker)
 		one->receipt = call->receipt;
 		message.n_held++;
 	}
-	for (size_t i = 0; i < 3; i++) {
+	for (size_t i = 0; i < OFFERED_COUNT; i++) {
 		if (!sim->calm && sim_chance(sim, 20))
 			continue;
 		Clusterd__Wire__OfferedProcess *process = list[message.n_processes] = &processes[message.n_processes];
 		clusterd__wire__offered_process__init(process);
 		process->name = (char *)(uintptr_t)offered_names[i];
+		if (i >= OFFERED_PROCESSES)
+			process->signature = (char *)(uintptr_t)"{\"workflow\":true}";
 		message.n_processes++;
 	}
 	message.processes = list;
@@ -97,7 +113,7 @@ static void offer(struct sim *sim, struct sim_worker *worker)
 		sim_fail(sim, "an offer is refused: %s", error.text);
 	sim_trace(sim, "worker %" PRIu64 " offers %zu processes to %s", worker->connection, message.n_processes, worker->server->name);
 	worker->offered = true;
-	worker->serves_all = message.n_processes == 3;
+	worker->serves_all = message.n_processes == OFFERED_COUNT;
 }
 
 static void send_result(struct sim *sim, struct sim_worker *worker, const struct worker_call *call)
@@ -112,6 +128,10 @@ static void send_result(struct sim *sim, struct sim_worker *worker, const struct
 	message.receipt = call->receipt;
 	if (call->failed)
 		buffer_append_string(&value, "no luck");
+	else if (call->answer != NULL)
+		buffer_append_slice(&value, text_slice(call->answer));
+	else if (is_of_function(call))
+		code_model_run(text_slice(call->args), &value);
 	else
 		flows_compute(text_slice(call->process), text_slice(call->args), &value);
 	sim_trace(sim, "worker %" PRIu64 ": result of %" PRIu64 "/%u attempt %" PRIu64 "%s", worker->connection, call->id.instance,
@@ -142,6 +162,18 @@ static void meddle(struct sim *sim, struct sim_worker *worker)
 		sim_fail(sim, "a result for another worker's call is not refused");
 }
 
+static void read_journal(struct sim_worker *worker, struct worker_call *call)
+{
+	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ReadJournal body = CLUSTERD__WIRE__READ_JOURNAL__INIT;
+	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_JOURNAL;
+	message.read_journal = &body;
+	body.instance = call->id.instance;
+	call->stream = ++worker->last_stream;
+	worker->server->touched = true;
+	node_request(worker->server->node, worker->connection, call->stream, &message, SLICE(""));
+}
+
 static void finish_call(void *subject, uint64_t which, uint64_t slot_and_attempt)
 {
 	struct sim *sim = subject;
@@ -151,6 +183,16 @@ static void finish_call(void *subject, uint64_t which, uint64_t slot_and_attempt
 		return;
 	if (call->abandoned && sim_chance(sim, 50)) {
 		forget(call);
+		return;
+	}
+	if (ref_is_activation(call->id.ref) && call->answer == NULL) {
+		if (call->abandoned) {
+			forget(call);
+			return;
+		}
+		sim_after(sim, 1000, finish_call, which, slot_and_attempt); /* in case no response comes */
+		if (answers(worker) && worker->offered)
+			read_journal(worker, call);
 		return;
 	}
 	call->done = true;
@@ -193,7 +235,8 @@ static void check_credit(struct sim *sim, const struct sim_worker *worker)
 	uint32_t running = 0;
 	for (size_t i = 0; i < KEPT_MAX; i++) {
 		const struct worker_call *call = &worker->calls[i];
-		running += call->used && !call->done && !call->abandoned && call->connection == worker->connection;
+		running += call->used && !call->done && !call->abandoned && call->connection == worker->connection &&
+		           !is_of_function(call);
 	}
 	if (running > worker->credit)
 		sim_fail(sim, "worker %" PRIu64 " has %u calls, and gave a credit of %u", worker->connection, running,
@@ -227,13 +270,33 @@ static void take_assignment(struct sim *sim, struct sim_worker *worker, const Cl
 	sim_trace(sim, "worker %" PRIu64 ": call %" PRIu64 "/%u attempt %" PRIu64 ": %s", worker->connection, call->id.instance,
 	          call->id.ref, call->id.attempt, message->process);
 	check_credit(sim, worker);
-	call->failed = faulty && sim_chance(sim, 8);
+	call->failed = faulty && !ref_is_activation(call->id.ref) && sim_chance(sim, 8);
 	if (faulty && sim_chance(sim, 10))
 		takes = (msec)sim_below(sim, 4000);
-	if (!faulty || !sim_chance(sim, 3))
+	/* Only its worker limits the time of a run. */
+	if (!faulty || is_of_function(call) || !sim_chance(sim, 3))
 		sim_after(sim, takes, finish_call, which, identity);
 	if (!faulty || !sim_chance(sim, 3))
 		sim_after(sim, 100, beat, which, identity);
+}
+
+bool workers_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
+                      struct slice payload)
+{
+	struct sim *sim = server->sim;
+	struct sim_worker *worker = worker_of(sim, connection);
+	for (size_t slot = 0; worker != NULL && response->error == NULL && slot < KEPT_MAX; slot++) {
+		struct worker_call *call = &worker->calls[slot];
+		struct buffer answer = BUFFER_EMPTY;
+		if (!call->used || call->stream != stream || call->answer != NULL)
+			continue;
+		code_model_answer(sim, text_slice(call->process), text_slice(call->args), payload, &answer);
+		call->answer = text_create(buffer_slice(&answer));
+		sim_trace(sim, "worker %" PRIu64 " answers %s with %s", connection, call->args->data, call->answer->data);
+		buffer_finish(&answer);
+		sim_after(sim, 1, finish_call, (uint64_t)(worker - sim->workers), call->id.attempt * KEPT_MAX + slot);
+	}
+	return worker != NULL;
 }
 
 void workers_frame(struct server *server, uint64_t connection, int frame_type, const ProtobufCMessage *message,

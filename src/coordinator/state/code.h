@@ -19,6 +19,12 @@ static inline uint64_t worker_hint(uint64_t id)
 	return id & INT64_MAX;
 }
 
+/* A run that its worker has begun cannot be held back any more. */
+static inline bool call_is_paused(const struct call *call)
+{
+	return call->owner->paused && (call->process == NULL || call->process->duty != DUTY_STARTED);
+}
+
 /* Which worker should get an activation or a run. */
 struct code_affinity {
 	uint64_t worker; /* the one that probably has the function in its cache; 0: none */

@@ -11,6 +11,7 @@
 
 #include <assert.h>
 
+#define IDLE_CALLS_MAX 1000
 #define DELAY_FIRST_MS 100
 #define DELAY_MAX_MS 60000
 #define SUSPECT_LOSSES 2 /* after which a worker gets such activations one at a time */
@@ -66,10 +67,22 @@ int activation_offer(struct machine *machine, struct call *activation)
 static bool has_active_run(const struct running *running)
 {
 	for (const struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind == INSTANCE_CALL_PROCESS && call->state <= CALL_RUNNING && call->process->duty != DUTY_CALL)
+		if (call->kind == INSTANCE_CALL_PROCESS && call->state <= CALL_RUNNING &&
+		    call->process->duty != DUTY_CALL)
 			return true;
 	}
 	return false;
+}
+
+/* An instance with many open calls stays in memory. Searching them, or loading them again, for each outcome would make
+ * a large fan-out quadratic. */
+static void note_idle(struct machine *machine, struct running *running)
+{
+	const struct call *call = running->calls;
+	for (int i = 0; i < IDLE_CALLS_MAX && call != NULL; i++)
+		call = call->next;
+	if (call == NULL)
+		running_note_idle(machine, running);
 }
 
 int code_continue(struct machine *machine, struct running *running)
@@ -85,7 +98,7 @@ int code_continue(struct machine *machine, struct running *running)
 			return code;
 	}
 	if (state->is.latest == state->is.answered) {
-		running_note_idle(machine, running);
+		note_idle(machine, running);
 		return 0;
 	}
 	state->is.activations++;
@@ -144,7 +157,8 @@ struct code_affinity code_affinity_of(const struct call *call)
 		return (struct code_affinity){0};
 	if (call->process->duty == DUTY_STARTED)
 		return (struct code_affinity){call->worker, 0};
-	return (struct code_affinity){state->is.worker, call == state->activation ? (uint32_t)state->is.failures : call->lost};
+	return (struct code_affinity){state->is.worker,
+	                              call == state->activation ? (uint32_t)state->is.failures : call->lost};
 }
 
 struct text *code_call_input(const struct call *call)
@@ -181,6 +195,11 @@ static msec doubled(msec first, uint64_t times, msec limit)
 	return times < 20 && first << times < limit ? first << times : limit;
 }
 
+msec delay_after(uint64_t failures)
+{
+	return doubled(DELAY_FIRST_MS, failures, DELAY_MAX_MS);
+}
+
 /* An event is added only when the reason changes, so an instance that stays blocked does not grow. */
 static int note_obstacle(struct machine *machine, struct code_state *state, struct slice reason, struct slice message)
 {
@@ -188,7 +207,8 @@ static int note_obstacle(struct machine *machine, struct code_state *state, stru
 	buffer_clear(text);
 	buffer_format(text, "%.*s: %.*s", SLICE_ARGS(reason), SLICE_ARGS(message));
 	if (state->is.losses >= CULPRIT_LOSSES)
-		buffer_append_string(text, "; this has happened several times in a row, so the function may never yield");
+		buffer_append_string(text, "; this has happened several times in a row, so the function may never "
+		                           "yield, or may crash its worker");
 	bool known = state->obstacle != NULL && state->obstacle->size > reason.size &&
 	             memcmp(state->obstacle->data, reason.data, reason.size) == 0;
 	text_release(state->obstacle);
@@ -214,7 +234,7 @@ static int block(struct machine *machine, struct call *activation, uint64_t atte
 	state->is.losses = lost ? state->is.losses + 1 : 0;
 	msec delay = state->is.losses >= CULPRIT_LOSSES
 	                     ? doubled(DELAY_MAX_MS, state->is.losses - CULPRIT_LOSSES, CULPRIT_DELAY_MAX_MS)
-	                     : doubled(DELAY_FIRST_MS, state->is.failures, DELAY_MAX_MS);
+	                     : delay_after(state->is.failures);
 	state->is.failures++;
 	code_dirty(machine, state);
 	call_withdraw(machine, activation);

@@ -155,11 +155,15 @@ static int send_signal(struct machine *machine, struct call *call, const struct 
 	if (target == NULL)
 		error_set(&why, ERR_NOT_FOUND, "workflow %" PRIu64 " does not exist or is not running", id);
 	else if (value_check_size(machine, "the key", command->key, &why) == 0)
-		signal_accept(machine, target->workflow, command->name, command->key, command->value, &key, &value, &why);
+		signal_accept(machine, target->workflow, command->name, command->key, command->value, &key, &value,
+		              &why);
 	if (why.code == 0) {
 		const struct command signal = {
 			.kind = COMMAND_SIGNAL,
-			.signal = {.instance = id, .name = command->name, .key = buffer_slice(&key), .value = buffer_slice(&value)},
+			.signal = {.instance = id,
+		                   .name = command->name,
+		                   .key = buffer_slice(&key),
+		                   .value = buffer_slice(&value)},
 		};
 		code = apply_signal(machine, &signal, &ignored, error);
 	}
@@ -178,7 +182,9 @@ int child_operation_begin(struct machine *machine, struct call *call, const stru
 	struct error why;
 	if (command->op == CODE_START)
 		return code_catalog_error(machine, start_child(machine, call, command), error);
-	int code = command->child != 0 ? catalog_link_of_parent(machine->catalog, call->owner->id, command->child, &link) : 0;
+	int code = command->child != 0
+	                   ? catalog_link_of_parent(machine->catalog, call->owner->id, command->child, &link)
+	                   : 0;
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	if (link.child == 0) {
@@ -228,7 +234,10 @@ int child_resume(struct machine *machine, struct call *call, bool *ret_done, str
 		return code;
 	}
 	if (owned && was_cancelled)
-		return row.key.data != NULL ? code_catalog_error(machine, catalog_instance_drop_key(machine->catalog, link.child), error) : 0;
+		return row.key.data != NULL
+		               ? code_catalog_error(machine, catalog_instance_drop_key(machine->catalog, link.child),
+		                                    error)
+		               : 0;
 	*ret_done = true;
 	return code_catalog_error(machine, await_existing(machine, &link), error);
 }
@@ -257,9 +266,9 @@ int code_finishing(struct machine *machine, struct running *running, const struc
 			return code;
 		machine->code.links = code == 1 ? LINKS_SOME : LINKS_NONE;
 	}
-	code = machine->code.links == LINKS_SOME
-	               ? catalog_links_of_child(machine->catalog, running->id, tell_parent, &(struct ending){machine, finished})
-	               : 0;
+	code = machine->code.links == LINKS_SOME ? catalog_links_of_child(machine->catalog, running->id, tell_parent,
+	                                                                  &(struct ending){machine, finished})
+	                                         : 0;
 	if (code != 0 || running->code == NULL)
 		return code;
 	for (const struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
@@ -304,7 +313,8 @@ int code_settle(struct machine *machine, struct error *error)
 	int code;
 	while ((code = job_calls_settle(machine, error)) == 0 && machine->code.news != NULL) {
 		const struct code_news *news = machine->code.news;
-		code = news->kind == NEWS_ENDED ? settle_ended(machine, news, error) : settle_stop(machine, news, error);
+		code = news->kind == NEWS_ENDED ? settle_ended(machine, news, error)
+		                                : settle_stop(machine, news, error);
 		news_remove_first(machine);
 		if (code != 0)
 			break;

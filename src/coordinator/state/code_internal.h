@@ -37,8 +37,8 @@ struct code_numbers {
 	uint64_t worker; /* that answered last */
 	uint64_t cancel; /* enum cancel_state */
 	uint64_t published;
-	uint64_t failures; /* attempts of the open activation that got nowhere */
-	uint64_t losses;   /* the last of those, as far as they were lost or stalled */
+	uint64_t failures;             /* attempts of the open activation that got nowhere */
+	uint64_t losses;               /* the last of those, as far as they were lost or stalled */
 	uint64_t settled, compensated; /* of a failed instance; see the command `fail` */
 	/* The open activation, as of the checkpoint. */
 	uint64_t is_open, attempt, due_ms;
@@ -78,6 +78,7 @@ int code_save_finished(struct machine *machine, struct code_state *state, bool f
 /* Creates the call of the activation, with the input that the state describes. */
 struct call *activation_create(struct machine *machine, struct code_state *state);
 int activation_offer(struct machine *machine, struct call *activation);
+msec delay_after(uint64_t failures); /* of an attempt that got nowhere, after this many before it */
 
 /* code_operations.c */
 /* Creates the call of an operation, and adds it to the journal. */

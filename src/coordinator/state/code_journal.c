@@ -79,7 +79,8 @@ static int record(struct machine *machine, struct code_state *state, const char 
 		state->inbox_whole = false;
 	if (state->inbox_whole)
 		write_outcome(&(struct json_writer){.out = &state->inbox, .comma = state->inbox.size != 0},
-		              machine->history_seq, machine->now, ref, call != NULL && call->state == CALL_FAILED, value);
+		              machine->history_seq, machine->now, ref, call != NULL && call->state == CALL_FAILED,
+		              value);
 	return code;
 }
 
@@ -224,7 +225,8 @@ static int find_journal(struct machine *machine, struct page *page, struct catal
 		return code_catalog_error(machine, code, error);
 	const struct definition *workflow = registry_find(machine->registry, ret_row->process, ret_row->version);
 	if (workflow == NULL || workflow->duties == NULL)
-		return error_set(error, ERR_INVALID, "%.*s is defined in a .flow file, so workflow %" PRIu64 " has no journal",
+		return error_set(error, ERR_INVALID,
+		                 "%.*s is defined in a .flow file, so workflow %" PRIu64 " has no journal",
 		                 SLICE_ARGS(ret_row->process), page->id);
 	if (found == 0)
 		page->numbers = (struct code_numbers){.first_ref = 1,

@@ -87,6 +87,11 @@ static void keep_run_settings(struct machine *machine, struct call *call, const 
 	call->args = text_create(buffer_slice(json.out));
 }
 
+static msec later(msec one, msec other)
+{
+	return one > other ? one : other;
+}
+
 static int64_t run_setting(const struct call *call, const char *name, int64_t absent)
 {
 	struct slice member;
@@ -102,12 +107,11 @@ struct retry_policy call_retry_policy(const struct call *call)
 	if (call->process->duty == DUTY_CALL)
 		return (struct retry_policy){settings->retries, settings->backoff, settings->backoff_max};
 	msec backoff = run_setting(call, "backoff_ms", settings->backoff);
-	return (struct retry_policy){
-		.retries = (uint32_t)run_setting(call, "retries", settings->retries),
-		.backoff = backoff,
-		.backoff_max = run_setting(call, "backoff_max_ms",
-	                                   backoff > settings->backoff_max ? backoff : settings->backoff_max),
-	};
+	msec backoff_max = run_setting(call, "backoff_max_ms", later(backoff, settings->backoff_max));
+	/* Attempts that use no retry would otherwise follow one another at a constant rate for ever. */
+	msec least = call->lost != 0 ? delay_after(call->lost - 1) : 0;
+	return (struct retry_policy){(uint32_t)run_setting(call, "retries", settings->retries), later(backoff, least),
+	                             later(backoff_max, least)};
 }
 
 static int fail_first_attempt(struct machine *machine, struct call *call, const struct code_command *command)
@@ -177,7 +181,8 @@ const struct definition *operation_resolve(struct machine *machine, const struct
 		const struct definition *definition = registry_find(machine->registry, command->name, version);
 		if (definition->kind == kind &&
 		    definition_accept_args(definition, command->value, out, definition == newest ? why : &ignored) == 0)
-			return value_check_size(machine, "the arguments", buffer_slice(out), why) == 0 ? definition : NULL;
+			return value_check_size(machine, "the arguments", buffer_slice(out), why) == 0 ? definition
+			                                                                               : NULL;
 	}
 	return NULL;
 }
@@ -223,7 +228,8 @@ static int begin_sleep(struct machine *machine, struct call *call, const struct 
 /* A wait keeps the position of its signal in place of an attempt's number, so that it can give the signal back. */
 static int give_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value)
 {
-	int code = wait->due_ms != 0 ? catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref) : 0;
+	int code = wait->due_ms != 0 ? catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref)
+	                             : 0;
 	wait->attempt = seq;
 	int recorded = code_call_returned(machine, wait, take_value, SLICE(""));
 	return code != 0 ? code : recorded;
@@ -260,8 +266,7 @@ static int begin_wait(struct machine *machine, struct call *call, const struct c
 
 /* --- opening and cancelling --- */
 
-int operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
-                    struct error *error)
+int operation_begin(struct machine *machine, struct call *call, const struct code_command *command, struct error *error)
 {
 	switch (command->op) {
 	case CODE_RUN:
@@ -305,7 +310,8 @@ static void copy_row(void *context, const struct catalog_call *row)
 {
 	const struct row_copy *copy = context;
 	struct catalog_call *own = copy->row;
-	struct slice *texts[] = {&own->kind, &own->process, &own->state, &own->args, &own->result, &own->error, &own->node};
+	struct slice *texts[] = {&own->kind,   &own->process, &own->state, &own->args,
+	                         &own->result, &own->error,   &own->node};
 	*own = *row;
 	for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
 		texts[i]->data = texts[i]->data != NULL ? arena_string(copy->arena, *texts[i]) : NULL;
@@ -317,7 +323,8 @@ int operation_read(struct machine *machine, struct arena *arena, uint64_t instan
 	*ret_row = (struct catalog_call){0};
 	int code = machine_flush_closed(machine);
 	return code != 0 ? code
-	                 : catalog_call_read(machine->catalog, instance, ref, copy_row, &(struct row_copy){arena, ret_row});
+	                 : catalog_call_read(machine->catalog, instance, ref, copy_row,
+	                                     &(struct row_copy){arena, ret_row});
 }
 
 static int record_cancelled(struct machine *machine, struct call *call)
@@ -333,10 +340,11 @@ static int give_signal_back(struct machine *machine, struct running *running, co
 	struct call *wait = operation_create(machine, running, row->ref, CODE_SIGNAL, row->process);
 	wait->args = text_create(row->args);
 	wait->called_ms = row->called_ms;
+	wait->attempt = row->attempt;
 	int code = call_cancel(machine, wait);
 	if (code == 0)
-		code = catalog_signal_push(machine->catalog, running->id, wait->name, signal_key(machine, row->args, &own),
-		                           row->attempt, row->result);
+		code = catalog_signal_push(machine->catalog, running->id, wait->name,
+		                           signal_key(machine, row->args, &own), row->attempt, row->result);
 	buffer_finish(&own);
 	if (code == 0)
 		code = record_cancelled(machine, wait);

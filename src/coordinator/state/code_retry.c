@@ -26,7 +26,8 @@ int code_prepare_retry(struct machine *machine, uint64_t id, struct answer *ret_
 		return code_catalog_error(machine, found, error);
 	if (found == 0 || numbers.compensated)
 		*ret_answer = answer_error(ERR_CONFLICT,
-		                           "workflow %" PRIu64 " cannot be retried: its function has run further steps to "
+		                           "workflow %" PRIu64
+		                           " cannot be retried: its function has run further steps to "
 		                           "handle the failure, so the work may have been undone; start a new one",
 		                           id);
 	return 0;
@@ -104,9 +105,10 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled, &refs);
 	if (code == 0)
 		code = catalog_failures_forget(machine->catalog, running->id, settled);
-	if (code == 0)
+	if (code == 0 && running->queue == NULL) /* Otherwise this was recorded before it joined its queue. */
 		code = history(machine, running->id, "retried", 0, SLICE("{}"));
-	code = code != 0 ? code_catalog_error(machine, code, error) : reopen_all(machine, running, buffer_slice(&refs), error);
+	code = code != 0 ? code_catalog_error(machine, code, error)
+	                 : reopen_all(machine, running, buffer_slice(&refs), error);
 	buffer_finish(&refs);
 	if (code == 0 && state->is.cancel != CANCEL_NONE)
 		code = running_mark_cancelling(machine, running, error);

@@ -174,7 +174,8 @@ int code_load(struct machine *machine, struct running *running, struct error *er
 	if (found < 0)
 		return code_catalog_error(machine, found, error);
 	if (found == 0)
-		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has no checkpoint in the catalog", running->id);
+		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has no checkpoint in the catalog",
+		                 running->id);
 	state->saved = true;
 	state->inbox_whole = state->is.latest == state->is.answered;
 	if (state->is.is_open) {

@@ -117,6 +117,7 @@ void jobs_release(struct machine *machine)
 		job_destroy(job);
 	}
 	job_news_release(machine);
+	code_news_release(machine);
 	HASH_ITER (hh, machine->allocations, allocation, next) {
 		HASH_DELETE(hh, machine->allocations, allocation);
 		allocation_destroy(allocation);

@@ -424,7 +424,10 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 	*ret_running = machine_find(machine, id);
 	if (*ret_running != NULL)
 		return 0;
-	int code = machine_flush(machine);
+	/* Not code_flush: that concerns only instances in memory, and costs as much as they have open calls. */
+	int code = machine_flush_closed(machine);
+	if (code == 0)
+		code = flush_kept_calls(machine);
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	code = running_read(machine, id, ret_running, error);

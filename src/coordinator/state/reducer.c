@@ -362,7 +362,10 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 		call->lost++;
 		returned.final = false;
 	}
-	return catalog_failed(machine, take_returned(machine, running, &returned), error);
+	int code = take_returned(machine, running, &returned);
+	if (open && call->state == CALL_BACKOFF && call->process->duty == DUTY_STARTED)
+		call->process = &running->workflow->duties[DUTY_RUN]; /* Nobody has begun the next attempt. */
+	return catalog_failed(machine, code, error);
 }
 
 int running_take(struct machine *machine, struct running *running, const struct command_returned *returned, size_t count,

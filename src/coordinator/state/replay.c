@@ -134,7 +134,8 @@ int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct 
 	assert(replay.workflow != NULL);
 	if (replay.workflow->duties != NULL)
 		return error_set(error, ERR_NOT_FOUND,
-		                 "workflow %" PRIu64 " is a function in a worker, so the cluster has only its calls and history",
+		                 "workflow %" PRIu64
+		                 " is a function in a worker, so the cluster has only its calls and history",
 		                 id);
 	if (!limits_parse(row.limits, &replay.limits, &renewed))
 		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has no limits in the catalog", id);
@@ -192,7 +193,8 @@ int checkpoint_write(struct machine *machine, uint64_t id, uint32_t step, const 
 int running_checkpoint(struct machine *machine, struct running *running, struct instance **ret_previous)
 {
 	struct buffer saved = BUFFER_EMPTY;
-	if (machine->version < FEATURE_CHECKPOINTS || !(running->must_checkpoint || instance_wants_checkpoint(running->engine)))
+	if (machine->version < FEATURE_CHECKPOINTS ||
+	    !(running->must_checkpoint || instance_wants_checkpoint(running->engine)))
 		return 0;
 	running->must_checkpoint = false;
 	int code = checkpoint_write(machine, running->id, running->step, running->engine, &saved);

@@ -28,7 +28,8 @@ void request_read_journal(const struct request *request)
 	struct error error = {0};
 	if (!may_read_journal(request)) {
 		request_refuse(request, ERR_DENIED,
-		               "the role work can read a journal only with a call of that instance which the worker was given");
+		               "the role work can read a journal only with a call of that instance which the worker "
+		               "was given");
 		return;
 	}
 	int code = machine_read_journal(request->node->machine, body->instance, body->after, &json, &error);

@@ -163,7 +163,7 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 		sites_need_pool(node, call->process);
 	load_rate_window(node, call->process);
 	struct code_affinity affinity = code_affinity_of(call);
-	struct ready_options options = {sites_before(node, call), call->owner->priority, call->owner->paused, refused,
+	struct ready_options options = {sites_before(node, call), call->owner->priority, call_is_paused(call), refused,
 	                                affinity.worker, affinity.turn};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
 }
@@ -180,7 +180,7 @@ void node_calls_pause_changed(struct node *node, uint64_t instance)
 	const struct running *running = machine_find(node->machine, instance);
 	msec now = node->host->clock.now(node->context);
 	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next)
-		dispatch_pause(node->calls->dispatch, now, instance, call->ref, running->paused);
+		dispatch_pause(node->calls->dispatch, now, instance, call->ref, call_is_paused(call));
 }
 
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)

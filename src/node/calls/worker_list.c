@@ -48,6 +48,12 @@ void node_calls_list_workers(const struct node *node, struct buffer *out)
 	json_end_object(&json);
 }
 
+bool node_has_functions(struct node *node)
+{
+	supply_want(node);
+	return registry_since(machine_registry(node->machine)) >= FEATURE_CODE_WORKFLOWS;
+}
+
 uint64_t node_worker_definitions(struct node *node)
 {
 	supply_want(node);
@@ -74,10 +80,12 @@ struct slice node_worker_advice(struct node *node, const Clusterd__Wire__Offered
 	}
 	const struct process_settings *settings = &newest->settings;
 	if (settings->exec_count + settings->pool_count > 0 || settings->job != NULL)
-		buffer_format(warning, "the newest version of %.*s has `exec`, `pool` or `job`, so no worker gets its calls",
+		buffer_format(warning,
+		              "the newest version of %.*s has `exec`, `pool` or `job`, so no worker gets its calls",
 		              SLICE_ARGS(name));
 	else if (!offer_fits(slice_of(offer->signature), newest))
-		buffer_format(warning, "this worker does not fit the newest version of %.*s, which is %s %.*s%.*s, and gets "
+		buffer_format(warning,
+		              "this worker does not fit the newest version of %.*s, which is %s %.*s%.*s, and gets "
 		              "none of its calls",
 		              SLICE_ARGS(name), definition_kind_name(newest->kind), SLICE_ARGS(name),
 		              SLICE_ARGS(newest->signature));

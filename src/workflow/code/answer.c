@@ -199,8 +199,8 @@ int answer_read_command(struct arena *arena, struct slice json, struct code_comm
 		command.op++;
 	if (command.op == CODE_OP_COUNT)
 		return error_set(error, ERR_INVALID, "unknown op \"%.*s\"", SLICE_ARGS(utf8_cut(op, 40)));
-	if ((code = check_shape(command.op, values, error)) != 0 || (code = read_numbers(values, &command, error)) != 0 ||
-	    (code = read_flags(values, &command, error)) != 0 ||
+	if ((code = check_shape(command.op, values, error)) != 0 ||
+	    (code = read_numbers(values, &command, error)) != 0 || (code = read_flags(values, &command, error)) != 0 ||
 	    (code = read_texts(arena, values, &command, error)) != 0 ||
 	    (code = read_values(values, &command, error)) != 0)
 		return code;
@@ -265,7 +265,8 @@ static bool is_valid_token(struct slice token)
 	bool valid = token.size <= ANSWER_TOKEN_MAX;
 	for (size_t i = 0; i < token.size && valid; i++) {
 		char c = token.data[i];
-		valid = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
+		valid = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
+		        c == '-';
 	}
 	return valid;
 }

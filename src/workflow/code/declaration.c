@@ -34,13 +34,23 @@ static int read_rate(struct arena *arena, struct slice json, struct process_sett
 	return expected != NULL ? error_set(error, ERR_INVALID, "rate must be %s", expected) : code;
 }
 
-static int read_settings(struct arena *arena, struct slice json, struct process_settings *settings,
-                         struct error *error)
+static int read_limit_by(struct arena *arena, struct slice json, struct definition *definition, struct error *error)
 {
-	enum { RETRIES, CONCURRENCY, TIMEOUT, START_TIMEOUT, HEARTBEAT, BACKOFF, BACKOFF_MAX, RATE, COUNT };
+	struct slice *name = &definition->settings.limit_by;
+	int code = member_text(arena, "limit_by", json, name, error);
+	bool known = definition->open || name->data == NULL;
+	for (uint32_t i = 0; i < definition->param_count; i++)
+		known = known || slice_equal(definition->params[i].name, *name);
+	return code != 0 || known ? code : error_set(error, ERR_INVALID, "limit_by must be the name of a parameter");
+}
+
+static int read_settings(struct arena *arena, struct slice json, struct definition *definition, struct error *error)
+{
+	struct process_settings *settings = &definition->settings;
+	enum { RETRIES, CONCURRENCY, TIMEOUT, START_TIMEOUT, HEARTBEAT, BACKOFF, BACKOFF_MAX, RATE, LIMIT_BY, COUNT };
 	static const char *const names[] = {"retries",      "concurrency", "timeout_ms",     "start_timeout_ms",
 	                                    "heartbeat_ms", "backoff_ms",  "backoff_max_ms", "rate",
-	                                    NULL};
+	                                    "limit_by",     NULL};
 	int64_t numbers[RATE] = {[RETRIES] = settings->retries,
 	                         [TIMEOUT] = settings->timeout,
 	                         [BACKOFF] = settings->backoff,
@@ -62,7 +72,8 @@ static int read_settings(struct arena *arena, struct slice json, struct process_
 	settings->heartbeat = numbers[HEARTBEAT];
 	settings->backoff = numbers[BACKOFF];
 	settings->backoff_max = numbers[BACKOFF_MAX];
-	return read_rate(arena, values[RATE], settings, error);
+	code = read_rate(arena, values[RATE], settings, error);
+	return code != 0 ? code : read_limit_by(arena, values[LIMIT_BY], definition, error);
 }
 
 /* "optional" has no value to fill in, so only an offer can use it. */
@@ -87,7 +98,8 @@ static int read_signature(struct arena *arena, struct slice parameters, struct s
 	if (signature_read_type(arena, result, &definition->result, error) != 0)
 		return error_prefix(error, "result");
 	if (lacks_default(record) || lacks_default(definition->result))
-		return error_set(error, ERR_INVALID, "in a declaration, an optional parameter or member needs a default");
+		return error_set(error, ERR_INVALID,
+		                 "in a declaration, an optional parameter or member needs a default");
 	definition->param_count = record != NULL ? record->member_count : 0;
 	definition->params = arena_alloc(arena, (definition->param_count + 1) * sizeof *definition->params);
 	for (uint32_t i = 0; i < definition->param_count; i++) {
@@ -135,6 +147,8 @@ static void print_settings(const struct process_settings *settings, struct buffe
 		buffer_format(out, "  concurrency = %u\n", settings->concurrency);
 	if (settings->rate_count != 0)
 		buffer_format(out, "  rate = \"%u/%lldms\"\n", settings->rate_count, (long long)settings->rate_period);
+	if (settings->limit_by.size != 0)
+		buffer_format(out, "  limit_by = %.*s\n", SLICE_ARGS(settings->limit_by));
 	buffer_append_char(out, '}');
 }
 
@@ -186,10 +200,11 @@ static int read_one(struct arena *arena, struct slice json, struct definition *d
 	if (code != 0 || (code = member_text(arena, "name", values[NAME], &definition->name, error)) != 0)
 		return code;
 	if (!is_valid_name(definition->name))
-		return error_set(error, ERR_INVALID,
-		                 "\"%.*s\" is not a valid name: use an upper-case letter, then letters, digits and _, and "
-		                 "at most %d in all",
-		                 SLICE_ARGS(utf8_cut(definition->name, 60)), NAME_SIZE_MAX);
+		return error_set(
+			error, ERR_INVALID,
+			"\"%.*s\" is not a valid name: use an upper-case letter, then letters, digits and _, and "
+			"at most %d in all",
+			SLICE_ARGS(utf8_cut(definition->name, 60)), NAME_SIZE_MAX);
 	definition->declared = true;
 	check_settings_default(&definition->settings);
 	code = read_signature(arena, values[PARAMETERS], values[RESULT], definition, error);
@@ -197,7 +212,7 @@ static int read_one(struct arena *arena, struct slice json, struct definition *d
 	if (code == 0 && has_settings && definition->kind == DEFINITION_WORKFLOW)
 		code = error_set(error, ERR_INVALID, "a workflow has no settings");
 	if (code == 0 && has_settings)
-		code = read_settings(arena, values[SETTINGS], &definition->settings, error);
+		code = read_settings(arena, values[SETTINGS], definition, error);
 	if (code != 0)
 		return error_prefix(error, "%.*s", SLICE_ARGS(definition->name));
 	describe(arena, definition);

@@ -96,8 +96,12 @@ static int read_wrapper(struct arena *arena, struct slice json, enum type_kind k
                         struct error *error)
 {
 	struct type *type = new_type(arena, kind);
-	*ret_type = type;
-	return signature_read_type(arena, json, &type->parts[0], error);
+	int code = signature_read_type(arena, json, &type->parts[0], error);
+	if (code != 0)
+		return code;
+	bool has_null = type->parts[0]->kind == TYPE_OPTIONAL || type->parts[0]->kind == TYPE_JSON;
+	*ret_type = kind == TYPE_OPTIONAL && has_null ? type->parts[0] : type;
+	return 0;
 }
 
 int signature_read_type(struct arena *arena, struct slice json, const struct type **ret_type, struct error *error)

@@ -37,18 +37,18 @@ enum instance_call_kind {
 /* A call that a step opened. Valid until the next function of the instance is called; `args` is held by it. */
 struct instance_call {
 	enum instance_call_kind kind;
-	uint32_t ref;                     /* 1, 2, … */
-	const struct definition *process; /* INSTANCE_CALL_PROCESS */
+	uint32_t ref;                       /* 1, 2, … */
+	const struct definition *process;   /* INSTANCE_CALL_PROCESS */
 	const struct call_options *options; /* PROCESS: for registry_resolve_call; may be NULL */
-	struct text *args;                /* PROCESS: an object keyed by parameter. SLEEP: milliseconds. SIGNAL: the key, or
+	struct text *args;   /* PROCESS: an object keyed by parameter. SLEEP: milliseconds. SIGNAL: the key, or
 	                                     the JSON text null */
-	struct slice signal;              /* SIGNAL: its name */
+	struct slice signal; /* SIGNAL: its name */
 };
 
 /* What becomes of an open call when its scope has failed, lost a race or was cancelled. */
 enum instance_stop_kind {
 	INSTANCE_STOP_NONE,
-	INSTANCE_STOP_AWAIT,      /* no further attempt starts: post its result or failure if it runs, else instance_drop */
+	INSTANCE_STOP_AWAIT, /* no further attempt starts: post its result or failure if it runs, else instance_drop */
 	INSTANCE_STOP_AWAIT_UNDO, /* the same for a call that has an undo */
 	INSTANCE_STOP_KILL,       /* the instance has closed it; stop whatever runs of it */
 };
@@ -64,7 +64,7 @@ enum instance_state {
 	INSTANCE_STUCK,     /* no call is open, and no result: a bug in a definition; see instance_blocked */
 	INSTANCE_RUNAWAY,   /* the bound on reductions of one step was passed */
 	INSTANCE_OVERFLOW,  /* a value, or all of them together, grew past its limit */
-	INSTANCE_FAILED,    /* a failure was not caught; see instance_error. If scoped, no call is open and the undos have run */
+	INSTANCE_FAILED, /* a failure was not caught; see instance_error. If scoped, no call is open and the undos have run */
 	INSTANCE_CANCELLED, /* instance_cancel is complete */
 };
 
@@ -73,7 +73,7 @@ struct instance_limits {
 	uint32_t reductions;  /* of one step; default 100,000. Taking JSON apart counts one more for each KiB scanned */
 	uint32_t each_window; /* elements that one `each` has at work at most; default 256 */
 	uint32_t value_size;  /* bytes of one value (arguments, result); default 1 MiB */
-	size_t state_size;    /* bytes of all that the instance holds, and of all arguments of one step; default 64 MiB */
+	size_t state_size; /* bytes of all that the instance holds, and of all arguments of one step; default 64 MiB */
 	bool text_keeps_layout; /* as before version 4: `text` and f-strings show a value as it was written */
 	bool no_each_allowance; /* as before version 3: the elements of a long `each` do not raise the limit on reductions */
 };

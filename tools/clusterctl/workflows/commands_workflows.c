@@ -337,6 +337,13 @@ static const struct command_line commands[] = {
 			},
 		.run = run_worker,
 	},
+	{
+		.words = "worker list",
+		.usage = "",
+		.summary = "list the connected workers, what they serve and their load",
+		.example = "clusterctl worker list",
+		.run = run_worker_list,
+	},
 };
 
 const struct command_topic commands_workflows = {"Workflows", commands, sizeof commands / sizeof commands[0]};

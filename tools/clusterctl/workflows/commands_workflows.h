@@ -33,6 +33,7 @@ int run_workflow_metrics(struct context *context, const struct arguments *argume
 int run_workflow_simulate(struct context *context, const struct arguments *arguments);
 int run_retry(struct context *context, const struct arguments *arguments);
 int run_signal(struct context *context, const struct arguments *arguments);
+int run_worker_list(struct context *context, const struct arguments *arguments);
 int run_worker(struct context *context, const struct arguments *arguments);
 
 /* Resolves an instance's id, its key, or "key:KEY". Returns an exit code, after printing any error. */

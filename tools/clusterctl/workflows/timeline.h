@@ -27,6 +27,7 @@ struct timeline {
 	uint32_t version;
 	const char *key, *process, *state, *args, *result, *error;
 	const char *queue, *phase;
+	const char *reason, *waiting; /* why a workflow function waits for a worker */
 	msec started_ms, finished_ms, due_ms;
 	msec end_ms;                 /* finished_ms, or else the present */
 	struct timeline_call *calls; /* ordered by ref */

@@ -1,4 +1,5 @@
 /* `workflow show`: an instance and its calls, with a time bar for each call and the reason why it waits. */
+#include "show_code.h"
 #include "timeline.h"
 
 #include "base/json.h"
@@ -36,10 +37,12 @@ static void add_reasons(struct context *context, struct timeline *timeline)
 		if (json_member(item, SLICE("ref"), &value))
 			json_integer(value, 1, UINT32_MAX, &ref);
 		struct timeline_call *call = timeline_find(timeline, (uint64_t)ref);
-		if (call != NULL && json_member(item, SLICE("reason"), &value))
-			call->reason = timeline_text(timeline, value);
-		if (call != NULL && json_member(item, SLICE("message"), &value))
-			call->waiting = timeline_text(timeline, value);
+		if (call == NULL && ref != 0)
+			continue;
+		if (json_member(item, SLICE("reason"), &value))
+			*(call != NULL ? &call->reason : &timeline->reason) = timeline_text(timeline, value);
+		if (json_member(item, SLICE("message"), &value))
+			*(call != NULL ? &call->waiting : &timeline->waiting) = timeline_text(timeline, value);
 	}
 	reply_finish(&reply);
 }
@@ -123,7 +126,8 @@ static void write_instance(struct json_writer *json, const struct timeline *time
 	timeline_write_time(json, keys[9], timeline->finished_ms);
 }
 
-static void print_json(struct timeline *timeline, struct slice signals, enum output_form form)
+static void print_json(struct timeline *timeline, struct slice signals, const struct code_details *details,
+                       enum output_form form)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
@@ -133,6 +137,9 @@ static void print_json(struct timeline *timeline, struct slice signals, enum out
 	json_write_string(&json, "queue", timeline->queue);
 	json_write_string(&json, "phase", timeline->phase);
 	timeline_write_time(&json, "due_ms", timeline->due_ms);
+	json_write_string(&json, "reason", timeline->reason);
+	json_write_string(&json, "waiting", timeline->waiting);
+	code_details_write(details, timeline, &json);
 	json_begin_array(&json, "unconsumed_signals");
 	write_signals(&json, timeline, signals, true);
 	json_end_array(&json);
@@ -162,10 +169,10 @@ static void print_json(struct timeline *timeline, struct slice signals, enum out
 	buffer_finish(&text);
 }
 
-static void print_instance(const struct timeline *timeline)
+static void print_instance(const struct timeline *timeline, uint64_t parent)
 {
 	enum { COUNT = sizeof instance_columns / sizeof instance_columns[0] };
-	const char *columns[COUNT + 3];
+	const char *columns[COUNT + 5];
 	static const char *const no_keys[COUNT] = {NULL};
 	Clusterd__Wire__Rows header = CLUSTERD__WIRE__ROWS__INIT;
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
@@ -185,6 +192,17 @@ static void print_instance(const struct timeline *timeline)
 	if (timeline->phase != NULL) {
 		columns[header.n_columns++] = "phase";
 		json_write_string(&json, NULL, timeline->phase);
+	}
+	if (parent != 0) {
+		columns[header.n_columns++] = "parent";
+		json_write_uint(&json, NULL, parent);
+	}
+	if (timeline->waiting != NULL) {
+		struct buffer text = BUFFER_EMPTY;
+		columns[header.n_columns++] = "waiting";
+		buffer_format(&text, "%s: %s", timeline->reason, timeline->waiting);
+		json_write_slice(&json, NULL, buffer_slice(&text));
+		buffer_finish(&text);
 	}
 	if (timeline->due_ms != 0) {
 		columns[header.n_columns++] = "due_ms";
@@ -207,7 +225,8 @@ static void write_row(struct json_writer *json, const struct timeline *timeline,
 	timeline_write_bar(json, timeline, call);
 	json_write_string(json, NULL, call->waiting);
 	json_write_string(json, NULL, call->args);
-	json_write_string(json, NULL, call->result != NULL ? call->result : call->error);
+	json_write_string(json, NULL,
+	                  call->result != NULL && strcmp(call->state, "failed") != 0 ? call->result : call->error);
 	json_end_array(json);
 }
 
@@ -236,22 +255,28 @@ int show_instance(struct context *context, uint64_t id)
 	enum timeline_values values = context->form == OUTPUT_TABLE ? VALUES_FOR_TABLE : VALUES_WHOLE;
 	int code = timeline_load(timeline_source_of(context), id, values, &timeline);
 	struct reply signals;
+	struct code_details details = {0};
+	if (code == 0)
+		code = code_details_load(context, id, &details);
 	if (code == 0)
 		code = ask_signals(context, id, &signals);
 	if (code != 0) {
+		code_details_finish(&details);
 		timeline_finish(&timeline);
 		return code;
 	}
 	if (timeline.finished_ms == 0)
 		add_reasons(context, &timeline);
 	if (context->form != OUTPUT_TABLE) {
-		print_json(&timeline, signals.payload, context->form);
+		print_json(&timeline, signals.payload, &details, context->form);
 	} else {
-		print_instance(&timeline);
+		print_instance(&timeline, details.parent);
 		putchar('\n');
 		print_calls(&timeline);
 		print_signals(&timeline, signals.payload);
+		code_details_print(&details);
 	}
+	code_details_finish(&details);
 	reply_finish(&signals);
 	timeline_finish(&timeline);
 	return 0;

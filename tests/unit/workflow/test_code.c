@@ -1,0 +1,140 @@
+/* Declarations, and which workers fit them. tests/http/test_code.py covers answers and what they do. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "workflow/code/answer.h"
+#include "workflow/code/declaration.h"
+#include "workflow/code/signature.h"
+#include "workflow/registry.h"
+
+#include <stdio.h>
+
+static struct registry *registry;
+
+static int begin(void **state)
+{
+	(void)state;
+	return registry_create(&registry);
+}
+
+static int end(void **state)
+{
+	(void)state;
+	registry_destroy(registry);
+	return 0;
+}
+
+static int declare_at(uint64_t version, const char *json, const struct definition **ret_definition)
+{
+	const struct source_file file = {SLICE(DECLARATION_PATH), slice_of(json)};
+	struct registration registration;
+	struct error error;
+	int code = registry_register_at(registry, version, &file, 1, NULL, 0, false, &registration, NULL, &error);
+	if (code == 0) {
+		*ret_definition = registration.entries[0].definition;
+		registration_finish(&registration);
+	}
+	return code;
+}
+
+static const struct definition *declare(const char *json)
+{
+	const struct definition *definition = NULL;
+	assert_int_equal(declare_at(MACHINE_VERSION, json, &definition), 0);
+	return definition;
+}
+
+#define ONE(type) "[{\"name\":\"x\",\"type\":" type "}]"
+#define RECORD(members) "{\"record\":[" members "]}"
+#define ID "{\"name\":\"id\",\"type\":\"text\"}"
+#define NOTE(more) "{\"name\":\"note\",\"type\":\"text\"" more "}"
+
+static void a_worker_fits_what_it_can_decode(void **state)
+{
+	static const struct {
+		const char *declared, *offered;
+		bool fits;
+	} cases[] = {
+		{ONE("\"text\""), ONE("\"text\""), true},
+		{ONE("\"text\""), ONE("\"number\""), false},
+		{ONE("\"text\""), "[{\"name\":\"x\"}]", true},
+		{ONE("\"text\""), "[]", false},
+		{ONE("\"text\""), "[],\"open\":true", true},
+		{"[]", ONE("\"text\""), false},
+		{"[]", "[{\"name\":\"x\",\"optional\":true}]", true},
+		{ONE(RECORD(ID)), ONE(RECORD(ID "," NOTE(",\"default\":\"\""))), true},
+		{ONE(RECORD(ID)), ONE(RECORD(ID "," NOTE(""))), false},
+		{ONE(RECORD(ID "," NOTE(",\"default\":\"\""))), ONE(RECORD(ID)), false},
+		{ONE("{\"list\":" RECORD(ID) "}"), ONE("{\"list\":" RECORD(NOTE("")) "}"), false},
+		{ONE("\"text\""), ONE("{\"optional\":\"text\"}"), true},
+		{ONE("{\"optional\":\"text\"}"), ONE("\"text\""), false},
+		{ONE("{\"enum\":[\"a\"]}"), ONE("{\"enum\":[\"b\",\"a\"]}"), true},
+		{ONE("{\"enum\":[\"a\",\"b\"]}"), ONE("{\"enum\":[\"a\"]}"), false},
+	};
+	char text[400];
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		snprintf(text, sizeof text, "{\"steps\":[{\"name\":\"S\",\"parameters\":%s}]}", cases[i].declared);
+		const struct definition *step = declare(text);
+		snprintf(text, sizeof text, "{\"parameters\":%s}", cases[i].offered);
+		if (offer_fits(slice_of(text), step) != cases[i].fits)
+			fail_msg("case %zu: %s", i, text);
+	}
+}
+
+static void only_a_worker_of_workflows_gets_activations(void **state)
+{
+	(void)state;
+	const struct definition *workflow = declare("{\"workflows\":[{\"name\":\"W\"}]}");
+	assert_true(offer_fits(SLICE(OFFER_OF_WORKFLOW "}"), &workflow->duties[DUTY_ACTIVATION]));
+	assert_false(offer_fits(SLICE(""), &workflow->duties[DUTY_ACTIVATION]));
+	assert_false(offer_fits(SLICE(OFFER_OF_WORKFLOW "}"), declare("{\"steps\":[{\"name\":\"W\"}]}")));
+}
+
+static void a_version_depends_on_what_is_declared(void **state)
+{
+	(void)state;
+	const struct definition *first = declare("{\"steps\":[{\"name\":\"S\",\"parameters\":[]}]}");
+	assert_int_equal(declare("{\"steps\":[{\"name\":\"S\"}]}")->version, 2);
+	assert_ptr_equal(
+		declare("{\"steps\": [{\"settings\": {\"retries\": 2}, \"parameters\": [], \"name\": \"S\"}]}"), first);
+	assert_int_equal(declare("{\"steps\":[{\"name\":\"S\",\"settings\":{\"limit_by\":\"user\"}}]}")->version, 3);
+}
+
+static void an_older_cluster_refuses_declarations(void **state)
+{
+	const struct definition *definition;
+	(void)state;
+	assert_int_equal(declare_at(FEATURE_CODE_WORKFLOWS - 1, "{\"steps\":[{\"name\":\"S\"}]}", &definition),
+	                 ERR_VERSION);
+}
+
+static void a_long_traceback_keeps_its_end_and_whole_characters(void **state)
+{
+	struct buffer text = BUFFER_EMPTY;
+	(void)state;
+	while (text.size <= ERROR_TRACEBACK_MAX)
+		buffer_append_string(&text, "é");
+	buffer_append_string(&text, "end");
+	struct slice cut = code_error_cut((struct code_error){.traceback = buffer_slice(&text)}).traceback;
+	assert_int_equal(cut.size, ERROR_TRACEBACK_MAX - 1);
+	assert_memory_equal(cut.data, "é", 2);
+	assert_memory_equal(cut.data + cut.size - 3, "end", 3);
+	buffer_finish(&text);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_worker_fits_what_it_can_decode, begin, end),
+		cmocka_unit_test_setup_teardown(only_a_worker_of_workflows_gets_activations, begin, end),
+		cmocka_unit_test_setup_teardown(a_version_depends_on_what_is_declared, begin, end),
+		cmocka_unit_test_setup_teardown(an_older_cluster_refuses_declarations, begin, end),
+		cmocka_unit_test(a_long_traceback_keeps_its_end_and_whole_characters),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,127 @@
+/* Reads and prints an instance's parent, children and published values. A server of an earlier release has neither
+ * these tables nor such instances. */
+#include "show_code.h"
+
+#include "base/json.h"
+
+#include <inttypes.h>
+
+#define CHILDREN_SHOWN 1000
+
+static int ask_rows(struct context *context, const char *sql, const char *id, struct buffer *rows)
+{
+	struct reply reply;
+	int code = ask_query(context, sql, &id, id != NULL, &reply);
+	if (code != 0)
+		return code;
+	buffer_clear(rows);
+	buffer_append_slice(rows, reply.payload);
+	reply_finish(&reply);
+	return 0;
+}
+
+static void read_cells(struct slice row, struct slice *cells, size_t count)
+{
+	struct json_iterator items;
+	struct slice key;
+	json_iterate(&items, row);
+	for (size_t i = 0; i < count; i++) {
+		if (!json_next(&items, &key, &cells[i]))
+			cells[i] = SLICE("[]");
+	}
+}
+
+/* The first cell of the first row, or 0. */
+static int ask_number(struct context *context, const char *sql, const char *id, uint64_t *ret_number)
+{
+	struct buffer rows = BUFFER_EMPTY;
+	struct slice cell;
+	long long number = 0;
+	int code = ask_rows(context, sql, id, &rows);
+	if (code == 0) {
+		read_cells(buffer_slice(&rows), &cell, 1);
+		read_cells(cell, &cell, 1);
+		json_integer(cell, 0, INT64_MAX, &number);
+	}
+	*ret_number = (uint64_t)number;
+	buffer_finish(&rows);
+	return code;
+}
+
+int code_details_load(struct context *context, uint64_t id, struct code_details *ret_details)
+{
+	char text[24];
+	char sql[300];
+	uint64_t has_tables;
+	*ret_details = (struct code_details){0};
+	buffer_append_string(&ret_details->children, "[]");
+	buffer_append_string(&ret_details->published, "[]");
+	snprintf(text, sizeof text, "%" PRIu64, id);
+	int code = ask_number(context, "SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'", NULL, &has_tables);
+	if (code != 0 || !has_tables)
+		return code;
+	code = ask_number(context, "SELECT parent FROM instance_parent WHERE instance = ?1 AND started", text,
+	                  &ret_details->parent);
+	snprintf(sql, sizeof sql,
+	         "SELECT ref, id, process, state FROM instance_parent JOIN pi_instance ON id = instance"
+	         " WHERE parent = ?1 ORDER BY ref, id LIMIT %d",
+	         CHILDREN_SHOWN);
+	if (code == 0)
+		code = ask_rows(context, sql, text, &ret_details->children);
+	if (code == 0 && json_count(buffer_slice(&ret_details->children)) == CHILDREN_SHOWN)
+		fprintf(stderr, "clusterctl: showing the first %d children; the table \"instance_parent\" has all\n",
+		        CHILDREN_SHOWN);
+	snprintf(sql, sizeof sql, "SELECT name, %s FROM published WHERE instance = ?1 ORDER BY name",
+	         context->form == OUTPUT_TABLE ? "substr(value, 1, 256)" : "value");
+	return code != 0 ? code : ask_rows(context, sql, text, &ret_details->published);
+}
+
+void code_details_write(const struct code_details *details, struct timeline *timeline, struct json_writer *json)
+{
+	static const char *const child_keys[] = {"ref", "id", "process", "state"};
+	struct json_iterator rows;
+	struct slice key;
+	struct slice row;
+	struct slice cells[4];
+	if (details->parent != 0)
+		json_write_uint(json, "parent", details->parent);
+	else
+		json_write_null(json, "parent");
+	json_begin_array(json, "children");
+	json_iterate(&rows, buffer_slice(&details->children));
+	while (json_next(&rows, &key, &row)) {
+		read_cells(row, cells, 4);
+		json_begin_object(json, NULL);
+		for (size_t i = 0; i < 4; i++)
+			json_write_raw(json, child_keys[i], cells[i]);
+		json_end_object(json);
+	}
+	json_end_array(json);
+	json_begin_object(json, "published");
+	json_iterate(&rows, buffer_slice(&details->published));
+	while (json_next(&rows, &key, &row)) {
+		read_cells(row, cells, 2);
+		json_write_raw(json, timeline_text(timeline, cells[0]), slice_of(timeline_text(timeline, cells[1])));
+	}
+	json_end_object(json);
+}
+
+static void print_table(const char *const *columns, const struct buffer *rows)
+{
+	if (json_count(buffer_slice(rows)) == 0)
+		return;
+	putchar('\n');
+	print_rows(columns, buffer_slice(rows));
+}
+
+void code_details_print(const struct code_details *details)
+{
+	print_table((const char *const[]){"ref", "child", "process", "state", NULL}, &details->children);
+	print_table((const char *const[]){"published", "value", NULL}, &details->published);
+}
+
+void code_details_finish(struct code_details *details)
+{
+	buffer_finish(&details->children);
+	buffer_finish(&details->published);
+}
