@@ -4,7 +4,6 @@
 
 #include "base/json_writer.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #define RELEASE_SIZE_MAX 32
@@ -14,7 +13,7 @@
 static bool is_release(struct slice text)
 {
 	for (size_t i = 0; i < text.size; i++) {
-		if (!isdigit((unsigned char)text.data[i]) && text.data[i] != '.')
+		if ((text.data[i] < '0' || text.data[i] > '9') && text.data[i] != '.')
 			return false;
 	}
 	return text.size > 0 && text.size <= RELEASE_SIZE_MAX;
