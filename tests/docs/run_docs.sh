@@ -216,6 +216,7 @@ if [ "$count" -gt 0 ]; then
 	export XDG_CONFIG_HOME=$scratch/config
 	export PATH CLUSTERD_DATA_DIR=clusterd-data CLUSTERD_LISTEN=127.0.0.1:0 NO_COLOR=1 LC_ALL=C.UTF-8
 	export CLUSTERD_ELECTION_TIMEOUT=2s # tests share the processors
+	export PYTHONPATH=${RUN_DOCS_PYTHONPATH:-$source/sdk/python} PYTHONDONTWRITEBYTECODE=1 # as if the SDK were installed
 	export document source scratch
 	export -f session compare pattern_of stop_jobs
 	timeout -k 10 "$limit" bash -c session || failed=$?

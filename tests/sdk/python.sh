@@ -18,6 +18,12 @@ quietly "$python" -m pip install --target from-wheel wheels/clusterd-*.whl
 quietly "$python" -m pip install --no-build-isolation --target from-git "git+file://$work/repository#subdirectory=sdk/python"
 ok "the package installs from a wheel and from a git URL"
 
+for installed in from-wheel from-git; do
+	RUN_DOCS_PYTHONPATH=$work/$installed quietly bash "$root/tests/docs/run_docs.sh" "$root/README.md" "$root" \
+		"$(dirname "$CLUSTERD")" "$(dirname "$CLUSTERCTL")"
+done
+ok "the README's example runs with both"
+
 start_cluster
 PYTHONPATH=$work/from-wheel "$python" -m pytest -q -p no:cacheprovider "$tests"/test_{sdk,safety}.py || fail "pytest"
 PYTHONPATH=$work/from-git run_example "$python" py

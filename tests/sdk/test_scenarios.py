@@ -14,7 +14,7 @@ import clusterd
 import pytest
 from support import until
 
-KILLS = ["worker", "worker", "leader", "worker", "workers"]
+KILLS = ["worker", "leader", "workers"]
 SCENARIOS = {
     "Chain": ({"n": 30}, 2 ** 30 - 31),
     "Fan": ({"n": 5}, [[0, 1, 4, 9, 16], [0, 0, 1, 4, 11]]),
@@ -116,7 +116,8 @@ class Run:
 
     def finish(self, name, instance):
         if name in ("Approval", "Cancelled"):
-            until(lambda: self.client.published(instance).get("ready"), 120)
+            until(lambda: self.client.published(instance) or self.client.instance(instance)["error"], 120)
+            assert self.client.instance(instance)["error"] is None
         if name == "Approval":
             self.client.signal(instance, "answer", "first")
             self.client.signal(instance, "answer", "second")

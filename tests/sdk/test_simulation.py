@@ -9,7 +9,7 @@ import gc
 import random
 import sys
 import uuid
-from typing import Dict, List, Literal, NamedTuple, Optional, Set, Tuple, TypedDict, Union
+from typing import Dict, Generic, List, Literal, NamedTuple, Optional, Set, Tuple, TypedDict, TypeVar, Union
 
 import clusterd
 import pytest
@@ -17,6 +17,7 @@ from clusterd.definitions import definition_of
 from clusterd.execution import Blocked, replay
 from clusterd.testing import Simulation
 
+T = TypeVar("T")
 DAY = datetime.timedelta(days=1)
 needs_task_group = pytest.mark.skipif(sys.version_info < (3, 11), reason="TaskGroup is new in Python 3.11")
 worker = clusterd.Worker()
@@ -38,6 +39,11 @@ class Point(NamedTuple):
 
 
 @dataclasses.dataclass
+class Page(Generic[T]):
+    items: List[T]
+
+
+@dataclasses.dataclass
 class Order:
     id: uuid.UUID
     price: decimal.Decimal
@@ -50,7 +56,7 @@ class Order:
     tags: Set[str]
     either: Union[int, Point, Literal["none"]] = "none"
     parts: List["Order"] = dataclasses.field(default_factory=list)
-    note: Optional[str] = None
+    note: Optional[Page[Size]] = None
 
 
 def an_order(**more):
@@ -76,7 +82,7 @@ async def round_trip(ctx, order: Order) -> Order:
 
 
 def test_types_survive_the_round_trip():
-    order = an_order(parts=[an_order(either=Point(3, 4.5))])
+    order = an_order(parts=[an_order(either=Point(3, 4.5))], note=Page([Size.SMALL]))
     assert repr(Simulation().run(round_trip, order).price) == "Decimal('0.10')"
     assert Simulation().run(round_trip, order) == order
 
@@ -199,6 +205,8 @@ def test_asyncio_timers_locks_and_queues():
 
         for next_one in asyncio.as_completed([work(n) for n in range(6)]):
             done.append(await next_one)
+        _, (loser,) = await asyncio.wait([ctx.signal("late"), ctx.sleep(1)], return_when=asyncio.FIRST_COMPLETED)
+        loser.cancel()
         try:
             await asyncio.wait_for(ctx.signal("late"), 30)
         except asyncio.TimeoutError:

@@ -87,7 +87,8 @@ class Workflows:
 
     def _keep(self, execution: Execution) -> None:
         self._cache[execution.instance] = execution
-        while len(self._cache) > self._capacity:
+        # A replay would begin an unfinished answer again, so even a worker without a cache keeps that function.
+        while len(self._cache) > max(self._capacity, bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
     # Activations

@@ -104,7 +104,7 @@ class Context:
         )
         operation.function, operation.timeout, operation.tagged = function, seconds, type is Any
         if type is Any:
-            scope = getattr(self._execution.definition.function, "__globals__", {})
+            scope = self._execution.definition.scope
             operation.convert = functools.partial(from_tagged, scope=scope)
         return operation
 

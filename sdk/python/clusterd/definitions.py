@@ -36,6 +36,7 @@ class Definition:
         self.kind = kind
         self.name = name
         self.function = function
+        self.scope: Mapping[str, Any] = getattr(inspect.unwrap(function), "__globals__", {})
         self.settings = {key: value for key, value in (settings or {}).items() if value is not None}
         try:
             found = list(inspect.signature(function).parameters.values())

@@ -39,23 +39,12 @@ class Operation(Future[T]):
             self._execution.cancel(self)
         return super().cancel(msg)
 
-    # These make it a coroutine in the eyes of create_task, which the loop then wraps in a real one.
-
-    def send(self, value: Any) -> Any:
-        raise TypeError("an operation can only be awaited by its workflow function")
-
-    def throw(self, *_: Any) -> Any:
-        return self.send(None)
-
-    def close(self) -> None:
-        self.cancel()
-
 
 def _unchanged(value: Any) -> Any:
     return value
 
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # create_task is declared to take only coroutines, but the workflow's loop takes operations too.
     class Pending(Operation[T], Coroutine[Any, Any, T]):
         pass
 else:

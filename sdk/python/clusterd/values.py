@@ -240,7 +240,7 @@ def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
         if kind in (int, float) and type(data) in (int, float) and kind(data) == data:
             return kind(data)
     elif fields(kind) is not None:
-        return _from_record(data, kind, where)
+        return _from_record(data, kind, dict(zip(getattr(kind, "__parameters__", ()), parts)), where)
     elif kind in MAPPINGS:
         key, item = parts or (Any, Any)
         if isinstance(data, dict):
@@ -280,7 +280,14 @@ def _from_key(key: str, hint: Any, where: str) -> Any:
             raise error from None
 
 
-def _from_record(data: Any, kind: Any, where: str) -> Any:
+def _substitute(hint: Any, variables: Mapping[Any, Any]) -> Any:
+    if isinstance(hint, typing.TypeVar):
+        return variables.get(hint, Any)
+    unknown = getattr(hint, "__parameters__", ()) if typing.get_origin(hint) else ()
+    return hint[tuple(variables.get(each, Any) for each in unknown)] if unknown else hint
+
+
+def _from_record(data: Any, kind: Any, variables: Mapping[Any, Any], where: str) -> Any:
     known = fields(kind) or {}
     if _is_named_tuple(kind) and isinstance(data, list):
         data = dict(zip(known, data))
@@ -289,7 +296,7 @@ def _from_record(data: Any, kind: Any, where: str) -> Any:
     members = dict(data)
     for name, (hint, required) in known.items():
         if name in data:
-            members[name] = from_json(data[name], hint, f"{where}.{name}")
+            members[name] = from_json(data[name], _substitute(hint, variables), f"{where}.{name}")
         elif required:
             raise TypeError(f"{where} lacks the field {name} of {kind.__name__}")
     return _build(kind, members)

@@ -253,7 +253,8 @@ class Worker:
         self._stopped = True
         stop = self._stop
         if stop is not None:
-            stop()
+            with contextlib.suppress(RuntimeError):  # It has just ended, and its loop is closed.
+                stop()
 
 
 def _in_pool() -> bool:

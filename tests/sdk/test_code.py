@@ -1,0 +1,448 @@
+"""Workflow functions on a real node: deployments, retries, logs, roles and bad input."""
+
+import asyncio
+import contextlib
+import dataclasses
+import json
+import logging
+import os
+import subprocess
+import sys
+import threading
+import time
+import uuid
+
+import clusterd
+import pytest
+import test_property
+import test_simulation
+from clusterd.testing import Node
+from support import until
+
+pytest_plugins = ["clusterd.testing.fixtures"]
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Node() as node:
+        yield node
+
+
+@pytest.fixture
+def client(node):
+    return node.client
+
+
+def worker_of(client, name=None, *functions, **options):
+    worker = clusterd.Worker(client, **options)
+    for function in functions:
+        worker.workflow(name)(function)
+    return worker
+
+
+@contextlib.contextmanager
+def serving(worker, register=True):
+    if register:
+        worker.register()
+    thread = threading.Thread(target=worker.run)
+    thread.start()
+    try:
+        yield
+    finally:
+        worker.stop()
+        thread.join(10)
+        worker.stop()
+        thread.join()
+
+
+def park(client, workflow, *arguments):
+    """Starts an instance and waits until it waits for a signal."""
+    instance = client.start(workflow, *arguments)
+    until(lambda: any(call["kind"] == "signal" for call in client.calls(instance)))
+    return instance
+
+
+def reason(client, instance, expected):
+    return until(lambda: [each["message"] for each in client.waiting(instance) if each["reason"] == expected])[0]
+
+
+def logs(client, instance):
+    return "".join(each["text"] for each in client.logs(instance))
+
+
+def test_the_fixture_serves_typed_functions(clusterd_node):
+    clusterd_node.serve(test_simulation.worker)
+    order = test_simulation.an_order(parts=[test_simulation.an_order(either=test_simulation.Point(3, 4.5))])
+    assert clusterd_node.client.run(test_simulation.round_trip, order, key="a/b", timeout=60) == order
+    assert clusterd_node.client.wait(clusterd.Key("a/b"), type=test_simulation.Order) == order
+    with pytest.raises(clusterd.APIError, match="order"):
+        clusterd_node.client.start("RoundTrip", {"order": {"id": 5}})
+    assert [each["pid"] for each in clusterd_node.client.workers()] == [os.getpid()]
+
+
+@pytest.mark.parametrize("cache", [1000, 0])
+def test_generated_functions(client, cache):
+    worker = worker_of(client, None, test_property.generated, cache=cache)
+    worker.step(test_property.double)
+    with serving(worker):
+        trees = [test_property.generate(test_property.random.Random(seed), 3) for seed in range(cache, cache + 20)]
+        instances = [client.start("Generated", {"tree": tree}) for tree in trees]
+        for n, instance in enumerate(instances):
+            with contextlib.suppress(clusterd.APIError):  # It may have finished.
+                for value in range(30):
+                    client.signal(instance, "s", value)
+                if n % 4 == 0:
+                    client.cancel(instance)
+        for instance in instances:
+            try:
+                client.wait(instance, 60)
+            except clusterd.WorkflowError as error:
+                assert error.state == "cancelled" or any(kind in str(error) for kind in ("ZeroDivision", "Timeout"))
+            except TimeoutError:
+                pytest.fail(str(client.waiting(instance)))
+
+
+# Deployments
+
+
+@dataclasses.dataclass
+class Small:
+    id: str
+
+
+@dataclasses.dataclass
+class Larger:
+    id: str
+    note: str = "none"
+
+
+def test_a_compatible_change(client):
+    ran = []
+
+    async def old(ctx, order: Small):
+        await ctx.run("first", lambda: ran.append("old"))
+        return await ctx.signal("go")
+
+    async def new(ctx, order: Larger, lang: str = "en"):
+        await ctx.run("first", lambda: ran.append("new"))
+        await ctx.signal("go")
+        return await ctx.run("added", lambda: [order.id, order.note, lang])
+
+    first, second = worker_of(client, "Compatible", old), worker_of(client, "Compatible", new)
+    with serving(first):
+        instance = park(client, old, Small("a"))
+    assert second.check() == []
+    with serving(second):
+        client.signal(instance, "go")
+        assert (client.wait(instance, 60), ran) == (["a", "none", "en"], ["old"])
+    assert [(each["version"], each["is_new"]) for each in first.register()] == [(1, False)]
+    assert client.transport.request("GET", "/v1/definitions/Compatible")["version"] == 2
+
+
+def test_a_change_with_changed(client):
+    async def old(ctx):
+        return [await ctx.run("mail", lambda: "mail"), await ctx.signal("go")]
+
+    async def new(ctx):
+        how = "text" if ctx.changed("texts") else "mail"
+        return [await ctx.run(how, lambda: how), await ctx.signal("go")]
+
+    with serving(worker_of(client, "Guarded", old)):
+        before = park(client, "Guarded")
+    worker = worker_of(client, "Guarded", new, cache=0)
+    assert worker.check() == []
+    with serving(worker):
+        after = park(client, "Guarded")
+        for instance in before, after:
+            client.signal(instance, "go", 1)
+        assert [client.wait(instance, 60) for instance in (before, after)] == [["mail", 1], ["text", 1]]
+
+
+PROGRAM = """import clusterd
+worker = clusterd.Worker()
+
+@worker.workflow
+async def broken(ctx):
+    await ctx.run("renamed", lambda: 1 / 0)
+    return await ctx.signal("go")
+
+worker.run()
+"""
+
+
+def command(node, *arguments):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
+    environment["CLUSTERD_DATA_DIR"] = str(node.directory)
+    return subprocess.Popen([sys.executable, *arguments], env=environment, stdout=subprocess.PIPE, text=True)
+
+
+def test_an_incompatible_change_is_reported_loses_nothing_and_is_rolled_back(node, client, tmp_path):
+    ran = []
+
+    async def old(ctx):
+        await ctx.run("original", lambda: ran.append(1))
+        return await ctx.signal("go")
+
+    program = tmp_path / "app.py"
+    program.write_text(PROGRAM)
+    with serving(worker_of(client, "Broken", old)):
+        instance = park(client, "Broken")
+    message = f'operation 1 is run "original", but the function issued run "renamed" at {program}:6'
+    with command(node, "-m", "clusterd", "check", program) as check:
+        assert (check.stdout.read(), check.wait()) == (f"Broken {instance}: {message}\n", 1)
+    with command(node, program) as deployed:
+        try:
+            client.signal(instance, "go", "kept")
+            assert message in reason(client, instance, "mismatch")
+        finally:
+            deployed.terminate()
+    assert client.instance(instance)["state"] == "running"
+    with serving(worker_of(client, "Broken", old)):
+        assert (client.wait(instance, 90), ran) == ("kept", [1])
+    with command(node, "-m", "clusterd", "check", program) as check:
+        assert check.wait() == 0
+
+
+def test_register_lets_a_worker_run_with_the_role_work(node, client, tmp_path):
+    (tmp_path / "app.py").write_text(PROGRAM.replace("broken", "limited"))
+    with command(node, "-m", "clusterd", "register", tmp_path / "app.py") as register:
+        assert (register.stdout.read(), register.wait()) == ("workflow Limited@1\n", 0)
+
+    async def limited(ctx):
+        return await ctx.run("a", lambda: 1) + await ctx.run("b", lambda: 2)
+
+    token = client.transport.write("POST", "/v1/tokens", b'{"name":"worker","role":"work"}')["token"]
+    with serving(worker_of(clusterd.Client(client.transport.node.url, token), None, limited, cache=0), register=False):
+        assert client.run(limited, timeout=60) == 3
+
+
+def test_a_name_of_a_flow_file_is_refused(client):
+    async def taken(ctx):
+        pass
+
+    client.register("workflow Taken() -> Number { 1 }")
+    with pytest.raises(clusterd.APIError, match="Taken"):
+        worker_of(client, None, taken).run()
+
+
+def test_a_worker_gets_only_calls_that_it_accepts_and_names_what_is_wrong(client, caplog):
+    client.register('process Mail(user: Text, lang: Text) -> Text  workflow Welcome() -> Text { Mail("a", "en") }')
+    old, new = clusterd.Worker(client), clusterd.Worker(client)
+    old.process("Mail")(lambda user: "old")
+    old.process("Nofity")(lambda: None)
+    new.process("Mail")(lambda **arguments: "new")
+    with serving(old):
+        instance = client.start("Welcome")
+        until(lambda: "Nofity" in caplog.text and "Mail" in caplog.text)
+        with serving(new):
+            assert client.wait(instance, 60) == "new"
+
+
+# Failures
+
+
+def test_logs_and_tracebacks_reach_the_cluster(client):
+    worker = clusterd.Worker(client, cache=0)
+
+    @worker.step(retries=0)
+    def lookup():
+        logging.getLogger("shop").warning("looking up %s", "key")
+        try:
+            return {}["key"]
+        except KeyError as error:
+            raise ValueError("no such customer") from error
+
+    @worker.workflow
+    async def noisy(ctx):
+        logging.getLogger("shop").warning("once only")
+        await ctx.run("quick", lambda: clusterd.current_call().logger.debug("quick line"))
+        await ctx.run("slow", lambda: clusterd.current_call().logger.info("slow line") or proceed.wait(60))
+        await ctx.call(lookup)
+
+    proceed = threading.Event()
+    with serving(worker):
+        instance = client.start(noisy)
+        until(lambda: "slow line" in logs(client, instance))
+        assert [call["state"] for call in client.calls(instance)] == ["done", "running"]
+        proceed.set()
+        with pytest.raises(clusterd.WorkflowError, match="Lookup failed: ValueError: no such customer"):
+            client.wait(instance, 60)
+    until(lambda: "in noisy" in logs(client, instance))
+    text = logs(client, instance)
+    assert [text.count(line) for line in ("once only", "quick line", "slow line", "looking up key")] == [1] * 4
+    assert "KeyError: 'key'" in text and "direct cause" in text
+
+
+def test_retry_repeats_only_the_failed_step_and_is_refused_after_compensation(client):
+    ran = []
+
+    def step(name, works=True):
+        ran.append(name)
+        return name if works else 1 / 0
+
+    async def repaired(ctx, undo: bool):
+        await ctx.run("a", lambda: step("a"))
+        try:
+            return await asyncio.wait_for(ctx.run("b", lambda: step("b", "b" in ran), retries=0), 600)
+        finally:
+            if undo:
+                await ctx.run("undo", lambda: step("undo"))
+
+    with serving(worker_of(client, None, repaired)):
+        with pytest.raises(clusterd.WorkflowError, match="ZeroDivisionError") as error:
+            client.run(repaired, False, timeout=60)
+        client.retry(error.value.instance)
+        assert (client.wait(error.value.instance, 60), ran) == ("b", ["a", "b", "b"])
+        ran.clear()
+        with pytest.raises(clusterd.WorkflowError) as error:
+            client.run(repaired, True, timeout=60)
+        with pytest.raises(clusterd.APIError) as refusal:
+            client.retry(error.value.instance)
+        assert refusal.value.code == "conflict"
+
+
+def test_a_slow_run_holds_up_no_timer_times_out_and_precedes_a_cancellation(client):
+    proceed = threading.Event()
+
+    async def slow(ctx):
+        try:
+            await ctx.run("stuck", lambda: clusterd.current_call().cancelled.wait(60), timeout=0.1, retries=0)
+        except clusterd.StepError as error:
+            ctx.publish("cause", error.cause)
+        hold = ctx.run("hold", lambda: proceed.wait(60) and "held")
+        await ctx.sleep(0.05)
+        ctx.publish("slept", True)
+        held = await hold
+        try:
+            await ctx.signal("never")
+        finally:
+            ctx.publish("released", await ctx.run("release", lambda: held))
+
+    with serving(worker_of(client, None, slow)):
+        instance = client.start(slow)
+        until(lambda: "slept" in client.published(instance))
+        client.cancel(instance)
+        proceed.set()
+        with pytest.raises(clusterd.WorkflowError, match="cancelled"):
+            client.wait(instance, 60)
+    assert client.published(instance) == {"cause": "timeout", "slept": True, "released": "held"}
+
+
+def test_more_commands_and_bytes_than_one_answer_holds(client):
+    async def wide(ctx):
+        large = await asyncio.gather(*(ctx.run("large", lambda: "x" * 900_000) for _ in range(6)))
+        small = await asyncio.gather(*(ctx.run("small", lambda n=n: n) for n in range(2100)))
+        return [sum(map(len, large)), sum(small)]
+
+    with serving(worker_of(client, None, wide, concurrency=64)):
+        assert client.run(wide, timeout=120) == [5_400_000, sum(range(2100))]
+
+
+def test_children_are_linked_signalled_and_cancelled_with_their_parent(client):
+    client.register("workflow Flow(n: Number) -> Number { n + 1 }")
+
+    async def kid(ctx):
+        return await ctx.signal("go")
+
+    async def parent(ctx):
+        told, owned, free = ctx.start(kid), ctx.start(kid), ctx.start(kid, detached=True)
+        await told.signal("go", await ctx.start("Flow", {"n": 1}))
+        return [await told, await owned.id(), await free.id()]
+
+    with serving(worker_of(client, None, kid, parent)):
+        instance = client.start(parent)
+        result, owned, free = client.wait(instance, 60)
+        assert result == 2 and len(list(client.instances(parent=instance))) == 4
+        with pytest.raises(clusterd.WorkflowError, match="cancelled"):
+            client.wait(owned, 60)
+        client.signal(free, "go", "alive")
+        assert client.wait(free, 60) == "alive"
+
+
+# Bad input
+
+
+async def misbehave(ctx, how: str):
+    await ctx.run("first", lambda: None)
+    if how == "thread":
+        await asyncio.to_thread(time.sleep, 0)
+    elif how == "network":
+        await asyncio.open_connection("127.0.0.1", port=0)
+    elif how == "event":
+        await asyncio.Event().wait()
+    elif how == "nested":
+        await ctx.run("outer", lambda: ctx.sleep(1))
+    elif how == "result":
+        await ctx.run("lock", threading.Lock)
+    elif how == "unknown":
+        await ctx.call("Missing")
+    elif how == "large":
+        await ctx.run("large", lambda: "x" * 2_000_000)
+    elif how == "journal":
+        for n in range(100_001):
+            ctx.changed(str(n)) if n % 2000 else await ctx.sleep(0)
+    while how == "spin":
+        pass
+    deep = json.loads("[" * 200 + "]" * 200)
+    return {"object": object(), "nan": float("nan"), "nul": "\0", "deep": deep}.get(how, how)
+
+
+@pytest.mark.parametrize("how, message", [
+    ("thread", "cannot use threads.*inside ctx.run"),
+    ("network", "cannot use the network"),
+    ("event", r"waits at .*test_code.py:\d+ for something that is not durable"),
+    ("nested", "not inside a step"),
+    ("result", "lock has no JSON form"),
+    ("unknown", "Missing"),
+    ("large", "value_max|limit"),
+    ("journal", "100,?000"),
+    ("object", "the result of Misbehave cannot be stored: a value of type object"),
+    ("nan", "nan is not a JSON number"),
+    ("nul", "NUL"),
+    ("deep", "nested more than 100 levels"),
+])
+def test_a_bad_function_fails_alone_with_a_clear_error(client, how, message):
+    with serving(worker_of(client, None, misbehave)):
+        instance = client.start(misbehave, how)
+        assert client.run(misbehave, "fine", timeout=60) == "fine"
+        with pytest.raises(clusterd.WorkflowError, match=message):
+            client.wait(instance, 120)
+
+
+def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
+    monkeypatch.setattr(clusterd.watchdog, "TICKS", 1)
+    with serving(worker_of(client, None, misbehave)):
+        instance = client.start(misbehave, "spin")
+        assert "in misbehave" in reason(client, instance, "stalled")
+        assert client.run(misbehave, "fine", timeout=60) == "fine"
+        client.terminate(instance)
+
+
+def test_invalid_commands_and_a_second_answer_change_nothing(client):
+    async def raw(ctx):
+        return await ctx.signal("go")
+
+    worker = worker_of(client, None, raw)
+    worker.register()
+    offer = {"worker": uuid.uuid4().hex, "processes": [{"name": "Raw", "workflow": True}], "concurrency": 1}
+    calls = []
+
+    def poll(**members):
+        body = json.dumps({**offer, "wait": "100ms", **members}).encode()
+        calls.extend(client.transport.request("POST", "/v1/workers/poll", body)["calls"])
+
+    def answer(*outputs):
+        until(lambda: calls or poll())
+        call = calls.pop()["call"]
+        for commands in outputs:
+            poll(results=[{"call": call, "output": {"token": uuid.uuid4().hex, "commands": commands}}])
+
+    instance = client.start(raw)
+    for commands in [{"op": "explode"}], [{"op": "sleep", "ref": 99, "ms": 1}], "text":
+        answer(commands)
+        assert reason(client, instance, "invalid") and list(client.calls(instance)) == []
+    answer([{"op": "signal", "ref": 1, "name": "go"}], [{"op": "return", "value": "second answer"}])
+    poll(leave=True)
+    with serving(worker):
+        client.signal(instance, "go", "first answer")
+        assert client.wait(instance, 60) == "first answer"
