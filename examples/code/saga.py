@@ -1,7 +1,7 @@
 """A saga with an approval. The stock is released if the order is rejected, times out, fails or is cancelled.
 
     python3 saga.py &
-    id=$(clusterctl workflow start Checkout '{"order": {"id": "A-17", "cents": 4200}}')
+    id=$(clusterctl workflow start Checkout '{"id": "A-17", "cents": 4200}')
     clusterctl workflow signal $id approve true
     clusterctl workflow wait $id
 """
