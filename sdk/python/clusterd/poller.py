@@ -30,6 +30,7 @@ from .transport import CHECK_SECONDS, FAILURES, Node, backoff, duration, encode,
 
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
+LINGER_SECONDS = 0.003  # After new calls, the next poll waits this long for a result, which saves a request.
 BATCH_BYTES = 1 << 18
 SLOWEST_BYTES_PER_SECOND = 1 << 16
 
@@ -79,6 +80,7 @@ class Poller:
         self._drained = False  # It is stopping, and no call can be on its way.
         self._failures = 0
         self._logs_at = 0.0
+        self._linger_until = 0.0
 
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
@@ -170,6 +172,8 @@ class Poller:
         batch = self._next_batch(large=False)
         due = min((held.heartbeat_at for held in self._held.values()), default=now + WAIT_SECONDS)
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
+        if not (batch or self._offer_changed or self._polls) and now < self._linger_until:
+            return self._linger_until - now
         if batch or self._offer_changed or not self._polls or due <= now or has_logs:
             self._send(batch, now, large=False)
             due = min((held.heartbeat_at for held in self._held.values()), default=now + WAIT_SECONDS)
@@ -237,6 +241,7 @@ class Poller:
                 every = assignment["heartbeat_ms"] / 3000 or float("inf")
                 self._held[assignment["call"]] = _Held(every, time.monotonic() + every)
                 self._runner.start(assignment)
+                self._linger_until = time.monotonic() + LINGER_SECONDS
         if may_be_last and not self._polls and not response["calls"]:
             self._drained = self._stops > 0
             self._finish_move()
