@@ -252,9 +252,13 @@ def test_logs_and_tracebacks_reach_the_cluster(client):
         except KeyError as error:
             raise ValueError("no such customer") from error
 
+    async def forgotten():
+        raise OSError("in the background")
+
     @worker.workflow
     async def noisy(ctx):
         logging.getLogger("shop").warning("once only")
+        asyncio.create_task(forgotten())
         await ctx.run("quick", lambda: clusterd.current_call().logger.debug("quick line"))
         await ctx.run("slow", lambda: clusterd.current_call().logger.info("slow line") or proceed.wait(60))
         await ctx.call(lookup)
@@ -270,7 +274,7 @@ def test_logs_and_tracebacks_reach_the_cluster(client):
     until(lambda: "in noisy" in logs(client, instance))
     text = logs(client, instance)
     assert [text.count(line) for line in ("once only", "quick line", "slow line", "looking up key")] == [1] * 4
-    assert "KeyError: 'key'" in text and "direct cause" in text
+    assert "KeyError: 'key'" in text and "direct cause" in text and "OSError: in the background" in text
 
 
 def test_retry_repeats_only_the_failed_step_and_is_refused_after_compensation(client):
@@ -299,6 +303,69 @@ def test_retry_repeats_only_the_failed_step_and_is_refused_after_compensation(cl
         with pytest.raises(clusterd.APIError) as refusal:
             client.retry(error.value.instance)
         assert refusal.value.code == "conflict"
+
+
+def test_retry_uses_the_current_code_and_reopens_what_the_failure_cancelled(client):
+    ran = []
+
+    async def fixed(ctx):
+        tasks = [ctx.signal("go"), ctx.run("flaky", lambda: ran.append(1) or 1 // (len(ran) - 1), retries=0)]
+        try:
+            values = await asyncio.gather(*tasks)
+        finally:
+            tasks[0].cancel()
+        return values[index]
+
+    index = 5
+    with serving(worker_of(client, None, fixed)):
+        instance = client.start(fixed)
+        with pytest.raises(clusterd.WorkflowError, match="ZeroDivisionError"):
+            client.wait(instance, 60)
+        client.retry(instance)
+        client.signal(instance, "go", "signal")
+        with pytest.raises(clusterd.WorkflowError, match="IndexError"):
+            client.wait(instance, 60)
+        index = 0
+        client.retry(instance)
+        assert (client.wait(instance, 60), len(ran)) == ("signal", 2)
+
+
+def test_a_stopping_worker_finishes_its_run_although_the_function_has_left_the_cache(client):
+    started, proceed = threading.Event(), threading.Event()
+
+    async def evicted(ctx):
+        resource = ["open"]
+        try:
+            return await ctx.run("use", lambda: started.set() or proceed.wait(60) and resource[0], retries=0)
+        finally:
+            resource[0] = "closed"
+
+    first = worker_of(client, None, evicted, cache=0)
+    with serving(first):
+        instance = client.start(evicted)
+        until(lambda: started.is_set() and list(client.calls(instance)))
+        first.stop()
+        proceed.set()
+        until(lambda: [call["state"] for call in client.calls(instance)] == ["done"])
+    with serving(worker_of(client, None, evicted)):
+        assert client.wait(instance, 60) == "open"
+
+
+def test_check_accepts_instances_that_have_not_begun_or_are_paused(client):
+    async def idle(ctx, n: int):
+        await ctx.signal("go")
+
+    async def renamed(ctx, m: int):
+        await ctx.signal("go")
+
+    worker = worker_of(client, None, idle)
+    with serving(worker):
+        paused = park(client, idle, 1)
+    client.pause(paused)
+    client.start(idle, 2, delay=3600)
+    unserved = client.start(idle, 3)
+    assert worker.check() == []
+    assert [each.instance for each in worker_of(client, "Idle", renamed).check()] == [paused, paused + 1, unserved]
 
 
 def test_a_slow_run_holds_up_no_timer_times_out_and_precedes_a_cancellation(client):
@@ -416,6 +483,21 @@ def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
         assert "in misbehave" in reason(client, instance, "stalled")
         assert client.run(misbehave, "fine", timeout=60) == "fine"
         client.terminate(instance)
+
+
+def test_a_worker_exits_if_a_function_blocks_outside_python(node, client, tmp_path):
+    blocking = PROGRAM.replace("broken", "blocks").replace('await ctx.run("renamed", lambda: 1 / 0)', "time.sleep(600)")
+    impatient = "import time, clusterd.watchdog as dog\ndog.TICKS, dog.EXIT_TICKS = 1, 2\n"
+    (tmp_path / "app.py").write_text(impatient + blocking)
+    with command(node, tmp_path / "app.py") as worker:
+        try:
+            until(lambda: "Blocks" in str(client.workers()))
+            instance = client.start("Blocks")
+            assert worker.wait(60) == 70
+        finally:
+            worker.kill()
+    assert client.instance(instance)["state"] == "running"
+    client.terminate(instance)
 
 
 def test_invalid_commands_and_a_second_answer_change_nothing(client):

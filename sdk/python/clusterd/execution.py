@@ -216,6 +216,8 @@ class Execution:
     def end(self, op: str, members: Mapping[str, Any]) -> None:
         if not self.ended:
             self.commands.append(Command(op, 0, self.seq, encode_value({"op": op, **members})))
+            for error in self.loop.unnoticed_errors():
+                self.write(f"a task failed, and nothing awaited it:\n{describe(error)['traceback'].rstrip()}")
             self._halt()
 
     def _resolve(self, operation: Operation[Any], outcome: Entry) -> None:

@@ -20,6 +20,7 @@ from .errors import NondeterminismError
 T = TypeVar("T")
 
 DROP_ROUNDS = 20
+FAILED_TASKS = 20
 HANDLED = "_clusterd_handled"
 
 
@@ -91,6 +92,7 @@ class Loop(_Base):  # type: ignore[misc]
         self._ready: collections.deque[asyncio.Handle] = collections.deque()
         self._timers: dict[int, asyncio.Future[Any]] = {}
         self._tasks: dict[asyncio.Task[Any], None] = {}
+        self._failed: collections.deque[asyncio.Task[Any]] = collections.deque(maxlen=FAILED_TASKS)
         self._ordered: weakref.WeakKeyDictionary[Any, asyncio.Task[Any]] | None = None
 
     def next_age(self) -> int:
@@ -182,8 +184,17 @@ class Loop(_Base):  # type: ignore[misc]
             task.add_done_callback(lambda _: coroutine.cancel())
         note_handling()
         self._tasks[task] = None
-        task.add_done_callback(self._tasks.pop)
+        task.add_done_callback(self._forget)
         return task
+
+    def _forget(self, task: asyncio.Task[Any]) -> None:
+        del self._tasks[task]
+        if task._log_traceback:  # asyncio clears this when somebody retrieves the exception.
+            self._failed.append(task)
+
+    def unnoticed_errors(self) -> list[BaseException]:
+        """Returns the exceptions of the latest failed tasks that nobody has awaited."""
+        return [error for task in self._failed if task._log_traceback and (error := task.exception())]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""

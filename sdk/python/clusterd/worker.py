@@ -189,7 +189,7 @@ class Worker:
         for definition in [each for each in self.definitions.values() if each.kind == "workflow"]:
             for state in "running", "paused":
                 for row in client.instances(workflow=definition.name, state=state):
-                    if message := _check(client, definition, row["id"]):
+                    if message := _check(client, definition, row):
                         found.append(Mismatch(row["id"], definition.name, message))
         return sorted(found)
 
@@ -261,7 +261,8 @@ def _in_pool() -> bool:
     return os.environ.get("CLUSTERD_POOL") == "1"
 
 
-def _check(client: Client, definition: Definition, instance: int) -> str | None:
+def _check(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:
+    instance = row["id"]
     try:
         request = functools.partial(client.transport.request, "GET")
         journal, answered = read_journal(request, f"/v1/instances/{instance}/journal", 0)
@@ -271,8 +272,8 @@ def _check(client: Client, definition: Definition, instance: int) -> str | None:
         raise
     execution, outcomes = replay(definition, instance, journal, answered)
     try:
-        if outcomes:
-            definition.signature.bind(**outcomes[0]["args"])
+        definition.signature.bind(**(outcomes[0] if outcomes else row)["args"])
+        if outcomes:  # An instance that is queued or delayed has none.
             for outcome in outcomes:
                 execution.deliver(outcome)
             execution.conclude()
