@@ -216,6 +216,14 @@ def test_register_lets_a_worker_run_with_the_role_work(node, client, tmp_path):
         assert client.run(limited, timeout=60) == 3
 
 
+def test_the_settings_of_a_step_are_declared(client):
+    worker = clusterd.Worker(client)
+    worker.step("Tuned", retries=7, timeout=90, concurrency=2, rate="3/s", limit_by="user")(lambda user: None)
+    worker.register()
+    source = client.transport.request("GET", "/v1/definitions/Tuned")["source"]
+    assert all(setting in source for setting in ("retries = 7", "90s", "concurrency = 2", "3/1000ms", "by = user"))
+
+
 def test_a_name_of_a_flow_file_is_refused(client):
     async def taken(ctx):
         pass

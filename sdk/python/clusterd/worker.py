@@ -110,6 +110,7 @@ class Worker:
         self, name: str | None = None, /, *, retries: int | None = ..., timeout: Seconds | None = ...,
         start_timeout: Seconds | None = ..., heartbeat: Seconds | None = ..., backoff: Seconds | None = ...,
         backoff_max: Seconds | None = ..., concurrency: int | None = ..., rate: str | None = ...,
+        limit_by: str | None = ...,
     ) -> Callable[[Function], Function]:
         ...
 
@@ -117,6 +118,7 @@ class Worker:
         self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
         start_timeout: Seconds | None = None, heartbeat: Seconds | None = None, backoff: Seconds | None = None,
         backoff_max: Seconds | None = None, concurrency: int | None = None, rate: str | None = None,
+        limit_by: str | None = None,
     ) -> Any:
         """A decorator that declares a function as a process, for `ctx.call`. It is named like a workflow.
 
@@ -128,6 +130,7 @@ class Worker:
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
             concurrency: The most attempts that may run at a time in the whole cluster.
             rate: The most attempts that may start in a period in the whole cluster, such as "10/s".
+            limit_by: The name of a parameter. `concurrency` and `rate` then apply to each of its values.
 
         Raises:
             TypeError: The function has parameters without names.
@@ -136,7 +139,7 @@ class Worker:
         return self._decorate("step", target, {
             "retries": retries, "concurrency": concurrency, "rate": rate, "timeout_ms": optional_ms(timeout),
             "start_timeout_ms": optional_ms(start_timeout), "heartbeat_ms": optional_ms(heartbeat),
-            "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max),
+            "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max), "limit_by": limit_by,
         })
 
     @overload
