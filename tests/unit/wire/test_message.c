@@ -337,8 +337,9 @@ static void decode_small_elements(const ProtobufCMessageDescriptor *type, const 
 		const ProtobufCMessageDescriptor *inner = field->descriptor;
 		for (unsigned i = 0; i < inner->n_fields; i++) {
 			weight += inner->fields[i].label == PROTOBUF_C_LABEL_REPEATED;
-			append_varint(&element, inner->fields[i].id << 3 | (has_length(&inner->fields[i]) ? 2 : 0));
-			append_varint(&element, 0);
+			bool fixed = inner->fields[i].type == PROTOBUF_C_TYPE_FIXED64 && !has_length(&inner->fields[i]);
+			append_varint(&element, inner->fields[i].id << 3 | (has_length(&inner->fields[i]) ? 2 : fixed));
+			buffer_append(&element, (char[8]){0}, fixed ? 8 : 1);
 		}
 	}
 	buffer_clear(&bytes);
