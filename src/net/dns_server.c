@@ -1,28 +1,45 @@
-/* The DNS protocol side of service discovery; see dns_server.h. evdns parses and formats the messages. This file decides which questions
- * are valid, encodes the record types that evdns does not know, and keeps a reply within one datagram. */
+/* The sockets of the DNS server; see dns_server.h. dns_message.c reads and writes the messages.
+ *
+ * A UDP reply is sent from the address that its query was sent to. On a wildcard address the kernel might otherwise
+ * choose another one, and the client would discard the reply. */
 #include "net/dns_server.h"
 
-#include "base/buffer.h"
 #include "base/memory.h"
-#include "net/turn.h"
+#include "net/stream.h"
 
-#include <event2/dns.h>
-#include <event2/dns_struct.h>
-
-#include <ctype.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <unistd.h>
 
-#define MESSAGE_SIZE_MAX 512
-#define HEADER_SIZE 12
-#define RECORD_OVERHEAD 12 /* a pointer to the question's name, then type, class, TTL and length */
-#define LABEL_SIZE_MAX 63
-#define QUERIES_MAX 4096 /* that wait for their reply; more are dropped */
+#define QUERIES_MAX 4096 /* over UDP, waiting for their reply; more are dropped */
+#define QUERY_SIZE_MAX 4096
+#define DATAGRAMS_PER_TURN 64
+#define CONNECTIONS_MAX 128
+#define PIPELINE_MAX 8 /* unanswered queries of a connection; reading pauses there */
+#define UNREAD_MAX (1u << 20)
+#define IDLE_MS 10000
+#define PORT_ATTEMPTS 32
+
+struct connection {
+	struct dns_server *server;
+	struct stream *stream; /* NULL: it is closed, and its last query frees it */
+	struct loop_timer *timer;
+	size_t queries;
+	bool paused;
+	bool ended; /* the client has closed its side */
+	bool overflowed;
+	TAILQ_ENTRY(connection) link;
+};
 
 struct dns_server {
-	struct evdns_server_port *port;
+	struct loop *loop;
+	int descriptor;
+	struct loop_watch *watch;
+	struct listener *listener;
+	TAILQ_HEAD(, connection) connections; /* by the time of their last query */
+	size_t connection_count;
 	const char *zone;
 	char address[ADDRESS_TEXT_SIZE];
 	size_t queries;
@@ -30,179 +47,278 @@ struct dns_server {
 	void *context;
 };
 
-struct dns_query {
-	struct dns_server *server;
-	struct evdns_server_request *request;
-	char *name;
-	int type;
-	size_t size;           /* of the reply so far */
-	struct buffer records; /* the data of each answer, after a byte with its size */
+/* The two ends of a datagram. */
+struct endpoints {
+	struct address client;
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+	size_t control_size;
 };
 
-static void send_reply(struct evdns_server_request *request, int status)
-{
-	if (evdns_server_request_respond(request, status) < 0)
-		evdns_server_request_drop(request);
-}
+struct dns_query {
+	struct dns_server *server;
+	struct connection *connection; /* NULL: UDP */
+	struct endpoints endpoints;
+	struct dns_question question;
+	struct dns_reply reply;
+};
 
-/* Returns false if `name` is not a valid domain name. */
-static bool append_name(struct buffer *out, const char *name)
+/* Either `connection` or `endpoints` is NULL. */
+static void take_message(struct dns_server *server, struct connection *connection, const struct endpoints *endpoints,
+                         struct slice message)
 {
-	while (*name != '\0') {
-		size_t size = strcspn(name, ".");
-		if (size == 0 || size > LABEL_SIZE_MAX)
-			return false;
-		buffer_append_char(out, (char)size);
-		buffer_append(out, name, size);
-		name += size + (name[size] == '.');
-	}
-	buffer_append_char(out, '\0');
-	return true;
-}
-
-static void add_record(struct dns_query *query, int type, struct slice data)
-{
-	if ((query->type != type && query->type != DNS_TYPE_ANY) || data.size > UINT8_MAX ||
-	    query->size + RECORD_OVERHEAD + data.size > MESSAGE_SIZE_MAX)
+	struct dns_question question;
+	if (!dns_question_parse(message, server->zone, &question))
 		return;
-	for (size_t at = 0; at < query->records.size;) {
-		struct slice other = {query->records.data + at + 1, (uint8_t)query->records.data[at]};
-		if (slice_equal(other, data))
-			return;
-		at += 1 + other.size;
+	struct dns_query *query = mem_zero(sizeof *query);
+	*query = (struct dns_query){.server = server, .connection = connection, .question = question};
+	dns_reply_init(&query->reply, &query->question, connection != NULL ? DNS_TCP_SIZE_MAX : question.udp_size);
+	if (connection != NULL) {
+		connection->queries++;
+	} else {
+		query->endpoints = *endpoints;
+		server->queries++;
 	}
-	buffer_append_char(&query->records, (char)data.size);
-	buffer_append_slice(&query->records, data);
-	query->size += RECORD_OVERHEAD + data.size;
-	evdns_server_request_add_reply(query->request, EVDNS_ANSWER_SECTION, query->request->questions[0]->name, type,
-	                               EVDNS_CLASS_INET, 0, (int)data.size, 0, data.data);
+	if (question.status != DNS_STATUS_OK || question.name[0] == '\0')
+		dns_query_reply(query, question.status);
+	else
+		server->received(server->context, query, query->question.name, question.type);
 }
+
+/* --- UDP ---------------------------------------------------------------------------------------------------------- */
+
+/* Keeps the local address, but lets the routing table choose the interface of the reply. */
+static void clear_interface(struct cmsghdr *control)
+{
+	size_t offset = control->cmsg_level == IPPROTO_IP ? offsetof(struct in_pktinfo, ipi_ifindex)
+	                                                  : offsetof(struct in6_pktinfo, ipi6_ifindex);
+	memset(CMSG_DATA(control) + offset, 0, sizeof(int));
+}
+
+static void on_datagrams(void *context, bool readable, bool writable)
+{
+	(void)readable;
+	(void)writable;
+	struct dns_server *server = context;
+	char bytes[QUERY_SIZE_MAX];
+	for (int i = 0; i < DATAGRAMS_PER_TURN; i++) {
+		struct endpoints endpoints = {0};
+		struct msghdr header = {
+			.msg_name = &endpoints.client.storage,
+			.msg_namelen = sizeof endpoints.client.storage,
+			.msg_iov = &(struct iovec){bytes, sizeof bytes},
+			.msg_iovlen = 1,
+			.msg_control = endpoints.control,
+			.msg_controllen = sizeof endpoints.control,
+		};
+		ssize_t size = recvmsg(server->descriptor, &header, 0);
+		if (size < 0)
+			return;
+		struct cmsghdr *control = CMSG_FIRSTHDR(&header);
+		if (control != NULL)
+			clear_interface(control);
+		endpoints.client.size = header.msg_namelen;
+		endpoints.control_size = header.msg_controllen;
+		if (server->queries < QUERIES_MAX)
+			take_message(server, NULL, &endpoints, (struct slice){bytes, (size_t)size});
+	}
+}
+
+static void send_datagram(struct dns_server *server, struct endpoints *endpoints, struct slice message)
+{
+	const struct msghdr header = {
+		.msg_name = &endpoints->client.storage,
+		.msg_namelen = endpoints->client.size,
+		.msg_iov = &(struct iovec){(void *)(uintptr_t)message.data, message.size},
+		.msg_iovlen = 1,
+		.msg_control = endpoints->control,
+		.msg_controllen = endpoints->control_size,
+	};
+	sendmsg(server->descriptor, &header, MSG_NOSIGNAL); /* If it is lost, the client asks again. */
+	server->queries--;
+}
+
+/* --- TCP ---------------------------------------------------------------------------------------------------------- */
+
+static void close_connection(void *context)
+{
+	struct connection *connection = context;
+	struct dns_server *server = connection->server;
+	TAILQ_REMOVE(&server->connections, connection, link);
+	server->connection_count--;
+	listener_release(server->listener);
+	loop_timer_destroy(connection->timer);
+	stream_destroy(connection->stream);
+	connection->stream = NULL;
+	if (connection->queries == 0)
+		mem_free(connection);
+}
+
+/* Only a whole query postpones the timeout, so sending single bytes does not keep a connection open. */
+static void restart_timeout(struct connection *connection)
+{
+	struct dns_server *server = connection->server;
+	TAILQ_REMOVE(&server->connections, connection, link);
+	TAILQ_INSERT_TAIL(&server->connections, connection, link);
+	loop_timer_set(connection->timer, loop_now(server->loop) + IDLE_MS);
+}
+
+static void on_readable(void *context, struct stream *stream, struct buffer *input)
+{
+	struct connection *connection = context;
+	size_t used = 0;
+	while (input->size - used >= 2 && connection->queries < PIPELINE_MAX && !connection->overflowed) {
+		size_t size = (size_t)(uint8_t)input->data[used] << 8 | (uint8_t)input->data[used + 1];
+		if (size == 0 || size > QUERY_SIZE_MAX) {
+			close_connection(connection);
+			return;
+		}
+		if (input->size - used - 2 < size)
+			break;
+		restart_timeout(connection);
+		take_message(connection->server, connection, NULL, (struct slice){input->data + used + 2, size});
+		used += 2 + size;
+	}
+	buffer_consume(input, used);
+	connection->paused = connection->queries >= PIPELINE_MAX;
+	if (connection->paused)
+		stream_set_reading(stream, false);
+}
+
+/* A client may close its side and still wait for the replies. */
+static void on_closed(void *context, struct stream *stream, const char *reason)
+{
+	(void)reason;
+	struct connection *connection = context;
+	connection->ended = true;
+	if (connection->queries == 0 && stream_queued(stream) == 0)
+		close_connection(connection);
+	else if (connection->queries == 0)
+		stream_finish(stream);
+}
+
+static void send_over_connection(struct connection *connection, struct slice message)
+{
+	const uint8_t length[] = {(uint8_t)(message.size >> 8), (uint8_t)message.size};
+	connection->queries--;
+	if (connection->stream == NULL) {
+		if (connection->queries == 0)
+			mem_free(connection);
+		return;
+	}
+	stream_write_slices(connection->stream, (const struct slice[]){{(const char *)length, 2}, message}, 2);
+	if (stream_queued(connection->stream) > UNREAD_MAX) {
+		connection->overflowed = true;
+		loop_timer_set(connection->timer, loop_now(connection->server->loop));
+	} else if (connection->ended && connection->queries == 0) {
+		stream_finish(connection->stream);
+	} else if (connection->paused) {
+		connection->paused = false;
+		stream_set_reading(connection->stream, true);
+	}
+}
+
+static void on_accepted(void *context, int take_descriptor, const char *peer)
+{
+	(void)peer;
+	static const struct stream_handler handler = {.readable = on_readable, .closed = on_closed};
+	struct dns_server *server = context;
+	if (server->connection_count == CONNECTIONS_MAX)
+		close_connection(TAILQ_FIRST(&server->connections));
+	struct connection *connection = mem_zero(sizeof *connection);
+	connection->server = server;
+	connection->stream = stream_create(server->loop, take_descriptor, &handler, connection);
+	connection->timer = loop_timer_create(server->loop, close_connection, connection);
+	TAILQ_INSERT_TAIL(&server->connections, connection, link);
+	server->connection_count++;
+	restart_timeout(connection);
+}
+
+/* --- replies ------------------------------------------------------------------------------------------------------ */
 
 void dns_query_add_address(struct dns_query *query, const struct address *address)
 {
 	const struct sockaddr_in *ipv4 = (const struct sockaddr_in *)&address->storage;
 	const struct sockaddr_in6 *ipv6 = (const struct sockaddr_in6 *)&address->storage;
 	if (address->any.sa_family == AF_INET)
-		add_record(query, DNS_TYPE_A, (struct slice){(const char *)&ipv4->sin_addr, sizeof ipv4->sin_addr});
+		dns_reply_add(&query->reply, DNS_TYPE_A,
+		              (struct slice){(const char *)&ipv4->sin_addr, sizeof ipv4->sin_addr});
 	else
-		add_record(query, DNS_TYPE_AAAA,
-		           (struct slice){(const char *)&ipv6->sin6_addr, sizeof ipv6->sin6_addr});
+		dns_reply_add(&query->reply, DNS_TYPE_AAAA,
+		              (struct slice){(const char *)&ipv6->sin6_addr, sizeof ipv6->sin6_addr});
 }
 
 void dns_query_add_service(struct dns_query *query, uint16_t port, const char *target)
 {
-	const uint16_t priority_weight_port[] = {htons(1), htons(1), htons(port)};
-	struct buffer data = BUFFER_EMPTY;
-	buffer_append(&data, priority_weight_port, sizeof priority_weight_port);
-	if (append_name(&data, target))
-		add_record(query, DNS_TYPE_SRV, buffer_slice(&data));
-	buffer_finish(&data);
+	dns_reply_add_service(&query->reply, port, target);
 }
 
-/* The last number tells caching resolvers not to keep a negative answer. */
-static void add_authority(struct dns_query *query, int section)
+void dns_query_mark_truncated(struct dns_query *query)
 {
-	const uint32_t serial_refresh_retry_expire_minimum[] = {htonl(1), htonl(3600), htonl(600), htonl(86400), 0};
-	struct buffer data = BUFFER_EMPTY;
-	append_name(&data, query->server->zone);
-	append_name(&data, query->server->zone);
-	buffer_append(&data, serial_refresh_retry_expire_minimum, sizeof serial_refresh_retry_expire_minimum);
-	evdns_server_request_add_reply(query->request, section, query->server->zone, DNS_TYPE_SOA, EVDNS_CLASS_INET, 0,
-	                               (int)data.size, 0, data.data);
-	buffer_finish(&data);
+	query->reply.truncated = true;
 }
 
 void dns_query_reply(struct dns_query *query, enum dns_status status)
 {
-	if (status != DNS_STATUS_SERVER_FAILURE) {
-		bool wants_soa = query->name[0] == '\0' && query->type == DNS_TYPE_SOA;
-		evdns_server_request_set_flags(query->request, EVDNS_FLAGS_AA);
-		if (query->records.size == 0)
-			add_authority(query, wants_soa ? EVDNS_ANSWER_SECTION : EVDNS_AUTHORITY_SECTION);
-	}
-	send_reply(query->request, (int)status);
-	query->server->queries--;
-	buffer_finish(&query->records);
-	mem_free(query->name);
+	struct slice message = dns_reply_end(&query->reply, status);
+	if (query->connection != NULL)
+		send_over_connection(query->connection, message);
+	else
+		send_datagram(query->server, &query->endpoints, message);
+	dns_reply_finish(&query->reply);
 	mem_free(query);
 }
 
-/* The part of `name` before the zone, in lower case. NULL: the name is outside the zone. */
-static char *relative_name(const char *name, const char *zone)
-{
-	const char *dot = strrchr(name, '.');
-	if (strcasecmp(dot != NULL ? dot + 1 : name, zone) != 0)
-		return NULL;
-	char *relative = mem_format("%.*s", dot != NULL ? (int)(dot - name) : 0, name);
-	for (char *at = relative; *at != '\0'; at++)
-		*at = (char)tolower((unsigned char)*at);
-	return relative;
-}
+/* --- the server --------------------------------------------------------------------------------------------------- */
 
-static void on_request(struct evdns_server_request *request, void *context)
+/* Opens the UDP socket, and then the TCP socket with the same port. */
+static int open_sockets(struct dns_server *server, const char *text, const struct address *address, struct error *error)
 {
-	struct dns_server *server = context;
-	if (server->queries >= QUERIES_MAX) {
-		evdns_server_request_drop(request);
-		return;
+	const int on = 1;
+	bool is_ipv4 = address->any.sa_family == AF_INET;
+	struct address bound = {.size = sizeof bound.storage};
+	struct error failure;
+	int descriptor = socket(address->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (descriptor < 0 ||
+	    setsockopt(descriptor, is_ipv4 ? IPPROTO_IP : IPPROTO_IPV6, is_ipv4 ? IP_PKTINFO : IPV6_RECVPKTINFO, &on,
+	               sizeof on) != 0 ||
+	    bind(descriptor, &address->any, address->size) != 0 ||
+	    getsockname(descriptor, &bound.any, &bound.size) != 0) {
+		error_set(&failure, errno == EADDRINUSE ? ERR_EXISTS : ERR_IO, "%s", strerror(errno));
+	} else {
+		address_format(&bound, server->address);
+		server->descriptor = descriptor;
+		if (listener_create(server->loop, server->address, CONNECTIONS_MAX + 1, on_accepted, server,
+		                    &server->listener, &failure) == 0)
+			return 0;
 	}
-	if (request->nquestions != 1) {
-		send_reply(request, DNS_ERR_FORMAT);
-		return;
-	}
-	const struct evdns_server_question *question = request->questions[0];
-	char *name = question->dns_question_class == EVDNS_CLASS_INET ? relative_name(question->name, server->zone)
-	                                                              : NULL;
-	if (name == NULL) {
-		send_reply(request, DNS_ERR_REFUSED);
-		return;
-	}
-	struct dns_query *query = mem_zero(sizeof *query);
-	*query = (struct dns_query){.server = server, .request = request, .name = name, .type = question->type};
-	query->size = HEADER_SIZE + strlen(question->name) + 2 + 4; /* the name's first and last byte, type and class */
-	server->queries++;
-	if (name[0] == '\0')
-		dns_query_reply(query, DNS_STATUS_OK);
-	else
-		server->received(server->context, query, name, query->type);
-}
-
-/* Returns the socket, or a negative error code. */
-static int open_socket(const char *text, struct address *ret_bound, struct error *error)
-{
-	struct address choices[ADDRESS_CHOICES];
-	size_t count;
-	int code = address_resolve(text, true, choices, &count, error);
-	if (code != 0)
-		return code;
-	int descriptor = socket(choices[0].any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	ret_bound->size = sizeof ret_bound->storage;
-	if (descriptor >= 0 && bind(descriptor, &choices[0].any, choices[0].size) == 0 &&
-	    getsockname(descriptor, &ret_bound->any, &ret_bound->size) == 0)
-		return descriptor;
-	code = error_set(error, errno == EADDRINUSE ? ERR_EXISTS : ERR_IO, "cannot listen for DNS queries on %s: %s",
-	                 text, strerror(errno));
 	if (descriptor >= 0)
 		close(descriptor);
-	return code;
+	return error_set(error, failure.code, "cannot listen for DNS queries on %s, over both UDP and TCP: %s", text,
+	                 failure.text);
 }
 
 int dns_server_create(struct loop *loop, const char *address, const char *zone, dns_query_received *received,
                       void *context, struct dns_server **ret_server, struct error *error)
 {
-	struct address bound = {0};
-	int descriptor = open_socket(address, &bound, error);
-	if (descriptor < 0)
-		return descriptor;
+	struct address choices[ADDRESS_CHOICES];
+	size_t count;
+	int code = address_resolve(address, true, choices, &count, error);
+	if (code != 0)
+		return code;
 	struct dns_server *server = mem_zero(sizeof *server);
-	*server = (struct dns_server){.zone = zone, .received = received, .context = context};
-	address_format(&bound, server->address);
-	server->port = evdns_add_server_port_with_base(loop_base(loop), descriptor, 0, on_request, server);
-	if (server->port == NULL) {
-		close(descriptor);
+	*server = (struct dns_server){.loop = loop, .zone = zone, .received = received, .context = context};
+	TAILQ_INIT(&server->connections);
+	/* A port that is free for UDP may be taken for TCP. */
+	int attempts = address_port(&choices[0]) == 0 ? PORT_ATTEMPTS : 1;
+	do
+		code = open_sockets(server, address, &choices[0], error);
+	while (code == ERR_EXISTS && --attempts > 0);
+	if (code != 0) {
 		mem_free(server);
-		return error_set(error, ERR_IO, "cannot start the DNS server on %s", address);
+		return code;
 	}
+	server->watch = loop_watch_create(loop, server->descriptor, on_datagrams, server);
+	loop_watch_set(server->watch, true, false);
 	*ret_server = server;
 	return 0;
 }
@@ -211,7 +327,14 @@ void dns_server_destroy(struct dns_server *server)
 {
 	if (server == NULL)
 		return;
-	evdns_close_server_port(server->port); /* this closes the socket */
+	struct connection *next;
+	for (struct connection *connection = TAILQ_FIRST(&server->connections); connection != NULL; connection = next) {
+		next = TAILQ_NEXT(connection, link);
+		close_connection(connection);
+	}
+	listener_destroy(server->listener);
+	loop_watch_destroy(server->watch);
+	close(server->descriptor);
 	mem_free(server);
 }
 

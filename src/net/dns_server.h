@@ -1,22 +1,12 @@
-/* A DNS server on one UDP socket, built on libevent's evdns. It is authoritative for one zone and never recurses: it refuses questions
- * about other names itself, and passes the rest to its owner, who may reply later.
- *
- * evdns has no TCP, so a client could not retry a reply that is marked as truncated. Instead, a reply has as many whole records as fit
- * into 512 bytes. All records have a TTL of 0. */
+/* A DNS server on UDP and TCP (RFC 7766). It is authoritative for one zone and never recurses: it refuses questions
+ * about other names itself, and passes the rest to its owner, who may reply later. */
 #ifndef CLUSTERD_NET_DNS_SERVER_H
 #define CLUSTERD_NET_DNS_SERVER_H
 
 #include "base/slice.h"
 #include "net/address.h"
+#include "net/dns_message.h"
 #include "net/loop.h"
-
-enum { DNS_TYPE_A = 1, DNS_TYPE_SOA = 6, DNS_TYPE_AAAA = 28, DNS_TYPE_SRV = 33, DNS_TYPE_ANY = 255 };
-
-enum dns_status {
-	DNS_STATUS_OK = 0, /* with no records: the name exists, but not with this type */
-	DNS_STATUS_SERVER_FAILURE = 2,
-	DNS_STATUS_NO_SUCH_NAME = 3,
-};
 
 struct dns_server;
 struct dns_query;
@@ -32,9 +22,10 @@ void dns_server_destroy(struct dns_server *server);
 /* The address that it listens on, as IP:PORT. */
 const char *dns_server_address(const struct dns_server *server);
 
-/* Each adds a record, unless the query asks for another type, the reply has the record already, or it does not fit. */
+/* As dns_reply_add. */
 void dns_query_add_address(struct dns_query *query, const struct address *address);
 void dns_query_add_service(struct dns_query *query, uint16_t port, const char *target);
+void dns_query_mark_truncated(struct dns_query *query);
 /* Sends the reply and frees the query. */
 void dns_query_reply(struct dns_query *query, enum dns_status status);
 

@@ -1,5 +1,6 @@
-/* Answers DNS queries about jobs; see dns.h. Each job name has at most one SQL query in progress, which all DNS queries for that name
- * share. The last result is kept. It is used when the next one is slow to come, so that names still resolve during an election. */
+/* Answers DNS queries about jobs; see dns.h. All DNS queries for one job share a linearizable SQL query. If that is
+ * slow or fails, as it does without a quorum, a second query reads the local catalog. The last result is kept for when
+ * both fail, as they do on an agent that reaches no server. */
 #include "daemon/dns/dns.h"
 
 #include "base/json.h"
@@ -14,12 +15,13 @@
 #include <uthash.h>
 
 #define FRESH_MS 50            /* a result is reused for this long */
-#define SLOW_MS 300            /* after this, the previous result is used if there is one */
+#define SLOW_MS 300            /* after this the local catalog is read; after twice this, the last result is used */
 #define GIVE_UP_MS 2000        /* after this, the query fails */
 #define STALE_MS (10 * 60000L) /* an older result is not used */
 #define SERVICES_MAX 1024
 #define LOOKUPS_MAX 64
-#define ROWS_MAX 500
+#define LOCAL_LOOKUPS_MAX 192 /* higher, because without a quorum the linearizable ones stay at their limit */
+#define ROWS_MAX 10000        /* one for each port of each task */
 
 /* The row without an address says that the job exists. */
 static const char endpoints_sql[] =
@@ -40,15 +42,22 @@ struct waiter {
 	struct waiter *next;
 };
 
+struct lookup {
+	uint32_t stream; /* 0: it is not in progress */
+	msec asked_at;
+};
+
 struct service_entry {
 	char *job;
 	msec result_at; /* 0: there is no result */
 	bool exists;
 	struct endpoint *endpoints;
 	size_t count, capacity;
-	uint32_t stream; /* of the SQL query in progress; 0: none */
-	msec asked_at;
-	bool wanted; /* an SQL query is to be sent */
+	bool partial;          /* there are more than ROWS_MAX endpoints */
+	struct lookup current; /* the linearizable query */
+	struct lookup local;
+	bool wanted;       /* `current` is to be sent */
+	bool local_wanted; /* `current` has no result yet, and `local` has not been sent for it */
 	struct waiter *waiters;
 	UT_hash_handle hh;
 };
@@ -72,7 +81,7 @@ static void forget_result(struct service_entry *service)
 		mem_free(service->endpoints[i].port_name);
 	}
 	service->count = 0;
-	service->exists = false;
+	service->exists = service->partial = false;
 	service->result_at = 0;
 }
 
@@ -134,7 +143,7 @@ static bool add_ports(const struct service_entry *service, const struct waiter *
 	return found;
 }
 
-/* Clients mostly use the first record, and a large service does not fit into one reply. */
+/* Clients mostly use the first record. */
 static void shuffle(struct dns *dns, struct service_entry *service)
 {
 	for (size_t i = service->count; i > 1; i--) {
@@ -145,14 +154,19 @@ static void shuffle(struct dns *dns, struct service_entry *service)
 	}
 }
 
+static bool is_asking(const struct service_entry *service)
+{
+	return service->current.stream != 0 || service->local.stream != 0;
+}
+
 /* Replies if it can or must. Returns false if the query has to wait longer. */
 static bool try_reply(struct dns *dns, struct service_entry *service, const struct waiter *waiter)
 {
 	msec now = loop_now(dns->loop);
 	bool overdue = now >= waiter->since + GIVE_UP_MS;
 	bool failed = service->result_at == 0;
-	bool asking = service->stream != 0;
-	if (asking && !overdue && (failed || now < service->asked_at + SLOW_MS))
+	bool is_recent = !failed && service->result_at >= service->current.asked_at;
+	if (is_asking(service) && !overdue && !is_recent && (failed || now < service->current.asked_at + 2 * SLOW_MS))
 		return false;
 	bool exists = service->exists;
 	bool wants_addresses = waiter->type == DNS_TYPE_A || waiter->type == DNS_TYPE_AAAA ||
@@ -163,6 +177,8 @@ static bool try_reply(struct dns *dns, struct service_entry *service, const stru
 	else if (exists && waiter->name.kind == DNS_NAME_JOB && wants_addresses &&
 	         add_addresses(dns, service, waiter->query, &failed) > 0 && !overdue)
 		return false;
+	if (service->partial)
+		dns_query_mark_truncated(waiter->query);
 	enum dns_status status = exists ? DNS_STATUS_OK : DNS_STATUS_NO_SUCH_NAME;
 	dns_query_reply(waiter->query, failed ? DNS_STATUS_SERVER_FAILURE : status);
 	return true;
@@ -170,21 +186,38 @@ static bool try_reply(struct dns *dns, struct service_entry *service, const stru
 
 /* ---- SQL queries ---- */
 
-static void ask(struct dns *dns, struct service_entry *service)
+static void ask(struct dns *dns, struct service_entry *service, struct lookup *lookup)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
-	body.sql = mem_format("SELECT * FROM (%s) ORDER BY random() LIMIT %d", endpoints_sql, ROWS_MAX);
+	body.sql = mem_format("SELECT * FROM (%s) ORDER BY random()", endpoints_sql);
+	body.row_limit = ROWS_MAX;
 	body.parameters = &service->job;
 	body.n_parameters = 1;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
 	request.query = &body;
+	if (lookup == &service->local)
+		request.consistency = CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LOCAL;
 	dns->last_stream = dns->last_stream % INT32_MAX + 1;
 	dns->lookups++;
-	service->stream = dns->last_stream;
-	service->asked_at = loop_now(dns->loop);
-	node_request(dns->node, DNS_CONNECTION, service->stream, &request, SLICE(""));
+	*lookup = (struct lookup){dns->last_stream, loop_now(dns->loop)};
+	node_request(dns->node, DNS_CONNECTION, lookup->stream, &request, SLICE(""));
 	mem_free(body.sql);
+}
+
+static void end_lookup(struct dns *dns, struct lookup *lookup)
+{
+	dns->lookups -= lookup->stream != 0;
+	lookup->stream = 0;
+}
+
+static void expire_lookup(struct dns *dns, struct lookup *lookup)
+{
+	uint32_t stream = lookup->stream;
+	if (stream == 0 || loop_now(dns->loop) - lookup->asked_at <= GIVE_UP_MS)
+		return;
+	end_lookup(dns, lookup);
+	node_request_cancelled(dns->node, DNS_CONNECTION, stream);
 }
 
 static char *next_text(struct json_iterator *cells)
@@ -226,17 +259,23 @@ void dns_answered(struct dns *dns, uint32_t stream, const Clusterd__Wire__Respon
 	struct slice key;
 	struct slice row;
 	struct service_entry *service = dns != NULL ? dns->services : NULL;
-	while (service != NULL && service->stream != stream)
+	while (service != NULL && service->current.stream != stream && service->local.stream != stream)
 		service = service->hh.next;
 	if (service == NULL)
 		return;
-	service->stream = 0;
-	dns->lookups--;
+	bool is_local = service->local.stream == stream;
+	end_lookup(dns, is_local ? &service->local : &service->current);
 	wake(dns);
 	if (response->error != NULL || json_check(payload, NULL) != 0 || json_kind(payload) != JSON_ARRAY)
 		return;
 	forget_result(service);
+	/* A catalog that may be behind cannot say that a job does not exist. The client should ask another node. */
+	if (is_local && json_count(payload) == 0)
+		return;
+	end_lookup(dns, &service->local);
+	service->local_wanted = false;
 	service->result_at = loop_now(dns->loop);
+	service->partial = response->rows != NULL && response->rows->truncated;
 	json_iterate(&rows, payload);
 	while (json_next(&rows, &key, &row) && json_kind(row) == JSON_ARRAY)
 		take_row(service, row);
@@ -249,14 +288,18 @@ static void serve(struct dns *dns, struct service_entry *service)
 	msec now = loop_now(dns->loop);
 	if (service->result_at != 0 && now - service->result_at > STALE_MS)
 		forget_result(service);
-	if (service->stream != 0 && now - service->asked_at > GIVE_UP_MS) {
-		uint32_t stream = service->stream;
-		service->stream = 0;
-		dns->lookups--;
-		node_request_cancelled(dns->node, DNS_CONNECTION, stream);
+	expire_lookup(dns, &service->current);
+	expire_lookup(dns, &service->local);
+	if (service->wanted && !is_asking(service)) {
+		service->local_wanted = true;
+		if (dns->lookups < LOOKUPS_MAX)
+			ask(dns, service, &service->current);
 	}
-	if (service->wanted && service->stream == 0 && dns->lookups < LOOKUPS_MAX)
-		ask(dns, service);
+	bool is_late = service->current.stream == 0 || now >= service->current.asked_at + SLOW_MS;
+	if (service->local_wanted && is_late && service->local.stream == 0 && dns->lookups < LOCAL_LOOKUPS_MAX) {
+		service->local_wanted = false;
+		ask(dns, service, &service->local);
+	}
 	service->wanted = false;
 	for (struct waiter **link = &service->waiters, *waiter; (waiter = *link) != NULL;) {
 		if (try_reply(dns, service, waiter)) {
@@ -268,7 +311,7 @@ static void serve(struct dns *dns, struct service_entry *service)
 	}
 }
 
-/* All work is done here, because evdns calls back outside the loop's iterations, where the node must not be called. */
+/* All work is done here, because the node's callbacks must not call the node. */
 static void on_timer(void *context)
 {
 	struct dns *dns = context;
@@ -276,7 +319,7 @@ static void on_timer(void *context)
 	for (struct service_entry *service = dns->services; service != NULL; service = next) {
 		next = service->hh.next;
 		serve(dns, service);
-		if (service->waiters != NULL || service->stream != 0)
+		if (service->waiters != NULL || is_asking(service))
 			loop_timer_set(dns->timer, loop_now(dns->loop) + FRESH_MS);
 		else if (!service->exists || HASH_COUNT(dns->services) > SERVICES_MAX)
 			remove_service(dns, service);

@@ -59,12 +59,20 @@ same "names outside the zone are refused" "$(outcome a other.invalid), $(outcome
 
 until_true "a large service runs" running_are a "$many" 14
 until_true "its tasks are listed" is a 14 "SELECT count(*) AS n FROM endpoint WHERE job = 'many'"
-answer=$(ask a +ignore _http._tcp.many.service.clusterd SRV)
-size=$(sed -n 's/.*MSG SIZE *rcvd: //p' <<<"$answer")
-((size > 512 - 42 && size <= 512)) || fail "the reply does not fill one datagram: $answer"
-has "a reply that cannot hold all records is still valid" "$answer" "flags: qr aa rd;"
-same "repeated queries find all tasks" \
-	"$(for _ in $(seq 20); do echo _http._tcp.many.service.clusterd SRV; done | ask a +short -f - | sort -u | wc -l)" 14
+large=(_http._tcp.many.service.clusterd SRV)
+until_true "EDNS makes room for all records" has_outcome "NOERROR 14 0" a +ignore +bufsize=1232 "${large[@]}"
+has "and that reply is complete" "$(ask a +ignore +bufsize=1232 "${large[@]}")" "flags: qr aa rd;"
+for limit in +noedns +bufsize=512 +bufsize=100; do
+	answer=$(ask a +ignore "$limit" "${large[@]}")
+	size=$(sed -n 's/.*MSG SIZE *rcvd: //p' <<<"$answer")
+	((size > 512 - 42 && size <= 512)) || fail "the reply does not fill one datagram: $answer"
+	has "with $limit, the reply is marked as truncated" "$answer" "flags: qr aa tc rd;"
+done
+same "a client then gets all records over TCP" "$(ask b +short +noedns "${large[@]}" | sort -u | grep -c '^1 1 ')" 14
+same "an unknown EDNS version is refused" "$(outcome a +edns=1 +noednsnegotiation clusterd)" "BADVERS 0 0"
+same "an unknown EDNS option is ignored" "$(outcome a +ednsopt=65001:00 clusterd SOA)" "NOERROR 1 0"
+same "other operations are not implemented" "$(outcome a +opcode=update clusterd SOA)" "NOTIMP 0 0"
+same "a dot within a label is not a separator" "$(outcome a 'my_web\.service.clusterd')" "NXDOMAIN 0 1"
 
 endpoint=$(cat "$work/a/dns-endpoint")
 printf 'not a DNS message' >"/dev/udp/${endpoint%:*}/${endpoint##*:}"
