@@ -365,6 +365,7 @@ struct command {
 			msec due;         /* 0: only `next` is set */
 			msec next;
 			struct slice problem; /* why `next` could not be computed; may be empty */
+			struct job_skip skipped; /* since version 4 */
 		} job_due;
 		struct {
 			uint64_t job;

@@ -8,8 +8,17 @@
 
 #include <stdint.h>
 
+#define BACKFILL_TIMES_MAX 1000
+
 enum job_action {
 	JOB_ACTION_NODE_RESTARTS, /* `node`, `generation` */
+	/* These take `job`. The first five have the numbers of ScheduleAction in wire.proto. */
+	JOB_ACTION_PAUSE,
+	JOB_ACTION_RESUME,
+	JOB_ACTION_BACKFILL, /* `times` */
+	JOB_ACTION_CANCEL_BACKFILL,
+	JOB_ACTION_RUN_NOW,
+	JOB_ACTION_DEQUEUE, /* starts the next queued time, if it is its turn */
 	JOB_ACTION_END,
 };
 
@@ -17,6 +26,19 @@ struct job_control {
 	enum job_action action;
 	uint64_t node;
 	uint64_t generation;
+	uint64_t job;
+	const uint64_t *times;
+	size_t time_count;
+};
+
+enum skip_reason { SKIP_PAUSED, SKIP_MISSED, SKIP_OVERLAP, SKIP_CHANGED, SKIP_NO_ZONE, SKIP_CANCELLED, SKIP_END };
+
+/* Consecutive scheduled times that get no run. Part of COMMAND_JOB_DUE. */
+struct job_skip {
+	enum skip_reason reason;
+	msec first; /* 0: there are none */
+	msec last;
+	uint64_t count; /* 0: too many to count */
 };
 
 #endif

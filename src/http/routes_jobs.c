@@ -155,6 +155,51 @@ static void get_rollout(struct exchange *exchange)
 	find_job(exchange, show_rollout);
 }
 
+/* --- schedules ---------------------------------------------------------------------------------------------------- */
+
+static void send_schedule(struct exchange *exchange)
+{
+	static const char *const actions[] = {"",          "/pause",  "/resume",
+	                                      "/backfill", "/cancel", "/run"}; /* by ScheduleAction */
+	Clusterd__Wire__ControlSchedule *body = native_bind(exchange);
+	body->job = exchange->id;
+	while (strcmp(strrchr(exchange->route->path, '/'), actions[body->action]) != 0)
+		body->action++;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+static void change_schedule(struct exchange *exchange)
+{
+	find_job(exchange, send_schedule);
+}
+
+static void show_schedule(struct exchange *exchange)
+{
+	struct query query = query_begin("");
+	query_add_number(exchange, &query, SCHEDULE_OF_JOB, (int64_t)exchange->id);
+	query_reply_row(exchange, &query, "active periodic job", parameter_text(exchange, "job"));
+}
+
+static void get_schedule(struct exchange *exchange)
+{
+	find_job(exchange, show_schedule);
+}
+
+static void show_skipped(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT seq, first_ms, last_ms, count, reason FROM schedule_skip");
+	query_add_number(exchange, &query, "WHERE job = ?", (int64_t)exchange->id);
+	query_filter(exchange, &query, "AND seq < ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY seq DESC");
+}
+
+static void list_skipped(struct exchange *exchange)
+{
+	find_job(exchange, show_skipped);
+}
+
+/* --- endpoints ---------------------------------------------------------------------------------------------------- */
+
 /* An allocation has a row for each port, so the cursor is the row's position. */
 static void list_endpoints(struct exchange *exchange)
 {
@@ -283,6 +328,25 @@ const struct route job_routes[] = {
 	 .parameters = PARAMETERS(JOB, MEMBER("version", AS_NUMBER, "Default: the previous version", .field = "version"))},
 	{"POST", "/v1/jobs/{job}/restart", "restartJob", "Replace all tasks in a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
+	{"GET", "/v1/jobs/{job}/schedule", "getSchedule", "Show the schedule of an active periodic job", get_schedule,
+	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, CONSISTENCY),
+	 .response = "{job:integer,name:string,paused:integer,next_ms:integer?,queued:integer}"},
+	{"GET", "/v1/jobs/{job}/skipped", "listSkippedTimes", "List the scheduled times that got no run, newest first",
+	 list_skipped, .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
+	 .response = LIST_OF("{seq:integer,first_ms:integer,last_ms:integer,count:integer?,reason:string}")},
+	{"POST", "/v1/jobs/{job}/pause", "pauseJob", "Pause a schedule", change_schedule,
+	 .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/resume", "resumeJob", "Resume a schedule", change_schedule,
+	 .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/run", "runJobNow", "Start a run of a periodic job now, unless it would overlap",
+	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .response = "{id:integer}", .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/backfill", "backfillJob", "Run the scheduled times of a past period", change_schedule,
+	 .request = BODY(CONTROL_SCHEDULE), .response = "{queued:integer}",
+	 .parameters = PARAMETERS(JOB,
+		MEMBER("from_ms", AS_NUMBER, "The start of the period", .field = "from_ms", .required = true),
+		MEMBER("to_ms", AS_NUMBER, "Its end, which is included", .field = "to_ms", .required = true))},
+	{"POST", "/v1/jobs/{job}/backfill/cancel", "cancelBackfill", "Skip the times that a backfill has not started",
+	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/endpoints/{job}", "listEndpoints", "List the addresses of a job's healthy tasks", list_endpoints,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name or id of the job"), PAGE(AS_NUMBER)),
 	 .response = LIST_OF("{job:string,node:string,address:string,port_name:string?,port:integer?,job_id:integer,"

@@ -43,6 +43,13 @@
 	" (SELECT count(*) " ROLLOUT_TASKS " AND NOT (" ROLLOUT_IS_CURRENT ")) AS outdated" \
 	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)"
 
+/* The state of the schedule of the active periodic job with the id ?1. */
+#define SCHEDULE_OF_JOB \
+	"SELECT j.id AS job, j.name, coalesce(s.paused, 0) AS paused, j.next_ms," \
+	" (SELECT count(*) FROM schedule_queue WHERE job = j.id) AS queued" \
+	" FROM job AS j LEFT JOIN schedule AS s ON s.job = j.id" \
+	" WHERE j.id = CAST(?1 AS INTEGER) AND j.type = 'periodic' AND j.finished_ms IS NULL"
+
 /* Nodes with the number of their unfinished tasks. */
 #define NODE_LISTING \
 	"SELECT node.*, coalesce(used.tasks, 0) AS tasks FROM node LEFT JOIN" \

@@ -107,6 +107,7 @@ static const struct request_type types[] = {
 	[BODY(STOP_JOB)]         = {"stop_job",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(SCALE_JOB)]        = {"scale_job",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(ROLLOUT_JOB)]      = {"rollout_job",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(CONTROL_SCHEDULE)] = {"control_schedule", REQUEST_WRITE, ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(AWAIT_JOB)]        = {"await_job",      REQUEST_READ,    ROUTE_CONSISTENT, always,         PERMISSION_READ},
 	[BODY(EXPLAIN_JOB)]      = {"explain_job",    REQUEST_READ,    ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(TASK_READY)]       = {"task_ready",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},

@@ -159,6 +159,7 @@ struct job_settings {
 	struct slice schedule; /* PERIODIC: five fields, as cron(5) has them, or "@hourly" … */
 	struct slice timezone; /* "Europe/Vienna"; default "UTC" */
 	enum job_overlap overlap;
+	bool no_catch_up;      /* `catch_up = false` */
 	struct slice workflow; /* PERIODIC: the workflow that each run starts instead of tasks; empty: none */
 	struct slice args;     /* its arguments, a JSON object */
 

@@ -438,6 +438,22 @@ class Api(NodeTest):
         self.node.post("/v1/jobs/web/stop")
         self.assertEqual(self.node.get("/v1/jobs/web?wait=30s")["state"], "stopped")
 
+    def test_schedules(self) -> None:
+        source = 'workflow Leap() -> () { sleep(1h) } job leap { type = periodic schedule = "0 0 29 2 *" workflow = Leap }'
+        self.node.post("/v1/jobs", source)
+        self.node.post("/v1/jobs/leap/pause")
+        self.assertEqual(self.node.get("/v1/jobs/leap/schedule")["paused"], 1)
+        self.node.post("/v1/jobs/leap/resume")
+        run = self.node.post("/v1/jobs/leap/run")["id"]
+        self.assertEqual(self.node.get(f"/v1/jobs/{run}")["state"], "running")
+        self.refused(409, "conflict", "POST", "/v1/jobs/leap/run")
+        self.assertEqual(self.node.post("/v1/jobs/leap/backfill", {"from_ms": 1, "to_ms": 10**12})["queued"], 8)
+        self.assertEqual(self.node.get("/v1/jobs/leap/schedule")["queued"], 8)
+        self.node.post("/v1/jobs/leap/backfill/cancel")
+        skipped = self.node.get("/v1/jobs/leap/skipped")["items"]
+        self.assertEqual([(row["count"], row["reason"]) for row in skipped], [(8, "backfill cancelled")])
+        self.node.post("/v1/jobs/leap/stop")
+
     def metrics(self) -> dict[str, float]:
         lines = self.node.request("GET", "/metrics").body.decode().splitlines()
         return {name: float(value) for name, value in (line.split(" ") for line in lines if line[0] != "#")}

@@ -26,7 +26,33 @@
 	"  AND (n.state = 'alive' OR (n.state = 'failed' AND" \
 	"   EXISTS (SELECT 1 FROM node_restart AS r WHERE r.node = n.id AND r.generation = n.generation)));"
 
-#define SCHEMA_5_JOBS SCHEMA_5_ROLLOUTS
+/* These tables have rows only for active periodic jobs. schedule_skip.next_ms is the time after the skipped ones. */
+#define SCHEMA_5_SCHEDULES \
+	"CREATE INDEX job_run_instance ON job (instance) WHERE parent IS NOT NULL;" \
+	"CREATE TABLE schedule (" \
+	"  job INTEGER PRIMARY KEY," \
+	"  paused INTEGER NOT NULL," \
+	"  backfill_run INTEGER," \
+	"  suspended_ms INTEGER" \
+	") STRICT;" \
+	"CREATE TABLE schedule_queue (" \
+	"  job INTEGER NOT NULL," \
+	"  backfill INTEGER NOT NULL," \
+	"  due_ms INTEGER NOT NULL," \
+	"  PRIMARY KEY (job, backfill, due_ms)" \
+	") STRICT, WITHOUT ROWID;" \
+	"CREATE TABLE schedule_skip (" \
+	"  job INTEGER NOT NULL," \
+	"  seq INTEGER NOT NULL," \
+	"  first_ms INTEGER NOT NULL," \
+	"  last_ms INTEGER NOT NULL," \
+	"  count INTEGER," \
+	"  reason TEXT NOT NULL," \
+	"  next_ms INTEGER," \
+	"  PRIMARY KEY (job, seq)" \
+	") STRICT, WITHOUT ROWID;"
+
+#define SCHEMA_5_JOBS SCHEMA_5_ROLLOUTS SCHEMA_5_SCHEDULES
 
 /* clang-format on */
 

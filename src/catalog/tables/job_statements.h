@@ -4,7 +4,22 @@
 #define CLUSTERD_CATALOG_JOB_STATEMENTS_H
 
 /* clang-format off */
+#define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
 #define JOB_STATEMENTS(X) \
+	X(STATEMENT_SCHEDULE_PUT, "INSERT OR REPLACE INTO schedule VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_SCHEDULE_READ, "SELECT paused, backfill_run, suspended_ms FROM schedule WHERE job = ?1") \
+	X(STATEMENT_SCHEDULE_DELETE, "DELETE FROM schedule WHERE job = ?1") \
+	X(STATEMENT_SCHEDULE_ENQUEUE, "INSERT OR REPLACE INTO schedule_queue VALUES (?1, ?2, ?3)") \
+	X(STATEMENT_SCHEDULE_QUEUED, \
+	  "SELECT min(due_ms), max(due_ms), count(*) FROM schedule_queue WHERE job = ?1 AND backfill = ?2") \
+	X(STATEMENT_SCHEDULE_DEQUEUE, "DELETE FROM schedule_queue WHERE job = ?1 AND backfill = ?2 AND due_ms <= ?3") \
+	X(STATEMENT_SKIP_EXTEND, "UPDATE schedule_skip SET last_ms = ?3, count = count + ?4, next_ms = ?6" \
+	  " WHERE job = ?1 AND seq = " NEWEST_SKIP " AND next_ms = ?2 AND reason = ?5") \
+	X(STATEMENT_SKIP_INSERT, \
+	  "INSERT INTO schedule_skip VALUES (?1, coalesce(" NEWEST_SKIP ", 0) + 1, ?2, ?3, ?4, ?5, ?6)") \
+	X(STATEMENT_SKIPS_PRUNE, "DELETE FROM schedule_skip WHERE job = ?1 AND seq <= " NEWEST_SKIP " - ?2") \
+	X(STATEMENT_RUN_OF_INSTANCE, "SELECT id, parent, state = 'failed' FROM job INDEXED BY job_run_instance" \
+	  " WHERE instance = ?1 AND parent IS NOT NULL ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_TASK_LAST_NODE, "SELECT node FROM allocation WHERE job = ?1 AND task = ?2 ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_JOB_NEWEST, "SELECT id, state = 'completed', finished_ms IS NULL FROM job INDEXED BY job_name" \
 	  " WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1") \

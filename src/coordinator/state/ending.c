@@ -449,6 +449,8 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 	if (code == 0 && running->queue != NULL)
 		code = history(machine, id, "retried", 0, SLICE("{}"));
 	if (code == 0)
+		code = schedule_adopt_retry(machine, id, text_slice(retried->args));
+	if (code == 0)
 		code = running_join_queue(machine, running);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
@@ -461,6 +463,8 @@ static int prepare_retry(struct machine *machine, const struct command *command,
 {
 	int code = machine_flush(machine); /* it may have failed a moment ago */
 	if (code == 0)
+		code = schedule_check_retry(machine, command->retry.instance, ret_answer);
+	if (code == 0 && ret_answer->code == 0)
 		code = read_retried(machine, command, retried, ret_answer);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));

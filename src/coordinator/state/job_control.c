@@ -6,6 +6,7 @@
 int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	const struct job_control *control = &command->job_control;
-	(void)ret_answer;
+	if (control->action != JOB_ACTION_NODE_RESTARTS)
+		return schedule_control(machine, control, ret_answer);
 	return catalog_node_restarts(machine->catalog, control->node, control->generation);
 }

@@ -39,7 +39,19 @@ int rollout_allocation_failed(struct machine *machine, const struct allocation *
 bool rollout_abandoned(const struct allocation *allocation);
 int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
+/* job_schedules.c */
+int schedules_load(struct machine *machine);
+int schedule_due(struct machine *machine, struct job *job, const struct command *command);
+/* Call it before `definition` becomes the job's version. The next time stays, unless the schedule itself changes. */
+int schedule_update(struct machine *machine, struct job *job, const struct definition *definition);
+int schedule_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+/* The retry of an instance that a schedule has started is a new run. It is refused if it would overlap another. */
+int schedule_check_retry(struct machine *machine, uint64_t instance, struct answer *ret_answer);
+int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args);
+
 /* job_runs.c */
+/* Starts a run of the job's current version for a scheduled time. */
+int job_run_for(struct machine *machine, struct job *periodic, msec due, struct job **ret_run);
 /* Ends the periodic run that started this instance, if there is one. `error` may be NULL. */
 int job_workflow_finished(struct machine *machine, uint64_t instance, const char *state, struct text *error);
 

@@ -358,6 +358,8 @@ int jobs_load(struct machine *machine, struct error *error)
 		code = catalog_tasks(machine->catalog, task_loaded, machine);
 	if (code == 0)
 		code = rollouts_load(machine);
+	if (code == 0)
+		code = schedules_load(machine);
 	if (code == ERR_CORRUPT)
 		return error_set(error, code,
 		                 "the jobs and allocations in the catalog are inconsistent; restore from a snapshot");

@@ -56,8 +56,8 @@ int job_workflow_finished(struct machine *machine, uint64_t instance, const char
 
 /* The run and its instance are created by one command, so there is exactly one instance for each run. The run fails if
  * the workflow has changed so that the arguments no longer fit. */
-static int start_workflow_run(struct machine *machine, struct job *periodic, const struct definition *definition, msec due,
-                              struct slice key, struct job **ret_run)
+static int start_workflow_run(struct machine *machine, struct job *periodic, const struct definition *definition,
+                              msec due, struct slice key, struct job **ret_run)
 {
 	struct slice name = definition->job->workflow;
 	const struct definition *workflow = registry_find(machine->registry, name, 0);
@@ -99,9 +99,20 @@ int job_run_begin(struct machine *machine, struct job *periodic, const struct de
 	return code;
 }
 
-static int begin_due(struct machine *machine, struct job *periodic)
+int job_run_for(struct machine *machine, struct job *periodic, msec due, struct job **ret_run)
 {
 	struct buffer args = BUFFER_EMPTY;
+	if (periodic->definition->job->workflow.size != 0)
+		return start_workflow_run(machine, periodic, periodic->definition, due, SLICE(""), ret_run);
+	job_default_args(periodic->definition, &args, NULL); /* all of its parameters have one */
+	int code = job_run_begin(machine, periodic, periodic->definition, buffer_slice(&args), SLICE(""), ret_run);
+	buffer_finish(&args);
+	return code;
+}
+
+/* Before state machine version 4. */
+static int begin_due(struct machine *machine, struct job *periodic)
+{
 	struct job *run;
 	int code = 0;
 	enum job_overlap overlap = periodic->definition->job->overlap;
@@ -109,13 +120,7 @@ static int begin_due(struct machine *machine, struct job *periodic)
 		return 0;
 	if (overlap == JOB_OVERLAP_REPLACE)
 		code = job_runs_stop(machine, periodic);
-	if (code == 0 && periodic->definition->job->workflow.size != 0)
-		return start_workflow_run(machine, periodic, periodic->definition, periodic->next_ms, SLICE(""), &run);
-	job_default_args(periodic->definition, &args, NULL); /* all of its parameters have one */
-	if (code == 0)
-		code = job_run_begin(machine, periodic, periodic->definition, buffer_slice(&args), SLICE(""), &run);
-	buffer_finish(&args);
-	return code;
+	return code == 0 ? job_run_for(machine, periodic, periodic->next_ms, &run) : code;
 }
 
 int apply_job_due(struct machine *machine, const struct command *command)
@@ -124,7 +129,11 @@ int apply_job_due(struct machine *machine, const struct command *command)
 	if (periodic == NULL || job_kind(periodic) != JOB_PERIODIC || periodic->state != JOB_RUNNING ||
 	    periodic->definition->version != command->job_due.version || periodic->next_ms != command->job_due.due)
 		return 0; /* it was done, or is another one now */
-	int code = command->job_due.due != 0 ? begin_due(machine, periodic) : 0;
+	int code = 0;
+	if (machine->version >= FEATURE_SCHEDULE_CONTROL)
+		code = schedule_due(machine, periodic, command);
+	else if (command->job_due.due != 0)
+		code = begin_due(machine, periodic);
 	periodic->next_ms = command->job_due.next;
 	if (machine->version >= FEATURE_SCHEDULE_STATUS) {
 		text_release(periodic->error);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "workflow/types/file_value.h"
 #include "catalog/tables/job_rollouts.h"
+#include "catalog/tables/job_schedules.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -148,9 +149,10 @@ static void adopt_allocations(struct machine *machine, const struct job *job)
 int job_set_version(struct machine *machine, struct job *job, const struct definition *definition)
 {
 	uint32_t count = job_next_count(job, definition);
-	int code = 0;
+	int code = schedule_update(machine, job, definition);
+	if (code != 0)
+		return code;
 	job->definition = definition;
-	job->next_ms = 0; /* to be computed anew */
 	if (machine->version >= FEATURE_ROLLOUTS)
 		adopt_allocations(machine, job);
 	if (job_kind(job) != JOB_SERVICE)
@@ -344,6 +346,8 @@ int job_finish(struct machine *machine, struct job *job, enum job_state state)
 	job_changed(machine, job);
 	HASH_DELETE(hh, machine->jobs, job);
 	int code = job_has_endpoints(job, job->definition) ? catalog_job_details_delete(machine->catalog, job->id) : 0;
+	if (code == 0 && job_kind(job) == JOB_PERIODIC)
+		code = catalog_schedule_delete(machine->catalog, job->id);
 	return code == 0 ? job_run_ended(machine, job) : code;
 }
 

@@ -118,12 +118,22 @@ struct rollout {
 	uint64_t revision;         /* the log index of its last change */
 };
 
+/* What can be changed of an active periodic job without a new version (job_schedules.c). */
+struct schedule {
+	bool paused;
+	uint64_t backfill_run; /* the newest run that a backfill has started; 0: none */
+	msec suspended_ms;     /* since when the leader has lacked the time zone; 0: it has it */
+	msec queued;           /* the regular time that waits for a run to end; 0: none */
+	msec next_backfill;    /* the first time that waits in a backfill; 0: none */
+};
+
 struct job {
 	uint64_t id;
 	uint64_t parent;                     /* the periodic job that it is a run of; 0: none */
 	const struct definition *definition; /* the version that is to run */
 	enum job_state state;
 	struct rollout rollout;
+	struct schedule schedule;
 	struct {            /* the call that it was begun by (job_calls.c) */
 		struct call_key of; /* instance 0: none. ref 0: the job is a periodic run, and started this instance */
 		uint64_t attempt;
@@ -190,6 +200,11 @@ const char *job_type_name(enum job_type type); /* "batch", … */
 int job_check_run(const struct machine *machine, const struct definition *definition, struct error *error);
 /* How many tasks a service has once it is updated to this version: what was scaled stays so, but for groups. */
 uint32_t job_next_count(const struct job *job, const struct definition *definition);
+/* Whether a periodic job has a queued time whose run may start now. */
+bool schedule_may_dequeue(const struct job *job);
+/* Appends a warning for each active periodic job that could not start a workflow of this registration. */
+void schedules_warn(const struct machine *machine, const struct registration *registration, bool runs_jobs,
+                    struct buffer *out);
 const struct job *machine_job(const struct machine *machine, uint64_t id);
 /* The one that runs the call; NULL: none does. */
 struct job *machine_job_of(const struct machine *machine, const struct call *call);

@@ -26,6 +26,7 @@ static struct slice audit_text(struct slice text)
 static const char *action_of(const Clusterd__Wire__Request *message)
 {
 	static const char *const rollouts[] = {"job promote", "job revert", "job restart"};
+	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel", "job run now"};
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
 	case BODY(REGISTER):
@@ -33,6 +34,10 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 	case BODY(ROLLOUT_JOB):
 		return message->rollout_job->action <= ROLLOUT_RESTART ? rollouts[message->rollout_job->action]
 		                                                       : action;
+	case BODY(CONTROL_SCHEDULE):
+		return message->control_schedule->action - JOB_ACTION_PAUSE < sizeof schedules / sizeof *schedules
+		               ? schedules[message->control_schedule->action - JOB_ACTION_PAUSE]
+		               : action;
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):

@@ -84,6 +84,7 @@ static const struct request_handler handlers[] = {
 	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true, .audit = {"job stop", "job"}},
 	[BODY(SCALE_JOB)] = {.handle = request_scale_job, .audit = {"job scale", "job"}},
 	[BODY(ROLLOUT_JOB)] = {.handle = request_rollout_job, .audit = {"job rollout", "job"}},
+	[BODY(CONTROL_SCHEDULE)] = {.handle = request_control_schedule, .audit = {"job schedule", "job"}},
 	[BODY(AWAIT_JOB)] = {.handle = request_await_job},
 	[BODY(EXPLAIN_JOB)] = {.handle = request_explain_job},
 	[BODY(TASK_READY)] = {.handle = request_task_ready},

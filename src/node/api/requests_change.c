@@ -84,6 +84,8 @@ static bool check_registration(const struct request *request, const struct comma
 	int code = registry_register_at(machine_registry(node->machine), versions_current(node), files, file_count,
 	                                attachments, attachment_count, true, &registration, &diagnostics, &error);
 	if (code == 0) {
+		const Clusterd__Wire__Register *body = request->message->register_;
+		schedules_warn(node->machine, &registration, body->run_jobs || body->plan, &diagnostics);
 		code = node_check_zones(node, &registration, &error);
 		if (code == 0 && request->message->register_->plan)
 			plan_answer(request, &registration, buffer_slice(&diagnostics));

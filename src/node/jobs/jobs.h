@@ -38,6 +38,11 @@ int plan_print(const struct node *node, const struct registration *registration,
 /* Prints, as JSON, why tasks of a job are waiting. */
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out);
 
+/* schedule_times.c */
+/* The scheduled times of a periodic job from `from` to `to`. `ret_times` has room for BACKFILL_TIMES_MAX. */
+int schedule_backfill_times(const struct node *node, const struct job *job, msec from, msec to, uint64_t *ret_times,
+                            size_t *ret_count, struct error *error);
+
 /* task_order.c */
 /* Whether a node can be told to run one of so many tasks, as far as the settings say: 0; ERR_LIMIT. */
 int task_order_check(const struct job_settings *settings, uint32_t tasks, struct error *error);

@@ -4,12 +4,12 @@
 #include "cron/timetable.h"
 
 /* Periodic jobs: the leader computes when each is due next, and proposes a run when that time has come. What was missed while nobody led is
- * made up for by one run; a job that starts a workflow gets a run for each missed time, up to CATCH_UP_MAX.
+ * made up for by one run; a job that starts a workflow gets a run for each missed time (schedule_times.c).
  * The state machine takes each time once (coordinator/state/job_runs.c). */
 
 #define LOOK_AT_LEAST_MS 20000 /* the wall's clock may be set */
-#define CATCH_UP_MAX 100
 #define ZONE_RETRY_MS 1000
+#define DEQUEUE_RETRY_MS 100
 
 /* What was proposed for a job, until it is applied. */
 struct proposed_run {
@@ -23,6 +23,7 @@ void periodic_clear(struct placing *placing)
 {
 	struct proposed_run *run;
 	struct proposed_run *next;
+	placing->dequeue_entry = 0;
 	HASH_ITER (hh, placing->runs, run, next) {
 		HASH_DELETE(hh, placing->runs, run);
 		mem_free(run);
@@ -56,24 +57,17 @@ static void forget(struct placing *placing, uint64_t id)
 	mem_free(run);
 }
 
-/* The time that follows a missed one, unless too many were missed; then, and for other jobs, the first one after `after`. */
-static msec next_time(const struct job *job, const struct timetable *timetable, const struct timetable_zone *zone, msec after)
-{
-	msec time = job->next_ms;
-	bool catches_up = job->definition->job->workflow.size != 0 && time != 0;
-	for (int missed = 0; catches_up && time <= after && missed < CATCH_UP_MAX; missed++)
-		time = timetable_next(timetable, zone, time);
-	return timetable_next(timetable, zone, catches_up && time > after ? job->next_ms : after);
-}
-
 /* A run that started late has not overlapped the times that were missed before it, so these wait for it to finish. */
 static bool waits_for_late_run(const struct job *job)
 {
 	const struct job_settings *settings = job->definition->job;
 	const struct job *run = LIST_FIRST(&job->runs);
+	if (job->schedule.paused || settings->no_catch_up)
+		return false;
 	while (run != NULL && run->submitted_ms < job->next_ms)
 		run = LIST_NEXT(run, of_periodic);
-	return run != NULL && job->next_ms != 0 && settings->workflow.size != 0 && settings->overlap != JOB_OVERLAP_ALLOW;
+	return run != NULL && job->next_ms != 0 && settings->workflow.size != 0 &&
+	       settings->overlap != JOB_OVERLAP_ALLOW;
 }
 
 /* The next time lies behind all that was run for, also when this machine's clock is behind the one by which that was: behind the last one;
@@ -95,7 +89,10 @@ static void propose(struct node *node, const struct job *job, msec wall)
 	if (waits_for_late_run(job) || !timetable_parse(settings->schedule, &timetable, &fault))
 		return;
 	if (node_zone(node, settings->timezone, &zone, &problem) == 0) {
-		command.job_due.next = next_time(job, &timetable, &zone, wall > last ? wall : last);
+		struct job_skip skipped;
+		command.job_due.next = schedule_advance(job, &timetable, &zone, wall > last ? wall : last, &skipped);
+		if (versions_current(node) >= FEATURE_SCHEDULE_CONTROL)
+			command.job_due.skipped = skipped;
 	} else {
 		error_prefix(&problem, "the schedule is suspended until the leader, %s, has its time zone", node->name);
 		command.job_due.problem = slice_of(problem.text);
@@ -105,6 +102,14 @@ static void propose(struct node *node, const struct job *job, msec wall)
 	}
 	if (note_proposed(node->placing, job))
 		node_propose(node, &command, true);
+}
+
+static void propose_dequeue(struct node *node, const struct job *job)
+{
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	command.job_control = (struct job_control){.action = JOB_ACTION_DEQUEUE, .job = job->id};
+	node_propose(node, &command, true);
+	node->placing->dequeue_entry = command.stamp;
 }
 
 void periodic_effect(struct node *node, const struct effect *effect)
@@ -130,14 +135,20 @@ void periodic_turn(struct node *node)
 		return;
 	}
 	placing->periodic_at = MSEC_NEVER;
+	bool dequeuing = machine_last_stamp(node->machine) < placing->dequeue_entry;
 	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next) {
 		if (job_kind(job) != JOB_PERIODIC || job->state != JOB_RUNNING)
 			continue;
 		msec wait = job->next_ms - wall;
+		if (schedule_may_dequeue(job) && !dequeuing &&
+		    (job->schedule.queued != 0 || wait > 0 || job->next_ms == 0))
+			propose_dequeue(node, job);
 		if (job->next_ms <= wall)
 			propose(node, job, wall);
 		if (wait <= 0 || wait > LOOK_AT_LEAST_MS)
 			wait = job->error != NULL ? ZONE_RETRY_MS : LOOK_AT_LEAST_MS;
+		if (schedule_may_dequeue(job))
+			wait = msec_earlier(wait, DEQUEUE_RETRY_MS);
 		placing->periodic_at = msec_earlier(placing->periodic_at, now + wait);
 	}
 }

@@ -23,6 +23,7 @@
 #define CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
 
 #include "coordinator/scheduler/scheduler.h"
+#include "cron/timetable.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
@@ -111,6 +112,7 @@ struct placing {
 	struct ids stopping;       /* to be proposed */
 	struct proposed_run *runs; /* of periodic jobs */
 	msec periodic_at;          /* when one may be due */
+	uint64_t dequeue_entry;    /* the stamp of the last command that starts a queued time */
 	struct ids groups;         /* jobs of which not all may have registered */
 	msec groups_at;            /* when one of them may be late */
 	msec drains_at;            /* when to look at nodes that are drained */
@@ -143,6 +145,11 @@ void tenant_send(struct node *node, const struct tenant *tenant, Clusterd__Wire_
 void periodic_clear(struct placing *placing);
 void periodic_effect(struct node *node, const struct effect *effect);
 void periodic_turn(struct node *node);
+
+/* schedule_times.c */
+/* The time that follows the one which is due, given the time `now`. `ret_skipped`: the times that get no run. */
+msec schedule_advance(const struct job *job, const struct timetable *timetable, const struct timetable_zone *zone,
+                      msec now, struct job_skip *ret_skipped);
 
 /* decisions.c */
 void decisions_turn(struct node *node);

@@ -56,6 +56,9 @@ static Clusterd__Log__JobControl *encode_control(const struct job_control *from,
 	to->action = (uint32_t)from->action;
 	to->node = from->node;
 	to->generation = from->generation;
+	to->job = from->job;
+	to->times = (uint64_t *)(uintptr_t)from->times;
+	to->n_times = from->time_count;
 	return to;
 }
 
@@ -116,6 +119,10 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		entry->job_due->due = (uint64_t)command->job_due.due;
 		entry->job_due->next = (uint64_t)command->job_due.next;
 		entry->job_due->problem = to_bytes(command->job_due.problem);
+		entry->job_due->skip_reason = (uint32_t)command->job_due.skipped.reason;
+		entry->job_due->skip_first = (uint64_t)command->job_due.skipped.first;
+		entry->job_due->skip_last = (uint64_t)command->job_due.skipped.last;
+		entry->job_due->skip_count = command->job_due.skipped.count;
 		break;
 	case COMMAND_ROLLOUT:
 		clusterd__log__rollout__init(entry->rollout = arena_alloc(arena, sizeof *entry->rollout));
@@ -136,16 +143,16 @@ static int decode_place(const Clusterd__Log__Place *place, struct arena *arena, 
                         struct error *error)
 {
 	if (place->n_placements > PLACEMENTS_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry places %zu tasks (limit %d)",
-		                 place->n_placements, PLACEMENTS_MAX);
+		return error_set(error, ERR_CORRUPT, "a log entry places %zu tasks (limit %d)", place->n_placements,
+		                 PLACEMENTS_MAX);
 	struct command_placement *placements = arena_alloc(arena, place->n_placements * sizeof *placements);
 	for (size_t i = 0; i < place->n_placements; i++) {
 		const Clusterd__Log__Placement *from = place->placements[i];
 		if (from->n_ports > ALLOCATION_PORTS_MAX)
 			return error_set(error, ERR_CORRUPT, "a log entry places a task with %zu ports (limit %d)",
 			                 from->n_ports, ALLOCATION_PORTS_MAX);
-		placements[i] = (struct command_placement){from->job, from->task, from->node, from->ports,
-		                                           from->n_ports, from->replaces};
+		placements[i] = (struct command_placement){from->job,   from->task,    from->node,
+		                                           from->ports, from->n_ports, from->replaces};
 	}
 	command->kind = COMMAND_PLACE;
 	command->place.placements = placements;
@@ -163,8 +170,8 @@ static int decode_allocations(const Clusterd__Log__Allocations *allocations, str
 	for (size_t i = 0; i < allocations->n_changes; i++) {
 		const Clusterd__Log__AllocationChange *from = allocations->changes[i];
 		if (from->event >= ALLOCATION_EVENT_END)
-			return error_set(error, ERR_VERSION,
-			                 "a log entry has unknown allocation event %u", from->event);
+			return error_set(error, ERR_VERSION, "a log entry has unknown allocation event %u",
+			                 from->event);
 		if (from->text.len > ALLOCATION_TEXT_MAX || from->exit_signal > INT8_MAX)
 			return error_set(error, ERR_CORRUPT, "a log entry has an invalid allocation exit status");
 		if (from->output >= OUTPUT_END || from->cause >= CAUSE_END)
@@ -191,12 +198,12 @@ static int decode_stop_allocations(const Clusterd__Log__StopAllocations *stop, s
                                    struct error *error)
 {
 	if (stop->n_ids > PLACEMENTS_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry stops %zu allocations (limit %d)",
-		                 stop->n_ids, PLACEMENTS_MAX);
+		return error_set(error, ERR_CORRUPT, "a log entry stops %zu allocations (limit %d)", stop->n_ids,
+		                 PLACEMENTS_MAX);
 	command->kind = COMMAND_STOP_ALLOCATIONS;
 	if (stop->reason.len > ALLOCATION_TEXT_MAX)
-		return error_set(error, ERR_CORRUPT, "a log entry has a reason of %zu bytes (limit %d)", stop->reason.len,
-		                 ALLOCATION_TEXT_MAX);
+		return error_set(error, ERR_CORRUPT, "a log entry has a reason of %zu bytes (limit %d)",
+		                 stop->reason.len, ALLOCATION_TEXT_MAX);
 	command->stop_allocations.reason = to_slice(stop->reason);
 	command->stop_allocations.ids = stop->ids;
 	command->stop_allocations.count = stop->n_ids;
@@ -219,7 +226,11 @@ static int decode_job_due(const Clusterd__Log__JobDue *job_due, struct command *
 {
 	if (job_due->due > INT64_MAX || job_due->next > INT64_MAX)
 		return error_set(error, ERR_CORRUPT, "a log entry has an invalid job timestamp");
+	if (job_due->skip_reason >= SKIP_END || job_due->skip_first > INT64_MAX || job_due->skip_last > INT64_MAX)
+		return error_set(error, ERR_CORRUPT, "a log entry has invalid skipped times");
 	command->kind = COMMAND_JOB_DUE;
+	command->job_due.skipped = (struct job_skip){(enum skip_reason)job_due->skip_reason, (msec)job_due->skip_first,
+	                                             (msec)job_due->skip_last, job_due->skip_count};
 	command->job_due.job = job_due->job;
 	command->job_due.version = job_due->version;
 	command->job_due.due = (msec)job_due->due;
@@ -245,11 +256,18 @@ static int decode_control(const Clusterd__Log__JobControl *from, struct command 
 {
 	if (from->action >= JOB_ACTION_END)
 		return error_set(error, ERR_VERSION, "a log entry has unknown job action %u", from->action);
+	for (size_t i = 0; i < from->n_times; i++) {
+		if (i == BACKFILL_TIMES_MAX || from->times[i] == 0 || from->times[i] > INT64_MAX)
+			return error_set(error, ERR_CORRUPT, "a log entry has an invalid backfill");
+	}
 	command->kind = COMMAND_JOB_CONTROL;
 	command->job_control = (struct job_control){
 		.action = (enum job_action)from->action,
 		.node = from->node,
 		.generation = from->generation,
+		.job = from->job,
+		.times = from->times,
+		.time_count = from->n_times,
 	};
 	return 0;
 }

@@ -145,6 +145,13 @@ static void apply_env(struct setting_context *context, const struct syntax_setti
 	setting_env(context, setting, &context->definition->job->env, &context->definition->job->env_count);
 }
 
+static void apply_catch_up(struct setting_context *context, const struct syntax_setting *setting)
+{
+	context->definition->job->no_catch_up = setting->value->kind == SYNTAX_VALUE_FALSE;
+	if (setting->value->kind != SYNTAX_VALUE_FALSE && setting->value->kind != SYNTAX_VALUE_TRUE)
+		setting_refuse(context, &setting->key, setting->value, "true or false");
+}
+
 /* Applied in this order. */
 const struct setting_rule job_rules[] = {
 	{.name = "type", .apply = apply_type},
@@ -180,6 +187,7 @@ const struct setting_rule job_rules[] = {
 	{"schedule", job_schedule, false, PERIODIC, "only a periodic job runs on a schedule"},
 	{"timezone", job_timezone, false, PERIODIC, "only a periodic job runs on a schedule"},
 	{"overlap", job_overlap, false, PERIODIC, "only a periodic job runs on a schedule"},
+	{"catch_up", apply_catch_up, FEATURE_SCHEDULE_CONTROL, PERIODIC, "only a periodic job runs on a schedule"},
 	{"workflow", job_workflow, 3, PERIODIC, "only a periodic job starts a workflow"},
 	{"args", job_args, 3, PERIODIC, "only a periodic job starts a workflow"},
 	{"update", job_update_policy, 3, SERVICE, "only services and system jobs are updated while they run"},

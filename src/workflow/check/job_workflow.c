@@ -86,7 +86,8 @@ void job_args(struct setting_context *context, const struct syntax_setting *sett
 
 static void refuse_task_settings(const struct setting_context *context)
 {
-	static const char *const allowed[] = {"type", "schedule", "timezone", "overlap", "workflow", "args", NULL};
+	static const char *const allowed[] = {"type",     "schedule", "timezone", "overlap",
+	                                      "catch_up", "workflow", "args",     NULL};
 	for (size_t i = 0; i < context->rule_count; i++) {
 		const char *const *name = allowed;
 		while (*name != NULL && strcmp(*name, context->rules[i].name) != 0)

@@ -28,7 +28,9 @@ static int await_job(struct context *context, uint64_t id, bool running)
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB;
 	request.await_job = &body;
 	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
-	interrupt_say("clusterctl: job %" PRIu64 " continues in the background\nSee: clusterctl job status %" PRIu64 "\n", id, id);
+	interrupt_say("clusterctl: job %" PRIu64 " continues in the background\nSee: clusterctl job status %" PRIu64
+	              "\n",
+	              id, id);
 	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
 		return report(context);
 	const Clusterd__Wire__Finished *finished = reply.response->finished;
@@ -158,7 +160,8 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	if (job.ambiguous) {
-		fprintf(stderr, "clusterctl: several active jobs are named %s; specify an id\nSee: clusterctl job list\n",
+		fprintf(stderr,
+		        "clusterctl: several active jobs are named %s; specify an id\nSee: clusterctl job list\n",
 		        arguments->values[0]);
 		return EXIT_FAILED;
 	}
@@ -191,26 +194,25 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 int run_job_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	return print_query(
-		context,
-		"SELECT id, name, version, type, state, priority, count, running, completed, failed, submitted_ms, next_ms,"
-		" finished_ms"
-		" FROM job ORDER BY id DESC",
-		NULL, 0);
+	return print_query(context,
+	                   "SELECT id, name, version, type, state, priority, count, running, completed, failed, "
+	                   "submitted_ms, next_ms,"
+	                   " finished_ms"
+	                   " FROM job ORDER BY id DESC",
+	                   NULL, 0);
 }
 
 /* Of a job that has failed, that of what failed last: others of a group end after it. While it runs, what was told to stop does not
  * count. */
-#define EXIT_OF_JOB \
-	"(SELECT a.exit_code FROM allocation AS a WHERE a.job = job.id AND a.finished_ms IS NOT NULL" \
+#define EXIT_OF_JOB                                                                                                    \
+	"(SELECT a.exit_code FROM allocation AS a WHERE a.job = job.id AND a.finished_ms IS NOT NULL"                  \
 	" AND (job.finished_ms IS NOT NULL OR a.state <> 'stopped') AND (job.state <> 'failed' OR a.state = 'failed')" \
 	" ORDER BY a.finished_ms DESC, a.id DESC LIMIT 1)"
 
 /* Of a periodic job: those of its runs. */
 #define WITH_RUNS "a.job IN " JOB_AND_RUNS
 
-/* Nothing, when there are no rows. */
-static int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters)
+int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters)
 {
 	struct reply reply;
 	int code = ask_query(context, sql, parameters, 1, &reply);
@@ -227,46 +229,54 @@ static int print_part(struct context *context, const char *title, const char *sq
 /* How many tasks are in which state: of each task its newest attempt counts. */
 static int print_counts(struct context *context, const char *const *parameters)
 {
-	return print_part(context, "Tasks by their newest attempt",
-	                  "SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running,"
-	                  " sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS completed,"
-	                  " sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost,"
-	                  " coalesce((SELECT count(*) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER)), 0) AS waiting,"
-	                  " (SELECT min(due_ms) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER) AND due_ms > 0) AS next_attempt_ms"
-	                  " FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " WITH_RUNS
-	                  " GROUP BY job, task) HAVING count(*) > 0",
-	                  parameters);
+	return print_part(
+		context, "Tasks by their newest attempt",
+		"SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running,"
+		" sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS "
+	        "completed,"
+		" sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost,"
+		" coalesce((SELECT count(*) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER)), 0) AS waiting,"
+		" (SELECT min(due_ms) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER) AND due_ms > 0) AS "
+	        "next_attempt_ms"
+		" FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " WITH_RUNS
+		" GROUP BY job, task) HAVING count(*) > 0",
+		parameters);
 }
 
 /* The newest attempt of each task; those that have something to say first. */
 static int print_tasks(struct context *context, const char *const *parameters)
 {
-	return print_part(context, "Newest attempts",
-	                  "SELECT a.id, a.job, a.task, a.attempt, coalesce(n.name, a.node) AS node, a.state, a.healthy, a.exit_code,"
-	                  " a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
-	                  " LEFT JOIN node AS n ON n.id = a.node WHERE a.id IN"
-	                  " (SELECT max(a.id) FROM allocation AS a WHERE " WITH_RUNS " GROUP BY a.job, a.task)"
-	                  " ORDER BY a.state = 'completed', a.job DESC, a.task LIMIT 40",
-	                  parameters);
+	return print_part(
+		context, "Newest attempts",
+		"SELECT a.id, a.job, a.task, a.attempt, coalesce(n.name, a.node) AS node, a.state, a.healthy, "
+	        "a.exit_code,"
+		" a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
+		" LEFT JOIN node AS n ON n.id = a.node WHERE a.id IN"
+		" (SELECT max(a.id) FROM allocation AS a WHERE " WITH_RUNS " GROUP BY a.job, a.task)"
+		" ORDER BY a.state = 'completed', a.job DESC, a.task LIMIT 40",
+		parameters);
 }
 
 /* What has happened last, the newest first: read from the attempts. */
 static int print_events(struct context *context, const char *const *parameters)
 {
-	return print_part(context, "Newest events",
-	                  "SELECT e.time_ms, e.event, a.task, a.attempt, a.id AS allocation, coalesce(n.name, a.node) AS node, CASE"
-	                  " e.event WHEN a.state THEN coalesce(a.error, CASE WHEN a.exit_signal > 0 THEN 'signal ' || a.exit_signal"
-	                  " WHEN a.exit_code >= 0 THEN 'exit code ' || a.exit_code END, '') ELSE '' END AS detail FROM"
-	                  " (SELECT id, placed_ms AS time_ms, 'placed' AS event, 0 AS rank FROM allocation AS a WHERE " WITH_RUNS
-	                  " UNION ALL SELECT id, started_ms, 'started', 1 FROM allocation AS a WHERE " WITH_RUNS
-	                  " AND started_ms IS NOT NULL UNION ALL SELECT id, finished_ms, state, 2 FROM allocation AS a WHERE " WITH_RUNS
-	                  " AND finished_ms IS NOT NULL) AS e JOIN allocation AS a ON a.id = e.id"
-	                  " LEFT JOIN node AS n ON n.id = a.node ORDER BY e.time_ms DESC, e.id DESC, e.rank DESC LIMIT 12",
-	                  parameters);
+	return print_part(
+		context, "Newest events",
+		"SELECT e.time_ms, e.event, a.task, a.attempt, a.id AS allocation, coalesce(n.name, a.node) AS node, "
+	        "CASE"
+		" e.event WHEN a.state THEN coalesce(a.error, CASE WHEN a.exit_signal > 0 THEN 'signal ' || "
+	        "a.exit_signal"
+		" WHEN a.exit_code >= 0 THEN 'exit code ' || a.exit_code END, '') ELSE '' END AS detail FROM"
+		" (SELECT id, placed_ms AS time_ms, 'placed' AS event, 0 AS rank FROM allocation AS a WHERE " WITH_RUNS
+		" UNION ALL SELECT id, started_ms, 'started', 1 FROM allocation AS a WHERE " WITH_RUNS
+		" AND started_ms IS NOT NULL UNION ALL SELECT id, finished_ms, state, 2 FROM allocation AS a "
+	        "WHERE " WITH_RUNS " AND finished_ms IS NOT NULL) AS e JOIN allocation AS a ON a.id = e.id"
+		" LEFT JOIN node AS n ON n.id = a.node ORDER BY e.time_ms DESC, e.id DESC, e.rank DESC LIMIT 12",
+		parameters);
 }
 
 /* Runs that started a workflow have no allocations. */
-#define WORKFLOW_RUNS \
+#define WORKFLOW_RUNS                                                                                    \
 	"SELECT id AS run, instance AS workflow, state, args, submitted_ms, finished_ms, error FROM job" \
 	" WHERE (id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER)) AND parent IS NOT NULL AND count = 0"
 
@@ -293,11 +303,13 @@ static void explain(struct context *context, uint64_t id)
 		uint64_t waiting = member_number(reply.payload, "waiting") - delayed;
 		member_text(reply.payload, "why", &why);
 		if (delayed > 0)
-			printf("\n%" PRIu64 " task%s in backoff after a failure\n", delayed, delayed == 1 ? " is" : "s are");
+			printf("\n%" PRIu64 " task%s in backoff after a failure\n", delayed,
+			       delayed == 1 ? " is" : "s are");
 		if (json_member(reply.payload, SLICE("reason"), &reason))
 			printf("\nWaiting: %s\n", buffer_string(&why));
 		else if (waiting > 0)
-			printf("\n%" PRIu64 " task%s waiting for a node\n%s", waiting, waiting == 1 ? " is" : "s are", buffer_string(&why));
+			printf("\n%" PRIu64 " task%s waiting for a node\n%s", waiting, waiting == 1 ? " is" : "s are",
+			       buffer_string(&why));
 		reply_finish(&reply);
 	}
 	client_set_timeout(context->client, context->timeout);
@@ -326,6 +338,8 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	if (code == EXIT_DONE)
 		explain(context, job.id);
 	if (code == EXIT_DONE)
+		code = print_schedule(context, &job);
+	if (code == EXIT_DONE)
 		code = print_workflow_runs(context, parameters);
 	if (code == EXIT_DONE)
 		code = print_tasks(context, parameters);
@@ -342,13 +356,12 @@ int run_job_history(struct context *context, const struct arguments *arguments)
 	code = need_row(context, "job", "job", job.text);
 	if (code != 0)
 		return code;
-	return print_query(
-		context,
-		"SELECT a.id, a.job, a.task, a.attempt, a.version, coalesce(n.name, a.node) AS node, a.state, a.exit_code,"
-		" a.exit_signal, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
-		" LEFT JOIN node AS n ON n.id = a.node WHERE " WITH_RUNS
-		" ORDER BY a.id",
-		parameters, 1);
+	return print_query(context,
+	                   "SELECT a.id, a.job, a.task, a.attempt, a.version, coalesce(n.name, a.node) AS node, "
+	                   "a.state, a.exit_code,"
+	                   " a.exit_signal, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
+	                   " LEFT JOIN node AS n ON n.id = a.node WHERE " WITH_RUNS " ORDER BY a.id",
+	                   parameters, 1);
 }
 
 /* --- from inside of a task ----------------------------------------------------------------------------------------- */
@@ -361,7 +374,8 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 	uint64_t job = 0;
 	const char *id = arguments->value_count > 0 ? arguments->values[0] : getenv("CLUSTERD_ALLOCATION");
 	if (id == NULL) {
-		fprintf(stderr, "clusterctl: an allocation id is required outside a task (CLUSTERD_ALLOCATION is not set)\n");
+		fprintf(stderr,
+		        "clusterctl: an allocation id is required outside a task (CLUSTERD_ALLOCATION is not set)\n");
 		return EXIT_USAGE;
 	}
 	if (!parse_number(id, "the allocation id", &body.allocation))
@@ -381,9 +395,10 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 
 /* --- allocations --------------------------------------------------------------------------------------------------- */
 
-#define ALLOCATIONS \
-	"SELECT a.id, a.job, a.name, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, a.healthy," \
-	" a.exit_code, a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error" \
+#define ALLOCATIONS                                                                                                  \
+	"SELECT a.id, a.job, a.name, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, " \
+	"a.healthy,"                                                                                                 \
+	" a.exit_code, a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error"                    \
 	" FROM (" ALLOCATION_LISTING ") AS a WHERE "
 
 int run_allocation_list(struct context *context, const struct arguments *arguments)
@@ -391,12 +406,15 @@ int run_allocation_list(struct context *context, const struct arguments *argumen
 	struct job_ref job = {0};
 	const char *node = arguments->flags[1] != NULL ? arguments->flags[1] : "";
 	const char *parameters[] = {job.text, node, arguments->flags[2] != NULL ? "1" : "0"};
-	int code = arguments->flags[0] != NULL && arguments->flags[0][0] != '\0' ? find_job(context, arguments->flags[0], &job) : 0;
+	int code = arguments->flags[0] != NULL && arguments->flags[0][0] != '\0'
+	                   ? find_job(context, arguments->flags[0], &job)
+	                   : 0;
 	if (code != 0)
 		return code;
 	return print_query(context,
-	                   ALLOCATIONS "(?1 = '' OR a.job = CAST(?1 AS INTEGER)) AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)"
-	                               " AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC",
+	                   ALLOCATIONS
+	                   "(?1 = '' OR a.job = CAST(?1 AS INTEGER)) AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)"
+	                   " AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC",
 	                   parameters, 3);
 }
 
@@ -435,11 +453,12 @@ int run_node_status(struct context *context, const struct arguments *arguments)
 		return code;
 	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : "", buffer_string(&methods)};
 	code = ask_query(context,
-	                   "SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms,"
-	                   " cpu / 1000.0 AS cpu, memory, tasks,"
-	                   " coalesce(json_extract(?2, '$.' || id), '') AS memory_limits"
-	                   " FROM (" NODE_LISTING ") WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id",
-	                   parameters, 2, &reply);
+	                 "SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms,"
+	                 " cpu / 1000.0 AS cpu, memory, tasks,"
+	                 " coalesce(json_extract(?2, '$.' || id), '') AS memory_limits"
+	                 " FROM (" NODE_LISTING
+	                 ") WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id",
+	                 parameters, 2, &reply);
 	buffer_finish(&methods);
 	if (code != 0)
 		return code;

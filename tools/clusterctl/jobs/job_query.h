@@ -22,6 +22,10 @@ int query_row(struct context *context, const char *sql, const char *const *param
 long long row_number(const struct buffer *row, size_t column);
 const char *row_text(const struct buffer *row, size_t column, struct buffer *ret_text);
 
+/* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
+int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
+/* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */
+int print_schedule(struct context *context, const struct job_ref *job);
 /* job_rollout.c: prints the rollout for `job status`, if the job has one. */
 void print_rollout_summary(struct context *context, const struct job_ref *job);
 

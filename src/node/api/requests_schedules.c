@@ -1,0 +1,34 @@
+/* The request that pauses, resumes, backfills or triggers a periodic job. */
+#include "node/api/handlers.h"
+
+#include "coordinator/state/jobs.h"
+
+static msec bounded_time(uint64_t time)
+{
+	return time <= INT64_MAX ? (msec)time : INT64_MAX;
+}
+
+void request_control_schedule(const struct request *request)
+{
+	const Clusterd__Wire__ControlSchedule *body = request->message->control_schedule;
+	const struct job *job = machine_job(request->node->machine, body->job);
+	struct command command = {.kind = COMMAND_JOB_CONTROL, .job_control.job = body->job};
+	struct job_control *control = &command.job_control;
+	uint64_t times[BACKFILL_TIMES_MAX];
+	struct error error = {0};
+	if (!request_supported(request, FEATURE_SCHEDULE_CONTROL, "controlling a schedule"))
+		return;
+	if (body->action < JOB_ACTION_PAUSE || body->action > JOB_ACTION_RUN_NOW) {
+		request_refuse(request, ERR_INVALID, "unknown schedule action %u", body->action);
+		return;
+	}
+	control->action = (enum job_action)body->action;
+	control->times = times;
+	/* The state machine refuses any other job. */
+	if (control->action == JOB_ACTION_BACKFILL && job != NULL && job_kind(job) == JOB_PERIODIC &&
+	    schedule_backfill_times(request->node, job, bounded_time(body->from_ms), bounded_time(body->to_ms), times,
+	                            &control->time_count, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		request_propose(request, &command);
+}
