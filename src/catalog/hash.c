@@ -40,6 +40,7 @@ static const char *const tables[] = {
 	"SELECT * FROM job_task ORDER BY job, task",
 	"SELECT * FROM rollout ORDER BY job",
 	"SELECT * FROM node_restart ORDER BY node",
+	"SELECT * FROM volume ORDER BY job, name, task",
 	"SELECT * FROM schedule ORDER BY job",
 	"SELECT * FROM schedule_queue ORDER BY job, backfill, due_ms",
 	"SELECT * FROM schedule_skip ORDER BY job, seq",

@@ -49,6 +49,9 @@ struct allocation_order {
 	const struct job_port *ports; /* with their numbers */
 	uint32_t port_count;
 	uint32_t assigned_ports; /* bit i: the scheduler chose the number of ports[i] */
+	const struct job_volume *volumes;
+	uint32_t volume_count;
+	uint32_t created_volumes; /* bit i: volumes[i] has been used, so the task must wait if it is missing */
 	uint32_t cpu;
 	uint64_t memory;
 	uint64_t processes; /* with their threads; 0: as the node says */
@@ -74,6 +77,9 @@ enum allocation_state {
 
 /* The start of the text of a task that is reported as lost without having run, so that it is placed again. The port follows. */
 #define ALLOCATION_PORT_IN_USE "not started: another program uses port "
+
+/* The start of the text of a task that is reported as starting while it waits for a volume. Its path follows. */
+#define ALLOCATION_VOLUME_MISSING "waiting for the missing volume "
 
 struct allocation_report {
 	uint64_t id;

@@ -19,6 +19,10 @@ enum job_action {
 	JOB_ACTION_CANCEL_BACKFILL,
 	JOB_ACTION_RUN_NOW,
 	JOB_ACTION_DEQUEUE, /* starts the next queued time, if it is its turn */
+	/* These take `job_name`, `volume` and `task`. */
+	JOB_ACTION_FORGET_VOLUME,
+	JOB_ACTION_DELETE_VOLUME,
+	JOB_ACTION_ASSIGN_VOLUME, /* `node_name` */
 	JOB_ACTION_END,
 };
 
@@ -29,6 +33,10 @@ struct job_control {
 	uint64_t job;
 	const uint64_t *times;
 	size_t time_count;
+	struct slice job_name;
+	struct slice volume;
+	uint32_t task;
+	struct slice node_name;
 };
 
 enum skip_reason { SKIP_PAUSED, SKIP_MISSED, SKIP_OVERLAP, SKIP_CHANGED, SKIP_NO_ZONE, SKIP_CANCELLED, SKIP_END };

@@ -108,6 +108,8 @@ static const struct option options[] = {
          "default limit on a task's processes and threads; 0 means unlimited (default 4096)"},
 	{"task-disk", OPTION_SIZE, offsetof(struct config, task_disk), 0, 1LL << 50, "SIZE",
          "default disk limit for a task's working directory; 0 means unlimited (default 0)"},
+	{"volume-dir", OPTION_TEXT, offsetof(struct config, volume_dir), 0, 0, "DIR",
+         "directory for the volumes of jobs (default: the data directory's path followed by -volumes)"},
 	{"log-tail", OPTION_NUMBER, offsetof(struct config, log_tail), 0, 1000000000, "N",
          "number of Raft log entries to keep before the catalog's checkpoint (default 100000)"},
 	{"salvage", OPTION_TEXT, offsetof(struct config, salvage), 0, 0, "FILE",
@@ -604,6 +606,7 @@ void config_finish(struct config *config)
 {
 	mem_free(config->config_file);
 	mem_free(config->data_dir);
+	mem_free(config->volume_dir);
 	mem_free(config->name);
 	mem_free(config->listen);
 	mem_free(config->advertise);

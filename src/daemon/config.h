@@ -56,6 +56,7 @@ struct config {
 	struct buffer sandbox_users; /* these three are lists like `extensions` */
 	struct buffer sandbox_read_only;
 	struct buffer sandbox_writable;
+	char *volume_dir; /* NULL: beside the data directory */
 	long long task_processes;
 	long long task_disk; /* bytes */
 	long long log_tail;

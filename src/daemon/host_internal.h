@@ -9,6 +9,7 @@
 #include "executor/tasks/allocations.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/services/desk.h"
+#include "daemon/services/volume_service.h"
 #include "daemon/dns/dns.h"
 #include "executor/calls/executor.h"
 #include "daemon/services/file_keeper.h"
@@ -40,6 +41,7 @@ struct host {
 	struct allocations *allocations;
 	struct programs *programs;
 	struct desk *desk;
+	struct volume_service *volumes;
 	struct log_service *logs;
 	struct file_keeper *file_keeper;
 	struct guests *guests;
@@ -122,5 +124,6 @@ host_request_handler host_serve_login;
 host_request_handler host_serve_extensions;
 host_request_handler host_serve_exec;
 host_request_handler host_serve_output;
+host_request_handler host_serve_volumes;
 
 #endif

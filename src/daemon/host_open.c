@@ -103,7 +103,9 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	char *directory = mem_format("%s/allocations", host->config->data_dir);
 	char *root = realpath(host->config->data_dir, NULL);
 	char *socket = mem_format("%s/clusterd.sock", root != NULL ? root : host->config->data_dir); /* tasks run elsewhere */
+	char *volumes = volume_directory_of(host->config);
 	struct allocations_options options = {
+		.volume_directory = volumes,
 		.directory = directory,
 		.node_name = host->config->name,
 		.address = network_address(host->network),
@@ -119,9 +121,12 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 		code = allocations_create(host->loop, &options, &host_allocations_handler, host, &host->allocations, error);
 	mem_free(directory);
 	mem_free(socket);
+	mem_free(volumes);
 	free(root);
 	if (code == 0)
 		code = desk_create(host->loop, host->allocations, host_answer, host, &host->desk, error);
+	if (code == 0)
+		code = volume_service_create(host->loop, host->config, host->allocations, host_answer, host, &host->volumes, error);
 	if (code == 0)
 		code = guests_create(host->loop, host->allocations, host_answer, host, &host->guests, error);
 	allocations_capacity(&node->cpu, &node->memory);
@@ -254,6 +259,7 @@ void host_close(struct host *host)
 	guests_destroy(host->guests);
 	host->guests = NULL;
 	desk_destroy(host->desk);
+	volume_service_destroy(host->volumes);
 	allocations_destroy(host->allocations); /* first: it cancels its transfers */
 	arena_finish(&host->isolation_arena);
 	programs_destroy(host->programs);

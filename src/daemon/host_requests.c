@@ -40,6 +40,14 @@ void host_serve_exec(void *context, uint64_t connection, uint32_t stream, const 
 	guests_request(host->guests, connection, stream, request, payload);
 }
 
+void host_serve_volumes(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                        struct slice payload)
+{
+	struct host *host = context;
+	if (volume_service_request(host->volumes, connection, stream, request, payload) != 0)
+		host_refuse_busy(host, connection, stream);
+}
+
 void host_serve_output(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                        struct slice payload)
 {

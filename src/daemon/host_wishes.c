@@ -385,6 +385,7 @@ const struct node_host host_wishes = {
 	.clients.local[HOST_EXTENSIONS] = host_serve_extensions,
 	.clients.local[HOST_EXEC] = host_serve_exec,
 	.clients.local[HOST_OUTPUT] = host_serve_output,
+	.clients.local[HOST_VOLUMES] = host_serve_volumes,
 	.clients.close = host_close_client,
 	.clients.closed = host_closed,
 	.clients.cancelled = host_cancelled,

@@ -50,6 +50,13 @@
 	" FROM job AS j LEFT JOIN schedule AS s ON s.job = j.id" \
 	" WHERE j.id = CAST(?1 AS INTEGER) AND j.type = 'periodic' AND j.finished_ms IS NULL"
 
+/* Volumes, with the id of their node while that is alive, and whether their task is running there. */
+#define VOLUME_LISTING \
+	"SELECT v.*, (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive') AS node_id," \
+	" EXISTS (SELECT 1 FROM job AS j INDEXED BY job_finished CROSS JOIN allocation AS a ON a.job = j.id" \
+	"  CROSS JOIN node AS n ON n.id = a.node WHERE j.finished_ms IS NULL AND j.name = v.job AND a.task = v.task" \
+	"  AND a.state = 'running' AND n.name = v.node AND n.state = 'alive') AS in_use FROM volume AS v"
+
 /* Nodes with the number of their unfinished tasks. */
 #define NODE_LISTING \
 	"SELECT node.*, coalesce(used.tasks, 0) AS tasks FROM node LEFT JOIN" \

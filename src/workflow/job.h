@@ -13,6 +13,9 @@
 #define JOB_NODES_MAX 256u     /* that one job is pinned to */
 #define JOB_CONSTRAINTS_MAX 32u
 #define JOB_NEEDS_MAX 32u
+#define JOB_VOLUMES_MAX 16u       /* of one task */
+#define JOB_VOLUME_TASKS_MAX 256u /* of a job that has volumes */
+#define VOLUME_NAME_SIZE_MAX 128u
 #define JOB_PRIORITY_MAX 100u
 #define JOB_CPU_MAX 1000000u /* thousandths of a processor */
 #define JOB_MEMORY_MIN (UINT64_C(1) << 20) /* bytes */
@@ -83,6 +86,15 @@ struct job_port {
 	struct slice name; /* lower case; CLUSTERD_PORT_<NAME> in the environment */
 	uint16_t number;   /* 0: a free one of the node's range */
 };
+
+struct job_volume {
+	struct slice name;
+	struct slice path; /* absolute in a sandbox, or relative to the working directory */
+};
+
+/* Whether the name of a volume, or of its job, can be part of a path. */
+bool volume_name_is_valid(struct slice name);
+bool volume_path_is_valid(struct slice path);
 
 struct job_check {
 	enum job_check_kind kind;
@@ -171,6 +183,8 @@ struct job_settings {
 	struct job_update update;
 	struct slice *needs; /* names of jobs that must be ready before a task is placed */
 	uint32_t need_count;
+	struct job_volume *volumes; /* they imply `update.stop_first` */
+	uint32_t volume_count;
 	uint64_t task_hash; /* equal for two versions whose tasks are interchangeable */
 };
 #define JOB_UNLIMITED UINT32_MAX
@@ -185,6 +199,8 @@ static inline bool job_stops_first(const struct job_settings *settings)
 /* Whether a task returns to the node on which it ran before. */
 static inline bool job_has_homes(const struct job_settings *settings)
 {
+	if (settings->volume_count > 0)
+		return true;
 	return settings->type == JOB_SERVICE && !settings->group && settings->placement != JOB_RANDOM &&
 	       (settings->fence || job_stops_first(settings));
 }

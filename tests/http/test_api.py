@@ -438,6 +438,14 @@ class Api(NodeTest):
         self.node.post("/v1/jobs/web/stop")
         self.assertEqual(self.node.get("/v1/jobs/web?wait=30s")["state"], "stopped")
 
+    def test_volumes(self) -> None:
+        self.node.post("/v1/jobs", 'job keep { volumes = {data: "d"} exec = ["sh", "-c", "seq 10000 >d/f"] }')
+        self.assertEqual(self.node.get("/v1/jobs/keep?wait=30s")["state"], "completed")
+        volumes = self.node.get("/v1/volumes?job=keep")["items"]
+        self.assertEqual([(row["name"], row["task"], row["in_use"]) for row in volumes], [("data", 0, 0)])
+        self.assertGreater(self.node.get("/v1/volumes/keep/data/size")["bytes"], 0)
+        self.refused(404, "not_found", "GET", "/v1/volumes/keep/data/size?task=1")
+
     def test_schedules(self) -> None:
         source = 'workflow Leap() -> () { sleep(1h) } job leap { type = periodic schedule = "0 0 29 2 *" workflow = Leap }'
         self.node.post("/v1/jobs", source)

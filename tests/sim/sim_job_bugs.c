@@ -194,6 +194,10 @@ static int apply_one(struct machine *machine, const struct command *command, con
 int __wrap_apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	int code = 0;
+	for (struct job *job = machine->jobs; job != NULL && sim_planted == PLANT_VOLUME_SHARED; job = job->hh.next) {
+		if (job->definition->job->volume_count > 0)
+			settings_of(job->definition)->update.stop_first = JOB_STOP_FIRST_OFF;
+	}
 	for (size_t i = 0; i < command->allocations.count; i++)
 		rollouts_check_loss(machine, &command->allocations.changes[i]);
 	if (sim_planted != PLANT_GROUP_ALONE && sim_planted != PLANT_BARRIER_EARLY)

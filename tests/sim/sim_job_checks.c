@@ -41,6 +41,18 @@ static void check_fenced(struct server *server, const struct sim_ran *ran, const
 	            ran->job, ran->id, other->id, other->server->name);
 }
 
+/* A volume has one writer. A copy on another machine is left only by a volume that was forgotten, whose task is lost. */
+static void check_volume(struct server *server, const struct sim_ran *ran, const struct sim_ran *other)
+{
+	const struct machine *machine = newest_machine(server->sim);
+	if (ran->volume[0] == '\0' || strcmp(ran->volume, other->volume) != 0 || ran->task != other->task)
+		return;
+	if (other->server == server || (machine != NULL && machine_allocation(machine, ran->id) != NULL &&
+	                                machine_allocation(machine, other->id) != NULL))
+		server_fail(server, "allocation %" PRIu64 " begins with the volume that %" PRIu64 " writes on %s", ran->id,
+		            other->id, other->server->name);
+}
+
 static void check_ports(struct server *server, const struct sim_ran *ran, const struct sim_ran *other)
 {
 	for (uint32_t i = 0; i < ran->port_count; i++) {
@@ -60,6 +72,7 @@ void jobs_check_start(struct server *server, const struct sim_ran *ran)
 	if (ran->running || (ran->starts > 0 && !ran->cut))
 		server_fail(server, "allocation %" PRIu64 " begins a second time", ran->id);
 	for (const struct sim_ran *other = server->sim->running; other != NULL; other = other->next) {
+		check_volume(server, ran, other);
 		if (other->job == ran->job && other->task == ran->task)
 			check_fenced(server, ran, other);
 		if (other->server != server)

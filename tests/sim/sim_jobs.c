@@ -10,6 +10,8 @@
 
 /* Clients that want jobs: which, and what they are told. */
 
+#define FORGET_VOLUME ROLLOUT_ACTION_END /* as the number of a REQUEST_JOB_ROLLOUT */
+
 /* --- what is wanted ------------------------------------------------------------------------------------------------ */
 
 static const char *some_needs(struct sim *sim)
@@ -88,6 +90,8 @@ static void choose_policy(struct sim *sim, struct job_run *run)
 		run->policy = policies[sim_below(sim, 3)];
 	else if (run->shape == SHAPE_BATCH && sim_chance(sim, 30))
 		run->policy = sim_chance(sim, 50) ? "lost_after = 2s" : "fence = true lost_after = 5s";
+	if (run->shape == SHAPE_SERVICE && machine_version(newest_machine(sim)) >= FEATURE_VOLUMES && sim_chance(sim, 30))
+		run->policy = "update = {min_healthy: 1s, max_parallel: 2} lost_after = 3s volumes = {data: \"data\"}";
 	if (run->shape == SHAPE_PERIODIC && sim_chance(sim, 50)) {
 		run->kind = "flow";
 		run->changes = 0;
@@ -212,7 +216,7 @@ static bool want_change(struct sim *sim, struct sim_client *client, struct job_r
 	bool same_tasks = run->shape == SHAPE_SERVICE && sim_chance(sim, 15);
 	run->edition += !same_tasks;
 	if ((run->shape == SHAPE_SERVICE || run->shape == SHAPE_JOINT) && run->name[0] == 'j' && !reverts &&
-	    !has_policy(run, "canary") && sim_chance(sim, sim->restless ? 60 : 30))
+	    !has_policy(run, "canary") && !has_policy(run, "volumes") && sim_chance(sim, sim->restless ? 60 : 30))
 		become_another(run);
 	run->broken = (run->shape == SHAPE_SERVICE || run->shape == SHAPE_SYSTEM) && sim_chance(sim, 20);
 	if (run->shape != SHAPE_PERIODIC && sim_chance(sim, 30))
@@ -237,6 +241,18 @@ static bool want_rollout(struct sim *sim, struct sim_client *client, struct job_
 	return true;
 }
 
+/* As an operator would: gives up the volume of a task that waits for a node which is gone or gets no tasks. */
+static bool want_forget(struct sim *sim, struct sim_client *client, struct job_run *run)
+{
+	const struct machine *machine = newest_machine(sim);
+	const struct job *job = machine != NULL && run->id != 0 && !run->stop_sent ? machine_job(machine, run->id) : NULL;
+	if (job == NULL || !has_policy(run, "volumes") || job->live >= job->count || !sim_chance(sim, sim->calm ? 50 : 2))
+		return false;
+	run->forgets = (uint32_t)sim_below(sim, job->count);
+	add_request(client, REQUEST_JOB_ROLLOUT, run, FORGET_VOLUME);
+	return true;
+}
+
 static bool want_about(struct sim *sim, struct sim_client *client, struct job_run *run)
 {
 	if (run->busy)
@@ -254,7 +270,7 @@ static bool want_about(struct sim *sim, struct sim_client *client, struct job_ru
 		add_request(client, REQUEST_JOB_DISPATCH, run, 0); /* the same key once more */
 		return true;
 	}
-	return want_rollout(sim, client, run) || want_change(sim, client, run);
+	return want_rollout(sim, client, run) || want_forget(sim, client, run) || want_change(sim, client, run);
 }
 
 bool jobs_want(struct sim *sim, struct sim_client *client)
@@ -292,6 +308,7 @@ static union {
 	Clusterd__Wire__StopJob stop;
 	Clusterd__Wire__ScaleJob scale;
 	Clusterd__Wire__RolloutJob rollout;
+	Clusterd__Wire__ChangeVolume volume;
 } body;
 static Clusterd__Wire__SourceFile file;
 static Clusterd__Wire__SourceFile *files[1];
@@ -334,6 +351,15 @@ void jobs_fill(struct sim *sim, const struct client_request *request, Clusterd__
 		body.scale.count = request->number;
 		break;
 	case REQUEST_JOB_ROLLOUT:
+		if (request->number == FORGET_VOLUME) {
+			static char name[] = "data";
+			clusterd__wire__change_volume__init(message->change_volume = &body.volume);
+			message->body_case = CLUSTERD__WIRE__REQUEST__BODY_CHANGE_VOLUME;
+			body.volume.job = request->job->name;
+			body.volume.name = name;
+			body.volume.task = request->job->forgets;
+			break;
+		}
 		clusterd__wire__rollout_job__init(message->rollout_job = &body.rollout);
 		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
 		body.rollout.job = request->job->id;
@@ -390,6 +416,8 @@ void jobs_answer(struct sim *sim, const struct client_request *request, const Cl
 	run->busy = false;
 	if (request->kind == REQUEST_JOB_ROLLOUT && (code == 0 || code == ERR_CONFLICT))
 		return; /* the rollout may have changed meanwhile */
+	if (request->kind == REQUEST_JOB_ROLLOUT && request->number == FORGET_VOLUME && code == ERR_NOT_FOUND)
+		return;
 	if (code != 0)
 		sim_fail(sim, "request %d about job %s (%" PRIu64 ") is refused: %s", (int)request->kind, run->name, run->id,
 		         response->error->text);

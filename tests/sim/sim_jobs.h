@@ -35,6 +35,7 @@ struct sim_ran {
 	bool cut;           /* its machine lost its power, or is gone: what it left may be gone too */
 	bool group;
 	bool fenced;
+	char volume[24];    /* the name of its job if it has a volume; else empty */
 	bool asked;         /* of a group: it has asked to be registered */
 	bool joined;        /* and was told that all have */
 	uint32_t starts;
@@ -112,6 +113,7 @@ struct job_run {
 	const char *overlap; /* PERIODIC */
 	const char *needs;   /* further settings */
 	const char *policy;  /* `update`, `lost_after` or `fence`, which all editions share */
+	uint32_t forgets;    /* the task whose volume the next REQUEST_JOB_ROLLOUT gives up, if its number says so */
 	bool broken;         /* the tasks of this edition crash, until faults stop */
 	uint32_t count;
 	uint32_t written;    /* its `count`, as its text has it */

@@ -35,7 +35,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",
 	"token-again", "timer-unsaved", "loss-unnoticed", "report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
 	"group-unknown", "barrier-early", "group-alone", "late-group-kept", "drain-forgotten", "due-twice", "overlap-ignored",
-	"min-healthy-ignored", "lost-at-once", "fence-forgotten",
+	"min-healthy-ignored", "lost-at-once", "fence-forgotten", "volume-shared",
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",

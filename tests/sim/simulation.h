@@ -81,6 +81,7 @@ enum sim_plant {
 	PLANT_MIN_HEALTHY_IGNORED, /* an old task is stopped as soon as its replacement runs */
 	PLANT_LOST_AT_ONCE,       /* the tasks of a failed node are lost without waiting for lost_after */
 	PLANT_FENCE_FORGOTTEN,    /* a fenced task of a failed node is replaced before its lease has ended */
+	PLANT_VOLUME_SHARED,      /* a task with a volume is replaced before it has stopped */
 	PLANT_EQUALS_PUT_OUT,     /* who is no lower makes room, too */
 	PLANT_ROOM_TWICE,         /* what a node has is given by a new leader as if nothing were taken */
 	/* Of the scheduler. */

@@ -52,7 +52,18 @@
 	"  PRIMARY KEY (job, seq)" \
 	") STRICT, WITHOUT ROWID;"
 
-#define SCHEMA_5_JOBS SCHEMA_5_ROLLOUTS SCHEMA_5_SCHEDULES
+/* `job` and `node` are names, because a volume outlives both. `created`: a task has used it, or it was imported. */
+#define SCHEMA_5_VOLUMES \
+	"CREATE TABLE volume (" \
+	"  job TEXT NOT NULL," \
+	"  name TEXT NOT NULL," \
+	"  task INTEGER NOT NULL," \
+	"  node TEXT NOT NULL," \
+	"  created INTEGER NOT NULL," \
+	"  PRIMARY KEY (job, name, task)" \
+	") STRICT, WITHOUT ROWID;"
+
+#define SCHEMA_5_JOBS SCHEMA_5_ROLLOUTS SCHEMA_5_SCHEDULES SCHEMA_5_VOLUMES
 
 /* clang-format on */
 

@@ -6,6 +6,9 @@
 /* clang-format off */
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
 #define JOB_STATEMENTS(X) \
+	X(STATEMENT_VOLUME_READ, "SELECT node, created FROM volume WHERE job = ?1 AND name = ?2 AND task = ?3") \
+	X(STATEMENT_VOLUME_PUT, "INSERT OR REPLACE INTO volume VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_VOLUME_DELETE, "DELETE FROM volume WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_SCHEDULE_PUT, "INSERT OR REPLACE INTO schedule VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_SCHEDULE_READ, "SELECT paused, backfill_run, suspended_ms FROM schedule WHERE job = ?1") \
 	X(STATEMENT_SCHEDULE_DELETE, "DELETE FROM schedule WHERE job = ?1") \

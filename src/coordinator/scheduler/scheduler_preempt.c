@@ -234,6 +234,20 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 	struct bargain bargain = {0};
 	if (job_is_whole(job) || !anybody_could_go(scheduler, job))
 		return NO_SLOT;
+	for (size_t i = 0; job->settings->volume_count > 0 && i < job->range_count; i++) {
+		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
+			bool required;
+			uint32_t home = home_slot(scheduler, job, task, &required);
+			for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
+				if (!required || slot == home)
+					bargain_look(&bargain, slot, price(scheduler, job, slot));
+			}
+			if (bargain.price != 0)
+				return strike(scheduler, job, task, &bargain);
+		}
+	}
+	if (job->settings->volume_count > 0)
+		return NO_SLOT;
 	if (!job_is_system(job) && job->settings->placement == JOB_PINNED) {
 		const uint32_t *pins = job_pins(scheduler, job);
 		for (uint32_t task = 0; task < job->settings->node_count; task++) {

@@ -196,7 +196,11 @@ static int try_to_place(struct machine *machine, const struct command_placement 
 			place_replacement(machine, old, use, ports);
 		return 0;
 	}
-	if (fits && may_place(job, placement->task, use))
+	fits = fits && may_place(job, placement->task, use);
+	int code = fits ? volumes_bind(machine, job, placement->task, use, &fits) : 0;
+	if (code != 0)
+		return code;
+	if (fits)
 		return place(machine, job, placement->task, use, ports);
 	struct effect *effect = effect_add(machine, EFFECT_PLACEMENT_REFUSED, 0);
 	effect->job = placement->job;
@@ -449,6 +453,11 @@ static int apply_change(struct machine *machine, const struct command_allocation
 	struct allocation *allocation = allocation_find(machine, change->id);
 	if (allocation == NULL)
 		return 0; /* told twice */
+	bool ran = change->event == ALLOCATION_EVENT_STARTED ||
+	           (change->event == ALLOCATION_EVENT_ENDED && (change->exit_code >= 0 || change->exit_signal != 0));
+	int code = ran && allocation->phase == ALLOCATION_PLACED ? volumes_used(machine, allocation) : 0;
+	if (code != 0)
+		return code;
 	switch (change->event) {
 	case ALLOCATION_EVENT_STARTED:
 		if (allocation->phase == ALLOCATION_PLACED) {

@@ -39,6 +39,13 @@ int rollout_allocation_failed(struct machine *machine, const struct allocation *
 bool rollout_abandoned(const struct allocation *allocation);
 int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
+/* job_volumes.c */
+/* Binds the task's volumes to the node. `ret_bound` is false if they are elsewhere or in use. */
+int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, const struct node_use *use,
+                 bool *ret_bound);
+int volumes_used(struct machine *machine, const struct allocation *allocation); /* its command has run */
+int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+
 /* job_schedules.c */
 int schedules_load(struct machine *machine);
 int schedule_due(struct machine *machine, struct job *job, const struct command *command);

@@ -432,6 +432,10 @@ int apply_scale_job(struct machine *machine, const struct command *command, stru
 			job->id, job->definition->job->group ? "a group" : job_type_name(job_kind(job)));
 		return 0;
 	}
+	if (job->definition->job->volume_count > 0 && count > JOB_VOLUME_TASKS_MAX) {
+		*ret_answer = answer_error(ERR_LIMIT, "a job with volumes can have at most %u tasks", JOB_VOLUME_TASKS_MAX);
+		return 0;
+	}
 	job_changed(machine, job);
 	return job_resize(machine, job, count);
 }

@@ -200,6 +200,18 @@ const char *job_type_name(enum job_type type); /* "batch", … */
 int job_check_run(const struct machine *machine, const struct definition *definition, struct error *error);
 /* How many tasks a service has once it is updated to this version: what was scaled stays so, but for groups. */
 uint32_t job_next_count(const struct job *job, const struct definition *definition);
+/* Where the volumes of a task are. Bit i stands for the job's volume i. */
+struct volume_home {
+	char node[256];   /* empty: none is bound to a node */
+	uint32_t bound;
+	uint32_t created;
+	bool split; /* they are on different nodes */
+};
+/* Fails only if the catalog does. */
+int machine_volume_home(const struct machine *machine, const struct definition *definition, uint32_t task,
+                        struct volume_home *ret_home);
+/* The unfinished allocation that has the volumes of this task on the node of this name, or on any if that is empty. */
+struct allocation *machine_volume_writer(const struct machine *machine, struct slice job, uint32_t task, const char *node);
 /* Whether a periodic job has a queued time whose run may start now. */
 bool schedule_may_dequeue(const struct job *job);
 /* Appends a warning for each active periodic job that could not start a workflow of this registration. */

@@ -2,6 +2,7 @@
 #include "daemon/services/node_isolation.h"
 
 #include "base/memory.h"
+#include "daemon/services/volume_service.h"
 #include "net/secret_file.h"
 
 #include <limits.h>
@@ -57,14 +58,18 @@ static struct slice absolute(const char *path, struct arena *arena)
 struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena)
 {
 	char *own_secret = config->secret_file == NULL ? secret_file_own() : NULL;
-	const char *const paths[] = {config->data_dir, config->secret_file, own_secret, config->tls_key,
-	                             config->config_file};
+	char *directory = volume_directory_of(config);
+	char *volumes = mem_format("%s/.", directory); /* in this form, it is hidden only if it exists */
+	const char *const paths[] = {config->data_dir, config->secret_file, own_secret,
+	                             config->tls_key,  config->config_file, volumes};
 	struct slice *hidden = arena_alloc(arena, sizeof paths / sizeof *paths * sizeof *hidden);
 	size_t count = 0;
 	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
 		if (paths[i] != NULL)
 			hidden[count++] = absolute(paths[i], arena);
 	}
+	mem_free(volumes);
+	mem_free(directory);
 	mem_free(own_secret);
 	struct isolation_paths users = values_of(&config->sandbox_users, arena);
 	return (struct isolation_policy){

@@ -359,6 +359,8 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 		code = task_files_install(task, order, work, error);
 	if (code == 0)
 		code = task_place_program(&order->program, program, work, error);
+	if (code == 0)
+		code = task_volumes_install(task, order, work, error);
 	if (code == 0) {
 		struct supervised_options how = {
 			.directory = task->directory,
@@ -457,7 +459,7 @@ static void begin(void *context, struct task_start *start)
 		task_starts_done(allocations->starts, start);
 		return;
 	}
-	if (task->hold->order.assigned_ports != 0 && give_back_ports(task))
+	if (task_volumes_wait(task) || (task->hold->order.assigned_ports != 0 && give_back_ports(task)))
 		return;
 	int code = execute(task, &task->hold->order, task->program, &error);
 	if (code == ERR_BUSY && wait_for_machine(task))

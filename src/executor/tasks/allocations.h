@@ -32,6 +32,7 @@ struct allocations_handler {
 
 struct allocations_options {
 	const char *directory;     /* DIR/allocations; made when absent; what is in it is taken up again */
+	const char *volume_directory; /* absolute; created with the first volume */
 	const char *node_name;     /* CLUSTERD_NODE */
 	const char *address;       /* CLUSTERD_ADDRESS: where the local node listens */
 	const char *socket;        /* CLUSTERD_SOCKET: its Unix socket */
@@ -72,6 +73,8 @@ void allocations_report_all(struct allocations *allocations);
 /* Those that the group does not know (any more) are stopped and forgotten: `known` in ascending order. After a node was declared dead, its
  * work moved and it came back. */
 void allocations_keep_only(struct allocations *allocations, const uint64_t *known, size_t count);
+/* Whether a process of this task of a job with volumes may be running. */
+bool allocations_use_volumes(const struct allocations *allocations, struct slice job, uint32_t index);
 uint32_t allocations_running(const struct allocations *allocations);
 
 /* A piece of output, over all rotated files that are left, as if they were one: from `offset` of what was ever written (−1: the last

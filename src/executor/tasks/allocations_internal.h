@@ -33,6 +33,7 @@ struct task_facts {
 	uint64_t job;
 	uint32_t task;
 	msec timeout;
+	struct slice volume_job; /* the job's name if the task has volumes; else empty */
 	struct task_isolation isolation;
 	struct job_check check;
 	uint16_t check_port;    /* its number */
@@ -139,6 +140,17 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena);
 void task_token_announce(const struct task *task, bool valid);
 
+/* ---- task_volumes.c ---- */
+
+/* Whether the task cannot start yet, because a volume is missing or in use. It then gets another turn later. */
+bool task_volumes_wait(struct task *task);
+/* Creates new volumes, and links all into `work` unless the task has a sandbox. ERR_IO. */
+int task_volumes_install(const struct task *task, const struct allocation_order *order, const char *work,
+                         struct error *error);
+/* For isolation_request.volumes. */
+struct isolation_paths task_volumes_mounts(const struct task *task, const struct allocation_order *order,
+                                           struct arena *arena);
+
 /* ---- task_secrets.c ---- */
 
 int task_secrets_save(const struct task *task, struct error *error); /* as task_make_directories */
@@ -233,7 +245,7 @@ struct allocations {
 	struct allocations_handler handler;
 	void *context;
 	char *directory;
-	char *strings[3];
+	char *strings[4];
 	struct workdirs *workdirs;
 	struct attachments *attachments;
 	struct children *children;

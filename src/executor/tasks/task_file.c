@@ -27,6 +27,8 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 		.processes = order->processes > 0 ? order->processes : options->processes,
 		.disk = order->disk > 0 ? order->disk : options->disk};
 	struct job_check *check = &facts.check;
+	if (order->volume_count > 0)
+		facts.volume_job = slice_of(arena_string(arena, order->job_name));
 	facts.result_path = slice_of(arena_string(arena, order->call.result_path));
 	facts.result_files = slice_of(arena_string(arena, order->call.result_files));
 	if (check->kind == JOB_CHECK_EXEC) {
@@ -109,6 +111,8 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	buffer_format(&text, ",\"processes\":%llu,\"disk\":%llu", (unsigned long long)facts->processes,
 	              (unsigned long long)facts->disk);
 	buffer_format(&text, ",\"cpu\":%u,\"memory\":%llu", facts->cpu, (unsigned long long)facts->memory);
+	if (facts->volume_job.size != 0)
+		buffer_append_string(&text, ",\"volumes\":1");
 	if (facts->isolation.sandbox)
 		buffer_append_string(&text, ",\"sandbox\":1");
 	if (facts->isolation.user.size != 0) {
@@ -216,6 +220,8 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		};
 		if (json_member(object, SLICE("check"), &check) && json_kind(check) == JSON_OBJECT)
 			parse_check(check, arena, &facts);
+		if (number(object, "volumes") != 0 && json_member(object, SLICE("name"), &check) && json_kind(check) == JSON_STRING)
+			facts.volume_job = string(check, arena);
 		facts.isolation.sandbox = number(object, "sandbox") != 0;
 		if (json_member(object, SLICE("user"), &check) && json_kind(check) == JSON_STRING)
 			facts.isolation.user = string(check, arena);

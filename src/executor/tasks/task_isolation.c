@@ -135,6 +135,7 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	assert(code == 0);
 	request.program = order->program.path;
 	request.tmp_size = facts->memory;
+	request.volumes = task_volumes_mounts(task, order, arena);
 	options->argv = isolation_wrap(&request, options->argv, arena);
 	options->env = with_token(options->env, facts->isolation.token, arena);
 }

@@ -45,6 +45,17 @@ static bool only_system(const struct node_use *use)
 	return true;
 }
 
+/* Services with volumes cannot move, so they serve until the others have. */
+static bool others_have_moved(const struct node_use *use)
+{
+	const struct allocation *allocation;
+	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		if (job_kind(allocation->job) == JOB_SERVICE && allocation->definition->job->volume_count == 0)
+			return false;
+	}
+	return true;
+}
+
 static bool is_moved(struct placing *placing, const struct allocation *allocation, bool late, bool last)
 {
 	const struct job *job = allocation->job;
@@ -54,6 +65,8 @@ static bool is_moved(struct placing *placing, const struct allocation *allocatio
 	case JOB_SYSTEM:
 		return last;
 	case JOB_SERVICE:
+		if (allocation->definition->job->volume_count > 0)
+			return others_have_moved(allocation->use);
 		updates_wake(placing, job->id); /* which moves the tasks of other services */
 		return job->definition->job->group && may_move(placing, job);
 	default:

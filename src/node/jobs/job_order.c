@@ -70,16 +70,23 @@ bool job_awaits_others(const struct node *node, const struct job *job, struct bu
 	return earlier != NULL;
 }
 
-bool job_order_holds(struct node *node, const struct job *job)
+void job_order_poll(struct node *node, uint64_t job)
 {
 	struct placing *placing = node->placing;
-	struct known_job *known = job_known(placing, job->id);
-	if (known == NULL || !job_awaits_others(node, job, NULL))
-		return false;
+	struct known_job *known = job_known(placing, job);
+	if (known == NULL)
+		return;
 	if (!known->awaits_others)
-		ids_add(&placing->awaiting, job->id);
+		ids_add(&placing->awaiting, job);
 	known->awaits_others = true;
 	placing->order_at = msec_earlier(placing->order_at, node->host->clock.now(node->context) + POLL_MS);
+}
+
+bool job_order_holds(struct node *node, const struct job *job)
+{
+	if (!job_awaits_others(node, job, NULL))
+		return false;
+	job_order_poll(node, job->id);
 	return true;
 }
 
@@ -100,6 +107,7 @@ void job_order_turn(struct node *node)
 		const struct job *job = machine_job(node->machine, polled.list[i]);
 		if (job != NULL)
 			job_review_hold(node, job);
+		scheduler_job_wake(placing->scheduler, polled.list[i]);
 	}
 	ids_finish(&polled);
 }

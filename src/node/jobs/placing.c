@@ -44,6 +44,7 @@ static void clear(struct placing *placing)
 	arena_reset(&placing->texts);
 	periodic_clear(placing);
 	traffic_clear(placing);
+	table_finish(&placing->volumes_missing);
 	placing->groups.count = placing->awaiting.count = 0;
 	placing->order_at = MSEC_NEVER;
 	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
@@ -329,6 +330,8 @@ static void job_effect(struct node *node, uint64_t id)
 		known->count = job->count;
 		job_review_hold(node, job);
 	}
+	if (job_placed_definition(job)->job->volume_count > 0)
+		scheduler_job_wake(placing->scheduler, id);
 	if (job_kind(job) != JOB_BATCH)
 		updates_wake(placing, id);
 }
@@ -431,6 +434,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		placing->drains_at = 0;
 		placing_forget_pending(placing, effect->allocation, true);
 		scheduler_released(placing->scheduler, effect->allocation);
+		homes_note_start(placing, effect->allocation, SLICE(""));
 		allocation_effect(placing, effect);
 		task_effect(node, effect);
 		break;

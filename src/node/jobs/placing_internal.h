@@ -22,6 +22,7 @@
 #ifndef CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
 #define CLUSTERD_NODE_JOBS_PLACING_INTERNAL_H
 
+#include "base/table.h"
 #include "coordinator/scheduler/scheduler.h"
 #include "cron/timetable.h"
 #include "node/calls/calls.h"
@@ -126,6 +127,7 @@ struct placing {
 		msec time;          /* the next such time, once `index` is applied */
 		uint64_t index;
 	} mark;
+	struct table volumes_missing; /* the allocations whose nodes say so */
 	msec leading_since;
 	bool fences_asked;    /* a tenant has a request that is not confirmed */
 	uint64_t fence_entry; /* the stamp of the entry that confirms requests; 0: none is in progress */
@@ -167,11 +169,18 @@ bool updates_is_healthy(struct placing *placing, const struct allocation *alloca
 
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */
+/* Whether the allocation's successor is tied to the same node by its volumes. */
+bool homes_hold(const struct node *node, const struct allocation *allocation);
+/* Takes the text with which a node reports a task that is starting; an empty one when it has ended. */
+void homes_note_start(struct placing *placing, uint64_t allocation, struct slice text);
+/* Whether a task waits for a volume. The reason goes into `why`, which is empty. */
+bool homes_explain(const struct node *node, const struct job *job, struct buffer *why);
 
 /* job_order.c */
 /* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */
 bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why);
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
+void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 void job_order_turn(struct node *node);
 
 /* traffic.c */

@@ -190,6 +190,8 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 		bool needed = waiting > 0 || job->rollout.state == ROLLOUT_RUNNING;
 		if (reason == NULL && needed && job_awaits_others(node, job, &why))
 			reason = "other_job";
+		if (reason == NULL && homes_explain(node, job, &why))
+			reason = "volume";
 		if (reason == NULL)
 			scheduler_explain(scheduler, id, &why);
 	}

@@ -139,6 +139,9 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 			ids_add(&tenant_of(placing, member)->stops, report->id);
 		return;
 	}
+	if (report->state == TASK_STARTING)
+		homes_note_start(placing, report->id,
+		                 (struct slice){(const char *)report->text.data, report->text.len});
 	switch (report->state) {
 	case TASK_RUNNING:
 		if (allocation->phase == ALLOCATION_PLACED) {

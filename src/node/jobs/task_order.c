@@ -132,6 +132,24 @@ static void pack_isolation(const struct isolation_settings *isolation, Clusterd_
 	packed->writable = pack_slices(isolation->writable, isolation->writable_count, arena);
 }
 
+static void pack_volumes(const struct allocation *allocation, const struct machine *machine,
+                         Clusterd__Wire__TaskOrder *order, struct arena *arena)
+{
+	const struct job_settings *settings = allocation->definition->job;
+	struct volume_home home;
+	order->n_volumes = settings->volume_count;
+	order->volumes = arena_alloc(arena, order->n_volumes * sizeof(void *));
+	for (size_t i = 0; i < order->n_volumes; i++) {
+		clusterd__wire__task_variable__init(order->volumes[i] = arena_alloc(arena, sizeof *order->volumes[i]));
+		order->volumes[i]->name = to_bytes(settings->volumes[i].name);
+		order->volumes[i]->value = to_bytes(settings->volumes[i].path);
+	}
+	/* A task that was stopped because its volume was moved or forgotten must not create one. */
+	bool known = machine_volume_home(machine, allocation->definition, allocation->task, &home) == 0;
+	if (order->n_volumes > 0)
+		order->created_volumes = known && !allocation->stopping ? home.created : UINT32_MAX;
+}
+
 /* HOST:PORT of each task of a group: the host of its node, and the first port that it has. */
 static void pack_hosts(const struct allocation *allocation, const struct machine *machine,
                        Clusterd__Wire__TaskOrder *order, struct arena *arena)
@@ -168,6 +186,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	pack_command(allocation, order, arena);
 	pack_lists(allocation, order, arena);
 	pack_check(&settings->check, order, arena);
+	pack_volumes(allocation, machine, order, arena);
 	pack_isolation(&settings->isolation, order, arena);
 	if (settings->group)
 		pack_hosts(allocation, machine, order, arena);
@@ -192,7 +211,8 @@ size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
 	       order->n_ports +
 	       (order->isolation != NULL ? 1 + order->isolation->n_read_only + order->isolation->n_writable : 0) +
-	       (order->check != NULL ? order->check->n_exec : 0) + (order->program != NULL ? order->program->n_at : 0);
+	       order->n_volumes + (order->check != NULL ? order->check->n_exec : 0) +
+	       (order->program != NULL ? order->program->n_at : 0);
 }
 
 int task_order_check(const struct job_settings *settings, uint32_t tasks, struct error *error)
@@ -301,6 +321,23 @@ static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct 
 	return 0;
 }
 
+static int unpack_volumes(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *order)
+{
+	if (packed->n_volumes > JOB_VOLUMES_MAX || (packed->n_volumes > 0 && !volume_name_is_valid(order->job_name)))
+		return ERR_INVALID;
+	struct job_volume *volumes = arena_alloc(arena, packed->n_volumes * sizeof *volumes);
+	for (size_t i = 0; i < packed->n_volumes; i++) {
+		volumes[i] = (struct job_volume){to_slice(packed->volumes[i]->name),
+		                                 to_slice(packed->volumes[i]->value)};
+		if (!volume_name_is_valid(volumes[i].name) || !volume_path_is_valid(volumes[i].path))
+			return ERR_INVALID;
+	}
+	order->volumes = volumes;
+	order->volume_count = (uint32_t)packed->n_volumes;
+	order->created_volumes = packed->created_volumes;
+	return 0;
+}
+
 static bool sizes_fit(const Clusterd__Wire__TaskOrder *packed)
 {
 	return packed->n_argv > 0 && packed->n_argv <= ELEMENTS_MAX && packed->n_env <= ELEMENTS_MAX &&
@@ -378,5 +415,5 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		                                           to_slice(call->result_path),
 		                                           to_slice(call->result_files)};
 	}
-	return 0;
+	return unpack_volumes(packed, arena, ret_order);
 }

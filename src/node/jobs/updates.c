@@ -61,7 +61,7 @@ static bool is_draining(const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
 	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE &&
-	       !job->definition->job->group;
+	       !job->definition->job->group && allocation->definition->job->volume_count == 0;
 }
 
 static void propose(const struct review *review, struct command *command)
@@ -198,9 +198,14 @@ static bool replace(const struct review *review, const struct allocation *old)
 	if (versions_current(review->node) >= FEATURE_ROLLOUTS && allocation_may_overlap(old) &&
 	    !allocation_stops_first(old) && start_replacement(review, old))
 		return true;
-	if (is_draining(old) ? !scheduler_can_move(scheduler, job->id, settings, 1)
-	                     : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1))
+	if (homes_hold(review->node, old)) {
+		if (!scheduler_can_stay(scheduler, old->id, settings))
+			return false;
+	} else if (is_draining(old)
+	                   ? !scheduler_can_move(scheduler, job->id, settings, 1)
+	                   : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1)) {
 		return false;
+	}
 	stop_old(review, old);
 	return true;
 }

@@ -77,6 +77,10 @@ const char *mounts_find_program(struct isolated *isolated, const char *name);
 /* Appends the arguments with which bwrap builds the sandbox's file system. They refer to open descriptors. */
 void mounts_describe(struct isolated *isolated, struct words *words);
 
+/* volumes.c */
+void volumes_give(const struct isolated *isolated);
+void volumes_describe(struct isolated *isolated, struct words *words);
+
 /* ---- sandbox.c and init.c ---- */
 
 /* The start of a file in memory. The groups follow, and then strings with their NULs: the working directory, the

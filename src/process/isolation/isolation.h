@@ -30,6 +30,7 @@ struct isolation_request {
 	uint64_t tmp_size;    /* bytes in each of /tmp and /dev/shm; 0: the kernel's default */
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
+	struct isolation_paths volumes; /* pairs: a directory for the user, and its absolute path in a sandbox */
 	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
 	bool restricted;               /* `read_only` and `writable` must lie within the next two */
 	struct isolation_paths allowed_read_only;

@@ -380,6 +380,7 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 		describe_mount(&plan, &plan.mounts[i], words);
 	describe_parent(isolated, isolated->directory, words);
 	words_add(words, "--bind", isolated->directory, isolated->directory, NULL);
+	volumes_describe(isolated, words);
 	if (isolated->request.program.size != 0) {
 		const char *program = join(isolated, isolated->directory, isolated->request.program.data);
 		words_add(words, "--ro-bind", program, program, NULL);

@@ -26,6 +26,7 @@ static const struct field {
 	{FIELD(tmp_size), SIZE},
 	{FIELD(read_only), PATHS},
 	{FIELD(writable), PATHS},
+	{FIELD(volumes), PATHS},
 	{FIELD(hidden), PATHS},
 	{FIELD(restricted), FLAG},
 	{FIELD(allowed_read_only), PATHS},
@@ -78,7 +79,7 @@ const char *const *isolation_wrap(const struct isolation_request *request, const
 	size_t count = 0;
 	while (argv[argc] != NULL)
 		argc++;
-	size_t paths = request->read_only.count + request->writable.count + request->hidden.count +
+	size_t paths = request->read_only.count + request->writable.count + request->hidden.count + request->volumes.count +
 	               request->allowed_read_only.count + request->allowed_writable.count;
 	const char **words = arena_alloc(arena, (FIELD_COUNT + paths + argc + 3) * sizeof *words);
 	words[count++] = MARK;

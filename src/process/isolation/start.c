@@ -70,6 +70,7 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 	account_give_pipes(&isolated);
 	if (isolated.request.beside == 0)
 		account_give_directory(&isolated);
+	volumes_give(&isolated);
 	if (isolated.request.sandbox)
 		sandbox_run(&isolated);
 	account_execute(&isolated);

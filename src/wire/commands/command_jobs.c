@@ -59,6 +59,10 @@ static Clusterd__Log__JobControl *encode_control(const struct job_control *from,
 	to->job = from->job;
 	to->times = (uint64_t *)(uintptr_t)from->times;
 	to->n_times = from->time_count;
+	to->job_name = to_bytes(from->job_name);
+	to->volume = to_bytes(from->volume);
+	to->task = from->task;
+	to->node_name = to_bytes(from->node_name);
 	return to;
 }
 
@@ -268,6 +272,10 @@ static int decode_control(const Clusterd__Log__JobControl *from, struct command 
 		.job = from->job,
 		.times = from->times,
 		.time_count = from->n_times,
+		.job_name = to_slice(from->job_name),
+		.volume = to_slice(from->volume),
+		.task = from->task,
+		.node_name = to_slice(from->node_name),
 	};
 	return 0;
 }

@@ -195,6 +195,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "on_lost", .apply = job_on_lost, .since = FEATURE_LOST_TASKS},
 	{.name = "fence", .apply = job_fence, .since = FEATURE_LOST_TASKS},
 	{.name = "needs", .apply = job_needs, .since = FEATURE_STOP_FIRST},
+	{.name = "volumes", .apply = job_volumes, .since = FEATURE_VOLUMES},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 

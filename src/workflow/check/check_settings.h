@@ -149,6 +149,9 @@ void job_avoid_old_nodes(const struct setting_context *context, struct job_setti
 /* The same for a setting of version 4. */
 void job_avoid_nodes_before_0_3(const struct setting_context *context);
 
+/* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
+void job_volumes(struct setting_context *context, const struct syntax_setting *setting);
+
 /* job_needs.c */
 void job_needs(struct setting_context *context, const struct syntax_setting *setting);
 

@@ -234,7 +234,7 @@ static void administrative_requests_are_audited(void **state)
 		if (type == NULL)
 			continue;
 		if (type->permission == PERMISSION_ADMIN && handler->audit.action == NULL &&
-		    number != BODY(CONTINUE_EXEC))
+		    number != BODY(CONTINUE_EXEC) && number != BODY(CONTINUE_VOLUME))
 			fail_msg("request %s needs .audit in src/node/api/handlers.c", type->name);
 		if (handler->audit.object == NULL)
 			continue;

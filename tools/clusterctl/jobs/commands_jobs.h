@@ -1,4 +1,4 @@
-/* The handlers of the commands listed under "Jobs". Include command.h instead of this file. */
+/* The handlers of the commands listed under "Jobs" and "Volumes". Include command.h instead of this file. */
 #ifndef CLUSTERCTL_COMMANDS_JOBS_H
 #define CLUSTERCTL_COMMANDS_JOBS_H
 
@@ -6,6 +6,7 @@ struct arguments;
 struct context;
 
 extern const struct command_topic commands_jobs;
+extern const struct command_topic commands_volumes;
 
 int run_submit(struct context *context, const struct arguments *arguments);
 int run_job_check(struct context *context, const struct arguments *arguments);
@@ -28,6 +29,11 @@ int run_job_resume(struct context *context, const struct arguments *arguments);
 int run_job_backfill(struct context *context, const struct arguments *arguments);
 int run_job_skipped(struct context *context, const struct arguments *arguments);
 int run_job_stop(struct context *context, const struct arguments *arguments);
+int run_volume_list(struct context *context, const struct arguments *arguments);
+int run_volume_export(struct context *context, const struct arguments *arguments);
+int run_volume_import(struct context *context, const struct arguments *arguments);
+int run_volume_forget(struct context *context, const struct arguments *arguments);
+int run_volume_delete(struct context *context, const struct arguments *arguments);
 int run_allocation_list(struct context *context, const struct arguments *arguments);
 int run_allocation_status(struct context *context, const struct arguments *arguments);
 int run_allocation_exec(struct context *context, const struct arguments *arguments);

@@ -30,6 +30,15 @@ static const char unhealthy_sql[] = "SELECT count(*) FROM (SELECT DISTINCT a.job
 				    " AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER)"
 				    " EXCEPT SELECT job_id, task FROM endpoint)";
 
+/* Those of them that cannot leave the node. A server of an earlier release lacks the table. */
+static const char bound_sql[] = "SELECT count(*) FROM (SELECT DISTINCT a.job, a.task FROM rollout AS r"
+				" CROSS JOIN job AS j ON j.id = r.job CROSS JOIN allocation AS a ON a.job = j.id"
+				" JOIN volume AS v ON v.job = j.name AND v.task = a.task"
+				" WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < j.count"
+				" AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER)"
+				" AND v.node = (SELECT name FROM node WHERE id = a.node)"
+				" EXCEPT SELECT job_id, task FROM endpoint)";
+
 struct drain {
 	struct context *context;
 	const char *name;
@@ -88,21 +97,25 @@ static int await_replacements(struct drain *drain)
 	const char *parameters[] = {buffer_string(&drain->node), first};
 	int code = 0;
 	snprintf(first, sizeof first, "%lld", drain->first_allocation);
+	long long bound = query_row(drain->context, bound_sql, parameters, 2, &row) == 0 ? row_number(&row, 0) : 0;
+	if (bound > 0)
+		fprintf(stderr, "%s: tasks that stay stopped because their volumes are on this node: %lld\n",
+		        drain->name, bound);
 	while (code == 0 && drain->first_allocation != 0) {
 		int asked = query_row(drain->context, unhealthy_sql, parameters, 2, &row);
 		if (asked != 0 && asked != ERR_INVALID) /* a server of the previous release lacks the tables */
 			code = report(drain->context);
-		if (row_number(&row, 0) == 0)
+		long long unhealthy = row_number(&row, 0) - bound;
+		if (unhealthy <= 0)
 			break;
 		if (client_clock(drain->context->client) >= drain->deadline_at) {
 			fprintf(stderr,
 			        "clusterctl: warning: the deadline has passed; service tasks without a healthy "
 			        "replacement: %lld\n",
-			        row_number(&row, 0));
+			        unhealthy);
 			break;
 		}
-		snprintf(progress, sizeof progress, "empty; replacements that are not healthy yet: %lld",
-		         row_number(&row, 0));
+		snprintf(progress, sizeof progress, "empty; replacements that are not healthy yet: %lld", unhealthy);
 		code = show_and_wait(drain, progress);
 	}
 	buffer_finish(&row);

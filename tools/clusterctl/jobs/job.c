@@ -233,11 +233,11 @@ static int print_counts(struct context *context, const char *const *parameters)
 		context, "Tasks by their newest attempt",
 		"SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running,"
 		" sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS "
-	        "completed,"
+		"completed,"
 		" sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost,"
 		" coalesce((SELECT count(*) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER)), 0) AS waiting,"
 		" (SELECT min(due_ms) FROM job_task AS t WHERE t.job = CAST(?1 AS INTEGER) AND due_ms > 0) AS "
-	        "next_attempt_ms"
+		"next_attempt_ms"
 		" FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " WITH_RUNS
 		" GROUP BY job, task) HAVING count(*) > 0",
 		parameters);
@@ -249,7 +249,7 @@ static int print_tasks(struct context *context, const char *const *parameters)
 	return print_part(
 		context, "Newest attempts",
 		"SELECT a.id, a.job, a.task, a.attempt, coalesce(n.name, a.node) AS node, a.state, a.healthy, "
-	        "a.exit_code,"
+		"a.exit_code,"
 		" a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
 		" LEFT JOIN node AS n ON n.id = a.node WHERE a.id IN"
 		" (SELECT max(a.id) FROM allocation AS a WHERE " WITH_RUNS " GROUP BY a.job, a.task)"
@@ -263,14 +263,14 @@ static int print_events(struct context *context, const char *const *parameters)
 	return print_part(
 		context, "Newest events",
 		"SELECT e.time_ms, e.event, a.task, a.attempt, a.id AS allocation, coalesce(n.name, a.node) AS node, "
-	        "CASE"
+		"CASE"
 		" e.event WHEN a.state THEN coalesce(a.error, CASE WHEN a.exit_signal > 0 THEN 'signal ' || "
-	        "a.exit_signal"
+		"a.exit_signal"
 		" WHEN a.exit_code >= 0 THEN 'exit code ' || a.exit_code END, '') ELSE '' END AS detail FROM"
 		" (SELECT id, placed_ms AS time_ms, 'placed' AS event, 0 AS rank FROM allocation AS a WHERE " WITH_RUNS
 		" UNION ALL SELECT id, started_ms, 'started', 1 FROM allocation AS a WHERE " WITH_RUNS
 		" AND started_ms IS NOT NULL UNION ALL SELECT id, finished_ms, state, 2 FROM allocation AS a "
-	        "WHERE " WITH_RUNS " AND finished_ms IS NOT NULL) AS e JOIN allocation AS a ON a.id = e.id"
+		"WHERE " WITH_RUNS " AND finished_ms IS NOT NULL) AS e JOIN allocation AS a ON a.id = e.id"
 		" LEFT JOIN node AS n ON n.id = a.node ORDER BY e.time_ms DESC, e.id DESC, e.rank DESC LIMIT 12",
 		parameters);
 }
@@ -339,6 +339,8 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 		explain(context, job.id);
 	if (code == EXIT_DONE)
 		code = print_schedule(context, &job);
+	if (code == EXIT_DONE)
+		code = print_volumes(context, &job);
 	if (code == EXIT_DONE)
 		code = print_workflow_runs(context, parameters);
 	if (code == EXIT_DONE)

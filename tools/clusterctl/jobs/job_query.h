@@ -24,6 +24,8 @@ const char *row_text(const struct buffer *row, size_t column, struct buffer *ret
 
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
+/* volume.c: prints the job's volumes for `job status`. */
+int print_volumes(struct context *context, const struct job_ref *job);
 /* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */
 int print_schedule(struct context *context, const struct job_ref *job);
 /* job_rollout.c: prints the rollout for `job status`, if the job has one. */

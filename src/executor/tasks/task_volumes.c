@@ -1,0 +1,110 @@
+/* Gives a task its volumes. A sandbox mounts them; without one, they are symbolic links in the working directory.
+ * A volume that the cluster knows to exist is never created again: the task waits until its directory is back. */
+#include "base/log.h"
+#include "base/memory.h"
+#include "executor/tasks/allocations_internal.h"
+#include "executor/tasks/volume_files.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define RETRY_MS 1000
+
+static char *path_of(const struct task *task, const struct allocation_order *order, uint32_t index)
+{
+	return volume_path(task->allocations->options.volume_directory, order->job_name, order->volumes[index].name,
+	                   order->task);
+}
+
+bool allocations_use_volumes(const struct allocations *allocations, struct slice job, uint32_t index)
+{
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		if (task->supervised != NULL && task->facts.task == index && slice_equal(task->facts.volume_job, job))
+			return true;
+	}
+	return false;
+}
+
+static void try_again(void *context)
+{
+	task_files_moved(context, NULL);
+}
+
+/* Sets the task's text, which reaches the leader with its next report. */
+static bool is_missing(struct task *task, const struct allocation_order *order)
+{
+	bool logged = task->text[0] != '\0';
+	task->text[0] = '\0';
+	for (uint32_t i = 0; i < order->volume_count && task->text[0] == '\0'; i++) {
+		char *path = path_of(task, order, i);
+		if ((order->created_volumes >> i & 1) != 0 && !volume_exists(path))
+			snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_MISSING "%s", path);
+		mem_free(path);
+	}
+	if (task->text[0] != '\0' && !logged)
+		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task, SLICE_ARGS(order->job_name),
+		          task->text);
+	return task->text[0] != '\0';
+}
+
+bool task_volumes_wait(struct task *task)
+{
+	struct allocations *allocations = task->allocations;
+	const struct allocation_order *order = &task->hold->order;
+	if (order->volume_count == 0 ||
+	    (!is_missing(task, order) && !allocations_use_volumes(allocations, order->job_name, order->task)))
+		return false;
+	task_starts_done(allocations->starts, &task->start);
+	if (task->again == NULL)
+		task->again = loop_timer_create(allocations->loop, try_again, task);
+	loop_timer_set(task->again, loop_now(allocations->loop) + RETRY_MS);
+	return true;
+}
+
+static int link_volume(const char *volume, const char *work, struct slice path, struct error *error)
+{
+	char *name = mem_format("%s/%.*s", work, SLICE_ARGS(path));
+	for (char *slash = strchr(name + strlen(work) + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		mkdir(name, 0755); /* if this fails, so does the link */
+		*slash = '/';
+	}
+	int code = symlink(volume, name) == 0 ? 0
+	                                      : error_set(error, ERR_IO, "cannot create %s: %s", name, strerror(errno));
+	mem_free(name);
+	return code;
+}
+
+int task_volumes_install(const struct task *task, const struct allocation_order *order, const char *work,
+                         struct error *error)
+{
+	int code = 0;
+	for (uint32_t i = 0; i < order->volume_count && code == 0; i++) {
+		char *path = path_of(task, order, i);
+		if ((order->created_volumes >> i & 1) == 0 && (code = volume_create(path, error)) != 0)
+			error_prefix(error, "no volume in the node's volume-dir");
+		if (code == 0 && !task->facts.isolation.sandbox)
+			code = link_volume(path, work, order->volumes[i].path, error);
+		mem_free(path);
+	}
+	return code;
+}
+
+struct isolation_paths task_volumes_mounts(const struct task *task, const struct allocation_order *order,
+                                           struct arena *arena)
+{
+	struct slice *pairs = arena_alloc(arena, (2 * (size_t)order->volume_count + 1) * sizeof *pairs);
+	size_t count = 0;
+	for (uint32_t i = 0; i < order->volume_count; i++) {
+		struct slice path = order->volumes[i].path;
+		char *source = path_of(task, order, i);
+		char *relative = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(path));
+		pairs[count++] = slice_of(arena_string(arena, slice_of(source)));
+		pairs[count++] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
+		mem_free(relative);
+		mem_free(source);
+	}
+	return (struct isolation_paths){pairs, count};
+}

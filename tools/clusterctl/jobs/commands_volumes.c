@@ -1,0 +1,65 @@
+/* The commands listed under "Volumes". Help, completion, the manual page and the reference come from this table. */
+#include "command.h"
+
+/* clang-format off */
+#define TASK {"--task", NULL, "N", "the task's number (default 0)"}
+/* clang-format on */
+
+static const struct command_line commands[] = {
+	{
+		.words = "volume list",
+		.usage = "[JOB]",
+		.summary = "list volumes with their nodes and sizes",
+		.example = "clusterctl volume list db",
+		.values_max = 1,
+		.run = run_volume_list,
+	},
+	{
+		.words = "volume export",
+		.usage = "JOB NAME",
+		.summary = "write a volume to standard output as a tar archive",
+		.example = "clusterctl volume export db data >data.tar",
+		.values_min = 2,
+		.values_max = 2,
+		.flags =
+			{
+				TASK,
+				{"--node", NULL, "NAME", "read the copy on this node (default: the volume's node)"},
+				{"--live", NULL, NULL, "export while the task runs; the copy may be inconsistent"},
+			},
+		.run = run_volume_export,
+	},
+	{
+		.words = "volume import",
+		.usage = "JOB NAME",
+		.summary = "create a volume from a tar archive on standard input; its task then runs on that node",
+		.example = "clusterctl volume import db data --node node2 <data.tar",
+		.values_min = 2,
+		.values_max = 2,
+		.flags = {TASK, {"--node", NULL, "NAME", "the node that gets it (default: the volume's node)"}},
+		.run = run_volume_import,
+	},
+	{
+		.words = "volume forget",
+		.usage = "JOB NAME",
+		.summary = "give up a volume that is lost, so that its task starts empty on any node; deletes no file",
+		.example = "clusterctl volume forget db data",
+		.values_min = 2,
+		.values_max = 2,
+		.flags = {TASK},
+		.run = run_volume_forget,
+	},
+	{
+		.words = "volume delete",
+		.usage = "JOB NAME",
+		.summary = "delete a volume that no job uses, with all its files",
+		.example = "clusterctl volume delete db data",
+		.values_min = 2,
+		.values_max = 2,
+		.flags = {TASK,
+                          {"--node", NULL, "NAME", "delete the copy that a move or `volume forget` left on this node"}},
+		.run = run_volume_delete,
+	},
+};
+
+const struct command_topic commands_volumes = {"Volumes", commands, sizeof commands / sizeof commands[0]};

@@ -1,0 +1,305 @@
+/* The `volume` commands. The catalog says where a volume is, and that node handles its files. An import is recorded
+ * only after its files are complete, and a deletion before its files go, so a task never finds half a volume. */
+#include "job_query.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "wire/listings.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
+#define PIECE_SIZE (1U << 20)
+
+static const char where_sql[] =
+	"SELECT v.node, coalesce(nullif(?4, ''), v.node) AS wanted,"
+	" (SELECT max(id) FROM node WHERE name = coalesce(nullif(?4, ''), v.node) AND state = 'alive'), v.in_use"
+	" FROM (SELECT 1) LEFT JOIN (" VOLUME_LISTING
+	") AS v ON v.job = ?1 AND v.name = ?2 AND v.task = CAST(?3 AS INTEGER)";
+
+struct volume {
+	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if that node is not alive */
+	struct buffer home;                /* the node that the catalog names; may be empty */
+	struct buffer node;                /* the node to work on: that of --node, or else the home */
+	bool in_use;
+};
+
+typedef int volume_command(struct context *context, struct volume *volume, const struct arguments *arguments);
+
+static int with_volume(struct context *context, const struct arguments *arguments, const char *node,
+                       volume_command *run)
+{
+	struct volume volume = {.files = CLUSTERD__WIRE__VOLUME_FILES__INIT};
+	struct buffer row = BUFFER_EMPTY;
+	const char *task = flag_value(arguments, "--task") != NULL ? flag_value(arguments, "--task") : "0";
+	const char *parameters[] = {arguments->values[0], arguments->values[1], task, node != NULL ? node : ""};
+	uint64_t index;
+	if (!parse_number(task, "the task number", &index) || !check_text(parameters[0], "the job name") ||
+	    !check_text(parameters[1], "the volume name") || !check_text(parameters[3], "the node name"))
+		return EXIT_USAGE;
+	if (index > UINT32_MAX) {
+		fprintf(stderr, "clusterctl: there is no task %s\n", task);
+		return EXIT_USAGE;
+	}
+	int code = need_client(context);
+	if (code == 0 && query_row(context, where_sql, parameters, 4, &row) != 0)
+		code = report(context);
+	volume.files.job = (char *)(uintptr_t)parameters[0];
+	volume.files.name = (char *)(uintptr_t)parameters[1];
+	volume.files.task = (uint32_t)index;
+	volume.files.node = (uint64_t)row_number(&row, 2);
+	volume.in_use = row_number(&row, 3) != 0;
+	row_text(&row, 0, &volume.home);
+	row_text(&row, 1, &volume.node);
+	if (code == 0)
+		code = run(context, &volume, arguments);
+	buffer_finish(&volume.node);
+	buffer_finish(&volume.home);
+	buffer_finish(&row);
+	return code;
+}
+
+static int need_node(struct context *context, struct volume *volume)
+{
+	if (volume->files.node != 0) {
+		if (!context->timeout_given)
+			client_set_timeout(context->client, MSEC_NEVER); /* syncing or deleting many files takes long */
+		return 0;
+	}
+	if (volume->node.size == 0)
+		error_set(
+			&context->error, ERR_NOT_FOUND,
+			"task %u of job %s has no volume %s; see `clusterctl volume list`, or name a node with --node",
+			volume->files.task, volume->files.job, volume->files.name);
+	else
+		error_set(&context->error, ERR_NOT_FOUND,
+		          "there is no live node named %s; see `clusterctl node status`", buffer_string(&volume->node));
+	return report(context);
+}
+
+static bool is_at_home(const struct volume *volume)
+{
+	return slice_equal(buffer_slice(&volume->home), buffer_slice(&volume->node));
+}
+
+static int change(struct context *context, const struct volume *volume, bool only_unused, const char *move_to)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ChangeVolume body = CLUSTERD__WIRE__CHANGE_VOLUME__INIT;
+	body.job = volume->files.job;
+	body.name = volume->files.name;
+	body.task = volume->files.task;
+	body.only_unused = only_unused;
+	body.move_to = (char *)(uintptr_t)move_to;
+	request.body_case = BODY(CHANGE_VOLUME);
+	request.change_volume = &body;
+	return ask_simple(context, &request, SLICE(""));
+}
+
+/* Returns an ERR_ code. `ret_number`: the size or the transfer's id, if the response has one. */
+static int ask_node(struct context *context, Clusterd__Wire__VolumeFiles *files, uint32_t action, long long *ret_number)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	struct reply reply;
+	struct slice number;
+	files->action = action;
+	request.body_case = action == ACTION(MEASURE) ? BODY(MEASURE_VOLUME) : BODY(BEGIN_VOLUME);
+	request.begin_volume = files; /* the two share a union */
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	if (code != 0)
+		return code;
+	if (reply.payload.size != 0 &&
+	    json_member(reply.payload, action == ACTION(MEASURE) ? SLICE("bytes") : SLICE("transfer"), &number))
+		json_integer(number, 0, INT64_MAX, ret_number);
+	reply_finish(&reply);
+	return 0;
+}
+
+/* Copies the node's stream to stdout, or stdin to the node. An empty piece ends it. */
+static int transfer(struct context *context, struct volume *volume, uint32_t action)
+{
+	static char input[PIECE_SIZE];
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ContinueVolume body = CLUSTERD__WIRE__CONTINUE_VOLUME__INIT;
+	long long id = 0;
+	size_t size;
+	if (ask_node(context, &volume->files, action, &id) != 0)
+		return report(context);
+	body.node = volume->files.node;
+	body.transfer = (uint64_t)id;
+	request.body_case = BODY(CONTINUE_VOLUME);
+	request.continue_volume = &body;
+	do {
+		struct reply reply;
+		size = action == ACTION(IMPORT) ? fread(input, 1, sizeof input, stdin) : 0;
+		if (ferror(stdin))
+			break;
+		if (client_ask(context->client, &request, (struct slice){input, size}, &reply, &context->error) != 0)
+			return report(context);
+		if (action == ACTION(EXPORT) && reply.payload.size != 0)
+			size = fwrite(reply.payload.data, 1, reply.payload.size, stdout);
+		reply_finish(&reply);
+		body.offset += size;
+	} while (size != 0 && !ferror(stdout));
+	if (!ferror(stdin) && !ferror(stdout) && fflush(stdout) == 0)
+		return EXIT_DONE;
+	fprintf(stderr, "clusterctl: cannot %s the archive: %s\n", ferror(stdin) ? "read" : "write", strerror(errno));
+	return EXIT_FAILED;
+}
+
+static bool is_redirected(int file)
+{
+	if (!isatty(file))
+		return true;
+	fprintf(stderr, "clusterctl: the archive is a tar stream; redirect standard %s\n",
+	        file == STDIN_FILENO ? "input" : "output");
+	return false;
+}
+
+static int export_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
+{
+	volume->files.live = flag_value(arguments, "--live") != NULL;
+	int code = is_redirected(STDOUT_FILENO) ? need_node(context, volume) : EXIT_USAGE;
+	return code != 0 ? code : transfer(context, volume, ACTION(EXPORT));
+}
+
+static int import_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
+{
+	(void)arguments;
+	int code = is_redirected(STDIN_FILENO) ? need_node(context, volume) : EXIT_USAGE;
+	if (code == 0 && volume->in_use && !is_at_home(volume)) {
+		fprintf(stderr, "clusterctl: the task is running on %s; stop its job first\n",
+		        buffer_string(&volume->home));
+		return EXIT_FAILED;
+	}
+	if (code == 0)
+		code = transfer(context, volume, ACTION(IMPORT));
+	if (code == 0)
+		code = change(context, volume, false, buffer_string(&volume->node));
+	if (code == 0 && volume->home.size != 0 && !is_at_home(volume))
+		fprintf(stderr,
+		        "The previous copy is still on %s. Remove it with `clusterctl volume delete %s %s --task %u "
+		        "--node %s`.\n",
+		        buffer_string(&volume->home), volume->files.job, volume->files.name, volume->files.task,
+		        buffer_string(&volume->home));
+	return code;
+}
+
+static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
+{
+	long long unused;
+	(void)arguments;
+	int code = need_node(context, volume);
+	if (code == 0 && is_at_home(volume))
+		code = change(context, volume, true, "");
+	if (code != 0)
+		return code;
+	code = ask_node(context, &volume->files, ACTION(DELETE), &unused);
+	if (code == 0 ||
+	    (code == ERR_NOT_FOUND && is_at_home(volume) && strstr(context->error.text, "missing") != NULL))
+		return EXIT_DONE;
+	code = report(context);
+	if (is_at_home(volume))
+		fprintf(stderr, "The volume is no longer listed. To delete its files, repeat this with --node %s.\n",
+		        buffer_string(&volume->node));
+	return code;
+}
+
+static int forget_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
+{
+	(void)arguments;
+	return change(context, volume, false, "");
+}
+
+int run_volume_export(struct context *context, const struct arguments *arguments)
+{
+	return with_volume(context, arguments, flag_value(arguments, "--node"), export_volume);
+}
+
+int run_volume_import(struct context *context, const struct arguments *arguments)
+{
+	return with_volume(context, arguments, flag_value(arguments, "--node"), import_volume);
+}
+
+int run_volume_delete(struct context *context, const struct arguments *arguments)
+{
+	return with_volume(context, arguments, flag_value(arguments, "--node"), delete_volume);
+}
+
+int run_volume_forget(struct context *context, const struct arguments *arguments)
+{
+	return with_volume(context, arguments, NULL, forget_volume);
+}
+
+static void write_volume(struct context *context, struct slice cells, struct json_writer *json)
+{
+	Clusterd__Wire__VolumeFiles files = CLUSTERD__WIRE__VOLUME_FILES__INIT;
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer texts[3] = {0};
+	long long bytes = -1;
+	buffer_append_slice(&row, cells);
+	files.job = (char *)(uintptr_t)row_text(&row, 0, &texts[0]);
+	files.name = (char *)(uintptr_t)row_text(&row, 1, &texts[1]);
+	files.task = (uint32_t)row_number(&row, 2);
+	files.node = (uint64_t)row_number(&row, 4);
+	int code = files.node != 0 ? ask_node(context, &files, ACTION(MEASURE), &bytes) : ERR_IO;
+	const char *absent = row_number(&row, 6) != 0 ? "missing" : "new";
+	const char *present = row_number(&row, 5) != 0 ? "in use" : "unused";
+	json_begin_object(json, NULL);
+	json_write_string(json, "job", files.job);
+	json_write_string(json, "name", files.name);
+	json_write_uint(json, "task", files.task);
+	json_write_string(json, "node", row_text(&row, 3, &texts[2]));
+	json_write_string(json, "state", code == 0 ? present : code == ERR_NOT_FOUND ? absent : "unreachable");
+	if (bytes >= 0)
+		json_write_int(json, "bytes", bytes);
+	else
+		json_write_null(json, "bytes");
+	json_end_object(json);
+	for (size_t i = 0; i < 3; i++)
+		buffer_finish(&texts[i]);
+	buffer_finish(&row);
+}
+
+int run_volume_list(struct context *context, const struct arguments *arguments)
+{
+	const char *job = arguments->value_count > 0 ? arguments->values[0] : "";
+	struct buffer list = BUFFER_EMPTY;
+	struct json_writer json = {.out = &list};
+	struct json_iterator rows;
+	struct slice key;
+	struct slice row;
+	struct reply reply;
+	int code = ask_query(context,
+	                     "SELECT job, name, task, node, node_id, in_use, created FROM (" VOLUME_LISTING ")"
+	                     " WHERE ?1 IN ('', job) ORDER BY job, name, task",
+	                     &job, 1, &reply);
+	if (code != 0)
+		return code;
+	struct buffer all = BUFFER_EMPTY; /* the reply does not outlast the next request */
+	buffer_append_slice(&all, reply.payload);
+	reply_finish(&reply);
+	json_begin_array(&json, NULL);
+	for (json_iterate(&rows, buffer_slice(&all)); json_next(&rows, &key, &row);)
+		write_volume(context, row, &json);
+	json_end_array(&json);
+	output_objects_report(context->form, buffer_slice(&list), stdout);
+	buffer_finish(&all);
+	buffer_finish(&list);
+	return EXIT_DONE;
+}
+
+/* A server of an earlier release lacks the table, so an error is not reported. */
+int print_volumes(struct context *context, const struct job_ref *job)
+{
+	static const char sql[] = "SELECT name, task, node FROM volume WHERE job ="
+				  " (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER)) ORDER BY task, name LIMIT 40";
+	const char *parameters[] = {job->text};
+	struct buffer row = BUFFER_EMPTY;
+	bool any = query_row(context, sql, parameters, 1, &row) == 0 && row.size != 0;
+	buffer_finish(&row);
+	return any ? print_part(context, "Volumes", sql, parameters) : EXIT_DONE;
+}
