@@ -27,6 +27,21 @@ bool span_is(struct span span, const char *text)
 	return span_compare(span, (struct span){text, strlen(text)}) == 0;
 }
 
+uint64_t hash_mix(uint64_t value)
+{
+	value = (value ^ value >> 30) * 0xBF58476D1CE4E5B9u;
+	value = (value ^ value >> 27) * 0x94D049BB133111EBu;
+	return value ^ value >> 31;
+}
+
+uint64_t span_hash(struct span span)
+{
+	uint64_t hash = 0xCBF29CE484222325u;
+	for (size_t i = 0; i < span.size; i++)
+		hash = (hash ^ (unsigned char)span.data[i]) * 0x100000001B3u;
+	return hash_mix(hash);
+}
+
 struct span bytes_span(const struct bytes *bytes)
 {
 	return (struct span){bytes->data != NULL ? bytes->data : "", bytes->size};

@@ -30,6 +30,9 @@ struct reader {
 void *allocate(size_t size);
 int span_compare(struct span left, struct span right);
 bool span_is(struct span span, const char *text);
+/* Hashes are stored and are compared between nodes, so these two cannot change. */
+uint64_t hash_mix(uint64_t value);
+uint64_t span_hash(struct span span);
 
 struct span bytes_span(const struct bytes *bytes);
 void bytes_finish(struct bytes *bytes);

@@ -1,94 +1,139 @@
-/* Chooses the nodes for a consistency level. The node's selector counts quorums over the live members, so that an
- * isolated node would be a quorum by itself. The store also counts the members that have failed, and adds nodes to the
- * selector's choice or reports that there are too few. */
-#include "store.h"
+/* Consistency levels. A level is a number of copies that is required in each of one or more groups of replicas: the
+ * whole roster, or a data centre. Replicas that are down count towards the size of their group. */
+#include "levels.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-struct choice {
-	const char *level;
-	struct clusterd_node self;
-	struct clusterd_node *nodes;
-	size_t count;
-	struct bytes *ids;
+#define EVERYWHERE SIZE_MAX
+
+static const char *const names[] = {"none", "one", "two", "three", "quorum", "local_quorum", "each_quorum", "all"};
+
+/* All three include this node, if it is in the group. */
+struct tally {
+	size_t required;
+	size_t done;
+	size_t expected; /* done, or being asked */
 };
 
-static bool is_chosen(const struct choice *choice, uint64_t id)
+int level_parse(struct level *level, const char *name, struct clusterd_error *error)
 {
-	const uint64_t *ids = (const void *)choice->ids->data;
-	for (size_t i = 0; i < choice->ids->size / sizeof id; i++)
-		if (ids[i] == id)
-			return true;
-	return id == choice->self.id;
+	for (level->kind = LEVEL_NONE; level->kind <= LEVEL_ALL; level->kind++)
+		if (strcmp(name, names[level->kind]) == 0)
+			return 0;
+	return clusterd_error_set(
+		error, CLUSTERD_ERR_INVALID,
+		"invalid level \"%s\"; use none, one, two, three, quorum, local_quorum, each_quorum or all", name);
 }
 
-static bool is_in(const struct clusterd_node *node, const char *datacenter)
+void level_begin(struct level *level, const struct roster *roster, size_t draw)
 {
-	return datacenter == NULL || strcmp(node->datacenter, datacenter) == 0;
-}
-
-/* Extends the choice to a majority, or all, of the members of a data centre (NULL: of the cluster). */
-static int complete(struct choice *choice, const char *datacenter, bool all, struct clusterd_error *error)
-{
-	size_t members = 0;
-	size_t chosen = 0;
-	for (size_t i = 0; i < choice->count; i++) {
-		if (is_in(&choice->nodes[i], datacenter)) {
-			members++;
-			chosen += is_chosen(choice, choice->nodes[i].id);
-		}
-	}
-	size_t required = all ? members : members / 2 + 1;
-	for (size_t i = 0; i < choice->count && chosen < required; i++) {
-		const struct clusterd_node *node = &choice->nodes[i];
-		if (node->live && is_in(node, datacenter) && !is_chosen(choice, node->id)) {
-			bytes_append(choice->ids, &node->id, sizeof node->id);
-			chosen++;
-		}
-	}
-	if (chosen >= required)
-		return 0;
-	bool named = datacenter != NULL && datacenter[0] != '\0';
-	return clusterd_error_set(error, CLUSTERD_ERR_BUSY, "level %s needs %zu nodes%s%s, but only %zu are alive",
-	                          choice->level, required, named ? " in data centre " : "", named ? datacenter : "",
-	                          chosen);
-}
-
-static int complete_each(struct choice *choice, struct clusterd_error *error)
-{
-	int code = 0;
-	for (size_t i = 0; i < choice->count && code == 0; i++) {
-		size_t first = 0;
-		while (!is_in(&choice->nodes[first], choice->nodes[i].datacenter))
-			first++;
-		if (first == i)
-			code = complete(choice, choice->nodes[i].datacenter, false, error);
-	}
-	return code;
-}
-
-int level_select(struct clusterd_extension *extension, const char *level, struct bytes *ids,
-                 struct clusterd_error *error)
-{
-	uint64_t *selected;
 	size_t count;
-	int code = clusterd_extension_select(extension, level, &selected, &count, error);
-	if (code != 0)
-		return code;
-	bytes_append(ids, selected, count * sizeof *selected);
-	clusterd_free(selected);
+	const struct member *members = roster_members(roster, &count);
+	const struct member *self = roster_find(roster, roster->self);
+	const char **datacenters = allocate((count + 1) * sizeof *datacenters);
+	level_finish(level);
+	level->candidates = allocate(count * sizeof *level->candidates);
+	datacenters[level->datacenters++] = self != NULL ? self->datacenter : "";
+	/* The numbered levels prefer other data centres, which the first pass lists. */
+	bool remote_first = level->kind <= LEVEL_THREE;
+	for (size_t i = 0; count != 0 && i < 2 * count; i++) {
+		const struct member *member = &members[(draw % count + i) % count];
+		bool early = remote_first && strcmp(member->datacenter, datacenters[0]) != 0;
+		if (member == self || !roster_counts(roster, member) || early != (i < count))
+			continue;
+		size_t at = 0;
+		while (at < level->datacenters && strcmp(datacenters[at], member->datacenter) != 0)
+			at++;
+		if (at == level->datacenters)
+			datacenters[level->datacenters++] = member->datacenter;
+		level->candidates[level->count++] = (struct candidate){
+			.id = member->id, .datacenter = at, .state = member->live ? CANDIDATE_IDLE : CANDIDATE_DOWN};
+	}
+	free((void *)datacenters);
+}
 
-	struct choice choice = {.level = level, .ids = ids};
-	clusterd_extension_self(extension, &choice.self);
-	choice.nodes = clusterd_extension_nodes(extension, &choice.count);
-	if (strcmp(level, "all") == 0)
-		code = complete(&choice, NULL, true, error);
-	else if (strcmp(level, "quorum") == 0)
-		code = complete(&choice, NULL, false, error);
-	else if (strcmp(level, "local_quorum") == 0)
-		code = complete(&choice, choice.self.datacenter, false, error);
-	else if (strcmp(level, "each_quorum") == 0)
-		code = complete_each(&choice, error);
-	clusterd_free(choice.nodes);
-	return code;
+static size_t group_count(const struct level *level)
+{
+	return level->kind == LEVEL_EACH ? level->datacenters : 1;
+}
+
+static size_t group_at(const struct level *level, size_t index)
+{
+	return level->kind == LEVEL_EACH || level->kind == LEVEL_LOCAL ? index : EVERYWHERE;
+}
+
+static bool is_in(const struct candidate *candidate, size_t group)
+{
+	return candidate->state != CANDIDATE_EXCLUDED && (group == EVERYWHERE || candidate->datacenter == group);
+}
+
+static struct tally count_group(const struct level *level, size_t group)
+{
+	size_t members = group == EVERYWHERE || group == 0;
+	struct tally tally = {0, members, members};
+	for (size_t i = 0; i < level->count; i++) {
+		enum candidate_state state = level->candidates[i].state;
+		if (!is_in(&level->candidates[i], group))
+			continue;
+		members++;
+		tally.done += state == CANDIDATE_DONE;
+		tally.expected += state == CANDIDATE_DONE || state == CANDIDATE_CHOSEN || state == CANDIDATE_ASKED;
+	}
+	if (level->kind <= LEVEL_THREE)
+		tally.required = (size_t)level->kind + 1;
+	else
+		tally.required = level->kind == LEVEL_ALL || members == 0 ? members : members / 2 + 1;
+	return tally;
+}
+
+void level_choose(struct level *level, bool eager)
+{
+	for (size_t index = 0; index < group_count(level); index++) {
+		size_t group = group_at(level, index);
+		struct tally tally = count_group(level, group);
+		size_t planned = eager ? tally.done : tally.expected;
+		for (size_t i = 0; i < level->count && planned < tally.required; i++) {
+			if (level->candidates[i].state == CANDIDATE_IDLE && is_in(&level->candidates[i], group)) {
+				level->candidates[i].state = CANDIDATE_CHOSEN;
+				planned += !eager;
+			}
+		}
+	}
+}
+
+static const char *datacenter_name(const struct level *level, const struct roster *roster, size_t group)
+{
+	const struct member *member = group == 0 ? roster_find(roster, roster->self) : NULL;
+	for (size_t i = 0; i < level->count && member == NULL; i++)
+		if (level->candidates[i].datacenter == group)
+			member = roster_find(roster, level->candidates[i].id);
+	return member != NULL ? member->datacenter : "";
+}
+
+int level_check(const struct level *level, const struct roster *roster, struct clusterd_error *error)
+{
+	if (level->kind >= LEVEL_QUORUM && roster->damaged)
+		return clusterd_error_set(error, CLUSTERD_ERR_BUSY,
+		                          "the list of replicas is damaged; start another replica, or delete the file "
+		                          "extensions/store/replicas and load the store again");
+	for (size_t index = 0; index < group_count(level); index++) {
+		size_t group = group_at(level, index);
+		struct tally tally = count_group(level, group);
+		if (tally.done >= tally.required)
+			continue;
+		const char *datacenter = datacenter_name(level, roster, group);
+		return clusterd_error_set(error, CLUSTERD_ERR_BUSY,
+		                          "level %s needs %zu nodes%s%s, but only %zu are alive and run the store "
+		                          "(see `clusterctl store replicas`)",
+		                          names[level->kind], tally.required,
+		                          datacenter[0] != '\0' ? " in data centre " : "", datacenter, tally.done);
+	}
+	return 0;
+}
+
+void level_finish(struct level *level)
+{
+	free(level->candidates);
+	*level = (struct level){.kind = level->kind};
 }

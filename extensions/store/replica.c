@@ -9,7 +9,19 @@
 #define FILE_FORMAT 1
 #define PURGE_BATCH 10000
 
-enum statement { FIND, SCAN, SCAN_ALL, STORE, EXPIRED, REMOVE, LOAD_STATE, SAVE_STATE, STATEMENT_COUNT };
+enum statement {
+	FIND,
+	SCAN,
+	SCAN_ALL,
+	STORE,
+	EXPIRED,
+	REMOVE,
+	LOAD_STATE,
+	SAVE_STATE,
+	LOAD_OWNER,
+	SAVE_OWNER,
+	STATEMENT_COUNT
+};
 
 #define VERSION_COLUMNS "name, timestamp, origin, deleted"
 
@@ -22,11 +34,14 @@ static const char *const statement_texts[STATEMENT_COUNT] = {
 	[REMOVE] = "DELETE FROM records WHERE bucket = ?1 AND name = ?2",
 	[LOAD_STATE] = "SELECT format, replica, summary FROM state",
 	[SAVE_STATE] = "REPLACE INTO state (rowid, format, replica, summary) VALUES (1, ?1, ?2, ?3)",
+	[LOAD_OWNER] = "SELECT node FROM owner",
+	[SAVE_OWNER] = "REPLACE INTO owner (rowid, node) VALUES (1, ?1)",
 };
 
 static const char schema[] =
 	"PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; BEGIN;"
 	"CREATE TABLE IF NOT EXISTS state (format INTEGER, replica INTEGER, summary BLOB);"
+	"CREATE TABLE IF NOT EXISTS owner (node INTEGER);"
 	"CREATE TABLE IF NOT EXISTS records (bucket INTEGER, name BLOB, timestamp INTEGER, origin INTEGER,"
 	" deleted INTEGER, value BLOB, UNIQUE (bucket, name));"
 	"CREATE INDEX IF NOT EXISTS tombstones ON records (timestamp) WHERE deleted; COMMIT";
@@ -44,25 +59,9 @@ struct replica {
 	uint64_t digests[BUCKETS];
 };
 
-/* Hashes are compared between nodes, so these functions cannot change. */
-static uint64_t mix(uint64_t value)
-{
-	value = (value ^ value >> 30) * 0xBF58476D1CE4E5B9u;
-	value = (value ^ value >> 27) * 0x94D049BB133111EBu;
-	return value ^ value >> 31;
-}
-
-static uint64_t hash_name(struct span name)
-{
-	uint64_t hash = 0xCBF29CE484222325u;
-	for (size_t i = 0; i < name.size; i++)
-		hash = (hash ^ (unsigned char)name.data[i]) * 0x100000001B3u;
-	return mix(hash);
-}
-
 uint32_t bucket_of(struct span name)
 {
-	return (uint32_t)(hash_name(name) % BUCKETS);
+	return (uint32_t)(span_hash(name) % BUCKETS);
 }
 
 int record_compare(const struct record *left, const struct record *right)
@@ -209,8 +208,9 @@ static bool next_record(struct replica *replica, sqlite3_stmt *statement, struct
 /* Adds a record to the digests and counts (+1), or removes it (-1). */
 static void account(struct replica *replica, const struct record *record, int change)
 {
-	uint64_t hash = hash_name(record->name);
-	replica->digests[hash % BUCKETS] ^= mix(mix(mix(hash + record->deleted) ^ record->timestamp) ^ record->origin);
+	uint64_t hash = span_hash(record->name);
+	replica->digests[hash % BUCKETS] ^= hash_mix(hash_mix(hash_mix(hash + record->deleted) ^ record->timestamp) ^
+	                                             record->origin);
 	*(record->deleted ? &replica->stats.tombstones : &replica->stats.keys) += change;
 }
 
@@ -234,9 +234,33 @@ static void raise_purged(struct replica *replica, uint64_t timestamp)
 	}
 }
 
+void replica_renew_id(struct replica *replica)
+{
+	uint64_t highest = replica_highest(replica);
+	replica->id = replica->config.new_id;
+	replica->config.new_id = hash_mix(replica->id);
+	advance(replica, replica->id, highest);
+}
+
+static void claim_file(struct replica *replica)
+{
+	sqlite3_stmt *statement = prepare(replica, LOAD_OWNER);
+	if (step(replica, statement)) {
+		if ((uint64_t)sqlite3_column_int64(statement, 0) == replica->config.node)
+			return;
+		replica_renew_id(replica);
+	}
+	statement = prepare(replica, SAVE_OWNER);
+	if (statement == NULL)
+		return;
+	sqlite3_bind_int64(statement, 1, (int64_t)replica->config.node);
+	step(replica, statement);
+	replica->changed = true;
+}
+
 static void load(struct replica *replica)
 {
-	replica->id = replica->config.new_id;
+	replica->id = hash_mix(~replica->config.new_id);
 	replica->summary.purged = replica->summary.vector.size = 0;
 	replica->stats.keys = replica->stats.tombstones = 0;
 	memset(replica->digests, 0, sizeof replica->digests);
@@ -250,6 +274,7 @@ static void load(struct replica *replica)
 			                   "%s is damaged or was written by a newer version", replica->config.path);
 	}
 	advance(replica, replica->id, 0);
+	claim_file(replica);
 	statement = prepare(replica, SCAN_ALL);
 	for (struct record record; next_record(replica, statement, &record);)
 		account(replica, &record, +1);
@@ -298,7 +323,27 @@ void replica_destroy(struct replica *replica)
 
 struct replica_stats replica_stats(const struct replica *replica)
 {
-	return replica->stats;
+	struct replica_stats stats = replica->stats;
+	const struct progress *own = replica->loaded ? summary_find(&replica->summary, replica->id) : NULL;
+	if (own != NULL) {
+		stats.id = replica->id;
+		stats.highest = own->timestamp;
+	}
+	return stats;
+}
+
+int replica_copy(struct replica *replica, const char *path, struct clusterd_error *error)
+{
+	replica_begin(replica);
+	if (replica_end(replica, error) != 0)
+		return error->code;
+	char *sql = sqlite3_mprintf("VACUUM INTO %Q", path);
+	if (sql == NULL)
+		abort();
+	execute(replica, sql);
+	sqlite3_free(sql);
+	*error = replica->failure;
+	return error->code;
 }
 
 void replica_begin(struct replica *replica)
@@ -397,6 +442,13 @@ void replica_observe(struct replica *replica, uint64_t timestamp)
 		             "a node has writes that are more than 60 s ahead of another's clock; correct the clocks");
 }
 
+void replica_pass(struct replica *replica, uint64_t timestamp)
+{
+	replica_observe(replica, timestamp);
+	if (!failed(replica))
+		advance(replica, replica->id, timestamp);
+}
+
 bool replica_wants(struct replica *replica, const struct record *record)
 {
 	struct record old;
@@ -447,6 +499,8 @@ static uint64_t purge_limit(const struct replica *replica)
 {
 	const struct replica_config *config = &replica->config;
 	uint64_t now = config->now(config->context);
+	if (earlier_by(summary_find(&replica->summary, replica->id)->timestamp, CLUSTERD_CLOCK_DRIFT_MS) > now)
+		return 0; /* The vector cannot be trusted until replica_rewind has run. */
 	uint64_t limit = earlier_by(now, config->retention_ms);
 	size_t count;
 	const struct progress *entries = summary_entries(&replica->summary, &count);
@@ -473,4 +527,57 @@ void replica_purge(struct replica *replica)
 		raise_purged(replica, record.timestamp);
 		step(replica, prepare_at(replica, REMOVE, bucket_of(record.name), record.name));
 	}
+}
+
+/* An entry from the future would cover writes that are yet to be made. */
+static void rewind_summary(struct replica *replica, uint64_t limit)
+{
+	size_t count;
+	struct progress *entries = summary_entries(&replica->summary, &count);
+	if (replica->summary.purged > limit)
+		replica->summary.purged = 0;
+	for (size_t i = 0; i < count; i++)
+		if (entries[i].timestamp > limit)
+			entries[i].timestamp = replica->summary.purged;
+	for (size_t i = 0; i < count; i++)
+		advance(replica, replica->id, entries[i].timestamp);
+	replica->changed = true;
+}
+
+/* The replica's own writes are repeated now. Those of others, whose clocks were wrong together with this one, get the
+ * lowest timestamp that is not purged: their owners repeat them, and this copy may be stale. */
+int64_t replica_rewind(struct replica *replica)
+{
+	uint64_t limit = replica->config.now(replica->config.context) + ((uint64_t)CLUSTERD_CLOCK_DRIFT_MS << 16);
+	if (failed(replica) || replica_highest(replica) <= limit)
+		return -1;
+	struct bytes names = {0};
+	struct bytes value = {0};
+	struct record record;
+	int64_t count = 0;
+	rewind_summary(replica, limit);
+	for (sqlite3_stmt *all = prepare(replica, SCAN_ALL); next_record(replica, all, &record);) {
+		if (record.timestamp > limit)
+			write_string(&names, record.name);
+		else
+			advance(replica, replica->id, record.timestamp);
+	}
+	for (struct reader reader = {.rest = bytes_span(&names)}; reader_has_more(&reader); count++) {
+		struct span name = read_string(&reader);
+		if (!replica_find(replica, name, true, &record))
+			break;
+		bytes_assign(&value, record.value);
+		record.name = name;
+		record.value = bytes_span(&value);
+		if (record.origin == replica->id) {
+			replica_write(replica, &record);
+		} else {
+			record.timestamp = replica->summary.purged + 1;
+			record.origin = replica->id;
+			put_record(replica, &record);
+		}
+	}
+	bytes_finish(&names);
+	bytes_finish(&value);
+	return count;
 }

@@ -44,7 +44,8 @@ struct progress {
 
 struct replica_config {
 	const char *path;         /* must outlive the replica */
-	uint64_t new_id;          /* random; the replica's id if the file is new */
+	uint64_t new_id;          /* random; the replica's id if the file is new or was another node's */
+	uint64_t node;            /* the id of the node that uses the file */
 	int64_t retention_ms;     /* a tombstone is kept at least this long */
 	int64_t max_retention_ms; /* and at most this long, even if a replica is absent; 0: no limit */
 	uint64_t (*now)(void *context);
@@ -53,6 +54,8 @@ struct replica_config {
 };
 
 struct replica_stats {
+	uint64_t id;      /* 0 until the file is open */
+	uint64_t highest; /* see replica_highest */
 	int64_t keys;
 	int64_t tombstones;
 	int64_t merged; /* records taken from other replicas since the start */
@@ -64,6 +67,8 @@ struct replica;
 struct replica *replica_create(const struct replica_config *config);
 void replica_destroy(struct replica *replica);
 struct replica_stats replica_stats(const struct replica *replica);
+/* Writes a consistent copy to a new file. */
+int replica_copy(struct replica *replica, const char *path, struct clusterd_error *error);
 
 /* The functions below run between replica_begin and replica_end. After the first failure they change nothing and find
  * nothing, and replica_end rolls back and returns that failure. Otherwise the changes are durable when it returns. */
@@ -96,6 +101,13 @@ void replica_introduce(struct replica *replica, uint64_t origin);
 void replica_adopt(struct replica *replica, const struct summary *summary);
 /* Purges a bounded number of tombstones. */
 void replica_purge(struct replica *replica);
+/* Makes later local writes supersede a timestamp. Fails the transaction like replica_observe. */
+void replica_pass(struct replica *replica, uint64_t timestamp);
+/* Replaces the timestamps that are too far ahead of the clock, which the caller knows to be right. Returns the number
+ * of records that it changed, or -1 if the replica was not ahead. */
+int64_t replica_rewind(struct replica *replica);
+/* Continues under `new_id`. Two replicas with one id would each claim to have seen the writes of the other. */
+void replica_renew_id(struct replica *replica);
 
 uint32_t bucket_of(struct span name);
 /* Orders two versions of a key. */

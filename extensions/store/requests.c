@@ -2,7 +2,11 @@
  * by its value in a put. The reply to a get has the key and the value of each key that exists.
  *
  * A write is stored locally and then pushed to the nodes of its level. A read merges the records of those nodes into
- * the local replica and then reads that. */
+ * the local replica and then reads that. If a node fails or is slow, others are asked.
+ *
+ * A node whose clock is ahead may hold an earlier write with a higher timestamp. It says so in its reply, and the write
+ * is then made once more, above that timestamp. Whatever still supersedes it after that was concurrent with it. */
+#include "levels.h"
 #include "store.h"
 
 #include <ctype.h>
@@ -11,6 +15,7 @@
 
 #define BATCH_MAX 1000
 #define REQUEST_MAX (768u << 10) /* leaves room for the keyspace and version of each record in a push */
+#define PATIENCE_DIVISOR 5       /* after this part of the timeout, all remaining nodes are asked */
 
 enum method { METHOD_PUT, METHOD_GET, METHOD_DELETE, METHOD_COUNT };
 
@@ -20,17 +25,18 @@ struct request {
 	struct work *work; /* its input is the request */
 	uint64_t call;
 	enum method method;
-	char level[32];
+	char level_name[32];
 	struct span keyspace;
 	struct reader items;
-	struct bytes targets; /* node ids */
-	size_t pending;       /* targets that have not finished */
-	struct clusterd_error level_error;
-};
 
-struct target {
-	struct request *request;
-	uint64_t node;
+	struct level level;
+	struct bytes message; /* for the other nodes */
+	struct clusterd_timer *timer;
+	bool eager;
+	size_t merging;                /* replies on the worker thread */
+	struct clusterd_error failure; /* the first of another node */
+	uint64_t superseded_at;        /* the highest timestamp that beat the write */
+	bool repeated;
 };
 
 static int check_name(struct span name, const char *what, size_t limit, struct clusterd_error *error)
@@ -47,8 +53,8 @@ static int parse(struct request *request, struct clusterd_error *error)
 {
 	struct reader reader = {.rest = bytes_span(&request->work->input)};
 	struct span level = read_string(&reader);
-	for (size_t i = 0; i < level.size && i < sizeof request->level - 1; i++)
-		request->level[i] = (char)(isalnum((unsigned char)level.data[i]) ? tolower(level.data[i]) : '_');
+	for (size_t i = 0; i < level.size && i < sizeof request->level_name - 1; i++)
+		request->level_name[i] = (char)(isalnum((unsigned char)level.data[i]) ? tolower(level.data[i]) : '_');
 	request->keyspace = read_string(&reader);
 	request->items = reader;
 	int code = check_name(request->keyspace, "keyspace", KEYSPACE_MAX, error);
@@ -89,6 +95,7 @@ static int write_locally(struct work *work)
 	struct replica *replica = work->store->replica;
 	struct bytes name = {0};
 	replica_begin(replica);
+	replica_pass(replica, request->superseded_at);
 	for (struct reader items = request->items; reader_has_more(&items);) {
 		read_key(request, &items, &name);
 		struct record record = {.name = bytes_span(&name), .deleted = request->method == METHOD_DELETE};
@@ -126,46 +133,87 @@ static void respond(struct work *work)
 {
 	struct request *request = work->context;
 	store_respond(work, request->call, work->input.size);
-	bytes_finish(&request->targets);
+	level_finish(&request->level);
+	bytes_finish(&request->message);
+	clusterd_timer_destroy(request->timer);
 	free(request);
 	work_destroy(work);
 }
 
-static void release(struct request *request)
+static void ask_others(struct work *work);
+
+static void conclude(struct request *request, const struct clusterd_error *missed)
 {
-	if (--request->pending != 0)
-		return;
 	struct work *work = request->work;
-	const struct clusterd_error *error = &request->level_error;
 	bool reading = request->method == METHOD_GET;
-	if (reading && error->code == 0) {
-		work_submit(work, read_locally, respond);
-		return;
-	}
-	if (error->code != 0)
-		clusterd_error_set(&work->error, error->code, "%s%s", error->text,
+	for (size_t i = 0; i < request->level.count; i++)
+		if (request->level.candidates[i].call != 0)
+			clusterd_rpc_cancel(work->store->extension, request->level.candidates[i].call);
+	if (request->timer != NULL)
+		clusterd_timer_set(request->timer, -1);
+	if (missed != NULL) {
+		clusterd_error_set(&work->error, missed->code, "%s%s", missed->text,
 		                   reading ? "" : "; the write is stored on this node and will still be replicated");
-	respond(work);
+		respond(work);
+	} else if (reading) {
+		work_submit(work, read_locally, respond);
+	} else if (request->superseded_at == 0 || request->repeated) {
+		respond(work);
+	} else if (store_is_frozen(work->store)) {
+		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
+		respond(work);
+	} else {
+		request->repeated = true;
+		work_submit(work, write_locally, ask_others);
+	}
 }
 
-static void target_finish(struct target *target, const struct clusterd_error *error)
+static void node_replied(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error);
+
+/* Asks the nodes that the level still needs, or ends this part of the request. */
+static void advance(struct request *request)
 {
-	struct request *request = target->request;
-	if (error != NULL && request->level_error.code == 0) {
-		size_t count;
-		const char *name = "(unknown)";
-		struct clusterd_node *nodes = clusterd_extension_nodes(request->work->store->extension, &count);
-		for (size_t i = 0; i < count; i++)
-			if (nodes[i].id == target->node)
-				name = nodes[i].name;
+	struct store *store = request->work->store;
+	struct clusterd_error missed;
+	bool waiting = false;
+	level_choose(&request->level, request->eager);
+	for (size_t i = 0; i < request->level.count; i++) {
+		struct candidate *candidate = &request->level.candidates[i];
+		if (candidate->state == CANDIDATE_CHOSEN) {
+			candidate->call = clusterd_rpc_call(
+				store->extension, candidate->id, REPLICA_SERVICE, REPLICA_METHOD, request->message.data,
+				request->message.size, (int)store->timeout_ms, node_replied, candidate);
+			candidate->state = candidate->call != 0 ? CANDIDATE_ASKED : CANDIDATE_FAILED;
+			candidate->context = request;
+			if (candidate->call == 0)
+				clusterd_error_set(&request->failure, CLUSTERD_ERR_CLOSED, "the store is stopping");
+		}
+		waiting |= candidate->state == CANDIDATE_ASKED;
+	}
+	if (request->merging != 0)
+		return;
+	if (level_check(&request->level, &store->roster, &missed) == 0)
+		conclude(request, NULL);
+	else if (!waiting)
+		conclude(request, request->failure.code != 0 ? &request->failure : &missed);
+}
+
+static void node_finished(struct candidate *candidate, const struct clusterd_error *error)
+{
+	struct request *request = candidate->context;
+	const struct roster *roster = &request->work->store->roster;
+	const struct member *member = roster_find(roster, candidate->id);
+	candidate->state = error == NULL ? CANDIDATE_DONE : CANDIDATE_FAILED;
+	if (error != NULL && member != NULL && !roster_counts(roster, member) && member->without_store) {
+		candidate->state = CANDIDATE_EXCLUDED;
+	} else if (error != NULL && request->failure.code == 0) {
 		/* To the client, these two would mean that the store or the node that it called is missing. */
 		bool absent = error->code == CLUSTERD_ERR_NOT_FOUND || error->code == CLUSTERD_ERR_CLOSED;
-		clusterd_error_set(&request->level_error, absent ? CLUSTERD_ERR_BUSY : error->code,
-		                   "level %s was not reached: node %s: %s", request->level, name, error->text);
-		clusterd_free(nodes);
+		clusterd_error_set(&request->failure, absent ? CLUSTERD_ERR_BUSY : error->code,
+		                   "level %s was not reached: node %s: %s", request->level_name,
+		                   member != NULL ? member->name : "(unknown)", error->text);
 	}
-	free(target);
-	release(request);
+	advance(request);
 }
 
 static int merge_fetched(struct work *work)
@@ -175,44 +223,71 @@ static int merge_fetched(struct work *work)
 
 static void fetched_merged(struct work *work)
 {
-	target_finish(work->context, work->error.code != 0 ? &work->error : NULL);
+	struct candidate *candidate = work->context;
+	struct request *request = candidate->context;
+	request->merging--;
+	node_finished(candidate, work->error.code != 0 ? &work->error : NULL);
 	work_destroy(work);
 }
 
-static void target_replied(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
+/* A node that sends an empty reply does not say whether the write won, but its clock is past all that it has stored. */
+static void note_push_reply(struct request *request, const struct clusterd_rpc_message *reply)
 {
-	struct target *target = context;
-	struct store *store = target->request->work->store;
-	if (reply != NULL && target->request->method == METHOD_GET)
-		work_submit(work_create(store, reply->data, reply->size, target), merge_fetched, fetched_merged);
-	else
-		target_finish(target, reply != NULL ? NULL : error);
+	uint64_t timestamp = read_number(&(struct reader){.rest = {reply->data, reply->size}});
+	if (reply->size == 0 && (int64_t)(reply->timestamp >> 16) <= wall_clock_ms() + CLUSTERD_CLOCK_DRIFT_MS)
+		timestamp = reply->timestamp;
+	if (timestamp > request->superseded_at)
+		request->superseded_at = timestamp;
 }
 
-/* Sends the work's output to the targets. */
-static void call_targets(struct work *work)
+static void node_replied(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
+{
+	struct candidate *candidate = context;
+	struct request *request = candidate->context;
+	struct store *store = request->work->store;
+	candidate->call = 0;
+	if (reply != NULL || means_no_store(error->code))
+		roster_heard(&store->roster, candidate->id, reply != NULL);
+	store_save_roster(store);
+	if (reply == NULL) {
+		node_finished(candidate, error);
+	} else if (request->method == METHOD_GET) {
+		request->merging++;
+		work_submit(work_create(store, reply->data, reply->size, candidate), merge_fetched, fetched_merged);
+	} else {
+		note_push_reply(request, reply);
+		node_finished(candidate, NULL);
+	}
+}
+
+static void lose_patience(void *context)
+{
+	struct request *request = context;
+	request->eager = true;
+	advance(request);
+}
+
+/* Sends the work's output to the nodes of the level. */
+static void ask_others(struct work *work)
 {
 	struct request *request = work->context;
+	struct store *store = work->store;
 	if (work->error.code != 0) {
 		respond(work);
 		return;
 	}
-	const uint64_t *ids = (const void *)request->targets.data;
-	request->pending = 1;
-	for (size_t i = 0; i < request->targets.size / sizeof *ids; i++) {
-		struct target *target = allocate(sizeof *target);
-		*target = (struct target){request, ids[i]};
-		if (clusterd_rpc_call(work->store->extension, ids[i], REPLICA_SERVICE, REPLICA_METHOD,
-		                      work->output.data, work->output.size, (int)work->store->timeout_ms,
-		                      target_replied, target) != 0) {
-			request->pending++;
-		} else {
-			clusterd_error_set(&request->level_error, CLUSTERD_ERR_CLOSED, "the store is stopping");
-			free(target);
-		}
+	bytes_finish(&request->message);
+	request->message = work->output;
+	work->output = (struct bytes){0};
+	request->failure.code = 0;
+	if (request->level.kind != LEVEL_NONE) {
+		roster_refresh(&store->roster);
+		level_begin(&request->level, &store->roster, store_random(store));
+		if (request->timer == NULL)
+			request->timer = clusterd_timer_create(store->extension, lose_patience, request);
+		clusterd_timer_set(request->timer, store->timeout_ms / PATIENCE_DIVISOR);
 	}
-	bytes_finish(&work->output);
-	release(request);
+	advance(request);
 }
 
 static void start_reading(struct request *request)
@@ -223,13 +298,11 @@ static void start_reading(struct request *request)
 		sync_add_fetch(&request->work->output, bytes_span(&name));
 	}
 	bytes_finish(&name);
-	request->work->error = request->level_error;
-	call_targets(request->work);
+	ask_others(request->work);
 }
 
-void store_handle_client(void *context, const struct clusterd_rpc_message *message)
+void store_handle_keys(struct store *store, const struct clusterd_rpc_message *message)
 {
-	struct store *store = context;
 	if (!store_admit(store, message))
 		return;
 	struct request *request = allocate(sizeof *request);
@@ -240,14 +313,16 @@ void store_handle_client(void *context, const struct clusterd_rpc_message *messa
 		request->method++;
 	if (request->method == METHOD_COUNT)
 		clusterd_error_set(&work->error, CLUSTERD_ERR_INVALID, "the store has the methods put, get and delete");
-	else if (parse(request, &work->error) == 0 && level_select(store->extension, request->level, &request->targets,
-	                                                           &request->level_error) == CLUSTERD_ERR_INVALID)
-		work->error = request->level_error;
+	else if (request->method != METHOD_GET && store_is_frozen(store))
+		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
+	else if (parse(request, &work->error) == 0)
+		level_parse(&request->level, request->level_name, &work->error);
 
+	store_check_clock(store);
 	if (work->error.code != 0)
 		respond(work);
 	else if (request->method == METHOD_GET)
 		start_reading(request);
 	else
-		work_submit(work, write_locally, call_targets);
+		work_submit(work, write_locally, ask_others);
 }

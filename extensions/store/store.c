@@ -2,6 +2,7 @@
  * quorum. This file starts and stops it, moves disk work to the worker thread, and runs anti-entropy on a timer. */
 #include "store.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -10,6 +11,39 @@
 #define REQUEST_BYTES_MAX (64u << 20)
 #define LOG_INTERVAL_MS 60000
 #define DAY_MS INT64_C(86400000)
+
+char *store_path(const struct store *store, const char *name)
+{
+	char *path;
+	if (asprintf(&path, "%s/%s", store->directory, name) < 0)
+		abort();
+	return path;
+}
+
+uint32_t store_random(const struct store *store)
+{
+	uint32_t draw = 0;
+	if (getrandom(&draw, sizeof draw, GRND_NONBLOCK) != sizeof draw)
+		draw = (uint32_t)clusterd_extension_now_ms(store->extension);
+	return draw;
+}
+
+bool means_no_store(int code)
+{
+	return code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_UNSUPPORTED;
+}
+
+void store_warn(struct store *store, const char *activity, const struct clusterd_error *error)
+{
+	int64_t now = clusterd_extension_now_ms(store->extension);
+	/* Nodes that are down or do not run the store are not the store's problem. */
+	if (error->code == 0 || error->code == CLUSTERD_ERR_CLOSED || means_no_store(error->code) ||
+	    (error->code == store->logged_code && now - store->logged_ms < LOG_INTERVAL_MS))
+		return;
+	clusterd_extension_log(store->extension, CLUSTERD_LOG_WARNING, "%s failed: %s", activity, error->text);
+	store->logged_code = error->code;
+	store->logged_ms = now;
+}
 
 struct work *work_create(struct store *store, const void *input, size_t size, void *context)
 {
@@ -38,6 +72,7 @@ static void finish_work(void *context)
 {
 	struct work *work = context;
 	struct store *store = work->store;
+	store->stats = work->stats;
 	clusterd_extension_metric(store->extension, "keys", work->stats.keys);
 	clusterd_extension_metric(store->extension, "tombstones", work->stats.tombstones);
 	clusterd_extension_metric(store->extension, "merged", work->stats.merged);
@@ -80,14 +115,7 @@ void store_respond(const struct work *work, uint64_t call, size_t size)
 		clusterd_rpc_reply(store->extension, call, bytes_span(&work->output).data, work->output.size);
 }
 
-/* Requests of other replicas */
-
-static int serve_peer(struct work *work)
-{
-	return sync_serve(work->store->replica, bytes_span(&work->input), &work->output, &work->error);
-}
-
-static void peer_served(struct work *work)
+static void served(struct work *work)
 {
 	uint64_t *call = work->context;
 	store_respond(work, *call, work->input.size);
@@ -95,38 +123,61 @@ static void peer_served(struct work *work)
 	work_destroy(work);
 }
 
+void store_serve(struct store *store, const struct clusterd_rpc_message *message, int (*run)(struct work *work))
+{
+	if (!store_admit(store, message))
+		return;
+	uint64_t *call = allocate(sizeof *call);
+	*call = message->call;
+	work_submit(work_create(store, message->data, message->size, call), run, served);
+}
+
+static void handle_client(void *context, const struct clusterd_rpc_message *message)
+{
+	static const struct {
+		const char *name;
+		void (*handle)(struct store *store, const struct clusterd_rpc_message *message);
+	} methods[] = {{"replicas", store_handle_replicas},
+	               {"forget", store_handle_forget},
+	               {"backup", store_handle_backup},
+	               {"handover", store_handle_handover},
+	               {"resume", store_handle_resume}};
+	for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
+		if (strcmp(message->method, methods[i].name) == 0) {
+			methods[i].handle(context, message);
+			return;
+		}
+	}
+	store_handle_keys(context, message);
+}
+
+/* Requests of other replicas */
+
+static int serve_peer(struct work *work)
+{
+	return sync_serve(work->store->replica, bytes_span(&work->input), &work->output, &work->error);
+}
+
 static void handle_peer(void *context, const struct clusterd_rpc_message *message)
 {
 	struct store *store = context;
-	if (strcmp(message->method, REPLICA_METHOD) != 0) {
+	if (strcmp(message->method, GREETING_METHOD) == 0) {
+		store_handle_greeting(store, message);
+	} else if (strcmp(message->method, REPLICA_METHOD) != 0) {
 		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_VERSION,
 		                  "the store on this node speaks only protocol " REPLICA_METHOD);
-	} else if (store_admit(store, message)) {
-		uint64_t *call = allocate(sizeof *call);
-		*call = message->call;
-		work_submit(work_create(store, message->data, message->size, call), serve_peer, peer_served);
+	} else if (store_is_frozen(store)) {
+		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
+	} else {
+		store_serve(store, message, serve_peer);
 	}
 }
 
 /* Anti-entropy: after each interval, purge tombstones and pull from a live node. */
 
-static bool is_worth_logging(const struct store *store, int code, int64_t now)
-{
-	/* Nodes that are down or do not run the store are not the store's problem. */
-	if (code == 0 || code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_CLOSED ||
-	    code == CLUSTERD_ERR_UNSUPPORTED)
-		return false;
-	return code != store->logged_code || now - store->logged_ms >= LOG_INTERVAL_MS;
-}
-
 static void end_round(struct store *store, const struct clusterd_error *error)
 {
-	int64_t now = clusterd_extension_now_ms(store->extension);
-	if (is_worth_logging(store, error->code, now)) {
-		clusterd_extension_log(store->extension, CLUSTERD_LOG_WARNING, "anti-entropy failed: %s", error->text);
-		store->logged_code = error->code;
-		store->logged_ms = now;
-	}
+	store_warn(store, "anti-entropy", error);
 	store->rounds += error->code == 0 && store->round.phase == ROUND_COMPLETE;
 	round_finish(&store->round);
 	clusterd_timer_set(store->timer, store->sync_interval_ms);
@@ -148,6 +199,10 @@ static void peer_replied(void *context, const struct clusterd_rpc_message *reply
 		return;
 	}
 	store->sync_bytes += (int64_t)reply->size;
+	roster_heard(&store->roster, store->peer, true);
+	const struct member *member = roster_find(&store->roster, store->peer);
+	if (member != NULL && !member->tells_clock)
+		roster_note_clock(&store->roster, store->peer, (int64_t)(reply->timestamp >> 16));
 	work_submit(work_create(store, reply->data, reply->size, NULL), step_round, round_stepped);
 }
 
@@ -165,25 +220,20 @@ static void round_stepped(struct work *work)
 /* A random peer spreads a write to all nodes in a logarithmic number of rounds. */
 static bool choose_peer(struct store *store)
 {
-	struct clusterd_node self;
 	size_t count;
 	size_t live = 0;
-	uint32_t draw = 0;
-	clusterd_extension_self(store->extension, &self);
-	struct clusterd_node *nodes = clusterd_extension_nodes(store->extension, &count);
-	for (size_t i = 0; i < count; i++)
-		if (nodes[i].live && nodes[i].id != self.id)
-			nodes[live++] = nodes[i];
-	if (getrandom(&draw, sizeof draw, GRND_NONBLOCK) != sizeof draw)
-		draw = (uint32_t)clusterd_extension_now_ms(store->extension);
-	if (live != 0)
-		store->peer = nodes[draw % live].id;
-	clusterd_free(nodes);
+	roster_refresh(&store->roster);
+	const struct member *members = roster_members(&store->roster, &count);
+	for (const struct member *member = members; member < members + count; member++)
+		if (member->live && member->id != store->roster.self && roster_counts(&store->roster, member) &&
+		    store_random(store) % ++live == 0)
+			store->peer = member->id;
 	return live != 0;
 }
 
 static int purge(struct work *work)
 {
+	backup_expire(&work->store->backup);
 	replica_begin(work->store->replica);
 	replica_purge(work->store->replica);
 	return replica_end(work->store->replica, &work->error);
@@ -259,9 +309,12 @@ static int read_options(struct store *store, struct replica_config *config, stru
 	return 0;
 }
 
+/* The node's clock never goes back, so after a correction it stays ahead until the node restarts. */
 static uint64_t clock_now(void *context)
 {
-	return clusterd_clock_now(context);
+	uint64_t now = clusterd_clock_now(context);
+	int64_t wall_ms = wall_clock_ms();
+	return (int64_t)(now >> 16) <= wall_ms + CLUSTERD_CLOCK_DRIFT_MS || wall_ms < 0 ? now : (uint64_t)wall_ms << 16;
 }
 
 static int clock_observe(void *context, uint64_t timestamp)
@@ -275,7 +328,11 @@ static void stop(void *state)
 	if (store->replica != NULL)
 		replica_destroy(store->replica);
 	round_finish(&store->round);
-	bytes_finish(&store->path);
+	if (store->member_watch != NULL)
+		clusterd_member_watch_destroy(store->member_watch);
+	backup_close(&store->backup);
+	bytes_finish(&store->roster.members);
+	free(store->path);
 	free(store);
 }
 
@@ -288,13 +345,15 @@ static int add_service(struct store *store, const char *name, clusterd_rpc_handl
 
 static int start(struct clusterd_extension *extension, void **ret_state, struct clusterd_error *error)
 {
-	static const char file[] = "/store.db";
+	struct clusterd_node self;
+	clusterd_extension_self(extension, &self);
 	struct store *store = allocate(sizeof *store);
 	*store = (struct store){.extension = extension, .sync_interval_ms = 1000, .timeout_ms = 5000};
-	const char *directory = clusterd_extension_directory(extension);
-	bytes_append(&store->path, directory, strlen(directory));
-	bytes_append(&store->path, file, sizeof file);
-	struct replica_config config = {.path = store->path.data,
+	store->roster = (struct roster){.extension = extension, .self = self.id};
+	store->directory = clusterd_extension_directory(extension);
+	store->path = store_path(store, "store.db");
+	struct replica_config config = {.path = store->path,
+	                                .node = self.id,
 	                                .retention_ms = DAY_MS,
 	                                .now = clock_now,
 	                                .observe = clock_observe,
@@ -303,7 +362,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 	if (code == 0 && getrandom(&config.new_id, sizeof config.new_id, 0) != sizeof config.new_id)
 		code = clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot get random bytes for the replica's id");
 	if (code == 0)
-		code = add_service(store, CLIENT_SERVICE, store_handle_client, error);
+		code = add_service(store, CLIENT_SERVICE, handle_client, error);
 	if (code == 0)
 		code = add_service(store, REPLICA_SERVICE, handle_peer, error);
 	if (code != 0) {
@@ -314,6 +373,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 	store->timer = clusterd_timer_create(extension, start_round, store);
 	/* This opens the file and then starts the timer. */
 	work_submit(work_create(store, NULL, 0, NULL), purge, skip_round);
+	store_start_greetings(store);
 	*ret_state = store;
 	return 0;
 }

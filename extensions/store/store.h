@@ -2,16 +2,27 @@
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
+#include "roster.h"
 #include "sync.h"
 
 #define CLIENT_SERVICE "store"
 #define REPLICA_SERVICE "store.replica"
 #define REPLICA_METHOD "v1"
+#define GREETING_METHOD "greet"
+
+/* The backup that a client is reading. Only work items use it. */
+struct backup {
+	uint64_t number; /* 0: there is none */
+	int file;
+	int64_t used_ms;
+};
 
 struct store {
 	struct clusterd_extension *extension;
 	struct replica *replica;
-	struct bytes path;
+	struct replica_stats stats; /* after the last work item */
+	const char *directory;
+	char *path;
 	int64_t sync_interval_ms;
 	int64_t timeout_ms;
 	size_t requests; /* of clients and peers, being served */
@@ -24,6 +35,15 @@ struct store {
 	int64_t sync_bytes;
 	int logged_code; /* of the last failure in the log */
 	int64_t logged_ms;
+
+	struct roster roster;
+	struct clusterd_member_watch *member_watch;
+	struct clusterd_timer *greeting_timer;
+	bool repairing;
+
+	struct handover *handover; /* in progress */
+	int64_t frozen_until_ms;
+	struct backup backup;
 };
 
 /* A step that runs on the worker thread, followed by one on the event loop. */
@@ -48,12 +68,38 @@ bool store_admit(struct store *store, const struct clusterd_rpc_message *message
 /* Ends an admitted call of `size` bytes with the work's error or output. */
 void store_respond(const struct work *work, uint64_t call, size_t size);
 
-/* requests.c: the handler of CLIENT_SERVICE. */
-void store_handle_client(void *context, const struct clusterd_rpc_message *message);
+/* Admits a call, and ends it with the result of `run`, whose input is the request. */
+void store_serve(struct store *store, const struct clusterd_rpc_message *message, int (*run)(struct work *work));
 
-/* levels.c: chooses the other nodes for a consistency level. The ids are an array of uint64_t in `ids`.
- * CLUSTERD_ERR_BUSY: too few nodes are live; CLUSTERD_ERR_INVALID: there is no such level. */
-int level_select(struct clusterd_extension *extension, const char *level, struct bytes *ids,
-                 struct clusterd_error *error);
+char *store_path(const struct store *store, const char *name); /* of a file in the store's directory, for free */
+uint32_t store_random(const struct store *store);
+/* Logs a failure of a background activity, unless it was logged recently. */
+void store_warn(struct store *store, const char *activity, const struct clusterd_error *error);
+/* Whether this error of a call to another node shows that it does not run the store. */
+bool means_no_store(int code);
+
+/* requests.c: put, get and delete. */
+void store_handle_keys(struct store *store, const struct clusterd_rpc_message *message);
+
+/* greetings.c */
+void store_start_greetings(struct store *store);
+void store_greet(struct store *store, bool all_replicas);
+void store_handle_greeting(struct store *store, const struct clusterd_rpc_message *message);
+/* These two queue work if it is needed, which then precedes all work that is queued later. */
+void store_save_roster(struct store *store);
+void store_check_clock(struct store *store);
+
+/* handover.c */
+#define FROZEN_TEXT "the store is closed because its node is leaving the cluster; use another node"
+bool store_is_frozen(const struct store *store);
+void store_handle_handover(struct store *store, const struct clusterd_rpc_message *message);
+void store_handle_resume(struct store *store, const struct clusterd_rpc_message *message);
+
+/* admin.c */
+void store_handle_replicas(struct store *store, const struct clusterd_rpc_message *message);
+void store_handle_forget(struct store *store, const struct clusterd_rpc_message *message);
+void store_handle_backup(struct store *store, const struct clusterd_rpc_message *message);
+void backup_expire(struct backup *backup);
+void backup_close(struct backup *backup);
 
 #endif

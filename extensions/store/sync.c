@@ -4,7 +4,7 @@
  *   COMPARE root digest        summary, and the digests of all buckets if the root differs
  *   LIST    buckets, cursor    purged, whether this is the last page, records without values
  *   FETCH   names              purged, the number of names left unanswered, records
- *   PUSH    records            nothing
+ *   PUSH    records            0, or, if a newer version superseded one of them, the replica's highest timestamp
  */
 #include "sync.h"
 
@@ -150,6 +150,17 @@ static void serve_fetch(struct replica *replica, struct reader *request, struct 
 	bytes_finish(&records);
 }
 
+static void serve_push(struct replica *replica, struct reader *request, struct bytes *reply)
+{
+	bool superseded = false;
+	struct reader again = *request;
+	merge_records(replica, request);
+	for (struct record record, stored; !superseded && read_record(&again, &record);)
+		superseded = !replica_find(replica, record.name, false, &stored) ||
+		             record_compare(&stored, &record) > 0;
+	write_number(reply, superseded ? replica_stats(replica).highest : 0);
+}
+
 int sync_serve(struct replica *replica, struct span request, struct bytes *reply, struct clusterd_error *error)
 {
 	struct reader reader = {.rest = request};
@@ -165,7 +176,7 @@ int sync_serve(struct replica *replica, struct span request, struct bytes *reply
 		serve_fetch(replica, &reader, reply);
 		break;
 	case KIND_PUSH:
-		merge_records(replica, &reader);
+		serve_push(replica, &reader, reply);
 		break;
 	default:
 		reader.bad = true;
@@ -202,6 +213,15 @@ int sync_merge_fetched(struct replica *replica, struct span reply, struct cluste
 
 /* Anti-entropy */
 
+static void compare_digests(const struct replica *replica, struct reader *reply, char *differing)
+{
+	if (!reader_has_more(reply))
+		return;
+	for (uint32_t bucket = 0; bucket < BUCKETS; bucket++)
+		if (read_number(reply) != replica_digests(replica)[bucket])
+			differing[bucket / 8] = (char)(differing[bucket / 8] | 1 << bucket % 8);
+}
+
 static void take_digests(struct round *round, struct replica *replica, struct reader *reply)
 {
 	size_t count;
@@ -212,9 +232,7 @@ static void take_digests(struct round *round, struct replica *replica, struct re
 		replica_introduce(replica, entries[i].origin);
 	}
 	round->listed_all = !reader_has_more(reply);
-	for (uint32_t bucket = 0; bucket < BUCKETS && !round->listed_all; bucket++)
-		if (read_number(reply) != replica_digests(replica)[bucket])
-			round->differing[bucket / 8] = (char)(round->differing[bucket / 8] | 1 << bucket % 8);
+	compare_digests(replica, reply, round->differing);
 }
 
 /* Compares the local records with a page of the peer's. */
@@ -325,4 +343,54 @@ void round_finish(struct round *round)
 	bytes_finish(&round->cursor);
 	bytes_finish(&round->wanted);
 	*round = (struct round){0};
+}
+
+/* Handing over */
+
+static void push_page(struct offer *offer, struct replica *replica, struct bytes *request)
+{
+	struct listing listing = {0};
+	scan_from(replica, offer->differing, bytes_span(&offer->cursor), list_record, &listing, &listing.full);
+	struct reader listed = {.rest = bytes_span(&listing.records)};
+	for (struct record version, record; read_record(&listed, &version);) {
+		size_t before = request->size;
+		if (!replica_find(replica, version.name, true, &record))
+			break;
+		sync_add_push(request, &record);
+		if (request->size > PAGE_BYTES && before != 0) {
+			request->size = before;
+			break;
+		}
+		bytes_assign(&offer->cursor, version.name);
+	}
+	bytes_finish(&listing.records);
+}
+
+int offer_step(struct offer *offer, struct replica *replica, struct span reply, struct bytes *request,
+               struct clusterd_error *error)
+{
+	struct reader reader = {.rest = offer->phase == OFFER_COMPARING ? reply : empty};
+	request->size = 0;
+	replica_begin(replica);
+	if (offer->phase == OFFER_COMPARING) {
+		struct summary summary = {0};
+		summary_read(&reader, &summary);
+		bytes_finish(&summary.vector);
+		compare_digests(replica, &reader, offer->differing);
+	}
+	if (offer->phase == OFFER_NEW) {
+		offer->phase = OFFER_COMPARING;
+		write_number(request, KIND_COMPARE);
+		write_number(request, root_digest(replica));
+	} else {
+		offer->phase = OFFER_PUSHING;
+		push_page(offer, replica, request);
+	}
+	return end_message(replica, &reader, error);
+}
+
+void offer_finish(struct offer *offer)
+{
+	bytes_finish(&offer->cursor);
+	*offer = (struct offer){0};
 }

@@ -24,6 +24,18 @@ int round_step(struct round *round, struct replica *replica, struct span reply, 
                struct clusterd_error *error);
 void round_finish(struct round *round);
 
+/* The opposite of a round: pushes the records of the buckets in which another replica differs. Start with {0}. */
+struct offer {
+	enum { OFFER_NEW, OFFER_COMPARING, OFFER_PUSHING } phase;
+	char differing[BUCKETS / 8];
+	struct bytes cursor; /* the last name pushed */
+};
+
+/* Like round_step. The offer is complete when `request` is empty. */
+int offer_step(struct offer *offer, struct replica *replica, struct span reply, struct bytes *request,
+               struct clusterd_error *error);
+void offer_finish(struct offer *offer);
+
 /* Answers a request from another replica. */
 int sync_serve(struct replica *replica, struct span request, struct bytes *reply, struct clusterd_error *error);
 

@@ -74,7 +74,7 @@ static const struct option options[] = {
 	{"extension-option", OPTION_WORDS, offsetof(struct config, extension_options), 0, 0, "NAME.KEY=VALUE",
          "give an option to an extension named with --extension; may be repeated"},
 	{"extension-dir", OPTION_TEXT, offsetof(struct config, extension_dir), 0, 0, "DIR",
-         "the only directory that extensions are loaded from (default: lib/clusterd/extensions of the installation)"},
+         "a directory to load extensions from, searched before lib/clusterd/extensions of the installation"},
 	{"exec-slots", OPTION_NUMBER, offsetof(struct config, exec_slots), 1, 10000, "N",
          "maximum number of concurrent `exec` calls (default: twice the number of CPUs, or twice the cgroup's CPU quota)"},
 	{"pool-children", OPTION_NUMBER, offsetof(struct config, pool_children), 1, 1000, "N",

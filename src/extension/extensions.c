@@ -41,7 +41,8 @@ struct extensions *extensions_create(struct loop *loop, const struct extensions_
 	runtime->context = context;
 	runtime->random.state = options->seed;
 	runtime->last_call = random_next(&runtime->random) >> 2; /* A reply to an earlier process matches no call. */
-	runtime->library_dir = options->library_dir != NULL ? mem_string(options->library_dir) : default_library_dir();
+	runtime->library_dir = options->library_dir != NULL ? mem_string(options->library_dir) : NULL;
+	runtime->bundled_dir = default_library_dir();
 	runtime->state_dir = mem_format("%s/extensions", options->data_dir);
 	runtime->socket_path = mem_string(options->socket_path);
 	TAILQ_INIT(&runtime->loaded);
@@ -68,6 +69,7 @@ void extensions_destroy(struct extensions *extensions)
 	pthread_mutex_destroy(&extensions->clock_lock);
 	arena_finish(&extensions->strings);
 	mem_free(extensions->library_dir);
+	mem_free(extensions->bundled_dir);
 	mem_free(extensions->state_dir);
 	mem_free(extensions->socket_path);
 	mem_free(extensions);

@@ -22,7 +22,7 @@ struct extensions_options {
 	uint64_t seed;
 	const char *data_dir;
 	const char *socket_path;
-	const char *library_dir; /* NULL: the directory installed with the program */
+	const char *library_dir; /* searched before the directory installed with the program; may be NULL */
 };
 
 struct extensions *extensions_create(struct loop *loop, const struct extensions_options *options,

@@ -88,7 +88,8 @@ struct extensions {
 	const struct extensions_handler *handler;
 	void *context;
 	struct random random;
-	char *library_dir;
+	char *library_dir; /* searched first; may be NULL */
+	char *bundled_dir;
 	char *state_dir;
 	char *socket_path;
 	TAILQ_HEAD(, clusterd_extension) loaded;

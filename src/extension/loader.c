@@ -215,10 +215,22 @@ static int call_start(struct clusterd_extension *extension, struct clusterd_erro
 	                          failure.text[0] != '\0' ? failure.text : clusterd_code_name(code));
 }
 
+/* If neither directory has the library, the error names the configured one. */
+static char *library_path(const struct extensions *runtime, const char *name)
+{
+	char *bundled = mem_format("%s/%s.so", runtime->bundled_dir, name);
+	if (runtime->library_dir == NULL)
+		return bundled;
+	char *own = mem_format("%s/%s.so", runtime->library_dir, name);
+	bool use_bundled = access(own, F_OK) != 0 && errno == ENOENT && access(bundled, F_OK) == 0;
+	mem_free(use_bundled ? own : bundled);
+	return use_bundled ? bundled : own;
+}
+
 static int start(struct clusterd_extension *extension, struct clusterd_error *error)
 {
 	struct extensions *runtime = extension->runtime;
-	char *path = mem_format("%s/%s.so", runtime->library_dir, extension->name);
+	char *path = library_path(runtime, extension->name);
 	int code = check_library(path, error);
 	if (code == 0)
 		code = make_directory(runtime->state_dir, error);

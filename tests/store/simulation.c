@@ -372,6 +372,60 @@ static void check_transfer(struct node *node, struct node *peer)
 	require(replica_stats(node->replica).merged == merged + 1, "one write did not converge as one record");
 }
 
+/* The first `wrong` nodes write with clocks that are a year ahead. After the correction, nothing may be lost. */
+static void check_rewind(size_t wrong)
+{
+	struct bytes push = {0};
+	struct record before[KEYS];
+	struct record after[KEYS];
+	for (size_t i = 0; i < NODES; i++)
+		world.nodes[i].skew_ms = i < wrong ? INT64_C(86400000) * 365 : 0;
+	world.time_ms += 3 * SKEW_MS;
+	write_keys(&world.nodes[0], 3, false, &push);
+	write_keys(&world.nodes[0], 2, true, &push);
+	bytes_finish(&push);
+	synchronize(wrong, NODES);
+	read_keys(&world.nodes[0], before);
+	for (size_t i = 0; i < NODES; i++) {
+		struct node *node = &world.nodes[i];
+		node->skew_ms = 0;
+		stop_node(node);
+		start_node(node);
+		replica_begin(node->replica);
+		require((replica_rewind(node->replica) >= 0) == (i < wrong), "the wrong replicas were rewound");
+		commit(node);
+		read_keys(node, node->newest);
+	}
+	world.time_ms += 1000;
+	synchronize(NODES, 2 * NODES);
+	for (size_t i = 0; i < NODES; i++) {
+		read_keys(&world.nodes[i], after);
+		for (size_t key = 0; key < KEYS; key++)
+			require(after[key].deleted == before[key].deleted, "a write from a wrong clock was lost");
+	}
+}
+
+/* One offer gives the peer every record. */
+static void check_offer(struct node *node, struct node *peer)
+{
+	struct clusterd_error error;
+	struct offer offer = {0};
+	struct bytes request = {0};
+	struct bytes reply = {0};
+	write_keys(node, KEYS, false, &request);
+	for (;;) {
+		require(offer_step(&offer, node->replica, bytes_span(&reply), &request, &error) == 0, error.text);
+		if (request.size == 0)
+			break;
+		reply.size = 0;
+		require(sync_serve(peer->replica, bytes_span(&request), &reply, &error) == 0, error.text);
+	}
+	require(pull(peer, node) == 1, "an offer left out a record");
+	offer_finish(&offer);
+	bytes_finish(&request);
+	bytes_finish(&reply);
+}
+
 static void run_seed(uint64_t seed)
 {
 	world = (struct world){.seed = seed, .random = {seed}, .time_ms = INT64_C(1700000000000)};
@@ -398,6 +452,10 @@ static void run_seed(uint64_t seed)
 	check_convergence();
 	world.nodes[1].skew_ms = world.nodes[0].skew_ms = SKEW_MS;
 	check_transfer(&world.nodes[0], &world.nodes[1]);
+	check_offer(&world.nodes[0], &world.nodes[1]);
+	world.time_ms += 3 * SKEW_MS;
+	synchronize(NODES, NODES);
+	check_rewind(seed % 2 == 0 ? 1 : NODES);
 
 	for (size_t i = 0; i < NODES; i++) {
 		stop_node(&world.nodes[i]);

@@ -3,11 +3,13 @@
 # Each release is built from the git history, unless CLUSTERD_BUILD_0_1 or CLUSTERD_BUILD_0_2 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
-build dev clusterd clusterctl compat_refusals extension_probe
+build dev clusterd clusterctl compat_refusals extension_probe extension_store
 for release in 0.2 0.1; do
 	old=$(tools/released-build $release)
 	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
 	bash tests/compat/snapshots.sh $release "$PWD/build/dev" "$old"
+	[ $release = 0.1 ] || bash tests/compat/store_upgrade.sh "$PWD/build/dev/src/daemon/clusterd" \
+		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
 done
 
 # The rest is about what release 0.1 lacks: encryption, RPC, and most of the language.

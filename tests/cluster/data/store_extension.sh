@@ -5,30 +5,17 @@
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
-. "$(dirname "$0")/../lib/node.sh"
-# shellcheck source=/dev/null
-. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/store_lib.sh"
 
 declare -A datacenter=([a]=east [b]=east [c]=west [d]=west)
-metric() { of "$1" stats -o json 2>/dev/null | sed -n "s/.*\"extension_store_$2\":\([0-9]*\).*/\1/p"; }
-metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
-metric_reaches() { [ "$(metric "$1" "$2")" -ge "$3" ] 2>/dev/null; }
 caught_up() { metric_is "$1" keys "$(metric a keys)"; }
-holds() { [ "$(of "$1" store get s "$2" 2>/dev/null)" = "$3" ]; } # NODE KEY VALUE
-lacks() { of "$1" store get s "$2" 2>&1 | grep -q 'has no key'; }
 copies() { for name in a b c d; do holds "$name" "$1" v && printf %s "$name"; done; }
-must() { "$@" >"$work/output" 2>&1 || fail "${*:1:8}: $(cat "$work/output")"; }
-refused() { # EXIT_CODE TEXT COMMAND…
-	local output
-	output=$("${@:3}" 2>&1)
-	[ $? = "$1" ] || fail "${*:3:8}: the exit code is not $1: $output"
-	has "refused: $2" "$output" "$2"
-}
 reload() { # OPTION…: on all nodes
 	for name in a b c d; do
 		of "$name" extension unload store >/dev/null 2>&1
 		must of "$name" extension load store "$@"
 	done
+	for name in a b c d; do until_true "$name knows all replicas" counts "$name" a b c d; done
 }
 come_back() {
 	restart "$1" --expect 4 --datacenter "${datacenter[$1]}" --join "$(address_of a)"
@@ -45,7 +32,7 @@ refused 1 "unknown option colour" of a extension load store colour=red
 refused 1 "retention must be a duration" of a extension load store retention=soon
 refused 1 "must not be less than retention" of a extension load store max_retention=1s
 must of a extension load store sync_interval=1d
-refused 1 "level all was not reached" of a store put s early v --level all
+refused 1 "level one needs 2 nodes" of a store put s early v --level one
 
 # Anti-entropy is as good as off, so a copy on another node can only come from the level.
 reload sync_interval=1d timeout=20s

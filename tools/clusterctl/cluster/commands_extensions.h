@@ -13,6 +13,10 @@ extern const struct command_topic commands_extensions;
  * prints the error and returns an exit code. */
 int call_service(struct context *context, const char *node, const char *service, const char *method,
                  struct slice request, struct reply *ret_reply);
+/* The same for a connected client, but it prints nothing and returns the code in `context->error`.
+ * `ret_answered` tells an error of the call from a failure to reach the node. */
+int ask_service(struct context *context, const char *node, const char *service, const char *method,
+                struct slice request, struct reply *ret_reply, bool *ret_answered);
 
 int run_extension_load(struct context *context, const struct arguments *arguments);
 int run_extension_list(struct context *context, const struct arguments *arguments);

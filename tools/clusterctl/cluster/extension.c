@@ -14,18 +14,12 @@ static char *field(const char *text)
 	return (char *)(uintptr_t)(text != NULL ? text : "");
 }
 
-int call_service(struct context *context, const char *node, const char *service, const char *method,
-                 struct slice request, struct reply *ret_reply)
+int ask_service(struct context *context, const char *node, const char *service, const char *method,
+                struct slice request, struct reply *ret_reply, bool *ret_answered)
 {
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__CallService body = CLUSTERD__WIRE__CALL_SERVICE__INIT;
 	body.member = field(node);
-	if (!check_text(body.member, "the node") || !check_text(service, "the service") ||
-	    !check_text(method, "the method"))
-		return EXIT_USAGE;
-	int code = need_client(context);
-	if (code != 0)
-		return code;
 	int timeout = timeout_of(context);
 	body.service = field(service);
 	body.method = field(method);
@@ -33,8 +27,9 @@ int call_service(struct context *context, const char *node, const char *service,
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE;
 	message.call_service = &body;
 	client_set_timeout(context->client, timeout < 0 ? MSEC_NEVER : (msec)timeout + GRACE_MS);
-	if (client_ask(context->client, &message, request, ret_reply, &context->error) != 0)
-		return report(context);
+	*ret_answered = client_ask(context->client, &message, request, ret_reply, &context->error) == 0;
+	if (!*ret_answered)
+		return context->error.code;
 	const Clusterd__Wire__Response *response = ret_reply->response;
 	if (response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_SERVICE_REPLY)
 		error_set(&context->error, ERR_INVALID, "the node sent an unexpected response");
@@ -43,6 +38,21 @@ int call_service(struct context *context, const char *node, const char *service,
 	else
 		return 0;
 	reply_finish(ret_reply);
+	return context->error.code;
+}
+
+int call_service(struct context *context, const char *node, const char *service, const char *method,
+                 struct slice request, struct reply *ret_reply)
+{
+	bool answered;
+	if (!check_text(field(node), "the node") || !check_text(service, "the service") ||
+	    !check_text(method, "the method"))
+		return EXIT_USAGE;
+	int code = need_client(context);
+	if (code != 0 || ask_service(context, node, service, method, request, ret_reply, &answered) == 0)
+		return code;
+	if (!answered)
+		return report(context);
 	fprintf(stderr, "clusterctl: %s\n", context->error.text);
 	return context->error.code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 }

@@ -236,7 +236,13 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 	(void)arguments;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LEAVE;
 	request.leave = &body;
-	return ask_simple(context, &request, SLICE(""));
+	bool frozen = false;
+	int code = store_hand_over(context, &frozen);
+	if (code == 0)
+		code = ask_simple(context, &request, SLICE(""));
+	if (code != 0 && frozen)
+		store_resume(context);
+	return code;
 }
 
 int run_member_remove(struct context *context, const struct arguments *arguments)

@@ -35,6 +35,31 @@ static const struct command_line commands[] = {
 		.flags = {{"--level", NULL, "LEVEL", "other nodes that must store the deletion: " LEVELS}},
 		.run = run_store_delete,
 	},
+	{
+		.words = "store replicas",
+		.usage = "",
+		.summary = "list the nodes that consistency levels count",
+		.example = "clusterctl store replicas",
+		.run = run_store_replicas,
+	},
+	{
+		.words = "store forget",
+		.usage = "NODE",
+		.summary = "stop counting a replica that will not return",
+		.example = "clusterctl store forget n3",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_store_forget,
+	},
+	{
+		.words = "store backup",
+		.usage = "FILE",
+		.summary = "save a consistent copy of this node's replica",
+		.example = "clusterctl store backup store.db",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_store_backup,
+	},
 };
 
 const struct command_topic commands_store = {"Eventually consistent store (an extension)", commands,

@@ -1,4 +1,5 @@
 #include "command.h"
+#include "values.h"
 
 #include "base/json.h"
 #include "base/json_writer.h"
@@ -257,8 +258,7 @@ int run_kv_get(struct context *context, const struct arguments *arguments)
 		struct buffer object = BUFFER_EMPTY;
 		buffer_append_string(&object, "{\"key\":");
 		json_quote(&object, slice_of(key->key));
-		buffer_append_string(&object, ",\"value\":");
-		json_quote(&object, value);
+		value_append_members(&object, value);
 		buffer_format(&object, ",\"version\":%" PRIu64 ",\"lease\":", key->version);
 		print_id(&object, key->lease);
 		buffer_format(&object, ",\"created\":%" PRIu64 "}", key->created);
@@ -272,6 +272,7 @@ int run_kv_get(struct context *context, const struct arguments *arguments)
 struct rows {
 	struct buffer json; /* an array that is not closed yet */
 	bool keys_only;
+	bool exact; /* binary values are written as base64 */
 };
 
 static void add_row(struct rows *rows, const struct clusterd_key *key)
@@ -279,24 +280,25 @@ static void add_row(struct rows *rows, const struct clusterd_key *key)
 	struct buffer *out = &rows->json;
 	buffer_append_string(out, out->size > 1 ? ",[" : "[");
 	json_quote(out, slice_of(key->key));
-	buffer_append_char(out, ',');
-	if (!rows->keys_only) {
-		json_quote(out, (struct slice){key->value, key->value_size});
-		buffer_append_char(out, ',');
-	}
-	buffer_format(out, "%" PRIu64 ",", key->version);
+	struct slice value = {key->value, key->value_size};
+	if (!rows->keys_only)
+		value_append_cell(out, value, rows->exact);
+	buffer_format(out, ",%" PRIu64 ",", key->version);
 	print_id(out, key->lease);
-	buffer_format(out, ",%" PRIu64 "]", key->created);
+	buffer_format(out, ",%" PRIu64, key->created);
+	if (!rows->keys_only)
+		value_append_base64_cell(out, value, rows->exact);
+	buffer_append_char(out, ']');
 }
 
 static void print_rows(enum output_form form, struct rows *rows)
 {
-	static const char *const columns[] = {"key", "value", "version", "lease", "created"};
+	static const char *const columns[] = {"key", "value", "version", "lease", "created", "base64"};
 	static const char *const without_value[] = {"key", "version", "lease", "created"};
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Rows body = CLUSTERD__WIRE__ROWS__INIT;
 	body.columns = (char **)(uintptr_t)(rows->keys_only ? without_value : columns);
-	body.n_columns = rows->keys_only ? 4 : 5;
+	body.n_columns = rows->keys_only ? 4 : rows->exact ? 6 : 5;
 	response.rows = &body;
 	buffer_append_char(&rows->json, ']');
 	struct reply reply = {.response = &response, .payload = buffer_slice(&rows->json)};
@@ -328,7 +330,7 @@ static int list_page(struct context *context, const char *prefix, char **after, 
 
 int run_kv_list(struct context *context, const struct arguments *arguments)
 {
-	struct rows rows = {.keys_only = arguments->flags[0] != NULL};
+	struct rows rows = {.keys_only = arguments->flags[0] != NULL, .exact = context->form != OUTPUT_TABLE};
 	struct clusterd_error error;
 	uint64_t limit = UINT64_MAX;
 	char *after = NULL;
@@ -380,11 +382,10 @@ static void append_event_json(struct buffer *out, const struct clusterd_key *key
 	const char *event = key->deleted ? "delete" : key->state ? "is" : "put";
 	buffer_format(out, "{\"version\":%" PRIu64 ",\"event\":\"%s\",\"key\":", key->version, event);
 	json_quote(out, slice_of(key->key));
-	buffer_append_string(out, ",\"value\":");
 	if (key->deleted)
-		buffer_append_string(out, "null");
+		buffer_append_string(out, ",\"value\":null");
 	else
-		json_quote(out, value);
+		value_append_members(out, value);
 	buffer_append_string(out, ",\"lease\":");
 	print_id(out, key->lease);
 	buffer_append_char(out, '}');

@@ -1,9 +1,15 @@
 /* `clusterctl store`: a client of the store extension's RPC service, whose requests and replies are netstrings. */
 #include "command.h"
+#include "values.h"
 
+#include "base/json.h"
 #include "base/json_writer.h"
+#include "base/memory.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The store has lower limits and checks them. This one only stops an endless input. */
@@ -46,6 +52,14 @@ static int append_stdin(struct buffer *out)
 	return code;
 }
 
+static int call_method(struct context *context, const char *method, struct slice request, struct reply *ret_reply)
+{
+	int code = call_service(context, NULL, "store", method, request, ret_reply);
+	if (code != 0 && context->error.code == ERR_NOT_FOUND)
+		fprintf(stderr, "clusterctl: load the store on this node with `clusterctl extension load store`\n");
+	return code;
+}
+
 /* Sends the first `count` arguments, followed by stdin if `with_stdin` is set. */
 static int call_store(struct context *context, const struct arguments *arguments, const char *method, int count,
                       bool with_stdin, struct reply *ret_reply)
@@ -62,9 +76,7 @@ static int call_store(struct context *context, const struct arguments *arguments
 		append_netstring(&request, slice_of(arguments->values[i]));
 	int code = with_stdin ? append_stdin(&request) : 0;
 	if (code == 0)
-		code = call_service(context, NULL, "store", method, buffer_slice(&request), ret_reply);
-	if (code != 0 && context->error.code == ERR_NOT_FOUND)
-		fprintf(stderr, "clusterctl: load the store on this node with `clusterctl extension load store`\n");
+		code = call_method(context, method, buffer_slice(&request), ret_reply);
 	buffer_finish(&request);
 	return code;
 }
@@ -93,14 +105,6 @@ int run_store_delete(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
-static void write_entry(struct json_writer *json, struct slice key, struct slice value)
-{
-	json_begin_object(json, NULL);
-	json_write_slice(json, "key", key);
-	json_write_slice(json, "value", value);
-	json_end_object(json);
-}
-
 static int print_value(const struct context *context, const struct arguments *arguments, struct slice entries)
 {
 	struct slice key;
@@ -116,7 +120,10 @@ static int print_value(const struct context *context, const struct arguments *ar
 		return 0;
 	}
 	struct buffer object = BUFFER_EMPTY;
-	write_entry(&(struct json_writer){.out = &object}, key, value);
+	buffer_append_string(&object, "{\"key\":");
+	json_quote(&object, key);
+	value_append_members(&object, value);
+	buffer_append_char(&object, '}');
 	output_object(context->form, buffer_slice(&object), stdout);
 	buffer_finish(&object);
 	return 0;
@@ -124,13 +131,23 @@ static int print_value(const struct context *context, const struct arguments *ar
 
 static void print_entries(const struct context *context, struct slice entries)
 {
+	static const char *const columns[] = {"key", "value", "base64"};
+	Clusterd__Wire__Rows rows = CLUSTERD__WIRE__ROWS__INIT;
+	Clusterd__Wire__Response response = {.rows = &rows};
 	struct buffer array = BUFFER_EMPTY;
-	struct json_writer json = {.out = &array};
-	json_begin_array(&json, NULL);
-	for (struct slice key, value; take_netstring(&entries, &key) && take_netstring(&entries, &value);)
-		write_entry(&json, key, value);
-	json_end_array(&json);
-	output_objects(context->form, buffer_slice(&array), stdout);
+	bool exact = context->form != OUTPUT_TABLE;
+	rows.columns = (char **)(uintptr_t)columns;
+	rows.n_columns = exact ? 3 : 2;
+	buffer_append_char(&array, '[');
+	for (struct slice key, value; take_netstring(&entries, &key) && take_netstring(&entries, &value);) {
+		buffer_append_string(&array, array.size > 1 ? ",[" : "[");
+		json_quote(&array, key);
+		value_append_cell(&array, value, exact);
+		value_append_base64_cell(&array, value, exact);
+		buffer_append_char(&array, ']');
+	}
+	buffer_append_char(&array, ']');
+	output_rows(context->form, &(struct reply){.response = &response, .payload = buffer_slice(&array)}, stdout);
 	buffer_finish(&array);
 }
 
@@ -146,4 +163,134 @@ int run_store_get(struct context *context, const struct arguments *arguments)
 		print_entries(context, reply.payload);
 	reply_finish(&reply);
 	return code;
+}
+
+int run_store_replicas(struct context *context, const struct arguments *arguments)
+{
+	static const char *const names[] = {"name", "id", "datacenter", "state"};
+	struct reply reply;
+	(void)arguments;
+	int code = call_method(context, "replicas", SLICE(""), &reply);
+	if (code != 0)
+		return code;
+	struct buffer array = BUFFER_EMPTY;
+	struct json_writer json = {.out = &array};
+	struct slice rest = reply.payload;
+	struct slice text;
+	json_begin_array(&json, NULL);
+	for (size_t i = 0; take_netstring(&rest, &text); i = (i + 1) % 4) {
+		if (i == 0)
+			json_begin_object(&json, NULL);
+		(i == 1 ? json_write_raw : json_write_slice)(&json, names[i], text);
+		if (i == 3)
+			json_end_object(&json);
+	}
+	json_end_array(&json);
+	output_objects(context->form, buffer_slice(&array), stdout);
+	buffer_finish(&array);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_store_forget(struct context *context, const struct arguments *arguments)
+{
+	struct reply reply;
+	if (!check_text(arguments->values[0], "the node"))
+		return EXIT_USAGE;
+	int code = call_method(context, "forget", slice_of(arguments->values[0]), &reply);
+	if (code == 0)
+		reply_finish(&reply);
+	return code;
+}
+
+static int cannot_write(const char *path)
+{
+	fprintf(stderr, "clusterctl: cannot write %s: %s\n", path, strerror(errno));
+	return EXIT_FAILED;
+}
+
+/* Each reply has the next request and a piece of the file. The last piece is empty. */
+static int download_backup(struct context *context, FILE *file, const char *path)
+{
+	struct buffer request = BUFFER_EMPTY;
+	struct slice next;
+	struct slice piece = {0};
+	struct reply reply;
+	int code;
+	while ((code = call_method(context, "backup", buffer_slice(&request), &reply)) == 0) {
+		struct slice rest = reply.payload;
+		buffer_clear(&request);
+		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece)) {
+			fprintf(stderr, "clusterctl: the store sent a malformed reply\n");
+			code = EXIT_FAILED;
+		} else if (fwrite(piece.data, 1, piece.size, file) != piece.size) {
+			code = cannot_write(path);
+		} else {
+			buffer_append_slice(&request, next);
+		}
+		reply_finish(&reply);
+		if (code != 0 || piece.size == 0)
+			break;
+	}
+	buffer_finish(&request);
+	return code;
+}
+
+int run_store_backup(struct context *context, const struct arguments *arguments)
+{
+	const char *path = arguments->values[0];
+	struct stat status;
+	if (strcmp(path, "-") == 0 || (stat(path, &status) == 0 && !S_ISREG(status.st_mode))) {
+		fprintf(stderr, "clusterctl: cannot save the backup as %s; give the name of a regular file\n", path);
+		return EXIT_USAGE;
+	}
+	char *partial = mem_format("%s.XXXXXX", path);
+	int descriptor = mkostemp(partial, O_CLOEXEC);
+	FILE *file = descriptor >= 0 ? fdopen(descriptor, "w") : NULL;
+	int code = file != NULL ? download_backup(context, file, path) : cannot_write(path);
+	if (code == 0 && (fflush(file) != 0 || fsync(descriptor) != 0 || rename(partial, path) != 0))
+		code = cannot_write(path);
+	if (code != 0 && descriptor >= 0)
+		unlink(partial);
+	if (file != NULL)
+		fclose(file);
+	mem_free(partial);
+	return code;
+}
+
+int store_hand_over(struct context *context, bool *ret_frozen)
+{
+	struct reply reply;
+	bool answered;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	code = ask_service(context, NULL, "store", "handover", SLICE(""), &reply, &answered);
+	*ret_frozen = code == 0;
+	if (code == 0) {
+		reply_finish(&reply);
+	} else if (!answered) {
+		/* A node that does not know the request has no extensions. */
+		if (code != ERR_UNSUPPORTED && code != ERR_INVALID && code != ERR_VERSION)
+			return report(context);
+	} else if (code == ERR_INVALID) {
+		fprintf(stderr, "clusterctl: warning: this node's store is too old to hand over its latest writes; "
+		                "keep extensions/store/store.db from its data directory\n");
+	} else if (code != ERR_NOT_FOUND) {
+		fprintf(stderr,
+		        "clusterctl: the node stays, because it may have the only copy of writes to the store: %s\n"
+		        "To leave anyway, run `clusterctl store backup FILE` and `clusterctl extension unload "
+		        "store`.\n",
+		        context->error.text);
+		return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
+	}
+	return 0;
+}
+
+void store_resume(struct context *context)
+{
+	struct reply reply;
+	bool answered;
+	if (ask_service(context, NULL, "store", "resume", SLICE(""), &reply, &answered) == 0)
+		reply_finish(&reply);
 }

@@ -1,0 +1,123 @@
+/* The store's methods for operators: listing and forgetting replicas, and backups. A backup is a consistent copy of the
+ * replica's file. It is unlinked as soon as it is made, and the client reads it in pieces. */
+#include "store.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PIECE_BYTES (512u << 10)
+#define BACKUP_IDLE_MS 60000
+
+static void write_text(struct bytes *out, const char *text)
+{
+	write_string(out, (struct span){text, strlen(text)});
+}
+
+/* The reply has four netstrings for each replica: name, id, data centre and state. */
+void store_handle_replicas(struct store *store, const struct clusterd_rpc_message *message)
+{
+	size_t count;
+	char id[24];
+	struct bytes reply = {0};
+	roster_refresh(&store->roster);
+	const struct member *members = roster_members(&store->roster, &count);
+	for (const struct member *member = members; member < members + count; member++) {
+		if (!roster_counts(&store->roster, member))
+			continue;
+		snprintf(id, sizeof id, "%" PRIu64, member->id);
+		write_text(&reply, member->name);
+		write_text(&reply, id);
+		write_text(&reply, member->datacenter);
+		write_text(&reply, !member->live ? "down" : member->without_store ? "unloaded" : "alive");
+	}
+	clusterd_rpc_reply(store->extension, message->call, reply.data, reply.size);
+	bytes_finish(&reply);
+}
+
+static int wait_for_earlier_work(struct work *work)
+{
+	return work->error.code;
+}
+
+void store_handle_forget(struct store *store, const struct clusterd_rpc_message *message)
+{
+	struct clusterd_error error;
+	if (roster_forget(&store->roster, (struct span){message->data, message->size}, &error) != 0) {
+		clusterd_rpc_fail(store->extension, message->call, error.code, error.text);
+		return;
+	}
+	store_greet(store, true);
+	store_serve(store, message, wait_for_earlier_work);
+}
+
+void backup_close(struct backup *backup)
+{
+	if (backup->number != 0)
+		close(backup->file);
+	backup->number = 0;
+}
+
+static int begin_backup(struct work *work)
+{
+	struct backup *backup = &work->store->backup;
+	char *path = store_path(work->store, "backup.db");
+	backup_close(backup);
+	unlink(path);
+	if (replica_copy(work->store->replica, path, &work->error) == 0) {
+		backup->file = open(path, O_RDONLY | O_CLOEXEC);
+		if (backup->file >= 0)
+			backup->number = clusterd_clock_now(work->store->extension);
+		else
+			clusterd_error_set(&work->error, CLUSTERD_ERR_IO, "cannot open %s: %s", path, strerror(errno));
+	}
+	unlink(path);
+	free(path);
+	return work->error.code;
+}
+
+/* The first request is empty. A reply has a netstring to send as the next request, and one with a piece of the file.
+ * The last piece is empty. */
+static int read_backup(struct work *work)
+{
+	struct backup *backup = &work->store->backup;
+	struct reader reader = {.rest = bytes_span(&work->input)};
+	if (work->input.size == 0 && begin_backup(work) != 0)
+		return work->error.code;
+	if (work->input.size != 0 && (backup->number == 0 || read_number(&reader) != backup->number))
+		return clusterd_error_set(&work->error, CLUSTERD_ERR_CONFLICT,
+		                          "the backup expired, or another one was started on this node; try again");
+	uint64_t offset = read_number(&reader);
+	char *piece = allocate(PIECE_BYTES);
+	ssize_t size = pread(backup->file, piece, PIECE_BYTES, (off_t)offset);
+	if (size >= 0) {
+		struct bytes next = {0};
+		write_number(&next, backup->number);
+		write_number(&next, offset + (uint64_t)size);
+		write_string(&work->output, bytes_span(&next));
+		write_string(&work->output, (struct span){piece, (size_t)size});
+		bytes_finish(&next);
+	} else {
+		clusterd_error_set(&work->error, CLUSTERD_ERR_IO, "cannot read the backup: %s", strerror(errno));
+	}
+	if (size <= 0)
+		backup_close(backup);
+	backup->used_ms = wall_clock_ms();
+	free(piece);
+	return work->error.code;
+}
+
+void backup_expire(struct backup *backup)
+{
+	if (llabs(wall_clock_ms() - backup->used_ms) > BACKUP_IDLE_MS)
+		backup_close(backup);
+}
+
+void store_handle_backup(struct store *store, const struct clusterd_rpc_message *message)
+{
+	store_serve(store, message, read_backup);
+}

@@ -1,0 +1,67 @@
+/* The roster: the members of the cluster that hold a copy of the store. Consistency levels count them. Gossip forgets
+ * failed members and starts empty, so the roster is kept in a file of its own, and replicas exchange it. */
+#ifndef STORE_ROSTER_H
+#define STORE_ROSTER_H
+
+#include "codec.h"
+
+#include <clusterd_extension.h>
+
+#define MEMBER_TEXT_SIZE 256
+
+struct member {
+	uint64_t id;
+	/* Grows with each change, and the higher one wins. Odd: the member is a replica. 0: it never was one. */
+	uint64_t epoch;
+	int64_t changed_ms; /* on the wall clock */
+	char name[MEMBER_TEXT_SIZE];
+	char datacenter[MEMBER_TEXT_SIZE];
+
+	/* The rest is neither saved nor sent. */
+	bool listed; /* by gossip */
+	bool seated; /* it is a server that gossip has not heard of */
+	bool live;
+	uint64_t generation;
+	bool without_store; /* according to its last answer */
+	bool greeted;       /* it has answered since it started */
+	bool greeting;
+	bool has_clock;
+	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
+	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */
+};
+
+struct roster {
+	struct clusterd_extension *extension;
+	uint64_t self;
+	struct bytes members; /* an array of struct member, ordered by id */
+	bool unsaved;
+	bool damaged;  /* the file was unreadable, and no other replica has sent its roster yet */
+	bool informed; /* another replica has sent its roster */
+};
+
+int64_t wall_clock_ms(void);
+
+/* Pointers to members are valid until the next call that takes a roster that is not const. */
+struct member *roster_members(const struct roster *roster, size_t *ret_count);
+struct member *roster_find(const struct roster *roster, uint64_t id);
+bool member_is_replica(const struct member *member);
+/* Whether levels count the member: it is a replica, or it may be one and has not been asked yet. */
+bool roster_counts(const struct roster *roster, const struct member *member);
+/* Whether a majority of the replicas, and at least one other, have about the same time as this node. */
+bool roster_confirms_clock(const struct roster *roster);
+
+/* Takes over what gossip knows. */
+void roster_refresh(struct roster *roster);
+/* A callback for clusterd_member_watch_create. */
+void roster_member_changed(void *roster, const struct clusterd_member *member, const struct clusterd_error *error);
+/* Notes whether a member runs the store. A replica that does not is still a replica, because it keeps its file. */
+void roster_heard(struct roster *roster, uint64_t id, bool has_store);
+void roster_note_clock(struct roster *roster, uint64_t id, int64_t wall_ms);
+/* Stops counting a replica, given by name or id. It counts again if it returns. */
+int roster_forget(struct roster *roster, struct span who, struct clusterd_error *error);
+
+void roster_write(const struct roster *roster, struct bytes *out);
+/* Returns false, and changes nothing, if the bytes are not a roster. */
+bool roster_merge(struct roster *roster, struct span encoded);
+
+#endif
