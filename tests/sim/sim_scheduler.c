@@ -74,6 +74,19 @@ static void check_sums(const struct scheduler *scheduler)
 
 /* --- who is next --------------------------------------------------------------------------------------------------- */
 
+/* Whether a task that waits is not kept off this node by its volumes. */
+static bool volumes_allow(const struct scheduler *scheduler, const struct job *job, uint64_t node)
+{
+	for (size_t i = 0; job->settings->volume_count > 0 && i < job->range_count; i++) {
+		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
+			struct scheduler_home home = scheduler->find_home(scheduler->home_context, job->id, task);
+			if (!home.required || home.node == node)
+				return true;
+		}
+	}
+	return job->settings->volume_count == 0;
+}
+
 /* What waits of the job has room as things are, without anybody going for it. The simulation has no jobs that name their nodes. */
 static bool has_room(const struct scheduler *scheduler, const struct job *job)
 {
@@ -83,7 +96,7 @@ static bool has_room(const struct scheduler *scheduler, const struct job *job)
 		const struct node *node = scheduler->nodes[slot];
 		struct slice tag;
 		if (node == NULL || !node_is_usable(node) || !node_fits(scheduler, request, slot) ||
-		    class_match(job->shape->class, node, &tag) != MATCHES)
+		    class_match(job->shape->class, node, &tag) != MATCHES || !volumes_allow(scheduler, job, node->id))
 			continue;
 		if (job_is_system(job))
 			room += system_lacks(scheduler, job, slot);

@@ -86,6 +86,13 @@ has "a plan shows that the job was scaled" "$(of a job plan "$work/jobs/app.flow
 has "and job run warns" "$(of a job run "$work/jobs/app.flow" 2>&1)" "keeps the 1 tasks that \`job scale\` gave it"
 for name in app cache db; do of a job stop $name; done
 
+run shaky "job shaky { type = service backoff = 10ms update = {min_healthy: 1m}
+	exec = [\"sh\", \"-c\", \"[ \$CLUSTERD_ATTEMPT != 1 ] && exec sleep 305\"] }" >/dev/null
+until_true "a first task fails, and its second attempt runs" is a 1 \
+	"SELECT count(*) AS n FROM endpoint JOIN allocation ON id = allocation WHERE endpoint.job = 'shaky' AND attempt = 2"
+has "its rollout is not called failed" "$(of a job rollout shaky)" "is recovering from a failure"
+of a job stop shaky
+
 run far 'job far { type = service exec = ["sleep", "304"] nodes = ["c"] lost_after = 1h }' >/dev/null
 until_true "a task runs on c" listed far 1
 stop_member c
