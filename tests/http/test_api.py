@@ -447,7 +447,8 @@ class Api(NodeTest):
         self.refused(404, "not_found", "GET", "/v1/volumes/keep/data/size?task=1")
 
     def test_schedules(self) -> None:
-        source = 'workflow Leap() -> () { sleep(1h) } job leap { type = periodic schedule = "0 0 29 2 *" workflow = Leap }'
+        source = """workflow Leap() -> () { sleep(1h) }
+            job leap { type = periodic schedule = "0 0 29 2 *" workflow = Leap }"""
         self.node.post("/v1/jobs", source)
         self.node.post("/v1/jobs/leap/pause")
         self.assertEqual(self.node.get("/v1/jobs/leap/schedule")["paused"], 1)

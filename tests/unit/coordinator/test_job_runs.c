@@ -80,9 +80,36 @@ static void run_is_left_out_while_the_last_one_runs(void **state)
 	assert_tells(fixture, "SELECT count(*) FROM job WHERE parent = 1", "2");
 }
 
+static void dequeues(struct machine_fixture *fixture, uint64_t job)
+{
+	struct command command = {.kind = COMMAND_JOB_CONTROL, .job_control = {.action = JOB_ACTION_DEQUEUE, .job = job}};
+	machine_fixture_apply(fixture, &command);
+}
+
+static void replacing_run_waits_until_the_last_one_has_ended(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	has_nodes(fixture);
+	uint64_t job = runs(fixture, BACKUP("replace"));
+	is_due(fixture, job, 0, 1000);
+	is_due(fixture, job, 1000, 2000);
+	places(fixture, 2, 0, NODE_A);
+	begins(fixture, 1);
+	is_due(fixture, job, 2000, 3000);
+	is_due(fixture, job, 3000, 4000);
+	dequeues(fixture, job);
+	assert_tells(fixture, "SELECT id, state FROM job WHERE parent = 1", "2|stopping");
+	assert_tells(fixture, "SELECT first_ms, count, reason FROM schedule_skip", "2000|1|overlap");
+	exits(fixture, 1, 143);
+	dequeues(fixture, job);
+	dequeues(fixture, job);
+	assert_tells(fixture, "SELECT id, state FROM job WHERE parent = 1", "2|stopped,3|pending");
+}
+
 static void run_may_take_the_place_of_the_last_one(void **state)
 {
 	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_SCHEDULE_CONTROL - 1;
 	has_nodes(fixture);
 	uint64_t job = runs(fixture, BACKUP("replace"));
 	is_due(fixture, job, 0, 1000);
@@ -142,9 +169,22 @@ static void it_ends_with_its_runs(void **state)
 	assert_tells(fixture, "SELECT state FROM job WHERE id = 4", "stopped");
 }
 
+static void update_keeps_the_next_time_unless_the_schedule_changes(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	uint64_t job = runs(fixture, BACKUP("skip"));
+	is_due(fixture, job, 0, 1);
+	runs(fixture, BACKUP("allow"));
+	assert_tells(fixture, "SELECT version, next_ms FROM job", "2|1");
+	runs(fixture, "job backup { type = periodic schedule = \"0 4 * * *\" exec = [\"backup\"] }");
+	assert_tells(fixture, "SELECT version, next_ms FROM job", "3|-");
+	assert_tells(fixture, "SELECT first_ms, count, reason FROM schedule_skip", "1|-|schedule changed");
+}
+
 static void new_schedule_is_computed_anew(void **state)
 {
 	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_SCHEDULE_CONTROL - 1;
 	has_nodes(fixture);
 	uint64_t job = runs(fixture, BACKUP("skip"));
 	is_due(fixture, job, 0, 1000);
@@ -199,6 +239,7 @@ static void replacing_and_stopping_cancel_the_workflow(void **state)
 	is_due(fixture, job, 0, 1000);
 	is_due(fixture, job, 1000, 2000);
 	is_due(fixture, job, 2000, 3000);
+	dequeues(fixture, job);
 	assert_tells(fixture, WORKFLOW_RUNS, "stopped|cancelled,running|running");
 	stops(fixture, job);
 	assert_tells(fixture, WORKFLOW_RUNS, "stopped|cancelled,stopped|cancelled");
@@ -233,6 +274,8 @@ int main(void)
 		MACHINE_TEST(it_is_run_now_when_somebody_asks),
 		MACHINE_TEST(it_ends_with_its_runs),
 		MACHINE_TEST(new_schedule_is_computed_anew),
+		MACHINE_TEST(update_keeps_the_next_time_unless_the_schedule_changes),
+		MACHINE_TEST(replacing_run_waits_until_the_last_one_has_ended),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
