@@ -23,7 +23,16 @@ shift 2
 limit=${RUN_DOCS_SECONDS:-100}
 
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/clusterd-docs.XXXXXX")
-trap 'rm -rf "$scratch"' EXIT
+# Tasks outlive their node, but not their supervisor.
+# shellcheck disable=SC2317 # called by the trap
+clean_up() {
+	local pid
+	for pid in $(grep -lszxF -e --supervise-1 /proc/[0-9]*/cmdline | xargs -r grep -lsaF "$scratch/" | cut -d / -f 3); do
+		kill -9 "$pid" 2>/dev/null
+	done
+	rm -rf "$scratch"
+}
+trap clean_up EXIT
 mkdir "$scratch/steps" "$scratch/work"
 if ! grep -qxF '<!-- starts in an empty directory -->' "$document"; then
 	for entry in "$source"/*; do
