@@ -46,6 +46,7 @@ enum {
 
 	/* Release 0.3 */
 	FEATURE_ATTEMPT_NUMBERS = 4, /* they continue after a retry, in the history as in the step */
+	FEATURE_CALL_PURPOSE = 4,    /* the event of a call says whether it is an undo or a cleanup */
 	FEATURE_CLOCK_CORRECTION = 4,
 	FEATURE_CLUSTER_PAUSE = 4,
 	FEATURE_CODE_WORKFLOWS = 4,
@@ -62,7 +63,7 @@ enum {
 	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
 	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */
 	FEATURE_SIGNAL_KEY_VALUES = 4,
-	FEATURE_STOP_FIRST = 4,       /* also `needs`, `drain`, `restart: false` and the replacement of canaries */
+	FEATURE_STOP_FIRST = 4, /* also `needs`, `drain`, `restart: false` and the replacement of canaries */
 	FEATURE_TEMPLATES = 4,
 	FEATURE_UNLIMITED_RETRIES = 4, /* of a process */
 	FEATURE_VOLUMES = 4,

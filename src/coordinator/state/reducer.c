@@ -117,6 +117,21 @@ struct slice process_detail(struct machine *machine, struct slice name, uint32_t
 	return buffer_slice(detail);
 }
 
+static int record_call(struct machine *machine, const struct call *call, const struct definition *process, const char *purpose)
+{
+	uint64_t id = call->owner->id;
+	if (call->kind != INSTANCE_CALL_PROCESS)
+		return history_format(machine, id, "call", call->ref, "{\"process\":\"%s\"}",
+		                      call->kind == INSTANCE_CALL_SLEEP ? "sleep" : "signal");
+	struct slice detail = process_detail(machine, process->name, definition_version(process));
+	if (purpose != NULL && machine->version >= FEATURE_CALL_PURPOSE) {
+		machine->detail.size--; /* the closing brace */
+		buffer_format(&machine->detail, ",\"purpose\":\"%s\"}", purpose);
+		detail = buffer_slice(&machine->detail);
+	}
+	return history(machine, id, "call", call->ref, detail);
+}
+
 static int open_call(struct machine *machine, struct running *running, const struct instance_call *opened, bool *early)
 {
 	struct call *call = call_create(machine, running, opened->ref, opened->kind);
@@ -129,10 +144,7 @@ static int open_call(struct machine *machine, struct running *running, const str
 	call->args = text_hold(opened->args);
 	call->called_ms = machine->now;
 	call_dirty(machine, call);
-	int code = opened->kind == INSTANCE_CALL_PROCESS
-	                   ? history(machine, running->id, "call", call->ref, process_detail(machine, name, definition_version(process)))
-	                   : history_format(machine, running->id, "call", call->ref, "{\"process\":\"%s\"}",
-	                                    opened->kind == INSTANCE_CALL_SLEEP ? "sleep" : "signal");
+	int code = record_call(machine, call, process, opened->purpose);
 	if (code != 0)
 		return code;
 	switch (opened->kind) {

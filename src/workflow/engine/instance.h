@@ -43,6 +43,7 @@ struct instance_call {
 	struct text *args;   /* PROCESS: an object keyed by parameter. SLEEP: milliseconds. SIGNAL: the key, or
 	                                     the JSON text null */
 	struct slice signal; /* SIGNAL: its name */
+	const char *purpose; /* "undo" or "finally" if it is part of one; else NULL */
 };
 
 /* What becomes of an open call when its scope has failed, lost a race or was cancelled. */

@@ -170,11 +170,21 @@ void calls_sort(struct instance *instance)
 		qsort(instance->open, instance->open_count, sizeof *instance->open, by_ref);
 }
 
+static const char *purpose_of(const struct task *task)
+{
+	for (const struct scope *scope = task_scope(task); scope != NULL; scope = scope->parent) {
+		if (scope->kind == SCOPE_UNDO)
+			return scope->undo->program->is_cleanup ? "finally" : "undo";
+	}
+	return NULL;
+}
+
 static void call_opened(struct instance *instance, struct task *task, struct instance_call *call)
 {
 	for (uint32_t i = 0; i < task->term->count && !chooses_version(task); i++)
 		state_discard(instance, task_operand(task, i));
 	call->ref = task->ref = ++instance->last_ref;
+	call->purpose = purpose_of(task);
 	instance->waiting_count--;
 	instance->replay_cost += call->args->size / REPLAY_BYTES_PER_COST;
 	calls_enter(instance, task);
