@@ -270,7 +270,9 @@ const struct route definition_routes[] = {
 	 .request = BODY(QUERY), .response = "{" DEFINITION ",registered_ms:integer,source:string?}",
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY)},
 	{"GET", "/v1/definitions/{name}/graph", "getGraph", "Show the data flow of a workflow", get_graph,
-	 .request = BODY(INSPECT), .response = "{name:string,version:integer,nodes:[object],edges:[object],groups:[object]}",
+	 .request = BODY(INSPECT),
+	 .response = "{name:string,version:integer,nodes:[object],edges:[object],groups:[object],"
+	             "signals?:[{name:string,type:string,keyed:boolean}]}",
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY,
 		QUERY("format", AS_TEXT, "json (the default), or dot or mermaid, which are sent as text/plain"))},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,

@@ -167,13 +167,22 @@ static struct slice arm_label(struct builder *builder, const struct term *scope,
 	return slice_of(arena_string(&builder->diagram->arena, slice_of(text)));
 }
 
+/* No other type has these labels, because they are reserved words. */
+static bool tests_bool(const struct program *program, const struct term *term)
+{
+	uint32_t first = term->count != 0 ? program->operands[term->first] : TERM_ANY_LABEL;
+	return first != TERM_ANY_LABEL &&
+	       (slice_is(program->names[first], "true") || slice_is(program->names[first], "false"));
+}
+
 static void add_case(struct builder *builder, const struct frame *frame, const struct term *term)
 {
 	const uint32_t *arms = frame->program->operands + term->first;
 	uint32_t branch = frame->base + term->subject;
 	const struct term *scope = builder->points[branch].scope;
 	if (scope == NULL) {
-		branch = add_node(builder, frame, "case", SLICE("case"));
+		branch = add_node(builder, frame, "case",
+		                  tests_bool(frame->program, term) ? SLICE("if") : SLICE("case"));
 		add_link(builder, frame->base + term->subject, branch);
 	}
 	for (uint32_t arm = 0; arm < term->count / 3; arm++, arms += 3) {

@@ -138,6 +138,23 @@ static void write_group(struct json_writer *json, const char *key, uint32_t grou
 		json_write_uint(json, key, group);
 }
 
+static void write_signals(struct json_writer *json, const struct definition *workflow)
+{
+	struct buffer type = BUFFER_EMPTY;
+	json_begin_array(json, "signals");
+	for (uint32_t i = 0; i < workflow->signal_count; i++) {
+		buffer_clear(&type);
+		type_print(workflow->signals[i].type, &type);
+		json_begin_object(json, NULL);
+		json_write_slice(json, "name", workflow->signals[i].name);
+		json_write_slice(json, "type", buffer_slice(&type));
+		json_write_bool(json, "keyed", workflow->signals[i].keys != SIGNAL_KEY_NONE);
+		json_end_object(json);
+	}
+	json_end_array(json);
+	buffer_finish(&type);
+}
+
 static void print_json(const struct diagram *diagram, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
@@ -175,6 +192,7 @@ static void print_json(const struct diagram *diagram, struct buffer *out)
 		json_end_object(&json);
 	}
 	json_end_array(&json);
+	write_signals(&json, diagram->workflow);
 	json_end_object(&json);
 }
 
