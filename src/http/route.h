@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ROUTE_PARAMETERS_MAX 12
+#define ROUTE_PARAMETERS_MAX 16
 
 struct exchange;
 

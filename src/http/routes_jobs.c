@@ -6,7 +6,8 @@
 #define JOB_SHAPE                                                                                              \
 	"{id:integer,key:string?,name:string,version:integer,type:string,state:string,args:any,error:string?," \
 	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"    \
-	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?}"
+	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"         \
+	"rollout?:string?}"
 #define ALLOCATION_SHAPE                                                                                    \
 	"{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
 	"state:string,attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"  \
@@ -95,7 +96,14 @@ static void dispatch(struct exchange *exchange)
 
 static void list_jobs(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT * FROM job WHERE 1");
+	struct query query = query_begin("SELECT *");
+	if (parameter_number(exchange, "rollout"))
+		buffer_append_string(&query.sql, ", (SELECT state FROM rollout WHERE job = job.id) AS rollout");
+	buffer_append_string(&query.sql, " FROM job WHERE 1");
+	if (parameter_find(exchange, "active") != NULL)
+		buffer_format(&query.sql, " AND finished_ms IS %sNULL",
+		              parameter_number(exchange, "active") ? "" : "NOT ");
+	query_filter(exchange, &query, "AND instr(lower(name), lower(?))", "search");
 	query_filter(exchange, &query, "AND state = ?", "state");
 	query_filter(exchange, &query, "AND name = ?", "name");
 	query_filter(exchange, &query, "AND type = ?", "type");
@@ -255,6 +263,13 @@ static void show_allocations(struct exchange *exchange)
 		query_add_number(exchange, &query, "AND a.job = ?", (int64_t)exchange->id);
 	query_filter(exchange, &query, "AND ? IN (n.name, CAST(a.node AS TEXT))", "node");
 	query_filter(exchange, &query, "AND a.state = ?", "state");
+	if (parameter_number(exchange, "current")) {
+		buffer_append_string(&query.sql, " AND " ALLOCATION_IS_CURRENT);
+		query_filter(exchange, &query,
+		             "AND (a.task, -a.id) > (SELECT task, -id FROM allocation WHERE id = ?)", "after");
+		query_reply_list(exchange, &query, "ORDER BY a.task, a.id DESC");
+		return;
+	}
 	query_filter(exchange, &query, "AND a.id < ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY a.id DESC");
 }
@@ -263,6 +278,8 @@ static void list_allocations(struct exchange *exchange)
 {
 	if (parameter_text(exchange, "job")[0] != '\0')
 		find_job(exchange, show_allocations);
+	else if (parameter_number(exchange, "current"))
+		reply_invalid(exchange, "current needs the parameter job");
 	else
 		show_allocations(exchange);
 }
@@ -337,6 +354,9 @@ const struct route job_routes[] = {
 	 .parameters = PARAMETERS(
 		QUERY("state", AS_TEXT, "Only jobs in this state"), QUERY("name", AS_TEXT, "Only jobs with this name"),
 		QUERY("type", AS_TEXT, "Only jobs of this type"),
+		QUERY("active", AS_BOOL, "Only jobs that have not finished, or if false only those that have"),
+		QUERY("search", AS_TEXT, "Only names that contain this text, in any case"),
+		QUERY("rollout", AS_BOOL, "Add the state of each job's latest rollout"),
 		QUERY("parent", AS_NUMBER, "Only runs of this periodic job"), PAGE(AS_NUMBER))},
 	{"GET", "/v1/jobs/{job}", "getJob", "Show a job, optionally after waiting for it to finish", get_job,
 	 .request = BODY(QUERY), .response = JOB_SHAPE, .parameters = PARAMETERS(JOB, WAIT, CONSISTENCY)},
@@ -399,6 +419,7 @@ const struct route job_routes[] = {
 	 .request = BODY(QUERY), .response = LIST_OF(ALLOCATION_SHAPE),
 	 .parameters = PARAMETERS(
 		QUERY("job", AS_TEXT, "Only those of the job with this id or name"),
+		QUERY("current", AS_BOOL, "Only unfinished ones and the last attempt of each task, in the order of the tasks"),
 		QUERY("node", AS_TEXT, "Only those on the node with this name or id"),
 		QUERY("state", AS_TEXT, "Only those in this state"), PAGE(AS_NUMBER))},
 	{"GET", "/v1/allocations/{id}", "getAllocation", "Show an allocation", get_allocation,

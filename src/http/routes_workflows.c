@@ -3,7 +3,15 @@
 #include "wire/instance_query.h"
 #include "wire/start.h"
 
-#define INSTANCE_COLUMNS INSTANCE_QUERY_COLUMNS ", priority, " INSTANCE_WAIT_COLUMNS
+/* The columns of a list with the parameter `brief`, which leaves out large values. */
+#define SHORT(column) "iif(length(" column ") > 2000, NULL, " column ") AS " column
+#define SHORT_VALUES SHORT("args") ", " SHORT("result")
+#define BRIEF_INSTANCE_COLUMNS "id, key, process, version, state, " SHORT_VALUES ", error, started_ms, finished_ms"
+#define BRIEF_EVENT_COLUMNS "seq, instance, time_ms, kind, ref, process, " SHORT_VALUES ", error, " SHORT("detail")
+/* The state of a call, with all kinds of waiting as one. */
+#define CALL_PROGRESS                                                                                          \
+	"iif(state IN ('ready', 'backoff') OR state = 'running' AND kind NOT IN ('process', 'run', 'child'), " \
+	"'waiting', state)"
 #define PARENT_COLUMN "(SELECT parent FROM instance_parent WHERE instance = pi_instance.id AND started)"
 #define INSTANCE_SHAPE                                                                                           \
 	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
@@ -12,7 +20,7 @@
 #define CALL_SHAPE                                                                                          \
 	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
 	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
-	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer}"
+	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer,progress:string}"
 #define EVENT_SHAPE                                                                                                   \
 	"{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:any," \
 	"error:string?,detail:any}"
@@ -169,10 +177,15 @@ static const char *filter_text(const struct exchange *exchange, const char *name
 }
 
 /* The server that runs the query may be too old to have the table of parents, unless something has been declared. */
-static const char *instance_columns(const struct exchange *exchange)
+static const char *instance_columns(struct exchange *exchange)
 {
-	return node_has_functions(exchange->http->node) ? INSTANCE_COLUMNS ", " PARENT_COLUMN " AS parent"
-	                                                : INSTANCE_COLUMNS ", NULL AS parent";
+	struct buffer text = BUFFER_EMPTY;
+	buffer_format(&text, "%s, priority, " INSTANCE_WAIT_COLUMNS ", %s AS parent",
+	              parameter_number(exchange, "brief") ? BRIEF_INSTANCE_COLUMNS : INSTANCE_QUERY_COLUMNS,
+	              node_has_functions(exchange->http->node) ? PARENT_COLUMN : "NULL");
+	const char *columns = arena_string(&exchange->arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return columns;
 }
 
 static void list_instances(struct exchange *exchange)
@@ -183,6 +196,8 @@ static void list_instances(struct exchange *exchange)
 		.state = filter_text(exchange, "state"),
 		.process = filter_text(exchange, "process"),
 		.key = filter_text(exchange, "key"),
+		.key_prefix = filter_text(exchange, "key_prefix"),
+		.argument = filter_text(exchange, "argument"),
 		.queue = filter_text(exchange, "queue"),
 		.phase = filter_text(exchange, "phase"),
 		.since_ms = parameter_number(exchange, "since"),
@@ -225,23 +240,57 @@ static void get_instance(struct exchange *exchange)
 		show_instance(exchange);
 }
 
+static bool check_call_state(struct exchange *exchange)
+{
+	static const char *const states[] = {"", "waiting", "running", "done", "failed", "cancelled"};
+	for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+		if (strcmp(parameter_text(exchange, "progress"), states[i]) == 0)
+			return true;
+	}
+	reply_invalid(exchange, "progress must be waiting, running, done, failed or cancelled");
+	return false;
+}
+
 static void list_calls(struct exchange *exchange)
 {
-	struct query query = query_begin(
-		"SELECT ref, instance, process, state, args, result, error, attempts, node, "
-		"called_ms, returned_ms, kind, version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost "
-		"FROM pi_call");
+	if (!check_call_state(exchange))
+		return;
+	struct query query = query_begin("");
+	buffer_format(&query.sql,
+	              "SELECT ref, instance, process, state, %s, error, attempts, node, called_ms, returned_ms, kind, "
+	              "version, attempt & 65535 AS attempt, step, started_ms, due_ms, lost, " CALL_PROGRESS
+	              " AS progress "
+	              "FROM pi_call",
+	              parameter_number(exchange, "brief") ? SHORT_VALUES : "args, result");
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
+	query_filter(exchange, &query, "AND process = ?", "process");
+	query_filter(exchange, &query, "AND kind = ?", "kind");
+	query_filter(exchange, &query, "AND progress = ?", "progress");
 	query_filter(exchange, &query, "AND ref > ?", "after");
-	query_reply_list(exchange, &query, "ORDER BY ref");
+	buffer_append_string(&query.sql, " ORDER BY ref");
+	query_filter(exchange, &query, "LIMIT -1 OFFSET ?", "offset");
+	query_reply_list(exchange, &query, "");
+}
+
+static void list_progress(struct exchange *exchange)
+{
+	struct query query = query_begin("SELECT " CALL_PROGRESS
+	                                 " AS progress, count(*) AS count, max(ref) AS last_ref FROM pi_call");
+	query_filter(exchange, &query, "WHERE instance = ?", "id");
+	query_filter(exchange, &query, "AND process = ?", "process");
+	query_reply_list(exchange, &query, "GROUP BY 1");
 }
 
 static void list_history(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT " EVENT_COLUMNS " FROM pi_event");
+	bool reverse = parameter_number(exchange, "reverse") != 0;
+	struct query query = query_begin("");
+	buffer_format(&query.sql, "SELECT %s FROM pi_event",
+	              parameter_number(exchange, "brief") ? BRIEF_EVENT_COLUMNS : EVENT_COLUMNS);
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
-	query_filter(exchange, &query, "AND seq > ?", "after");
-	query_reply_list(exchange, &query, "ORDER BY seq");
+	query_filter(exchange, &query, "AND ref = ?", "ref");
+	query_filter(exchange, &query, reverse ? "AND seq < ?" : "AND seq > ?", "after");
+	query_reply_list(exchange, &query, reverse ? "ORDER BY seq DESC" : "ORDER BY seq");
 }
 
 static void list_signals(struct exchange *exchange)
@@ -260,6 +309,11 @@ static void get_signals(struct exchange *exchange)
 static void get_calls(struct exchange *exchange)
 {
 	query_require(exchange, "pi_instance", "workflow", list_calls);
+}
+
+static void get_progress(struct exchange *exchange)
+{
+	query_require(exchange, "pi_instance", "workflow", list_progress);
 }
 
 static void get_history(struct exchange *exchange)
@@ -288,6 +342,8 @@ static void control(struct exchange *exchange)
 }
 
 #define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
+#define BRIEF QUERY("brief", AS_BOOL, "Give null in place of values that are longer than 2,000 characters")
+#define CALLED QUERY("process", AS_TEXT, "Only calls with this name")
 
 /* clang-format off */
 #define START_OPTIONS \
@@ -320,22 +376,32 @@ const struct route workflow_routes[] = {
 		QUERY("state", AS_TEXT, "Only instances in this state"),
 		QUERY("process", AS_TEXT, "Only instances of this workflow"),
 		QUERY("key", AS_TEXT, "Only the instance with this key"),
+		QUERY("key_prefix", AS_TEXT, "Only instances whose key starts with this text"),
+		QUERY("argument", AS_TEXT, "VALUE or NAME=VALUE: only instances with this value, at any depth of their arguments"),
 		QUERY("parent", AS_NUMBER, "Only the children of this instance"),
 		QUERY("queue", AS_TEXT, "Only instances of this queue"),
 		QUERY("phase", AS_TEXT, "Only instances that are delayed, queued or cancelling"),
 		QUERY("since", AS_NUMBER, "Only instances started at or after this time, in ms since 1970"),
-		QUERY("until", AS_NUMBER, "Only instances started before this time"), PAGE(AS_NUMBER))},
+		QUERY("until", AS_NUMBER, "Only instances started before this time"), BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}", "getInstance", "Show an instance, optionally after waiting for it to finish", get_instance,
-	 .request = BODY(QUERY), .response = INSTANCE_SHAPE, .parameters = PARAMETERS(INSTANCE, WAIT, CONSISTENCY)},
+	 .request = BODY(QUERY), .response = INSTANCE_SHAPE, .parameters = PARAMETERS(INSTANCE, WAIT, BRIEF, CONSISTENCY)},
 	{"DELETE", "/v1/instances/{id}", "deleteInstance", "Delete a finished instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/signals", "listSignals", "List the signals that no wait has consumed", get_signals,
 	 .request = BODY(QUERY), .response = LIST_OF("{seq:integer,name:string,key:any,value:any}"),
 	 .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/calls", "listCalls", "List the calls of an instance", get_calls,
-	 .request = BODY(QUERY), .response = LIST_OF(CALL_SHAPE), .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
+	 .request = BODY(QUERY), .response = LIST_OF(CALL_SHAPE),
+	 .parameters = PARAMETERS(INSTANCE, CALLED, QUERY("kind", AS_TEXT, "Only calls of this kind, such as signal"),
+		QUERY("progress", AS_TEXT, "Only calls that are waiting, running, done, failed or cancelled"),
+		QUERY("offset", AS_NUMBER, "Skip this many calls"), BRIEF, PAGE(AS_NUMBER))},
+	{"GET", "/v1/instances/{id}/progress", "countCalls", "Count the calls of an instance by their progress", get_progress,
+	 .request = BODY(QUERY), .response = LIST_OF("{progress:string,count:integer,last_ref:integer}"),
+	 .parameters = PARAMETERS(INSTANCE, CALLED, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/history", "listHistory", "List the events of an instance", get_history,
-	 .request = BODY(QUERY), .response = LIST_OF(EVENT_SHAPE), .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
+	 .request = BODY(QUERY), .response = LIST_OF(EVENT_SHAPE),
+	 .parameters = PARAMETERS(INSTANCE, QUERY("ref", AS_NUMBER, "Only the events of this call"),
+		QUERY("reverse", AS_BOOL, "Newest first"), BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/logs", "readStepLogs", "Read what the steps of an instance have logged", get_logs,
 	 .request = BODY(READ_LOGS), .response = LOGS_SHAPE,
 	 .parameters = PARAMETERS(INSTANCE, QUERY("ref", AS_NUMBER, "Only this call", .field = "ref"),

@@ -21,6 +21,26 @@ static void add_equality(struct instance_query *query, const char *column, const
 	buffer_format(&query->text, " AND %s%s = ?%zu", use_index ? "" : "+", column, query->parameter_count);
 }
 
+/* No UTF-8 text contains the byte 0xff, so it sorts after every key that has the prefix. */
+static void add_key_prefix(struct instance_query *query, const char *prefix)
+{
+	query->parameters[query->parameter_count++] = prefix;
+	buffer_format(&query->text,
+	              " AND id IN (SELECT id FROM pi_instance WHERE key >= ?%zu AND key < ?%zu || CAST(x'ff' AS TEXT))",
+	              query->parameter_count, query->parameter_count);
+}
+
+#define LEAF_TEXT "iif(leaf.type IN ('true', 'false', 'null'), leaf.type, CAST(leaf.atom AS TEXT))"
+
+static void add_argument(struct instance_query *query, const char *argument)
+{
+	query->parameters[query->parameter_count++] = argument;
+	buffer_format(&query->text,
+	              " AND EXISTS (SELECT 1 FROM json_tree(pi_instance.args) AS leaf"
+	              " WHERE ?%zu IN (" LEAF_TEXT ", leaf.key || '=' || " LEAF_TEXT "))",
+	              query->parameter_count);
+}
+
 /* Ids and start times rise together, so a binary search over the ids finds the first instance that started at or
  * after a time. That saves an index, which every start would have to update. */
 static void add_time_bound(struct buffer *sql, const char *comparison, msec time)
@@ -54,6 +74,10 @@ int instance_query_build(const struct instance_filter *filter, const char *colum
 	buffer_format(&query.text, "SELECT %s FROM pi_instance WHERE 1", columns);
 	if (filter->key != NULL)
 		add_equality(&query, "key", filter->key, true);
+	if (filter->key_prefix != NULL)
+		add_key_prefix(&query, filter->key_prefix);
+	if (filter->argument != NULL)
+		add_argument(&query, filter->argument);
 	if (filter->queue != NULL)
 		add_equality(&query, "pi_instance.queue", filter->queue, true);
 	if (filter->phase != NULL) {

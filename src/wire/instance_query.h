@@ -1,5 +1,6 @@
 /* Builds the SQL statement that lists workflow instances, for a Query request. clusterctl and the HTTP API share it.
- * Every filter uses an index, so a page costs about the same with a million finished instances as with a few. */
+ * Every filter but `argument` uses an index, so a page costs about the same with a million finished instances as with a
+ * few. `key_prefix` reads all the keys that match. */
 #ifndef CLUSTERD_WIRE_INSTANCE_QUERY_H
 #define CLUSTERD_WIRE_INSTANCE_QUERY_H
 
@@ -22,6 +23,8 @@ struct instance_filter {
 	const char *state;
 	const char *process;
 	const char *key;
+	const char *key_prefix;
+	const char *argument; /* VALUE or NAME=VALUE, at any depth of the arguments; text has no quotes */
 	const char *queue;
 	const char *phase;
 	msec since_ms;      /* started at or after this time */
@@ -34,7 +37,7 @@ struct instance_filter {
 struct instance_query {
 	struct buffer text;
 	const char *sql;
-	const char *parameters[5]; /* borrowed from the filter */
+	const char *parameters[7]; /* borrowed from the filter */
 	size_t parameter_count;
 };
 

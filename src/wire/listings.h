@@ -27,6 +27,11 @@
 	"SELECT a.*, j.name, n.name AS node_name FROM allocation AS a" \
 	" LEFT JOIN job AS j ON j.id = a.job LEFT JOIN node AS n ON n.id = a.node"
 
+/* A condition for that: the unfinished allocations of the job ?1, and the last attempt of each task that it still has. */
+#define ALLOCATION_IS_CURRENT \
+	"(a.finished_ms IS NULL OR a.id IN (SELECT max(id) FROM allocation WHERE job = ?1 GROUP BY task)" \
+	" AND (a.state <> 'stopped' OR j.finished_ms IS NOT NULL))"
+
 /* The endpoints of the job with the id ?1, or of all jobs with the name ?1, as in DNS. */
 #define ENDPOINT_LISTING \
 	"SELECT * FROM endpoint WHERE job_id IN (SELECT id FROM job INDEXED BY job_finished" \

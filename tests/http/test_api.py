@@ -272,6 +272,24 @@ class Api(NodeTest):
         between = self.node.get(f"/v1/instances?since={items[3]['started_ms']}&until={items[0]['started_ms']}")
         self.assertEqual([item["id"] for item in between["items"]], ids[1:4])
 
+    def test_search_and_brief_lists(self) -> None:
+        def items(path: str, member: str) -> list[object]:
+            return [item[member] for item in self.node.get(path)["items"]]
+
+        self.node.post("/v1/definitions", "workflow Naps(note: Text) -> Text { note after sleep(0ms) after sleep(1ms) }")
+        short, long = (
+            self.node.post(f"/v1/workflows/Naps/start?wait=30s&key=nap/{len(note)}", {"note": note})["id"]
+            for note in ("needle", "x" * 3000)
+        )
+        self.assertEqual(items("/v1/instances?key_prefix=nap/", "id"), [long, short])
+        self.assertEqual(items("/v1/instances?argument=note%3Dneedle", "id"), [short])
+        self.assertEqual(items("/v1/instances?process=Naps&brief=true", "result"), [None, "needle"])
+        path = f"/v1/instances/{short}"
+        self.assertEqual(self.node.get(f"{path}/progress")["items"], [{"progress": "done", "count": 2, "last_ref": 2}])
+        self.assertEqual(items(f"{path}/calls?progress=done&kind=sleep&offset=1", "ref"), [2])
+        self.assertEqual(items(f"{path}/history?ref=1&reverse=true&brief=true", "kind"), ["return", "call"])
+        self.refused(400, "invalid", "GET", f"{path}/calls?progress=ready")
+
     def test_events(self) -> None:
         connection = self.node.send("GET", "/v1/events")
         everything = connection.getresponse()
@@ -407,6 +425,10 @@ class Api(NodeTest):
         self.assertEqual(self.node.get("/v1/jobs/greet?wait=1s")["args"], {"name": "Ada"})
         self.assertEqual([item["id"] for item in self.node.get("/v1/jobs?name=greet")["items"]], [job["id"]])
         (allocation,) = self.node.get(f"/v1/allocations?job={job['id']}&node=solo")["items"]
+        self.assertEqual(self.node.get("/v1/allocations?job=greet&current=true")["items"], [allocation])
+        self.refused(400, "invalid", "GET", "/v1/allocations?current=true")
+        for active, found in (("true", 0), ("false", 1)):
+            self.assertEqual(len(self.node.get(f"/v1/jobs?search=REE&active={active}&rollout=true")["items"]), found)
         path = f"/v1/allocations/{allocation['id']}"
         self.assertEqual(self.node.get(path), allocation)
         start = self.node.get(f"{path}/logs?limit=2")

@@ -54,6 +54,10 @@ static void no_filter_scans_the_finished_instances(void **state)
 		{{.state = "stuck"}, ""},
 		{{.key = "five"}, "5"},
 		{{.key = "five", .process = "Common"}, "5"},
+		{{.key_prefix = "fi"}, "5"},
+		{{.key_prefix = "fi", .process = "Common", .state = "completed"}, "5"},
+		{{.key_prefix = "fi", .since_ms = 1, .before_id = 90000}, "5"},
+		{{.key_prefix = "f%"}, ""},
 		{{.process = "Rare"}, "6 2"},
 		{{.process = "Rare", .state = "completed"}, "6"},
 		{{.process = "Common", .state = "failed"}, "1"},
@@ -77,10 +81,28 @@ static void no_filter_scans_the_finished_instances(void **state)
 	sqlite3_close(database);
 }
 
+static void an_argument_matches_a_whole_value_at_any_depth(void **state)
+{
+	static const char *const cases[][2] = {
+		{"7", "2 1"},     {"id=7", "1"}, {"id=77", "2"}, {"a=b", "2"},   {"note=a=b", "2"},
+		{"ok=true", "1"}, {"1", ""},     {"é", "1"},     {"tags=é", ""}, {"id", ""},
+	};
+	outside_run(*state, "INSERT INTO pi_instance (id, args, process, version, state, started_ms, step, failing) "
+	                    "SELECT column1, column2, 'P', 1, 'running', 1, 1, 0 FROM (VALUES "
+	                    "(1, '{\"order\":{\"id\":7,\"ok\":true},\"tags\":[\"\\u00e9\"]}'),"
+	                    "(2, '{\"id\":77,\"n\":\"7\",\"note\":\"a=b\"}'), (3, NULL))");
+	sqlite3 *database = outside_open(*state, SQLITE_OPEN_READONLY);
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+		check_list(database, (struct instance_filter){.argument = cases[i][0]}, cases[i][1]);
+	sqlite3_close(database);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(no_filter_scans_the_finished_instances, fixture_setup,
+	                                        fixture_teardown),
+		cmocka_unit_test_setup_teardown(an_argument_matches_a_whole_value_at_any_depth, fixture_setup,
 	                                        fixture_teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

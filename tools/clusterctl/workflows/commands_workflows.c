@@ -119,6 +119,8 @@ static const struct command_line commands[] = {
 				{"--limit", NULL, "N", "maximum number of workflows to list (default 50)"},
 				FILTER_FLAGS,
 				{"--phase", NULL, "PHASE", "only those that are delayed, queued or cancelling"},
+				{"--key-prefix", NULL, "TEXT", "only those whose key starts with TEXT"},
+				{"--argument", NULL, "[NAME=]VALUE", "only those with this value, at any depth of their arguments"},
 			},
 		.run = run_workflow_list,
 	},

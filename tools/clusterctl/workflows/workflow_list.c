@@ -124,6 +124,11 @@ int run_workflow_list(struct context *context, const struct arguments *arguments
 	if (!read_list_filter(arguments, &filter))
 		return EXIT_USAGE;
 	filter.phase = flag_value(arguments, "--phase");
+	filter.key_prefix = flag_value(arguments, "--key-prefix");
+	filter.argument = flag_value(arguments, "--argument");
+	if ((filter.key_prefix != NULL && !check_text(filter.key_prefix, "--key-prefix")) ||
+	    (filter.argument != NULL && !check_text(filter.argument, "--argument")))
+		return EXIT_USAGE;
 	int code = ask_instances(context, &filter, list_columns(context), &reply);
 	if (code != 0)
 		return code;
