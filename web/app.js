@@ -1,6 +1,7 @@
 // The entry point of the web UI: logs in, then shows the page that the address names.
 import { isLoggedIn, logIn, messageOf, session } from "./lib/api.js";
 import { replace } from "./lib/dom.js";
+import { restoreScroll } from "./lib/scroll.js";
 import { View, currentAddress, href } from "./lib/view.js";
 import { toasts } from "./components/dialog.js";
 import { shell } from "./components/shell.js";
@@ -10,12 +11,15 @@ import { definitionPage, definitionsPage } from "./pages/definitions.js";
 import { instancePage } from "./pages/instance.js";
 import { instancesPage } from "./pages/instances.js";
 import { jobPage } from "./pages/job.js";
-import { jobsPage, schedulesPage } from "./pages/jobs.js";
+import { jobsPage } from "./pages/jobs.js";
 import { keysPage } from "./pages/keys.js";
 import { loginPage } from "./pages/login.js";
 import { overviewPage } from "./pages/overview.js";
+import { queuesPage } from "./pages/queues.js";
+import { schedulesPage } from "./pages/schedules.js";
 import { sqlPage } from "./pages/sql.js";
 import { startPage } from "./pages/start.js";
+import { workersPage } from "./pages/workers.js";
 
 /** @typedef {(view: View, id: string) => import("./lib/dom.js").Content} Page */
 
@@ -24,6 +28,8 @@ const PAGES = new Map([
   ["", overviewPage],
   ["workflows", instancesPage],
   ["workflows/*", instancePage],
+  ["queues", queuesPage],
+  ["workers", workersPage],
   ["start", startPage],
   ["start/*", startPage],
   ["definitions", definitionsPage],
@@ -46,12 +52,16 @@ let frame = null;
 /** @type {{view: View, path: string} | null} */
 let page = null;
 
+function closePages() {
+  frame?.view.close();
+  page?.view.close();
+  frame = page = null;
+}
+
 /** @param {string} [problem] Why the last login failed. */
 function show(problem) {
   if (!isLoggedIn()) {
-    frame?.view.close();
-    page?.view.close();
-    frame = page = null;
+    closePages();
     replace(
       document.body,
       loginPage(problem, () => show()),
@@ -66,13 +76,16 @@ function show(problem) {
   }
   const { parts } = currentAddress();
   const path = href(parts);
-  if (page?.path === path) return page.view.refresh();
+  if (page?.path === path) {
+    page.view.refresh();
+    return restoreScroll(false);
+  }
   page?.view.close();
   page = { view: new View(), path };
   const build = PAGES.get(parts.map((part, i) => (i === 0 ? part : "*")).join("/")) ?? missingPage;
   frame.main.focus({ preventScroll: true });
   replace(frame.main, build(page.view, parts[1] ?? ""));
-  scrollTo(0, 0);
+  restoreScroll(true);
 }
 
 /** `clusterctl ui` opens the page with "#code=CODE". The code is removed from the address before it is used. */
@@ -80,15 +93,18 @@ async function route() {
   const code = /^#code=(.*)$/.exec(location.hash)?.[1];
   if (code === undefined) return show();
   history.replaceState(null, "", href([]));
-  show(await logIn(code).then(() => undefined, messageOf));
+  const problem = await logIn(code).then(() => undefined, messageOf);
+  closePages();
+  show(problem);
 }
 
 applyTheme();
 addEventListener("hashchange", route);
 // Logging in or out in one tab applies to all of them.
-addEventListener("storage", () => {
+addEventListener("storage", ({ key }) => {
   applyTheme();
-  if (isLoggedIn() !== (frame !== null)) show();
+  if (key === "clusterd.role") closePages();
+  if (key === "clusterd.role" || isLoggedIn() !== (frame !== null)) show();
 });
 session.addEventListener("logout", () => show());
 route();

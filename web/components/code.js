@@ -79,7 +79,7 @@ export function codeBlock(text, syntax, width) {
   return h(
     "div",
     { class: `code ${syntax}` },
-    h("pre", {}, content, shown.length < text.length && "…"),
+    h("pre", { tabindex: 0 }, content, shown.length < text.length && "…"),
     isSecureContext && iconButton("Copy", "copy", copy),
     extras.length > 0 && h("div", { class: "actions" }, extras),
   );

@@ -10,7 +10,7 @@ import { button, notice } from "./widgets.js";
 /** Holds the messages of `toast`. */
 export const toasts = h("div", { class: "toasts", role: "status" });
 
-/** @param {string} message @param {"good" | "bad"} [tone] */
+/** @param {string} message @param {"good" | "bad" | "waiting"} [tone] */
 export function toast(message, tone = "good") {
   const element = h("div", { class: `toast ${tone}` }, icon(tone), message);
   toasts.append(element);

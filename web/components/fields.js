@@ -2,7 +2,8 @@
 // keep their precision. The node makes the final type check.
 import { upload } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
-import { parseDuration, tokenize } from "../lib/flow.js";
+import { parseDuration } from "../lib/flow.js";
+import { entriesOf } from "../lib/json.js";
 import { formatJson } from "./code.js";
 import { perform } from "./dialog.js";
 import { button, iconButton, muted } from "./widgets.js";
@@ -21,22 +22,6 @@ import { button, iconButton, muted } from "./widgets.js";
  */
 
 const LIST_ITEMS_MAX = 50;
-
-/** Splits a JSON array or object into its [key, JSON text] entries; other JSON has none. @param {string} [text] */
-function entriesOf(text = "") {
-  /** @type {[string, string][]} */
-  const entries = [];
-  let [depth, start, key] = [0, 0, ""];
-  for (const { text: token, at } of tokenize(text)) {
-    const closes = token === "]" || token === "}";
-    if (depth === 1 && token === ":") key = JSON.parse(text.slice(start, at));
-    else if (depth === 1 && (closes || token === ",")) entries.push([key, text.slice(start, at).trim()]);
-    if (closes) depth--;
-    if (token === "[" || token === "{") depth++;
-    if (depth === 1 && ["[", "{", ",", ":"].includes(token)) start = at + 1;
-  }
-  return entries.filter(([, value]) => value !== "");
-}
 
 /** Returns `text` if it is JSON. @param {string} text @param {string} label */
 export function checkJson(text, label) {
@@ -231,7 +216,7 @@ export function recordField(members, { label, value, fallback }) {
 
 /** Whether the user has entered nothing in any field inside the element. @param {HTMLElement} element */
 const isBlank = (element) =>
-  [...element.querySelectorAll("input, textarea, select, .item")].every(
+  [...element.querySelectorAll("input:not([type=checkbox]), :checked:not(option), textarea, select, .item")].every(
     (control) => "value" in control && control.value === "",
   );
 
@@ -258,8 +243,33 @@ function numberJson(text) {
   return `${sign === "-" ? "-" : ""}${whole.replace(/^0+/, "") || "0"}${fraction ? `.${fraction}` : ""}${exponent ?? ""}`;
 }
 
+/** A field whose value must be given, unless its type allows that it is empty. @param {Type} type @param {string} label @returns {Field} */
+export function valueField(type, label) {
+  const field = fieldFor(type, { label });
+  return { element: field.element, read: () => required(field, type, label) };
+}
+
+/** An empty field means null, unless it has another default: then a check box does. @param {Type} type @param {Options} options @returns {Field} */
+function optionalField(type, { label, value, fallback }) {
+  const inner = fieldFor(
+    { ...type, optional: false },
+    { label, value: value === "null" ? undefined : value, fallback: fallback ?? "null" },
+  );
+  if ((fallback ?? "null") === "null") return inner;
+  const none = h("input", { type: "checkbox", "aria-label": `${label} is null`, checked: value === "null" });
+  const slot = h("div", { class: "parts", hidden: none.checked }, inner.element);
+  none.onchange = () => (slot.hidden = none.checked);
+  const element = h("div", { class: "parts" }, slot, h("label", { class: "check" }, none, "No value (null)"));
+  return {
+    element,
+    read: () => (none.checked ? "null" : inner.read()),
+    draft: () => (none.checked ? "null" : (inner.draft ?? inner.read)()),
+  };
+}
+
 /** @param {Type} type @param {Options} options @returns {Field} */
 function fieldFor(type, options) {
+  if (type.optional) return optionalField(type, options);
   if (type.kind === "record") return recordField(type.members, options);
   if (type.kind === "list") return listField(type.item, options);
   if (type.kind === "choice") return choiceField(type.labels, options);

@@ -26,7 +26,7 @@ const STEP_ICONS = new Map([
 export const loadGraph = (name, version) =>
   get(path`definitions/${name}/graph`, { version: version || null, ...consistency() });
 
-/** @param {GraphNode} node */
+/** @param {{kind: string}} node */
 export const isStep = ({ kind }) => STEP_ICONS.has(kind);
 
 /** @param {GraphNode} node @param {Decoration} decoration @param {string | undefined} group The label of its group. */
@@ -37,7 +37,7 @@ function shape({ kind, label }, { tone, dashed, detail, address }, group) {
   const width = name ? Math.max(8.2 * text.length, 6.4 * second.length) + 48 : 7.4 * text.length + 24;
   const height = name ? 48 : 26;
   const parts = [
-    svg("title", {}, `${kind} ${label}`, group && `, in ${group}`),
+    svg("title", {}, isStep({ kind }) || kind === "input" ? `${kind} ${label}` : label, group && `, in ${group}`),
     svg("rect", { width, height, rx: name ? 9 : 13, "stroke-dasharray": dashed && "4 3" }),
     name
       ? [
@@ -59,8 +59,8 @@ function shape({ kind, label }, { tone, dashed, detail, address }, group) {
   return { width, height, draw };
 }
 
-/** @param {Box[]} route @param {string} label @param {(along: number, across: number) => number[]} point */
-function arrow(route, label, point) {
+/** @param {Box[]} route @param {(along: number, across: number) => number[]} point */
+function arrow(route, point) {
   const sign = Math.sign(route[1].along - route[0].along);
   const exit = (/** @type {Box} */ box) => box.along + (sign * box.length) / 2;
   const curves = route.slice(1).map((box, i) => {
@@ -71,12 +71,7 @@ function arrow(route, label, point) {
     return last ? curve : `${curve}L${point(exit(box), box.across)}`;
   });
   const d = `M${point(exit(route[0]), route[0].across)}${curves.join("")}`;
-  const entry = route[1].along - (sign * route[1].length) / 2;
-  const [x, y] = point((exit(route[0]) + entry) / 2, (route[0].across + route[1].across) / 2);
-  return {
-    line: svg("path", { class: "edge", d, "marker-end": "url(#arrow)" }),
-    text: label && svg("text", { class: "edge-label", x, y: y + 3 }, shorten(label, 14)),
-  };
+  return svg("path", { class: "edge", d, "marker-end": "url(#arrow)" });
 }
 
 /**
@@ -107,23 +102,29 @@ export function drawGraph(graph, decorate) {
   const links = visibleEdges(graph);
   const pairs = links.map(({ from, to }) => /** @type {[number, number]} */ ([index.get(from), index.get(to)]));
   const shapes = nodes.map((node) => shape(node, decorate(node), groups.find(({ id }) => id === node.group)?.label));
-  const sideways = layOut(
-    shapes.map(({ width, height }) => ({ length: width, breadth: height })),
-    pairs,
-  );
+  const texts = links.map(({ label }) => shorten(label, 20));
+  const arrange = (/** @type {boolean} */ wide) => {
+    /** @param {number} width @param {number} height */
+    const size = (width, height) => (wide ? { length: width, breadth: height } : { length: height, breadth: width });
+    const labels = texts.map((text) => (text ? size(7 * text.length + 4, 14) : null));
+    return layOut(
+      shapes.map(({ width, height }) => size(width, height)),
+      pairs,
+      labels,
+    );
+  };
+  const sideways = arrange(true);
   const available = (document.querySelector("main")?.clientWidth ?? 0) - 44;
   const horizontal = sideways.length * 0.85 <= available;
-  const { boxes, routes, length, breadth } = horizontal
-    ? sideways
-    : layOut(
-        shapes.map(({ width, height }) => ({ length: height, breadth: width })),
-        pairs,
-      );
+  const { boxes, routes, labelBoxes, length, breadth } = horizontal ? sideways : arrange(false);
   const point = (/** @type {number} */ along, /** @type {number} */ across) =>
     horizontal ? [along, across] : [across, along];
   const [width, height] = point(length, breadth);
   const scale = Math.max(0.7, Math.min(1, available / width));
-  const arrows = routes.map((route, i) => arrow(route, links[i].label, point));
+  const labels = labelBoxes.map((box, i) => {
+    const [x, y] = box ? point(box.along, box.across) : [];
+    return box && svg("text", { class: "edge-label", x, y: y + 4 }, texts[i]);
+  });
   const head = {
     id: "arrow",
     markerWidth: 8,
@@ -137,8 +138,8 @@ export function drawGraph(graph, decorate) {
     "svg",
     { width: width * scale, height: height * scale, viewBox: `0 0 ${width} ${height}` },
     svg("marker", head, svg("path", { d: "M0 0.5 7 4 0 7.5z" })),
-    arrows.map(({ line }) => line),
-    arrows.map(({ text }) => text),
+    routes.map((route) => arrow(route, point)),
+    labels,
     shapes.map(({ draw }, i) => draw(.../** @type {[number, number]} */ (point(boxes[i].along, boxes[i].across)))),
   );
   return h("div", { class: "graph", tabindex: 0, role: "group", "aria-label": `Graph of ${name}` }, drawing);

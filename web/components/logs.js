@@ -58,14 +58,17 @@ function logView(view, read) {
   return h("div", { class: "log" }, output, status);
 }
 
-/** The output of the steps of an instance. @param {View} view @param {string} id @param {number | null} ref */
+/** The output of the steps of an instance. @param {View} view @param {number} id @param {number | null} ref */
 export function stepLogs(view, id, ref) {
   let after = "";
   return logView(view, async () => {
     const page = await get(path`instances/${id}/logs`, { ref, after, ...consistency() });
     after = page.next;
     const pieces = page.items.map((/** @type {import("../lib/api.js").Row} */ item) => ({
-      source: `${ref === null ? `${item.process} (call ${item.ref}), attempt` : "Attempt"} ${item.attempt} on ${item.node}`,
+      source:
+        item.ref === 0
+          ? `${item.process} (the function) on ${item.node}`
+          : `${ref === null ? `${item.process} (call ${item.ref}), attempt` : "Attempt"} ${item.attempt} on ${item.node}`,
       text: (item.skipped > 0 ? `[${bytes(item.skipped)} of earlier output were discarded]\n` : "") + item.text,
     }));
     const missing = page.unavailable.length > 0 && `Logs on ${page.unavailable.join(", ")} are unavailable.`;

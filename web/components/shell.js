@@ -1,5 +1,5 @@
 // The frame around every page: navigation, the state of the connection, and keyboard shortcuts.
-import { getStatus, logOut, messageOf, readLocally } from "../lib/api.js";
+import { canChange, getStatus, logOut, messageOf, readLocally } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { capitalize } from "../lib/format.js";
 import { currentAddress, href, navigate } from "../lib/view.js";
@@ -14,6 +14,8 @@ import { button, iconButton, notice } from "./widgets.js";
 const SECTIONS = [
   { path: "", label: "Overview", icon: "overview", key: "o" },
   { path: "workflows", label: "Workflows", icon: "workflow", key: "w" },
+  { path: "queues", label: "Queues", icon: "queue", key: "u" },
+  { path: "workers", label: "Workers", icon: "worker", key: "r" },
   { path: "jobs", label: "Jobs", icon: "job", key: "j" },
   { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
   { path: "definitions", label: "Definitions", icon: "code", key: "d" },
@@ -73,7 +75,8 @@ function listenToKeys(view) {
   };
   let previous = "";
   const onKey = (/** @type {KeyboardEvent} */ event) => {
-    const typing = event.target instanceof HTMLElement && event.target.matches("input, textarea, select");
+    const typing =
+      event.target instanceof HTMLElement && event.target.matches("input:not([type=checkbox]), textarea, select");
     if (document.querySelector("dialog") || event.ctrlKey || event.metaKey || event.altKey) return;
     if (typing && event.key === "Escape") document.querySelector("main")?.focus({ preventScroll: true });
     if (typing) return;
@@ -135,6 +138,7 @@ export function shell(view) {
     iconButton("Log out", "logout", logOut),
   );
   const brand = h("a", { class: "brand", href: href([]) }, h("img", { src: "icon.svg", alt: "" }), "clusterd");
-  const sidebar = h("aside", { class: "sidebar" }, brand, navigation, indicator, tools);
+  const role = !canChange() && h("span", { class: "chip role" }, "Read-only login");
+  const sidebar = h("aside", { class: "sidebar" }, brand, navigation, role, indicator, tools);
   return { element: h("div", { class: "app" }, sidebar, h("div", { class: "content" }, banner, main)), main };
 }

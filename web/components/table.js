@@ -15,29 +15,35 @@ import { linkButton, muted } from "./widgets.js";
 
 /**
  * With `address`, the first cell becomes a link, which the keyboard reaches, and a click on the row follows it.
+ * `before` is a column in front of that one.
  * @param {Row[]} rows @param {Column[]} columns
- * @param {{key?: (row: Row) => string | number, address?: (row: Row) => string, selected?: (row: Row) => boolean}} [options]
+ * @param {{key?: (row: Row) => string | number, address?: (row: Row) => string, selected?: (row: Row) => boolean, before?: Column}} [options]
  */
-export function table(rows, columns, { key, address, selected } = {}) {
-  const head = columns.map(([heading, , classes]) => h("th", { class: classes, scope: "col" }, heading));
+export function table(rows, columns, { key, address, selected, before } = {}) {
+  const all = before ? [before, ...columns] : columns;
+  const head = all.map(([heading, , classes]) => h("th", { class: classes, scope: "col" }, heading));
   const body = rows.map((row) => {
     const target = address?.(row);
-    const cells = columns.map(([, cell, classes], i) =>
+    const cells = all.map(([, cell, classes], i) =>
       h(
         "td",
         { class: classes },
-        target && i === 0 ? h("a", { class: "row-link", href: target }, cell(row)) : cell(row),
+        target && all[i] === columns[0] ? h("a", { class: "row-link", href: target }, cell(row)) : cell(row),
       ),
     );
     const onclick = target ? (/** @type {MouseEvent} */ event) => followRow(event, target) : null;
     return h("tr", { "data-key": key?.(row), "aria-current": selected?.(row) && "true", onclick }, cells);
   });
-  return h("div", { class: "table" }, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+  return h(
+    "div",
+    { class: "table", tabindex: !address && 0 },
+    h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)),
+  );
 }
 
 /** @param {MouseEvent} event @param {string} address */
 function followRow(event, address) {
-  const onControl = event.target instanceof Element && event.target.closest("a, button");
+  const onControl = event.target instanceof Element && event.target.closest("a, button, label");
   if (!onControl && getSelection()?.isCollapsed) navigate(address);
 }
 

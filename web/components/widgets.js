@@ -1,4 +1,5 @@
 // Small building blocks that all pages share.
+import { canChange } from "../lib/api.js";
 import { h, svg } from "../lib/dom.js";
 import { capitalize, count, relative, timestamp } from "../lib/format.js";
 import { icon } from "./icons.js";
@@ -14,7 +15,7 @@ const TONES = [
   ["bad", ["failed", "stuck", "lost", "dead", "unhealthy", "call_failed", "attempt_failed", "runaway", "overflow"]],
   ["active", ["running", "start", "call"]],
   ["waiting", ["ready", "backoff", "pending", "placed", "stopping", "paused", "suspect", "draining", "waiting"]],
-  ["waiting", ["reverting", "reverted", "attempt_lost"]],
+  ["waiting", ["reverting", "reverted", "attempt_lost", "queued", "delayed", "cancelling", "blocked"]],
 ];
 
 /** The color and icon for a state of any kind of row. @param {string} state @returns {Tone} */
@@ -26,6 +27,12 @@ export const badge = (state) =>
 
 /** @param {Content[]} content */
 export const muted = (...content) => h("span", { class: "muted" }, ...content);
+
+/** A name in a table. A long one is cut off, so that it leaves room for the other columns. @param {string} text */
+export const clip = (text) => h("span", { class: "clip", title: text }, text);
+
+/** Text for screen readers only. @param {string} text */
+export const unseen = (text) => h("span", { class: "unseen" }, text);
 
 /** @param {string} address @param {Content[]} content */
 export const link = (address, ...content) => h("a", { href: address }, ...content);
@@ -40,6 +47,16 @@ export const button = (label, name, onclick, style = "") =>
 /** @param {string} label @param {IconName | null} name @param {string} address @param {string} [style] */
 export const linkButton = (label, name, address, style = "") =>
   h("a", { class: `button ${style}`, href: address }, name && icon(name), label);
+
+/** A button that changes something. It is disabled for a read-only login. @type {typeof button} */
+export function changeButton(label, name, onclick, style) {
+  const element = button(label, name, onclick, style);
+  return canChange() ? element : Object.assign(element, { disabled: true, title: "This login is read-only" });
+}
+
+/** The same for a link to the form that starts something. @param {string} label @param {string} address @param {string} [style] */
+export const changeLink = (label, address, style) =>
+  canChange() ? linkButton(label, "play", address, style) : changeButton(label, "play", () => {}, style);
 
 /** @param {string} label @param {IconName} name @param {(event: Event) => unknown} onclick */
 export const iconButton = (label, name, onclick) =>
@@ -86,7 +103,7 @@ export const notice = (tone, title, text, actions) =>
     "div",
     { class: `notice ${tone}`, role: tone === "bad" ? "alert" : "status" },
     icon(tone === "bad" ? "alert" : tone),
-    h("div", {}, h("strong", {}, title), text && h("p", {}, text)),
+    h("div", {}, h("strong", {}, title), text && h("p", { tabindex: 0 }, text)),
     actions && h("div", { class: "actions" }, actions),
   );
 

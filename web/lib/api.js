@@ -1,4 +1,5 @@
 // The client for the HTTP API of the node that served the page, and the browser's login session.
+import { parseExcept } from "./json.js";
 
 /** @typedef {Record<string, any>} Row */
 /** @typedef {Record<string, string | number | boolean | null | undefined | typeof EMPTY>} Query */
@@ -7,6 +8,7 @@
 export const EMPTY = Symbol("empty");
 
 const TOKEN_KEY = "clusterd.token";
+const ROLE_KEY = "clusterd.role";
 const WRITE_ATTEMPTS = 4;
 const READ_TIMEOUT_MS = 20_000;
 /** A browser opens six connections to a host. Reads that wait for a leader must leave some for the status and for writes. */
@@ -56,7 +58,11 @@ export const consistency = () => ({ consistency: localReads ? "local" : null });
 
 export const isLoggedIn = () => localStorage.getItem(TOKEN_KEY) !== null;
 
+/** Whether the role of the login permits changes. The node decides; this only spares the user a refusal. */
+export const canChange = () => !["read", "work"].includes(localStorage.getItem(ROLE_KEY) ?? "");
+
 export function logOut() {
+  localStorage.removeItem(ROLE_KEY);
   localStorage.removeItem(TOKEN_KEY);
   session.dispatchEvent(new Event("logout"));
 }
@@ -64,7 +70,9 @@ export function logOut() {
 /** Exchanges a single-use code for a token. @param {string} code */
 export async function logIn(code) {
   const response = await send("POST", "login", {}, { body: JSON.stringify({ code }) });
-  localStorage.setItem(TOKEN_KEY, (await response.json()).token);
+  const { token, role } = await response.json();
+  localStorage.setItem(ROLE_KEY, role);
+  localStorage.setItem(TOKEN_KEY, token);
 }
 
 /** Formats a query string, leaving out empty values. @param {Query} query */
@@ -108,20 +116,21 @@ async function send(method, route, query, options) {
   throw new ApiError(response.status, problem.detail ?? `${response.status} ${response.statusText}`);
 }
 
-/** @param {Response} response @returns {Promise<any>} */
-async function readJson(response) {
+/** @param {Response} response @param {string[]} [exact] Members that stay JSON text. @returns {Promise<any>} */
+async function readJson(response, exact) {
   const text = await response.text().catch(() => {
     throw new ApiError(0, "The connection to the node was interrupted.");
   });
+  if (exact) return parseExcept(text, exact);
   return /\d{16}/.test(text) ? JSON.parse(text, keepLargeIntegers) : JSON.parse(text);
 }
 
 /**
  * @param {string} method @param {string} route
  * @param {Query} query If it has `consistency`, that is kept current.
- * @param {string} [body]
+ * @param {string} [body] @param {string[]} [exact]
  */
-async function read(method, route, query, body) {
+async function read(method, route, query, body, exact) {
   if (activeReads < READS_MAX) activeReads++;
   else await new Promise((resolve) => queuedReads.push(() => resolve(null)));
   try {
@@ -130,7 +139,7 @@ async function read(method, route, query, body) {
       const signal = AbortSignal.any([interrupted, AbortSignal.timeout(READ_TIMEOUT_MS)]);
       const current = "consistency" in query ? { ...query, ...consistency() } : query;
       try {
-        return await readJson(await send(method, route, current, { body, signal }));
+        return await readJson(await send(method, route, current, { body, signal }), exact);
       } catch (error) {
         if (!interrupted.aborted) throw error;
       }
@@ -145,10 +154,29 @@ async function read(method, route, query, body) {
 /** @param {string} route Relative to /v1/. @param {Query} [query] */
 export const get = (route, query = {}) => read("GET", route, query);
 
-/** Reads one object of the catalog. @param {string} missing The message if there is none. @param {string} route @param {Query} [query] @returns {Promise<Row>} */
-export const getRow = (missing, route, query = {}) =>
-  get(route, { ...query, ...consistency() }).catch((error) => {
+/**
+ * Reads one object of the catalog.
+ * @param {string} missing The message if there is none. @param {string} route @param {Query} [query]
+ * @param {string[]} [exact] Members to return as JSON text. @returns {Promise<Row>}
+ */
+export const getRow = (missing, route, query = {}, exact) =>
+  read("GET", route, { ...query, ...consistency() }, undefined, exact).catch((error) => {
     throw error instanceof ApiError && error.status === 404 ? new ApiError(404, missing) : error;
+  });
+
+/**
+ * Reads one page of a list in the catalog.
+ * @param {string} route @param {Query} [query] @param {string[]} [exact] Members to return as JSON text.
+ * @returns {Promise<{items: Row[], next: unknown}>}
+ */
+export const getPage = (route, query = {}, exact) =>
+  read("GET", route, { ...query, ...consistency() }, undefined, exact);
+
+/** Gives undefined if the node refuses the request, for data that a page can do without. @template T @param {Promise<T>} request */
+export const optional = (request) =>
+  request.catch((error) => {
+    if (!(error instanceof ApiError) || isTransient(error)) throw error;
+    return undefined;
   });
 
 /** The status of the node. It never waits for a leader, or for other reads. */
@@ -171,13 +199,13 @@ export async function getAll(route, query = {}) {
 /**
  * Makes a change. If the outcome is unknown, as during a leader change, the request is repeated with the same
  * idempotency key, so it takes effect once.
- * @param {string} route @param {string} [body] JSON text. @param {Query} [query]
+ * @param {string} method @param {string} route @param {string} body @param {Query} query
  */
-export async function post(route, body = "", query = {}) {
+async function change(method, route, body, query) {
   const headers = { "Idempotency-Key": `ui-${crypto.getRandomValues(new Uint32Array(4)).join("-")}` };
   for (let attempt = 1; ; attempt++) {
     try {
-      return await readJson(await send("POST", route, query, { body, headers }));
+      return await readJson(await send(method, route, query, { body, headers }));
     } catch (error) {
       if (!isTransient(error)) throw error;
       if (attempt === WRITE_ATTEMPTS)
@@ -186,6 +214,12 @@ export async function post(route, body = "", query = {}) {
     }
   }
 }
+
+/** @param {string} route @param {string} [body] JSON text. @param {Query} [query] */
+export const post = (route, body = "", query = {}) => change("POST", route, body, query);
+
+/** @param {string} route */
+export const remove = (route) => change("DELETE", route, "", {});
 
 /** Stores a file and returns its File value. @param {File} file */
 export async function upload(file) {
@@ -206,7 +240,8 @@ export const runSql = (statement, parameters, limit) =>
   read("POST", "sql", consistency(), JSON.stringify({ sql: statement, parameters, limit }));
 
 /**
- * Runs a query and returns its rows as objects.
+ * Runs a query and returns its rows as objects. This is for statistics that only the UI shows. Whatever clusterctl or a
+ * route also lists must come from that route, so that they cannot disagree.
  * @param {string} statement @param {(string | number)[]} parameters @returns {Promise<Row[]>}
  */
 export async function sql(statement, ...parameters) {
@@ -226,16 +261,15 @@ export async function sqlRow(missing, statement, ...parameters) {
 }
 
 /**
- * Returns a function like `sqlRow` for large values that rarely change. It repeats the query only if `stamp` differs
- * from that of its previous call.
- * @param {string} statement @param {(string | number)[]} parameters @returns {(stamp: unknown) => Promise<Row>}
+ * For large values that rarely change: the returned function loads again only if `stamp` differs from that of its
+ * previous call.
+ * @template T @param {() => Promise<T>} load @returns {(stamp: unknown) => Promise<T>}
  */
-export function cachedRow(statement, ...parameters) {
-  /** @type {{stamp: unknown, row: Row} | undefined} */
+export function cached(load) {
+  /** @type {{stamp: unknown, value: T} | undefined} */
   let cache;
   return async (stamp) => {
-    if (!cache || cache.stamp !== stamp)
-      cache = { stamp, row: await sqlRow("It was deleted.", statement, ...parameters) };
-    return cache.row;
+    if (!cache || cache.stamp !== stamp) cache = { stamp, value: await load() };
+    return cache.value;
   };
 }

@@ -2,7 +2,8 @@
 
 /** @typedef {{id: number, kind: string, label: string, process?: string, group: number | null}} GraphNode */
 /** @typedef {{from: number, to: number, label: string}} Edge */
-/** @typedef {{name: string, nodes: GraphNode[], edges: Edge[], groups: {id: number, label: string, parent: number | null}[]}} Graph */
+/** @typedef {{name: string, type: string, keyed: boolean}} Signal */
+/** @typedef {{name: string, signals?: Signal[], nodes: GraphNode[], edges: Edge[], groups: {id: number, label: string, parent: number | null}[]}} Graph */
 
 /** The edges on all paths that lead to a node. @param {Graph} graph @param {number} id */
 export function upstream({ edges }, id) {

@@ -61,6 +61,7 @@ function patchNode(current, wanted) {
   for (const { name, value } of wanted.attributes)
     if (current.getAttribute(name) !== value) current.setAttribute(name, value);
   if (current instanceof HTMLElement && wanted instanceof HTMLElement) current.onclick = wanted.onclick;
+  if (current instanceof HTMLInputElement && wanted instanceof HTMLInputElement) current.checked = wanted.checked;
   patchChildren(current, [...wanted.childNodes]);
 }
 
@@ -91,7 +92,7 @@ function patchChildren(parent, wanted) {
 
 /**
  * Makes the children of `parent` equal to `content` with few changes, so that a refresh keeps the focus, the selection
- * and scroll positions. Only `onclick` handlers are carried over: keep form fields outside of patched content.
+ * and scroll positions. Only `onclick` and `checked` are carried over: keep other form fields outside of patched content.
  * @param {Element} parent @param {Content[]} content
  */
 export function patch(parent, ...content) {

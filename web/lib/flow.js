@@ -86,13 +86,32 @@ class Parser {
     return members;
   }
 
+  /** The position after the label that starts here. In a worker's signature, a label can be several words. */
+  labelEnd() {
+    let end = this.position;
+    while (
+      end < this.tokens.length &&
+      !"|,=()[]{}…".includes(this.tokens[end].text) &&
+      this.tokens[end + 1]?.text !== ":"
+    )
+      end++;
+    return end;
+  }
+
+  label() {
+    const [start, end] = [this.position, this.labelEnd()];
+    do this.next();
+    while (this.position < end);
+    return this.since(start);
+  }
+
   /** @returns {Type} */
   type() {
-    if (this.peek().kind !== "lower") return this.binary("sum");
+    if (this.peek().kind !== "lower" && this.tokens[this.labelEnd()]?.text !== "|") return this.binary("sum");
     const start = this.position;
     const labels = [];
     do {
-      labels.push({ name: this.next().text, type: this.peek().text === "(" ? this.atom() : null });
+      labels.push({ name: this.label(), type: this.peek().text === "(" ? this.atom() : null });
     } while (this.accept("|"));
     return { kind: "choice", text: this.since(start), labels };
   }
@@ -128,6 +147,21 @@ class Parser {
   }
 }
 
+/** Returns null if the text is abbreviated. @param {string} text @returns {Type | null} */
+export function parseType(text) {
+  const parser = new Parser(text);
+  try {
+    const type = parser.type();
+    return parser.peek().kind === "end" ? type : null;
+  } catch (error) {
+    if (error instanceof SyntaxError) return null;
+    throw error;
+  }
+}
+
+/** Whether a definition is a function in a worker, and not part of a .flow file. @param {{source?: string | null}} definition */
+export const isFunction = ({ source }) => source?.startsWith("# Declared by a worker\n") ?? false;
+
 /** The parameter list that follows the first "(". @param {string} text @returns {Member[] | null} */
 function parameterList(text) {
   const parser = new Parser(text);
@@ -142,7 +176,7 @@ function parameterList(text) {
 
 /**
  * The parameters of a definition. The signature has their expanded types, and the source has their defaults.
- * Returns null if the catalog has abbreviated the signature.
+ * Returns null if the catalog has abbreviated the signature, or if it accepts any arguments.
  * @param {{kind: string, signature: string, source: string | null}} definition
  */
 export function parametersOf({ kind, signature, source }) {

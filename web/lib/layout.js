@@ -8,6 +8,7 @@
  */
 
 const LAYER_GAP = 56;
+const LABEL_GAP = 26;
 const NODE_GAP = 18;
 const SWEEPS = 7;
 
@@ -71,16 +72,27 @@ function align(layer, side) {
 }
 
 /**
- * Returns a box for each node, for each edge the boxes that it passes from its source to its target, and the total size.
+ * Returns a box for each node and label, for each edge the boxes that it passes from its source to its target, and the total size.
  * @param {{length: number, breadth: number}[]} sizes @param {[from: number, to: number][]} edges Without self-loops.
+ * @param {({length: number, breadth: number} | null)[]} labels For each edge. A label gets a box of its own, in a layer
+ *   of labels, so that it cannot overlap anything.
  */
-export function layOut(sizes, edges) {
+export function layOut(sizes, edges, labels) {
   const boxes = sizes.map(({ length, breadth }) => box(length, breadth, 0));
   assignRanks(boxes, edges);
-  const routes = edges.map(([from, to]) => {
+  const labelled = [
+    ...new Set(edges.flatMap(([from, to], i) => (labels[i] ? Math.min(boxes[from].rank, boxes[to].rank) : []))),
+  ];
+  const shifted = (/** @type {number} */ rank) => rank + labelled.filter((other) => other < rank).length;
+  const labelLayers = new Set(labelled.map((rank) => shifted(rank) + 1));
+  for (const item of boxes) item.rank = shifted(item.rank);
+  /** @type {(Box | null)[]} */
+  const labelBoxes = [];
+  const routes = edges.map(([from, to], edge) => {
     const backwards = boxes[from].rank > boxes[to].rank;
     const [first, last] = backwards ? [boxes[to], boxes[from]] : [boxes[from], boxes[to]];
     const points = Array.from({ length: last.rank - first.rank - 1 }, (_, i) => box(0, 0, first.rank + i + 1));
+    labelBoxes.push(labels[edge] && Object.assign(points[0], labels[edge]));
     const route = [first, ...points, last];
     for (let i = 1; i < route.length; i++) {
       route[i - 1].after.push(route[i]);
@@ -98,7 +110,7 @@ export function layOut(sizes, edges) {
 
   const least = all.reduce((value, item) => Math.min(value, item.across - item.breadth / 2), Infinity);
   let [length, breadth] = [0, 0];
-  for (const layer of layers) {
+  for (const [rank, layer] of layers.entries()) {
     const thickness = Math.max(0, ...layer.map((item) => item.length));
     for (const item of layer) {
       item.along = length + thickness / 2;
@@ -106,7 +118,7 @@ export function layOut(sizes, edges) {
       item.length ||= thickness;
       breadth = Math.max(breadth, item.across + item.breadth / 2);
     }
-    length += thickness + LAYER_GAP;
+    length += thickness + (labelLayers.has(rank) || labelLayers.has(rank + 1) ? LABEL_GAP : LAYER_GAP);
   }
-  return { boxes, routes, length: length - LAYER_GAP, breadth };
+  return { boxes, routes, labelBoxes, length: length - LAYER_GAP, breadth };
 }

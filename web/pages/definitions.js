@@ -1,7 +1,7 @@
 // Registered workflows, processes and jobs: the list, and one definition with its source and graph.
-import { consistency, get, getRow, path, sql } from "../lib/api.js";
+import { consistency, get, getPage, getRow, path, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { settingsOf } from "../lib/flow.js";
+import { isFunction, settingsOf } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { codeBlock, highlight } from "../components/code.js";
@@ -24,18 +24,25 @@ export async function loadDefinitions(kind, filter) {
   return /** @type {Row[]} */ (pages.flatMap(({ items }) => items).slice(0, LIST_MAX));
 }
 
+/** A version never changes. @type {Map<string, Row>} */
+const loaded = new Map();
+
 /** @param {string} name @param {number} version 0 for the newest. */
-export const loadDefinition = (name, version) =>
-  getRow(`There is no definition ${name}${version ? `@${version}` : ""}.`, path`definitions/${name}`, {
-    version: version || null,
-  });
+export async function loadDefinition(name, version) {
+  const label = version ? `${name}@${version}` : name;
+  const definition =
+    loaded.get(label) ??
+    (await getRow(`There is no definition ${label}.`, path`definitions/${name}`, { version: version || null }));
+  if (version) loaded.set(label, definition);
+  return definition;
+}
 
 /** @param {Row[]} rows @param {(row: Row) => string} address */
 export const definitionsTable = (rows, address) => [
   table(
     rows,
     [
-      ["Name", ({ name }) => name],
+      ["Name", ({ name }) => ui.clip(name)],
       ["Kind", ({ kind }) => h("span", { class: kind === "workflow" ? "chip accent" : "chip" }, kind)],
       ["Signature", ({ signature }) => h("code", {}, highlight(shorten(signature, 200))), "fill optional"],
       ["Version", ({ version }) => version, "number"],
@@ -85,7 +92,7 @@ function recentInstances(view, name) {
   const all = ui.link(href(["workflows"], { process: name }), "Show all");
   return live(
     view,
-    () => get("instances", { process: name, limit: 5, ...consistency() }),
+    () => getPage("instances", { process: name, limit: 5, brief: true }, ["args"]),
     ({ items }) => items.length > 0 && ui.card("Recent instances", instancesTable(items), all),
   );
 }
@@ -97,16 +104,18 @@ function details(view, { name, version, kind, source, signature }, versions) {
   );
   const picker = ui.selectBox(view, "version", "Version", choices);
   if (version === versions[0].version) picker.querySelector(`[value="${version}"]`)?.remove();
+  const inCode = isFunction({ source });
   const startable = kind !== "job" || (settingsOf(source ?? "").get("type") ?? "batch") === "batch";
   const actions = [
     versions.length > 1 && picker,
     kind === "job" && ui.linkButton("Show jobs", null, href(["jobs"], { name, state: "all" })),
-    startable && ui.linkButton("Start", "play", href(["start", name], { version }), "primary"),
+    inCode && ui.linkButton("Show workers", null, href(["workers"], { name })),
+    startable && ui.changeLink("Start", href(["start", name], { version }), "primary"),
   ];
-  const graph = (/** @type {import("../lib/dataflow.js").Graph} */ loaded) =>
+  const graph = (/** @type {import("../lib/dataflow.js").Graph} */ flow) =>
     ui.card(
       "Graph",
-      drawGraph(loaded, ({ kind, label }) =>
+      drawGraph(flow, ({ kind, label }) =>
         kind === "process" || kind === "workflow" ? { address: href(["definitions", label]) } : {},
       ),
     );
@@ -118,8 +127,8 @@ function details(view, { name, version, kind, source, signature }, versions) {
       actions,
       note,
     }),
-    source !== null && ui.card("Source", codeBlock(source, "source")),
-    kind === "workflow" && once(view, () => loadGraph(name, version), graph),
+    source !== null && ui.card(inCode ? "Declaration" : "Source", codeBlock(source, "source")),
+    kind === "workflow" && !inCode && once(view, () => loadGraph(name, version), graph),
     kind !== "job" && recentInstances(view, name),
   ];
 }

@@ -1,137 +1,69 @@
-// One workflow instance: its state, values and actions, and tabs for the timeline, graph, logs and history.
-import { cachedRow, path, post, sql, sqlRow } from "../lib/api.js";
+// One workflow instance: its state and values, and tabs for the timeline, graph or children, logs and history.
+import { cached, getPage, getRow, path } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { count, elapsed, plural, shorten, sum, timestamp } from "../lib/format.js";
+import { isFunction } from "../lib/flow.js";
+import { capitalize, count, elapsed, plural, shorten, sum, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
-import { confirmAction, field, perform } from "../components/dialog.js";
-import { checkJson, textArea } from "../components/fields.js";
-import { addressed, dependent, live } from "../components/live.js";
+import { addressed, dependent, live, once } from "../components/live.js";
 import { stepLogs } from "../components/logs.js";
-import { numberedPager, pageOffset, table } from "../components/table.js";
+import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { loadDefinition } from "./definitions.js";
+import { actions, control, explain, signalDialog } from "./instance_actions.js";
 import { callPanel } from "./instance_call.js";
 import { instanceGraph } from "./instance_graph.js";
-import { STATE_GROUP, timeline } from "./instance_timeline.js";
+import { timeline } from "./instance_timeline.js";
+import { instancesTable } from "./instances.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
-const EVENTS_PER_PAGE = 100;
 /** Values up to this length are wrapped instead of indented, to leave room for the timeline. */
 const SUMMARY_WIDTH = 240;
+const SIGNALS_SHOWN = 10;
+/** The reasons for which a workflow function is offered to the workers again after a delay. */
+const BLOCKED = ["mismatch", "error", "stalled", "invalid", "lost"];
 
-/** A column that is null on a server with an older schema. @param {string} name */
-const newerColumn = (name) =>
-  `(SELECT (SELECT ${name} FROM pi_instance WHERE id = ?1) FROM (SELECT NULL AS ${name})) AS ${name}`;
+/** @param {string | number} id An id, or "key:KEY". @param {boolean} brief */
+export const loadInstance = (id, brief) =>
+  getRow(
+    `There is no workflow instance ${id}. Finished instances are deleted after the retention period.`,
+    path`instances/${id}`,
+    { brief },
+    ["args", "result"],
+  );
 
-/** @param {string} id @param {ReturnType<typeof cachedRow>} values */
-async function load(id, values) {
-  const missing = `There is no workflow instance ${id}. Finished instances are deleted after the retention period.`;
-  const [instance, calls, signals] = await Promise.all([
-    sqlRow(
-      missing,
-      `SELECT id, key, process, version, state, error, started_ms, finished_ms, priority,
-        ${["queue", "phase", "due_ms"].map(newerColumn)} FROM pi_instance WHERE id = ?1`,
-      id,
-    ),
-    sql(
-      `SELECT ${STATE_GROUP} AS state, count(*) AS total, max(ref) AS ref FROM pi_call WHERE instance = ?1 GROUP BY 1`,
-      id,
-    ),
-    sql(
-      `SELECT DISTINCT process AS name, args AS key FROM pi_call
-        WHERE instance = ?1 AND kind = 'signal' AND state = 'running' LIMIT 5`,
-      id,
-    ),
+/** @param {number} id @param {boolean} inCode @param {(stamp: unknown) => Promise<Row>} values */
+async function load(id, inCode, values) {
+  const instance = await loadInstance(id, true);
+  const unfinished = instance.finished_ms === null;
+  const [{ args, result }, calls, waits, signals, explanation] = await Promise.all([
+    // A function that restarts itself gets new arguments.
+    values(`${instance.finished_ms} ${instance.args}`),
+    getPage(`instances/${id}/progress`),
+    unfinished ? getPage(`instances/${id}/calls`, { kind: "signal", progress: "waiting", limit: 5 }, ["args"]) : null,
+    getPage(`instances/${id}/signals`, { limit: SIGNALS_SHOWN }, ["key", "value"]),
+    instance.state === "failed" || (inCode && unfinished) ? explain(id) : null,
   ]);
-  return { instance: Object.assign(instance, await values(instance.finished_ms)), calls, signals };
-}
-
-/** @param {View} view @param {number} id @param {Row} [awaited] A signal that the instance waits for. */
-function signalDialog(view, id, awaited) {
-  const name = h("input", { required: true, value: awaited?.name, autocomplete: "off" });
-  const key = h("input", { value: awaited?.key === "null" ? "" : awaited?.key, autocomplete: "off" });
-  const value = textArea("Value", "", 'JSON, such as "approved", 42 or {"ok": true}');
-  value.autofocus = Boolean(awaited);
-  const json = (/** @type {string} */ text, /** @type {string} */ label) =>
-    text.trim() && checkJson(text.trim(), label);
-  confirmAction(view, {
-    title: "Send a signal",
-    body: [field("Name", name), field("Value", value), field("Key", key, "JSON. Only for a wait that has a key.")],
-    label: "Send signal",
-    success: "Signal sent",
-    action: () =>
-      post(path`instances/${id}/signals/${name.value}`, json(value.value, "the signal"), {
-        key: json(key.value, "the key"),
-      }),
-  });
-}
-
-/** @param {View} view @param {number} id */
-function cancelDialog(view, id) {
-  const skipUndo = h("input", { type: "checkbox" });
-  confirmAction(view, {
-    title: `Cancel workflow #${id}?`,
-    body: [
-      h("p", {}, "Running steps are stopped, and the undo steps of completed ones are run."),
-      h("label", { class: "check" }, skipUndo, "Terminate immediately, without running undo steps"),
-    ],
-    label: "Cancel workflow",
-    danger: true,
-    success: "Cancelling the workflow",
-    action: () => post(`instances/${id}/${skipUndo.checked ? "terminate" : "cancel"}`),
-  });
-}
-
-/** @param {View} view @param {number} id */
-function retryDialog(view, id) {
-  const same = h("input", { type: "checkbox" });
-  confirmAction(view, {
-    title: `Retry workflow #${id}?`,
-    body: [
-      h(
-        "p",
-        {},
-        "It continues where it failed, with the newest versions of its processes. Completed steps are not run again.",
-      ),
-      h("label", { class: "check" }, same, "Keep the versions that it started with"),
-    ],
-    label: "Retry workflow",
-    success: "Workflow retried",
-    action: () => post(`instances/${id}/retry`, JSON.stringify({ same_versions: same.checked })),
-  });
-}
-
-/** @param {View} view @param {Row} instance @param {Row[]} signals */
-function actions(view, { id, process, state, finished_ms }, signals) {
-  /** @param {string} verb @param {string} success */
-  const control = (verb, success) => () =>
-    perform(() => post(`instances/${id}/${verb}`), success).then(() => view.refresh());
-  if (finished_ms !== null)
-    return [
-      ui.linkButton("Run again", "play", href(["start", process], { from: id })),
-      state === "failed" && ui.button("Retry", "retry", () => retryDialog(view, id), "primary"),
-    ];
-  return [
-    ui.button("Signal", "send", () => signalDialog(view, id, signals[0])),
-    state === "paused"
-      ? ui.button("Resume", "play", control("resume", "Workflow resumed"), "primary")
-      : ui.button("Pause", "pause", control("pause", "Workflow paused")),
-    ui.button("Cancel", "stop", () => cancelDialog(view, id), "danger"),
-  ];
+  Object.assign(instance, { args, result });
+  const distinct = new Map(waits?.items.map((call) => [`${call.process} ${call.args}`, call]));
+  return { instance, calls: calls.items, waits: [...distinct.values()], signals, explanation };
 }
 
 /** @param {Row[]} calls The number of calls in each state. */
 function progress(calls) {
-  const total = sum(calls, (row) => row.total);
+  const total = sum(calls, (row) => row.count);
   /** @type {ui.Tone[]} */
   const tones = ["good", "bad", "neutral", "active", "waiting"];
   const parts = tones.map(
     (tone) =>
-      /** @type {[ui.Tone, number]} */ ([tone, sum(calls, (row) => (ui.toneOf(row.state) === tone ? row.total : 0))]),
+      /** @type {[ui.Tone, number]} */ ([
+        tone,
+        sum(calls, (row) => (ui.toneOf(row.progress) === tone ? row.count : 0)),
+      ]),
   );
-  const label = calls.map((row) => `${count(row.total)} ${row.state}`).join(", ");
+  const label = calls.map((row) => `${count(row.count)} ${row.progress}`).join(", ") || "No calls";
   return h(
     "span",
     { class: "progress", title: label },
@@ -140,114 +72,212 @@ function progress(calls) {
   );
 }
 
-/** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function summary(view, { instance, calls, signals }) {
-  const { id, key, process, version, state, args, result, error, started_ms, finished_ms, priority } = instance;
-  const failed = calls.find((row) => row.state === "failed");
-  const showFailed = failed && ui.linkButton("Show the failed call", null, view.link({ call: failed.ref }), "small");
-  const parent = /** @type {[string, string]} */ (["Workflows", href(["workflows"])]);
+/** The error of a workflow function continues with its traceback. @param {View} view @param {Awaited<ReturnType<typeof load>>} data @param {boolean} inCode */
+function failure(view, { instance: { state, error }, calls, explanation }, inCode) {
+  if (!error || state === "cancelled") return [];
+  const [message, ...traceback] = inCode ? error.split("\n") : [error];
+  const failed = calls.find((row) => row.progress === "failed");
   return [
-    ui.pageHeader(`${process} #${id}`, { parent, beside: ui.badge(state), actions: actions(view, instance, signals) }),
+    ui.notice(
+      "bad",
+      state === "stuck" ? "The workflow is stuck" : "The workflow failed",
+      [h("code", {}, shorten(message, 2000)), explanation?.no_retry && `\n${capitalize(explanation.no_retry)}`],
+      failed && ui.linkButton("Show the failed call", null, view.link({ call: failed.last_ref }), "small"),
+    ),
+    traceback.length > 0 &&
+      h(
+        "div",
+        { class: "values traceback", "data-key": "traceback" },
+        ui.card("Traceback", codeBlock(traceback.join("\n"), "text")),
+      ),
+  ];
+}
+
+/** Why the instance as a whole makes no progress. @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
+function obstacle(view, { instance: { id, phase, queue, due_ms }, explanation }) {
+  if (phase === "delayed") return ui.notice("waiting", `Delayed until ${timestamp(due_ms).slice(0, 19)}`);
+  if (phase === "queued")
+    return ui.notice(
+      "waiting",
+      "Waiting for its turn in the queue",
+      null,
+      ui.linkButton("Show the queue", null, href(["workflows"], { queue }), "small"),
+    );
+  const own = explanation?.reasons.get(0);
+  if (!own || own.reason === "dispatching") return null;
+  if (!BLOCKED.includes(own.reason)) return ui.notice("waiting", capitalize(own.message));
+  const again = ui.changeButton(
+    "Try now",
+    "retry",
+    control(view, id, "retry", "Offered to the workers again"),
+    "small",
+  );
+  return ui.notice("bad", "The function cannot continue", h("code", {}, own.message), again);
+}
+
+/** @param {View} view @param {Row} instance @param {Row} call */
+const awaitedSignal = (view, instance, call) =>
+  ui.notice(
+    "waiting",
+    [
+      "Waiting for the signal ",
+      h("code", {}, call.process),
+      call.args !== "null" && ` with key ${shorten(call.args, 80)}`,
+    ],
+    null,
+    ui.changeButton("Send it", "send", () => signalDialog(view, instance, call), "small"),
+  );
+
+/** @param {string} json */
+const jsonCell = (json) => h("code", { title: shorten(json, 2000) }, shorten(json, 300));
+
+/** @param {{items: Row[], next: unknown}} signals */
+const unconsumedSignals = ({ items, next }) =>
+  items.length > 0 &&
+  ui.card(
+    "Signals that no wait has consumed",
+    table(items, [
+      ["Name", ({ name }) => ui.clip(name)],
+      ["Key", ({ key }) => (key === "null" ? ui.muted("–") : h("code", {}, ui.clip(key)))],
+      ["Value", ({ value }) => jsonCell(value), "fill"],
+    ]),
+    next !== null && ui.muted(`The oldest ${SIGNALS_SHOWN}`),
+  );
+
+/** @param {View} view @param {Awaited<ReturnType<typeof load>>} data @param {boolean} inCode */
+function summary(view, data, inCode) {
+  const { instance, calls, waits, signals, explanation } = data;
+  const { id, key, process, version, state, phase, queue, parent, args, result, started_ms, finished_ms } = instance;
+  return [
+    ui.pageHeader(`${process} #${id}`, {
+      parent: ["Workflows", href(["workflows"])],
+      beside: [ui.badge(state), phase !== null && ui.badge(phase)],
+      actions: actions(view, instance, waits[0], explanation?.retriable),
+    }),
     ui.facts([
       ["Definition", ui.link(href(["definitions", process], { version }), `${process}@${version}`)],
       ["Key", key !== null && h("code", {}, key)],
-      ["Phase", instance.phase !== null && ui.badge(instance.phase)],
-      ["Queue", instance.queue !== null && h("code", {}, instance.queue)],
-      ["Delayed until", instance.due_ms !== null && timestamp(instance.due_ms).slice(0, 19)],
-      ["Priority", priority ? priority : null],
+      ["Parent", parent !== null && ui.link(href(["workflows", parent], { tab: "children" }), `#${parent}`)],
+      ["Queue", queue !== null && ui.link(href(["workflows"], { queue }), h("code", {}, queue))],
+      ["Priority", instance.priority || null],
       ["Started", timestamp(started_ms).slice(0, 19)],
       ["Duration", elapsed(started_ms, finished_ms)],
       ["Progress", progress(calls)],
     ]),
-    error &&
-      state !== "cancelled" &&
-      ui.notice(
-        "bad",
-        state === "stuck" ? "The workflow is stuck" : "The workflow failed",
-        h("code", {}, shorten(error, 2000)),
-        showFailed,
-      ),
-    signals.map((signal) =>
-      ui.notice(
-        "waiting",
-        [
-          "Waiting for the signal ",
-          h("code", {}, signal.name),
-          signal.key && signal.key !== "null" && ` with key ${shorten(signal.key, 80)}`,
-        ],
-        null,
-        ui.button("Send it", "send", () => signalDialog(view, id, signal), "small"),
-      ),
-    ),
+    failure(view, data, inCode),
+    obstacle(view, data),
+    waits.map((call) => awaitedSignal(view, instance, call)),
     h(
       "div",
       { class: "columns values", "data-key": "values" },
-      args !== null && ui.card("Arguments", codeBlock(args, "json", SUMMARY_WIDTH)),
-      result !== null && ui.card("Result", codeBlock(result, "json", SUMMARY_WIDTH)),
+      args !== "null" && ui.card("Arguments", codeBlock(args, "json", SUMMARY_WIDTH)),
+      state === "completed" && ui.card("Result", codeBlock(result, "json", SUMMARY_WIDTH)),
     ),
+    unconsumedSignals(signals),
   ];
 }
 
-/** @param {View} view @param {string} id */
-function history(view, id) {
-  const loadPage = () =>
-    Promise.all([
-      sql(
-        `SELECT h.*, c.process FROM (SELECT seq, time_ms, kind, ref, substr(detail, 1, 300) AS detail FROM pi_history
-          WHERE instance = ?1 ORDER BY seq LIMIT ${EVENTS_PER_PAGE} OFFSET ?2) AS h
-          LEFT JOIN pi_call AS c ON c.instance = ?1 AND c.ref = h.ref ORDER BY seq`,
-        id,
-        pageOffset(view, EVENTS_PER_PAGE),
-      ),
-      sql("SELECT count(*) AS total FROM pi_history WHERE instance = ?1", id),
-    ]);
+/** @param {View} view @param {number} id */
+function published(view, id) {
   /** @type {import("../components/table.js").Column[]} */
   const columns = [
-    ["Time", ({ time_ms }) => h("code", {}, timestamp(time_ms))],
+    ["Name", ({ name }) => ui.clip(name)],
+    ["Value", ({ value }) => jsonCell(value), "fill"],
+    ["Updated", ({ time_ms }) => ui.time(time_ms), "number optional"],
+  ];
+  return live(
+    view,
+    () => getPage(`instances/${id}/published`, {}, ["value"]),
+    ({ items, next }) =>
+      items.length > 0 &&
+      h(
+        "div",
+        { class: "published" },
+        ui.card(
+          "Published values",
+          table(items, columns),
+          next !== null && ui.muted(`The first ${count(items.length)}`),
+        ),
+      ),
+  );
+}
+
+/** @param {View} view @param {number} id */
+function history(view, id) {
+  /** @type {import("../components/table.js").Column[]} */
+  const columns = [
+    [
+      "Time",
+      ({ time_ms }) =>
+        h("code", {}, h("span", { class: "optional" }, timestamp(time_ms).slice(0, 11)), timestamp(time_ms).slice(11)),
+    ],
     ["Event", ({ kind }) => ui.badge(kind)],
-    ["Call", ({ ref, process }) => ref !== null && ui.link(view.link({ call: ref }), process, ui.muted(` ${ref}`))],
+    [
+      "Call",
+      ({ ref, process }) =>
+        ref !== null && ui.link(view.link({ call: ref }), ui.clip(process ?? ""), ui.muted(` ${ref}`)),
+    ],
     [
       "Detail",
-      ({ detail }) => detail !== "{}" && h("code", { class: "muted", title: detail }, detail),
+      ({ detail }) => detail !== "{}" && (detail === "null" ? "Too long to show" : jsonCell(detail)),
       "fill optional",
     ],
   ];
-  return live(view, loadPage, ([events, [{ total }]]) => [
-    ui.card(null, table(events, columns, { key: ({ seq }) => seq })),
-    numberedPager(view, EVENTS_PER_PAGE, total),
+  const orders = /** @type {[string, string][]} */ ([
+    ["", "Oldest first"],
+    ["newest", "Newest first"],
   ]);
+  return live(
+    view,
+    () =>
+      getPage(
+        `instances/${id}/history`,
+        { brief: true, reverse: view.get("order") === "newest", after: view.get("after") },
+        ["detail"],
+      ),
+    ({ items, next }) => [
+      h(
+        "div",
+        { class: "toolbar" },
+        ui.choiceLinks(view, "segments", "order", orders, ["after"]),
+        cursorPager(view, next),
+      ),
+      ui.card(null, table(items, columns, { key: ({ seq }) => seq })),
+    ],
+  );
 }
 
-/** @param {View} view @param {string} id */
-function tab(view, id) {
-  switch (view.get("tab")) {
-    case "graph":
-      return instanceGraph(view, id);
-    case "logs":
-      return stepLogs(view, id, null);
-    case "history":
-      return history(view, id);
-    default:
-      return timeline(view, id);
-  }
-}
+/** @param {View} view @param {number} id */
+const children = (view, id) =>
+  live(
+    view,
+    () => getPage("instances", { parent: id, brief: true, after: view.get("after"), limit: 50 }, ["args"]),
+    ({ items, next }) => [
+      ui.card(null, items.length > 0 ? instancesTable(items) : ui.empty("workflow", "This instance has no children")),
+      cursorPager(view, next),
+    ],
+  );
 
-/** @param {View} view @param {string} id */
-export function instancePage(view, id) {
-  /** @type {[string, string][]} */
+/** @param {View} view @param {Row} instance @param {Row} definition */
+function content(view, { id }, definition) {
+  const inCode = isFunction(definition);
+  /** @type {[name: string, label: string, build: (view: View) => import("../lib/dom.js").Content][]} */
   const tabs = [
-    ["", "Timeline"],
-    ["graph", "Graph"],
-    ["logs", "Logs"],
-    ["history", "History"],
+    ["", "Timeline", (child) => timeline(child, id)],
+    inCode
+      ? ["children", "Children", (child) => children(child, id)]
+      : ["graph", "Graph", (child) => instanceGraph(child, id, definition)],
+    ["logs", "Logs", (child) => stepLogs(child, id, null)],
+    ["history", "History", (child) => history(child, id)],
   ];
-  const values = cachedRow("SELECT args, result FROM pi_instance WHERE id = ?1", id);
+  const choices = tabs.map(([name, label]) => /** @type {[string, string]} */ ([name, label]));
+  const values = cached(() => loadInstance(id, false));
   let lastState = "";
   const render = (/** @type {Awaited<ReturnType<typeof load>>} */ data) => {
     // The other parts poll slowly once the instance has finished, and must notice a retry.
     if (lastState !== "" && lastState !== data.instance.state) view.refresh();
     lastState = data.instance.state;
-    return summary(view, data);
+    return summary(view, data, inCode);
   };
   return [
     h(
@@ -255,13 +285,23 @@ export function instancePage(view, id) {
       { class: "lead" },
       live(
         view,
-        () => load(id, values),
+        () => load(id, inCode, values),
         render,
         ({ instance }) => (instance.finished_ms === null ? 1000 : 3000),
       ),
     ),
-    addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["page", "process", "state"])),
-    dependent(view, ["tab"], (child) => tab(child, id)),
+    inCode && published(view, id),
+    addressed(view, () => ui.choiceLinks(view, "tabs", "tab", choices, ["page", "after", "order", "process", "state"])),
+    dependent(view, ["tab"], (child) => (tabs.find(([name]) => name === child.get("tab")) ?? tabs[0])[2](child)),
     dependent(view, ["call"], (child) => child.number("call") > 0 && callPanel(child, id, child.number("call"))),
   ];
+}
+
+/** @param {View} view @param {string} word An id, or else a key. */
+export function instancePage(view, word) {
+  const find = async () => {
+    const instance = await loadInstance(/^(\d{1,15}$|key:)/.test(word) ? word : `key:${word}`, true);
+    return [instance, await loadDefinition(instance.process, instance.version)];
+  };
+  return once(view, find, ([instance, definition]) => content(view, instance, definition));
 }

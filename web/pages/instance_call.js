@@ -1,5 +1,5 @@
 // The panel for one call of an instance: its values, attempts and log.
-import { cachedRow, sql, sqlRow } from "../lib/api.js";
+import { ApiError, cached, getPage, optional } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalize, duration, elapsed, relative, shorten, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -7,36 +7,50 @@ import { codeBlock } from "../components/code.js";
 import { live, once } from "../components/live.js";
 import { stepLogs } from "../components/logs.js";
 import * as ui from "../components/widgets.js";
-import { callState, waitingReasons } from "./instance_timeline.js";
+import { explain } from "./instance_actions.js";
+import { hasAttempts, purposeChip } from "./instance_timeline.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
-const SHOWN_ATTEMPTS = 20;
+const SHOWN_EVENTS = 24;
+const FAILURES = ["attempt_failed", "attempt_lost", "call_failed"];
 
-/** @param {string} id @param {number} ref @param {ReturnType<typeof cachedRow>} values */
-async function load(id, ref, values) {
-  const [call, events] = await Promise.all([
-    sqlRow(
-      `This instance has no call ${ref}.`,
-      `SELECT ref, process, version, kind, state, error, attempts, node, called_ms, started_ms, returned_ms, due_ms
-        FROM pi_call WHERE instance = ?1 AND ref = ?2`,
-      id,
-      ref,
-    ),
-    sql(
-      `SELECT time_ms, kind, detail FROM pi_history WHERE instance = ?1 AND ref = ?2
-        AND kind IN ('attempt_failed', 'attempt_lost', 'call_failed', 'job') ORDER BY seq DESC LIMIT ${SHOWN_ATTEMPTS}`,
-      id,
-      ref,
-    ),
+/** @param {number} id @param {number} ref @param {boolean} brief */
+async function loadCall(id, ref, brief) {
+  const [call] = (await getPage(`instances/${id}/calls`, { after: ref - 1, limit: 1, brief }, ["args", "result"]))
+    .items;
+  if (call?.ref !== ref) throw new ApiError(404, `This instance has no call ${ref}.`);
+  return call;
+}
+
+/** The values and the newest events, which can be large. @param {number} id @param {number} ref */
+async function loadDetails(id, ref) {
+  const [{ args, result }, { items }] = await Promise.all([
+    loadCall(id, ref, false),
+    getPage(`instances/${id}/history`, { ref, reverse: true, limit: SHOWN_EVENTS }),
   ]);
-  const details = events.map((event) => ({ ...event, ...JSON.parse(event.detail) }));
+  /** @type {Row[]} */
+  const events = items.map(({ kind, time_ms, detail }) => ({ ...detail, kind, time_ms }));
+  return { args, result, events };
+}
+
+/** @param {number} id @param {number} ref @param {(stamp: unknown) => ReturnType<typeof loadDetails>} details */
+async function load(id, ref, details) {
+  const call = await loadCall(id, ref, true);
+  // The event that names the job of a call can come without a change of the call.
+  const { args, result, events } = await details(
+    `${JSON.stringify(call)} ${call.state === "running" && Math.floor(Date.now() / 5000)}`,
+  );
+  const event = (/** @type {string} */ wanted) => events.find(({ kind }) => kind === wanted);
+  Object.assign(call, { args, result });
   return {
-    call: Object.assign(call, await values(call.returned_ms)),
-    failures: details.filter(({ kind }) => kind !== "job"),
-    job: details.find(({ kind }) => kind === "job")?.job,
-    reason: call.state === "ready" ? (await waitingReasons(id)).get(ref) : undefined,
+    call,
+    failures: events.filter(({ kind }) => FAILURES.includes(kind)),
+    job: event("job")?.job,
+    child: event("child")?.instance,
+    purpose: event("call")?.purpose,
+    reason: call.state === "ready" ? (await explain(id)).reasons.get(ref)?.message : undefined,
   };
 }
 
@@ -48,64 +62,79 @@ const attempt = ({ attempt: number, cause, message, time_ms }) =>
   h(
     "li",
     {},
-    h("div", {}, h("strong", {}, `Attempt ${number}`), h("span", { class: "chip bad" }, cause), ui.time(time_ms)),
+    h(
+      "div",
+      {},
+      h("strong", {}, number ? `Attempt ${number}` : "Failed"),
+      h("span", { class: "chip bad" }, cause),
+      ui.time(time_ms),
+    ),
     h("code", {}, shorten(message ?? "", 2000)),
   );
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function render(view, { call, failures, job, reason }) {
+function render(view, { call, failures, job, child, purpose, reason }) {
   const { ref, process, version, kind, state, args, result, error, attempts, node } = call;
   const { called_ms, started_ms, returned_ms, due_ms } = call;
-  const isProcess = kind === "process";
+  const attempted = hasAttempts(call);
+  const traceback = state === "failed" ? JSON.parse(result)?.traceback : undefined;
   const open = returned_ms === null && state !== "cancelled";
   return [
     h(
       "header",
       {},
       h("h2", {}, process),
-      ui.badge(callState(call)),
+      purposeChip(purpose),
+      ui.badge(call.progress),
       ui.iconButton("Close the call", "close", () => view.set({ call: null })),
     ),
     reason && ui.notice("waiting", capitalize(reason)),
     ui.facts([
       [
         `Call ${ref}`,
-        isProcess ? ui.link(href(["definitions", process], { version }), `${process}@${version}`) : capitalize(kind),
+        kind === "process"
+          ? ui.link(href(["definitions", process], { version }), `${process}@${version}`)
+          : capitalize(kind),
       ],
       ["Node", node],
       ["Job", job !== undefined && ui.link(href(["jobs", job]), `#${job}`)],
-      ["Attempts", isProcess && attempts],
+      ["Child", child !== undefined && ui.link(href(["workflows", child]), `#${child}`)],
+      ["Attempts", attempted && attempts],
       ["Called", h("time", { title: timestamp(called_ms) }, timestamp(called_ms).slice(11, 19))],
       ["Waited", attempts === 1 && started_ms !== null && duration(started_ms - called_ms)],
       [
-        isProcess ? "Ran" : "Waited",
+        attempted ? "Ran" : "Waited",
         (open ? state === "running" : returned_ms !== null) && elapsed(started_ms ?? called_ms, returned_ms),
       ],
-      [isProcess ? "Next attempt" : "Ends", open && due_ms !== null && state !== "ready" && relative(due_ms)],
+      [attempted ? "Next attempt" : "Ends", open && due_ms !== null && state !== "ready" && relative(due_ms)],
     ]),
-    args !== null &&
-      args !== "null" &&
+    args !== "null" && kind !== "sleep" && part(kind === "signal" ? "Key" : "Arguments", codeBlock(args, "json")),
+    traceback && part("Traceback", codeBlock(traceback, "text")),
+    (result !== "null" || state === "done") &&
       kind !== "sleep" &&
-      part(isProcess ? "Arguments" : "Key", codeBlock(args, "json")),
-    result !== null && kind !== "sleep" && part(state === "failed" ? "Failure" : "Result", codeBlock(result, "json")),
+      !traceback &&
+      part(state === "failed" ? "Failure" : "Result", codeBlock(result, "json")),
     error !== null && failures.length === 0 && part("Error", codeBlock(error, "text")),
     failures.length > 0 && part("Failed attempts", h("ul", { class: "attempts" }, failures.map(attempt))),
   ];
 }
 
-/** @param {View} view @param {string} id @param {number} ref */
+/** @param {View} view @param {number} id @param {number} ref */
 export function callPanel(view, id, ref) {
-  const values = cachedRow("SELECT args, result FROM pi_call WHERE instance = ?1 AND ref = ?2", id, ref);
-  const isProcess = () => sql("SELECT 1 FROM pi_call WHERE instance = ?1 AND ref = ?2 AND kind = 'process'", id, ref);
+  const details = cached(() => loadDetails(id, ref));
   return ui.panel(
     view,
     "call",
     live(
       view,
-      () => load(id, ref, values),
+      () => load(id, ref, details),
       (data) => render(view, data),
       ({ call }) => (call.state === "done" ? 30_000 : 1000),
     ),
-    once(view, isProcess, (rows) => rows.length > 0 && part("Log", stepLogs(view, id, ref))),
+    once(
+      view,
+      () => optional(loadCall(id, ref, true)),
+      (call) => call && hasAttempts(call) && part("Log", stepLogs(view, id, ref)),
+    ),
   );
 }

@@ -1,5 +1,5 @@
 // The graph of an instance's workflow, colored by the state of its calls.
-import { sql, sqlRow } from "../lib/api.js";
+import { sql } from "../lib/api.js";
 import { matchCalls } from "../lib/dataflow.js";
 import { h } from "../lib/dom.js";
 import { count, sum } from "../lib/format.js";
@@ -7,7 +7,6 @@ import { href } from "../lib/view.js";
 import { NODES_MAX, drawGraph, isStep, loadGraph } from "../components/graph.js";
 import { live, once } from "../components/live.js";
 import { card, empty, muted, toneOf } from "../components/widgets.js";
-import { callState } from "./instance_timeline.js";
 
 /** @typedef {import("../lib/view.js").View} View */
 /** @typedef {import("../lib/dataflow.js").Graph} Graph */
@@ -20,14 +19,8 @@ const SUBWORKFLOWS_MAX = 20;
 const URGENCY = ["failed", "running", "backoff", "ready", "waiting", "done", "cancelled"];
 const SHARED_NOTE = "Shared: these nodes call the same process, and the counts are for all of them together.";
 
-/** Loads the graph of the instance and those of the workflows that it calls. @param {string} id */
-async function loadGraphs(id) {
-  const { process, version, kind } = await sqlRow(
-    "There is no such instance.",
-    `SELECT i.process, i.version, p.kind FROM pi_instance AS i
-      JOIN process AS p ON p.name = i.process AND p.version = i.version WHERE i.id = ?1`,
-    id,
-  );
+/** Loads the graph of a workflow and those of the workflows that it calls. @param {import("../lib/api.js").Row} definition */
+async function loadGraphs({ name: process, version, kind }) {
   /** @type {Map<string, Graph>} */
   const graphs = new Map(kind === "workflow" ? [[process, await loadGraph(process, version)]] : []);
   for (const { nodes } of graphs.values())
@@ -37,7 +30,7 @@ async function loadGraphs(id) {
   return { root: graphs.get(process), graphs };
 }
 
-/** One row for each call of a process that has few, and one for each state otherwise. @param {string} id */
+/** One row for each call of a process that has few, and one for each state otherwise. @param {number} id */
 async function loadCalls(id) {
   const rows = await sql(
     `SELECT process, kind, state, count(*) AS total, min(ref) AS ref
@@ -45,7 +38,13 @@ async function loadCalls(id) {
       GROUP BY process, kind, state, iif(siblings <= ${NODES_MAX}, ref, 0) ORDER BY 5`,
     id,
   );
-  return rows.map((row) => /** @type {Calls} */ ({ ...row, state: callState(row) }));
+  return rows.map(
+    (row) =>
+      /** @type {Calls} */ ({
+        ...row,
+        state: row.state === "running" && row.kind !== "process" ? "waiting" : row.state,
+      }),
+  );
 }
 
 /** The processes whose calls a node stands for. @param {GraphNode} node @param {Map<string, Graph>} graphs */
@@ -94,11 +93,11 @@ function decorate(view, node, { calls, certain }) {
   return { tone: toneOf(present[0].state), dashed: !certain, detail, address };
 }
 
-/** @param {View} view @param {string} id */
-export function instanceGraph(view, id) {
+/** @param {View} view @param {number} id @param {import("../lib/api.js").Row} definition */
+export function instanceGraph(view, id, definition) {
   return once(
     view,
-    () => loadGraphs(id),
+    () => loadGraphs(definition),
     ({ root, graphs }) => {
       if (!root) return card(null, empty("workflow", "This instance is a single call of a process"));
       const render = (/** @type {Calls[]} */ calls) => {

@@ -1,67 +1,50 @@
 // The calls of an instance on a time axis. One page of calls is loaded at a time, so large instances stay fast.
-import { ApiError, get, hasLeader, now, path, sql, sqlRow } from "../lib/api.js";
+import { getPage, getRow, now, sql } from "../lib/api.js";
 import { h, svg } from "../lib/dom.js";
 import { tokenize } from "../lib/flow.js";
-import { capitalize, count, duration, elapsed, relative, sum, timestamp } from "../lib/format.js";
+import { capitalize, count, duration, elapsed, relative, shorten, sum, timestamp } from "../lib/format.js";
 import { icon } from "../components/icons.js";
 import { live } from "../components/live.js";
 import { numberedPager, pageOffset, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { explain } from "./instance_actions.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
 const PAGE_SIZE = 100;
-/** SQL for the state of a call, with all kinds of waiting as one. */
-export const STATE_GROUP = `CASE WHEN state IN ('ready', 'backoff') OR state = 'running' AND kind <> 'process' THEN 'waiting' ELSE state END`;
-const MATCHING = "FROM pi_call WHERE instance = ?1 AND (?2 = '' OR process = ?2)";
+const STATES = ["running", "waiting", "failed", "done", "cancelled"];
+/** What the bars of some calls show beyond their rows: failed attempts, and whether they undo something. */
+const MARKS = `SELECT ref, time_ms, iif(kind = 'call', json_extract(detail, '$.purpose'), NULL) AS purpose FROM pi_history
+  WHERE instance = ?1 AND ref IN (SELECT value FROM json_each(?2))
+  AND (kind IN ('attempt_failed', 'attempt_lost', 'call_failed') OR kind = 'call' AND instr(detail, '"purpose":'))
+  ORDER BY kind <> 'call', seq DESC LIMIT 1000`;
 
-/** The state of a call for display: a sleep or a signal wait does not run, it waits. @param {Row} call */
-export const callState = ({ state, kind }) => (state === "running" && kind !== "process" ? "waiting" : state);
+/** Whether a call has attempts, unlike a sleep or a wait. @param {Row} call */
+export const hasAttempts = ({ kind }) => kind === "process" || kind === "run";
 
-/**
- * Why each open call waits, by `ref`. Only the leader knows, so the reasons are missing while there is none.
- * @param {string} id @returns {Promise<Map<number, string>>}
- */
-export async function waitingReasons(id) {
-  if (!hasLeader()) return new Map();
-  const request = get(path`instances/${id}/waiting`).catch((error) => {
-    if (!(error instanceof ApiError)) throw error;
-  });
-  const response = await Promise.race([request, new Promise((resolve) => setTimeout(resolve, 1000))]);
-  return new Map(response?.calls.map((/** @type {Row} */ call) => [call.ref, call.message]));
-}
+/** @param {string | undefined} purpose "undo" or "finally". */
+export const purposeChip = (purpose) => purpose && h("span", { class: "chip accent purpose" }, icon("revert"), purpose);
 
-/** @param {View} view @param {string} id */
+/** @param {View} view @param {number} id */
 async function load(view, id) {
   const process = view.get("process");
-  const [instance, groups, calls] = await Promise.all([
-    sqlRow("There is no such instance.", "SELECT started_ms, finished_ms FROM pi_instance WHERE id = ?1", id),
-    sql(`SELECT ${STATE_GROUP} AS name, count(*) AS total ${MATCHING} GROUP BY 1`, id, process),
-    sql(
-      `SELECT ref, process, kind, state, attempts, node, called_ms, started_ms, returned_ms, due_ms, substr(args, 1, 200) AS args
-        ${MATCHING} AND (?3 = '' OR ${STATE_GROUP} = ?3) ORDER BY ref LIMIT ${PAGE_SIZE} OFFSET ?4`,
-      id,
-      process,
-      view.get("state"),
-      pageOffset(view, PAGE_SIZE),
-    ),
+  const page = { process, progress: view.get("state"), offset: pageOffset(view, PAGE_SIZE), limit: PAGE_SIZE };
+  const [instance, { items: groups }, { items: calls }] = await Promise.all([
+    getRow("There is no such instance.", `instances/${id}`, { brief: true }),
+    getPage(`instances/${id}/progress`, { process }),
+    getPage(`instances/${id}/calls`, { ...page, brief: true }, ["args"]),
   ]);
-  const retried = calls.filter(({ attempts, state }) => attempts > 1 || state === "backoff").map(({ ref }) => ref);
-  const [failures, reasons] = await Promise.all([
-    retried.length === 0
-      ? []
-      : sql(
-          `SELECT ref, time_ms FROM pi_history WHERE instance = ?1 AND kind IN ('attempt_failed', 'attempt_lost', 'call_failed')
-            AND ref IN (SELECT value FROM json_each(?2)) ORDER BY seq DESC LIMIT 1000`,
-          id,
-          JSON.stringify(retried),
-        ),
-    calls.some(({ state }) => state === "ready") ? waitingReasons(id) : new Map(),
+  const [marks, explanation] = await Promise.all([
+    sql(MARKS, id, JSON.stringify(calls.map(({ ref }) => ref))),
+    calls.some(({ state }) => state === "ready") ? explain(id) : null,
   ]);
   for (const call of calls) {
-    call.failures = failures.filter(({ ref }) => ref === call.ref).map(({ time_ms }) => time_ms);
-    call.reason = reasons.get(call.ref);
+    const own = marks.filter(({ ref }) => ref === call.ref);
+    const retried = call.attempts > 1 || call.state === "backoff";
+    call.failures = own.filter(({ purpose }) => retried && !purpose).map(({ time_ms }) => time_ms);
+    call.purpose = own.find(({ purpose }) => purpose)?.purpose;
+    call.reason = explanation?.reasons.get(call.ref)?.message;
   }
   return { instance, groups, calls };
 }
@@ -103,8 +86,8 @@ function timeScale(instance, calls) {
     .filter(({ at }) => at < 92)
     .map(({ offset, at }) => svg("text", { x: `${at}%`, dx: 4, y: 21 }, offset === 0 ? zero : duration(offset)));
   const bar = (/** @type {Row} */ call) => {
-    const tone = ui.toneOf(callState(call));
-    const ran = call.kind === "process" && call.started_ms !== null && tone !== "waiting";
+    const tone = ui.toneOf(call.progress);
+    const ran = hasAttempts(call) && call.started_ms !== null && tone !== "waiting";
     return svg(
       "svg",
       { class: "lane", "aria-hidden": "true" },
@@ -117,7 +100,7 @@ function timeScale(instance, calls) {
     );
   };
   return {
-    axis: svg("svg", { class: "lane", role: "img", "aria-label": "Time" }, grid(), labels),
+    axis: svg("svg", { class: "lane", "aria-hidden": "true" }, grid(), labels),
     bar,
     endOf,
   };
@@ -125,16 +108,13 @@ function timeScale(instance, calls) {
 
 /** @param {Row} call */
 function callName(call) {
-  const tone = ui.toneOf(callState(call));
+  const tone = ui.toneOf(call.progress);
   return [
-    h(
-      "span",
-      { class: `state ${tone}`, role: "img", "aria-label": callState(call), title: callState(call) },
-      icon(tone),
-    ),
+    h("span", { class: `state ${tone}`, role: "img", "aria-label": call.progress, title: call.progress }, icon(tone)),
     " ",
-    call.kind === "signal" && ui.muted("signal "),
-    call.process,
+    purposeChip(call.purpose),
+    !hasAttempts(call) && call.kind !== call.process && ui.muted(`${call.kind} `),
+    ui.clip(call.process),
     call.attempts > 1 && h("span", { class: "chip waiting" }, `${call.attempts} attempts`),
   ];
 }
@@ -143,10 +123,11 @@ function callName(call) {
 function callNote({ kind, state, args, due_ms, reason }) {
   if (state === "backoff") return h("span", { class: "state waiting" }, `next attempt ${relative(due_ms)}`);
   if (state === "ready" && reason) return h("span", { class: "state waiting", title: reason }, reason);
-  if (kind === "sleep") return ui.muted(state === "running" ? `ends ${relative(due_ms)}` : duration(Number(args)));
-  if (args === null || args === "null") return null;
+  if (kind === "sleep")
+    return ui.muted(state === "running" ? `ends ${relative(due_ms)}` : /^\d+$/.test(args) && duration(Number(args)));
+  if (args === "null") return null;
   // The names of parameters are the same in every call of a process, so only the values tell calls apart.
-  const values = tokenize(args).filter(
+  const values = tokenize(args.slice(0, 200)).filter(
     ({ kind }, i, all) => kind !== "mark" && kind !== "space" && all[i + 1]?.text !== ":",
   );
   return h("code", { class: "muted", title: args }, values.map(({ text }) => text).join(" "));
@@ -154,18 +135,16 @@ function callNote({ kind, state, args, due_ms, reason }) {
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function render(view, { instance, groups, calls }) {
-  const all = sum(groups, ({ total }) => total);
-  const totalOf = (/** @type {string} */ state) => groups.find(({ name }) => name === state)?.total ?? 0;
-  const states = ["running", "waiting", "failed", "done", "cancelled"].filter(
-    (s) => totalOf(s) > 0 || s === view.get("state"),
-  );
+  const all = sum(groups, (group) => group.count);
+  const totalOf = (/** @type {string} */ state) => groups.find(({ progress }) => progress === state)?.count ?? 0;
+  const states = STATES.filter((s) => totalOf(s) > 0 || s === view.get("state"));
   const choices = states.map((s) => /** @type {[string, string, number]} */ ([s, capitalize(s), totalOf(s)]));
   const filters = h(
     "div",
     { class: "toolbar" },
     ui.choiceLinks(view, "segments", "state", [["", "All", all], ...choices], ["page"]),
     view.get("process") &&
-      ui.linkButton(`Only ${view.get("process")}`, "close", view.link({ process: null, page: null })),
+      ui.linkButton(`Only ${shorten(view.get("process"), 32)}`, "close", view.link({ process: null, page: null })),
     numberedPager(view, PAGE_SIZE, view.get("state") ? totalOf(view.get("state")) : all),
   );
   if (calls.length === 0)
@@ -181,8 +160,8 @@ function render(view, { instance, groups, calls }) {
   const columns = [
     ["Call", callName],
     ["Details", callNote, "note optional"],
-    [axis, bar, "bars"],
-    ["Node", ({ node }) => ui.muted(node ?? ""), "optional"],
+    [[ui.unseen("Time axis"), axis], bar, "bars"],
+    ["Node", ({ node }) => ui.muted(ui.clip(node ?? "")), "optional"],
     ["Time", (call) => elapsed(call.called_ms, endOf(call)), "number"],
   ];
   const rows = table(calls, columns, {
@@ -193,7 +172,7 @@ function render(view, { instance, groups, calls }) {
   return [filters, h("section", { class: "card timeline" }, rows)];
 }
 
-/** @param {View} view @param {string} id */
+/** @param {View} view @param {number} id */
 export const timeline = (view, id) =>
   live(
     view,

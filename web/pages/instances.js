@@ -1,19 +1,22 @@
 // The list of workflow instances, with filters.
-import { consistency, get, now, sql } from "../lib/api.js";
+import { consistency, getAll, getPage, getRow, now, optional } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { parseDuration } from "../lib/flow.js";
 import { capitalize, elapsed, shorten } from "../lib/format.js";
+import { entriesOf } from "../lib/json.js";
 import { href } from "../lib/view.js";
 import { addressed, live, once } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { Selection } from "./instance_selection.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
 const PAGE_SIZE = 50;
 const STATES = ["running", "paused", "completed", "failed", "stuck", "cancelled"];
-const FILTERS = ["state", "process", "key", "within", "after"];
+const PHASES = ["queued", "delayed", "cancelling"];
+const FILTERS = ["state", "process", "key", "argument", "queue", "within", "after"];
 
 /** @type {[string, string][]} */
 const PERIODS = [
@@ -26,37 +29,53 @@ const PERIODS = [
 
 /** @param {Row} instance */
 function summary({ args, error }) {
-  if (error) return h("span", { class: "muted" }, shorten(error, 300));
-  const text = Object.entries(args ?? {}).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
+  if (error) return h("span", { class: "muted", title: shorten(error, 1000) }, shorten(error, 300));
+  if (args === "null") return ui.muted("Too long to show");
+  const text = entriesOf(args).map(([name, value]) => `${name}: ${value}`);
   return h("code", { class: "muted" }, shorten(text.join(", "), 300));
 }
 
-/** @param {Row[]} instances */
-export const instancesTable = (instances) =>
+/** @param {Row} instance */
+export const instanceName = ({ id, process }) => [ui.clip(process), ui.muted(` #${id}`)];
+
+/** @param {Row} instance */
+export const instanceState = ({ state, phase }) => ui.badge(state === "running" ? (phase ?? state) : state);
+
+/** @param {Row[]} instances With `args` as JSON text. @param {import("../components/table.js").Column} [before] */
+export const instancesTable = (instances, before) =>
   table(
     instances,
     [
-      ["Workflow", ({ id, process }) => [process, ui.muted(` #${id}`)]],
-      ["State", ({ state, phase }) => ui.badge(state === "running" ? (phase ?? state) : state)],
-      ["Key", ({ key }) => (key === null ? ui.muted("–") : h("code", { title: key }, shorten(key, 28))), "optional"],
+      ["Workflow", instanceName],
+      ["State", instanceState],
+      ["Key", ({ key }) => (key === null ? ui.muted("–") : h("code", {}, ui.clip(key))), "optional narrow"],
       ["Arguments or error", summary, "fill optional"],
       ["Started", ({ started_ms }) => ui.time(started_ms), "number"],
       ["Duration", ({ started_ms, finished_ms }) => elapsed(started_ms, finished_ms), "number optional"],
     ],
-    { key: ({ id }) => id, address: ({ id }) => href(["workflows", id]) },
+    { key: ({ id }) => id, address: ({ id }) => href(["workflows", id]), before },
   );
 
-/** @param {View} view @returns {Promise<{items: Row[], next: unknown}>} */
+/** A number in the search box also finds the instance with that id. @param {View} view */
 async function load(view) {
   const within = parseDuration(view.get("within"));
   const key = view.get("key").trim();
-  const filters = { state: view.get("state"), process: view.get("process"), key, after: view.get("after") };
-  const since = within && Math.round(now() - within);
-  const page = await get("instances", { ...filters, since, limit: PAGE_SIZE, ...consistency() });
-  const id = /^#?(\d{1,15})$/.exec(key)?.[1];
-  if (id === undefined || page.items.length > 0) return page;
-  const found = await sql("SELECT id FROM pi_instance WHERE id = ?1", id);
-  return found.length > 0 ? { items: [await get(`instances/${id}`, consistency())], next: null } : page;
+  const filters = {
+    [PHASES.includes(view.get("state")) ? "phase" : "state"]: view.get("state"),
+    process: view.get("process"),
+    queue: view.get("queue"),
+    key_prefix: key,
+    argument: view.get("argument").trim(),
+    since: within && Math.round(now() - within),
+    after: view.get("after"),
+  };
+  const id = filters.after === "" ? /^#?(\d{1,15})$/.exec(key)?.[1] : undefined;
+  const [page, numbered] = await Promise.all([
+    getPage("instances", { ...filters, limit: PAGE_SIZE, brief: true }, ["args"]),
+    id === undefined ? undefined : optional(getRow("", `instances/${id}`, { brief: true }, ["args"])),
+  ]);
+  if (numbered) page.items = [numbered, ...page.items.filter((row) => row.id !== numbered.id)];
+  return page;
 }
 
 /** @param {View} view */
@@ -69,29 +88,43 @@ function nothing(view) {
 
 /** @param {View} view */
 export function instancesPage(view) {
-  const states = STATES.map((state) => /** @type {[string, string]} */ ([state, capitalize(state)]));
-  const names = () => sql("SELECT DISTINCT name FROM process WHERE kind <> 'job' ORDER BY kind DESC, name");
+  const states = [...STATES, ...PHASES].map((state) => /** @type {[string, string]} */ ([state, capitalize(state)]));
+  const names = () => getAll("definitions", { limit: 1000, ...consistency() });
+  const selection = new Selection(view);
+  const loadPage = async () => {
+    const page = await load(view);
+    await selection.update(page.items);
+    return page;
+  };
+  const queueFilter = () =>
+    view.get("queue") !== "" &&
+    ui.linkButton(`Queue ${shorten(view.get("queue"), 32)}`, "close", view.link({ queue: null, after: null }));
   const processBox = (/** @type {Row[]} */ rows) => {
-    const choices = rows.map(({ name }) => /** @type {[string, string]} */ ([name, name]));
+    const choices = ["workflow", "process"]
+      .flatMap((kind) => rows.filter((row) => row.kind === kind))
+      .map(({ name }) => /** @type {[string, string]} */ ([name, name]));
     return ui.selectBox(view, "process", "Workflow", [["", "All workflows"], ...choices], ["after"]);
   };
   return [
-    ui.pageHeader("Workflows", { actions: ui.linkButton("Start workflow", "play", href(["start"]), "primary") }),
+    ui.pageHeader("Workflows", { actions: ui.changeLink("Start workflow", href(["start"]), "primary") }),
     h(
       "div",
       { class: "toolbar" },
       addressed(view, () => ui.choiceLinks(view, "segments", "state", [["", "All"], ...states], ["after"])),
-      ui.searchBox(view, "key", "Find by key or number", ["after"]),
+    ),
+    h(
+      "div",
+      { class: "toolbar" },
+      ui.searchBox(view, "key", "Key prefix or number", ["after"]),
+      ui.searchBox(view, "argument", "Argument: value or name=value", ["after"]),
       once(view, names, processBox),
       ui.selectBox(view, "within", "Started", PERIODS, ["after"]),
+      addressed(view, queueFilter),
     ),
-    live(
-      view,
-      () => load(view),
-      ({ items, next }) => [
-        ui.card(null, items.length > 0 ? instancesTable(items) : nothing(view)),
-        cursorPager(view, next),
-      ],
-    ),
+    live(view, loadPage, ({ items, next }) => [
+      ui.card(null, items.length > 0 ? instancesTable(items, selection.column(items)) : nothing(view)),
+      cursorPager(view, next),
+      selection.bar(),
+    ]),
   ];
 }

@@ -1,5 +1,5 @@
 // One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
-import { ApiError, consistency, get, getRow, hasLeader, path, post, sqlRow } from "../lib/api.js";
+import { get, getRow, hasLeader, optional, path, post } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, timestamp } from "../lib/format.js";
@@ -9,45 +9,33 @@ import { confirmAction, field } from "../components/dialog.js";
 import { addressed, dependent, live, once } from "../components/live.js";
 import * as ui from "../components/widgets.js";
 import { cursorPager } from "../components/table.js";
+import { loadDefinition } from "./definitions.js";
 import { taskPanel, tasks } from "./job_tasks.js";
 import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
+import { loadSchedule, scheduleButtons, skippedTimes } from "./schedules.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
-/** @param {string} id */
-const loadJob = (id) =>
-  sqlRow(
-    `There is no job ${id}.`,
-    "SELECT j.*, p.source FROM job AS j LEFT JOIN process AS p USING (name, version) WHERE j.id = ?1",
-    id,
-  );
-
-/** The API decides which job a name means. @param {string} word An id or a name. */
-const findJob = async (word) =>
-  loadJob(/^\d+$/.test(word) ? word : String((await getRow(`There is no job ${word}.`, path`jobs/${word}`)).id));
-
-/** @param {Row} job @returns {Promise<Row | undefined>} */
-async function loadRollout({ id, type, finished_ms }) {
-  if (finished_ms !== null || (type !== "service" && type !== "system")) return undefined;
-  return get(`jobs/${id}/rollout`, consistency()).catch((error) => {
-    if (!(error instanceof ApiError && error.status === 404)) throw error;
-  });
+/** The API decides which job a name means. @param {string | number} word An id or a name. @returns {Promise<Row>} */
+async function loadJob(word) {
+  const job = await getRow(`There is no job ${word}.`, path`jobs/${word}`, {}, ["args"]);
+  return { ...job, source: (await loadDefinition(job.name, job.version)).source };
 }
 
 /** @param {number} id */
 async function load(id) {
-  const job = await loadJob(String(id));
-  const rollout = await loadRollout(job);
-  const short = job.finished_ms === null && job.type !== "periodic" && job.running + job.completed < job.count;
-  /** @type {Row | undefined} */
-  const waiting = short && hasLeader() ? await get(`jobs/${id}/explain`).catch(ignoreApiError) : undefined;
-  return { job, rollout, waiting };
-}
-
-/** @param {unknown} error */
-function ignoreApiError(error) {
-  if (!(error instanceof ApiError)) throw error;
+  const job = await loadJob(id);
+  const active = job.finished_ms === null;
+  const short = active && job.type !== "periodic" && job.running + job.completed < job.count;
+  const [rollout, schedule, waiting] = await Promise.all([
+    active && (job.type === "service" || job.type === "system")
+      ? optional(getRow("", `jobs/${id}/rollout`))
+      : undefined,
+    active && job.type === "periodic" ? loadSchedule(job) : undefined,
+    short && hasLeader() ? optional(get(`jobs/${id}/explain`)) : undefined,
+  ]);
+  return { job, rollout, schedule, waiting };
 }
 
 /** @param {View} view @param {Row} job */
@@ -79,8 +67,8 @@ function revertDialog(view, { id, name, version }, { previous_version }) {
   });
 }
 
-/** @param {View} view @param {Row} job @param {Row | undefined} rollout */
-function actions(view, job, rollout) {
+/** @param {View} view @param {Row} job @param {Row | undefined} rollout @param {Row | undefined} schedule */
+function actions(view, job, rollout, schedule) {
   const { id, name, type, version, state, finished_ms } = job;
   if (finished_ms !== null || state === "stopping") return null;
   /** @param {string} verb @param {string} text @param {string} success */
@@ -95,19 +83,21 @@ function actions(view, job, rollout) {
     });
   const stopText = type === "periodic" ? "No more runs are started." : "All of its tasks are stopped.";
   return [
+    ...scheduleButtons(view, job, schedule),
     rollout?.state === "paused" &&
-      ui.button(
+      ui.changeButton(
         "Promote",
         "good",
         ask("promote", "The remaining tasks are updated to the version of the canaries.", "Promoted"),
         "primary",
       ),
-    type === "service" && ui.button("Scale", "scale", () => scaleDialog(view, job)),
-    rollout && ui.button("Restart", "retry", ask("restart", "Its tasks are replaced as in an update.", "Restarting")),
+    type === "service" && ui.changeButton("Scale", "scale", () => scaleDialog(view, job)),
+    rollout &&
+      ui.changeButton("Restart", "retry", ask("restart", "Its tasks are replaced as in an update.", "Restarting")),
     rollout &&
       (version > 1 || rollout.previous_version !== null) &&
-      ui.button("Revert", "revert", () => revertDialog(view, job, rollout)),
-    ui.button("Stop", "stop", ask("stop", stopText, "Stopping"), "danger"),
+      ui.changeButton("Revert", "revert", () => revertDialog(view, job, rollout)),
+    ui.changeButton("Stop", "stop", ask("stop", stopText, "Stopping"), "danger"),
   ];
 }
 
@@ -144,19 +134,24 @@ function rolloutCard(
 }
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function summary(view, { job, rollout, waiting }) {
+function summary(view, { job, rollout, schedule, waiting }) {
   const { id, name, version, type, state, error, parent, instance, ref, submitted_ms, started_ms, finished_ms } = job;
   const periodic = type === "periodic";
   const settings = settingsOf(job.source ?? "");
   /** @type {[string, string]} */
   const list = periodic ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
   return [
-    ui.pageHeader(`${name} #${id}`, { parent: list, beside: ui.badge(state), actions: actions(view, job, rollout) }),
+    ui.pageHeader(`${name} #${id}`, {
+      parent: list,
+      beside: ui.badge(schedule?.paused ? "paused" : state),
+      actions: actions(view, job, rollout, schedule),
+    }),
     ui.facts([
       ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
       ["Type", capitalize(type)],
       ["Schedule", periodic && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`]],
-      ["Next run", job.next_ms !== null && finished_ms === null && ui.time(job.next_ms)],
+      ["Next run", job.next_ms !== null && finished_ms === null && !schedule?.paused && ui.time(job.next_ms)],
+      ["Queued runs", schedule?.queued > 0 && count(schedule?.queued)],
       ["Run of", parent !== null && ui.link(href(["jobs", parent]), `schedule #${parent}`)],
       ["Workflow", instance !== null && ui.link(href(["workflows", instance], { call: ref }), `#${instance}`)],
       ["Submitted", timestamp(submitted_ms).slice(0, 19)],
@@ -182,18 +177,19 @@ function tab(view, { id, type }) {
   if (view.get("tab") === "definition")
     return live(
       view,
-      () => loadJob(String(id)),
+      () => loadJob(id),
       ({ source, args }) => [
-        args && args !== "{}" && ui.card("Arguments", codeBlock(args, "json")),
+        args !== "null" && args !== "{}" && ui.card("Arguments", codeBlock(args, "json")),
         ui.card(null, codeBlock(source ?? "", "source")),
       ],
       10_000,
     );
   if (type !== "periodic") return tasks(view, id);
+  if (view.get("tab") === "skipped") return skippedTimes(view, id);
   return live(
     view,
-    () => loadJobs(view, "parent = ?2", id),
-    ({ jobs, next }) => [
+    () => loadJobs(view, { parent: id }),
+    ({ items: jobs, next }) => [
       ui.card(null, jobs.length > 0 ? jobsTable(jobs) : ui.empty("calendar", "No run has started yet")),
       cursorPager(view, next),
     ],
@@ -204,13 +200,14 @@ function tab(view, { id, type }) {
 export function jobPage(view, id) {
   return once(
     view,
-    () => findJob(id),
+    () => loadJob(id),
     (job) => {
       /** @type {[string, string][]} */
       const tabs = [
         ["", job.type === "periodic" ? "Runs" : "Tasks"],
         ["definition", "Definition"],
       ];
+      if (job.type === "periodic") tabs.splice(1, 0, ["skipped", "Skipped times"]);
       return [
         live(
           view,
@@ -218,7 +215,7 @@ export function jobPage(view, id) {
           (data) => summary(view, data),
           ({ job }) => (job.finished_ms === null ? 1000 : 30_000),
         ),
-        addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["page", "after", "task"])),
+        addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["after", "task"])),
         dependent(view, ["tab"], (child) => tab(child, job)),
         dependent(view, ["task"], (child) => child.number("task") > 0 && taskPanel(child, child.number("task"))),
       ];

@@ -1,26 +1,22 @@
 // The tasks of a job, and the panel that follows the output of one of them.
-import { sql, sqlRow } from "../lib/api.js";
+import { consistency, getAll, getPage, getRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { elapsed, shorten } from "../lib/format.js";
 import { addressed, dependent, live } from "../components/live.js";
 import { taskLog } from "../components/logs.js";
-import { numberedPager, pageOffset, table } from "../components/table.js";
+import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
 const PAGE_SIZE = 50;
-const WITH_NODE =
-  "SELECT a.*, coalesce(n.name, a.node) AS node_name FROM allocation AS a LEFT JOIN node AS n ON n.id = a.node";
-
-/** Unfinished allocations, and the last attempt of each task that the job still has. */
-const CURRENT = `(a.finished_ms IS NULL OR a.id IN (SELECT max(id) FROM allocation WHERE job = ?1 GROUP BY task)
-  AND (a.state <> 'stopped' OR (SELECT finished_ms FROM job WHERE id = ?1) IS NOT NULL))`;
-const CONDITIONS = new Map([
-  ["", CURRENT],
-  ["failed", "a.state IN ('failed', 'lost')"],
-  ["all", "1"],
+/** @type {Map<string, import("../lib/api.js").Query>} */
+const FILTERS = new Map([
+  ["", { current: true }],
+  ["failed", { state: "failed" }],
+  ["lost", { state: "lost" }],
+  ["all", {}],
 ]);
 
 /** @param {Row} allocation */
@@ -42,18 +38,14 @@ function outcome({ error, exit_code, exit_signal }) {
 
 /** @param {View} view @param {number} job */
 async function load(view, job) {
-  const condition = `a.job = ?1 AND ${CONDITIONS.get(view.get("show")) ?? CURRENT}`;
-  const [rows, [{ total }], endpoints] = await Promise.all([
-    sql(
-      `${WITH_NODE} WHERE ${condition} ORDER BY a.task, a.id DESC LIMIT ${PAGE_SIZE} OFFSET ?2`,
-      job,
-      pageOffset(view, PAGE_SIZE),
-    ),
-    sql(`SELECT count(*) AS total FROM allocation AS a WHERE ${condition}`, job),
-    sql("SELECT allocation, address, port_name, port FROM endpoint WHERE job_id = ?1 AND port IS NOT NULL", job),
+  const filters = FILTERS.get(view.get("show")) ?? FILTERS.get("");
+  const [{ items: rows, next }, endpoints] = await Promise.all([
+    getPage("allocations", { job, ...filters, after: view.get("after"), limit: PAGE_SIZE }),
+    getAll(`endpoints/${job}`, { limit: 1000, ...consistency() }),
   ]);
-  for (const row of rows) row.endpoints = endpoints.filter(({ allocation }) => allocation === row.id);
-  return { rows, total };
+  for (const row of rows)
+    row.endpoints = endpoints.filter(({ allocation, port }) => allocation === row.id && port !== null);
+  return { rows, next };
 }
 
 /** @param {Row} endpoint */
@@ -66,8 +58,8 @@ const endpoint = ({ address, port, port_name }) => [
 const COLUMNS = [
   ["Task", ({ task }) => `Task ${task}`],
   ["State", (row) => ui.badge(stateOf(row))],
-  ["Node", ({ node_name }) => node_name],
-  ["Version", ({ version }) => version, "number"],
+  ["Node", ({ node_name, node }) => ui.clip(node_name ?? String(node))],
+  ["Version", ({ version }) => version, "number optional"],
   ["Attempt", ({ attempt }) => attempt, "number optional"],
   [
     "Endpoints or outcome",
@@ -87,6 +79,7 @@ export function tasks(view, job) {
   const choices = [
     ["", "Current"],
     ["failed", "Failed"],
+    ["lost", "Lost"],
     ["all", "All attempts"],
   ];
   const options = {
@@ -97,12 +90,12 @@ export function tasks(view, job) {
   return live(
     view,
     () => load(view, job),
-    ({ rows, total }) => [
+    ({ rows, next }) => [
       h(
         "div",
         { class: "toolbar" },
-        ui.choiceLinks(view, "segments", "show", choices, ["page"]),
-        numberedPager(view, PAGE_SIZE, total),
+        ui.choiceLinks(view, "segments", "show", choices, ["after"]),
+        cursorPager(view, next),
       ),
       ui.card(null, rows.length > 0 ? table(rows, COLUMNS, options) : ui.empty("job", "No tasks in this selection")),
     ],
@@ -122,7 +115,7 @@ export function taskPanel(view, id) {
     ),
     ui.facts([
       ["Allocation", row.id],
-      ["Node", row.node_name],
+      ["Node", row.node_name ?? row.node],
       ["Version", row.version],
       ["Attempt", row.attempt],
       ["Started", ui.time(row.started_ms)],
@@ -132,7 +125,7 @@ export function taskPanel(view, id) {
   return ui.panel(
     view,
     "task",
-    live(view, () => sqlRow(`There is no allocation ${id}.`, `${WITH_NODE} WHERE a.id = ?1`, id), render),
+    live(view, () => getRow(`There is no allocation ${id}.`, `allocations/${id}`), render),
     addressed(view, () =>
       ui.choiceLinks(view, "segments", "stream", [
         ["", "stdout"],

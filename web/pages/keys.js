@@ -1,6 +1,6 @@
 // The key-value store: a list by prefix, and a panel that shows, edits and deletes one key. Every change is conditional
 // on the version that the user saw.
-import { cachedRow, post, sql, sqlRow } from "../lib/api.js";
+import { cached, post, sql, sqlRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, duration } from "../lib/format.js";
 import { codeBlock, saveFile } from "../components/code.js";
@@ -110,9 +110,9 @@ function details(view, row) {
     h(
       "div",
       { class: "actions" },
-      editable && ui.button("Edit", "edit", () => editDialog(view, row)),
+      editable && ui.changeButton("Edit", "edit", () => editDialog(view, row)),
       ui.button("Download", "download", () => saveFile(key.split("/").pop() || "value", new Blob([content()]))),
-      ui.button("Delete", "trash", () => deleteDialog(view, row), "danger"),
+      ui.changeButton("Delete", "trash", () => deleteDialog(view, row), "danger"),
     ),
   ];
 }
@@ -120,7 +120,7 @@ function details(view, row) {
 /** @param {View} view @param {string} key */
 function keyPanel(view, key) {
   const statement = `SELECT ${COLUMNS}, value, created, owner, ttl_ms FROM kv LEFT JOIN lease ON lease.id = kv.lease WHERE key = ?1`;
-  const row = cachedRow(statement, key);
+  const row = cached(() => sqlRow(`There is no key ${key}.`, statement, key));
   const load = async () =>
     row((await sqlRow(`There is no key ${key}.`, "SELECT version FROM kv WHERE key = ?1", key)).version);
   return ui.panel(
@@ -176,7 +176,7 @@ export function keysPage(view) {
       view.get("after"),
     );
   return [
-    ui.pageHeader("Keys", { actions: ui.button("New key", "plus", () => createDialog(view), "primary") }),
+    ui.pageHeader("Keys", { actions: ui.changeButton("New key", "plus", () => createDialog(view), "primary") }),
     h("div", { class: "toolbar" }, ui.searchBox(view, "prefix", "Filter by prefix", ["after"])),
     live(view, load, (rows) => list(view, rows)),
     dependent(view, ["key"], (child) => child.get("key") !== "" && keyPanel(child, child.get("key"))),

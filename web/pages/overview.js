@@ -7,7 +7,7 @@ import { barChart, legend } from "../components/chart.js";
 import { icon } from "../components/icons.js";
 import { live } from "../components/live.js";
 import { table } from "../components/table.js";
-import { badge, card, choiceLinks, empty, linkButton, muted, pageHeader } from "../components/widgets.js";
+import { badge, card, changeLink, choiceLinks, clip, empty, muted, pageHeader } from "../components/widgets.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -81,7 +81,7 @@ function tiles({ status, members, calls, totals }) {
 function memberRole({ name, role, seat, leader, drain, eligible }) {
   const marks = [drain, !drain && eligible === 0 && "ineligible"].filter(Boolean);
   return [
-    h("strong", {}, name),
+    h("strong", {}, clip(name)),
     leader
       ? h("span", { class: "chip accent" }, "leader")
       : h("span", { class: "chip" }, role === "agent" ? role : seat || role),
@@ -230,7 +230,7 @@ function problemsCard(problems) {
     ),
   );
   const none = empty("good", "No problems", "All nodes respond, and nothing has failed in the last hour.");
-  return card("Needs attention", rows.length > 0 ? h("div", { class: "problems" }, rows) : none);
+  return card("Needs attention", rows.length > 0 ? h("div", { class: "problems", tabindex: 0 }, rows) : none);
 }
 
 /** @param {View} view */
@@ -238,7 +238,7 @@ export function overviewPage(view) {
   const loadProblems = async () => (await Promise.all([jobProblems(), workflowProblems()])).flat();
   const load = () => Promise.all([loadCluster(), loadRate(view), loadProblems()]);
   return [
-    pageHeader("Overview", { actions: linkButton("Start workflow", "play", href(["start"]), "primary") }),
+    pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
     live(view, load, ([cluster, rate, problems]) => [
       tiles(cluster),
       h(

@@ -1,7 +1,7 @@
 // The form that starts a workflow, or dispatches a job. Its fields follow from the types of the parameters.
-import { EMPTY, messageOf, path, post, sql } from "../lib/api.js";
+import { EMPTY, canChange, messageOf, optional, path, post } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
-import { parametersOf } from "../lib/flow.js";
+import { isFunction, parametersOf } from "../lib/flow.js";
 import { href, navigate } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
 import { field, form, toast } from "../components/dialog.js";
@@ -9,6 +9,7 @@ import { jsonField, recordField } from "../components/fields.js";
 import { live, once } from "../components/live.js";
 import * as ui from "../components/widgets.js";
 import { definitionsTable, loadDefinition, loadDefinitions, noDefinitions } from "./definitions.js";
+import { loadInstance } from "./instance.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -41,19 +42,29 @@ function argumentsEditor({ kind, signature, source }, value) {
   return { element: slot, toggle: parameters?.length ? toggle : null, read: () => current.read() ?? "{}" };
 }
 
-/** @param {Row} definition @param {string | undefined} value The initial arguments. */
-function startForm(definition, value) {
+/** @param {Row} definition @param {Row} [earlier] An instance whose arguments and queue are filled in. */
+function startForm(definition, earlier) {
   const { name, version, kind, source } = definition;
   const isJob = kind === "job";
-  const editor = argumentsEditor(definition, value);
+  const editor = argumentsEditor(definition, earlier?.args);
   const key = h("input", { autocomplete: "off", placeholder: "Optional" });
+  const queue = h("input", { autocomplete: "off", placeholder: "Optional", value: earlier?.queue });
+  const delay = h("input", { autocomplete: "off", placeholder: "Optional, such as 30s or 2h" });
   const submit = async () => {
     const route = isJob ? path`jobs/${name}/dispatch` : path`workflows/${name}/start`;
-    const { id } = await post(route, editor.read(), { version, key: key.value.trim() || EMPTY });
+    /** @type {import("../lib/api.js").Query} */
+    const options = { version, key: key.value.trim() || EMPTY, queue: queue.value.trim(), delay: delay.value.trim() };
+    const { id } = await post(route, editor.read(), options);
     navigate(href([isJob ? "jobs" : "workflows", id]));
   };
   const hint = "Starting again with the same key returns the first run instead of creating another.";
-  const body = [editor.element, h("hr"), field("Idempotency key", key, hint)];
+  const body = [
+    editor.element,
+    h("hr"),
+    field("Idempotency key", key, hint),
+    !isJob && field("Queue", queue, "Instances with the same queue run one at a time."),
+    !isJob && field("Delay", delay),
+  ];
   return [
     ui.pageHeader(`Start ${name}`, {
       parent: ["Definitions", href(["definitions"])],
@@ -67,7 +78,7 @@ function startForm(definition, value) {
         h("div", { class: "padded" }, form({ body, label: isJob ? "Start job" : "Start workflow", submit })),
         editor.toggle,
       ),
-      source && ui.card("Source", codeBlock(source, "source")),
+      source && ui.card(isFunction(definition) ? "Declaration" : "Source", codeBlock(source, "source")),
     ),
   ];
 }
@@ -85,11 +96,13 @@ function chooser(view) {
 
 /** The parameter `from` copies the arguments of an instance. @param {View} view @param {string} name */
 export function startPage(view, name) {
+  if (!canChange())
+    return [ui.pageHeader("Start"), ui.empty("key", "This login is read-only", "Starting needs the role write.")];
   if (name === "") return chooser(view);
   const load = () =>
     Promise.all([
       loadDefinition(name, view.number("version")),
-      sql("SELECT args FROM pi_instance WHERE id = ?1", view.number("from")),
+      view.number("from") > 0 ? optional(loadInstance(view.number("from"), false)) : undefined,
     ]);
-  return once(view, load, ([definition, [earlier]]) => startForm(definition, earlier?.args ?? undefined));
+  return once(view, load, ([definition, earlier]) => startForm(definition, earlier));
 }

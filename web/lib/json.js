@@ -1,0 +1,31 @@
+// Takes JSON apart without parsing its values, so that numbers keep their exact text.
+
+const STRUCTURE = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
+
+/** Splits a JSON array or object into its [key, JSON text] entries; other JSON has none. @param {string} [text] */
+export function entriesOf(text = "") {
+  /** @type {[string, string][]} */
+  const entries = [];
+  let [depth, start, key] = [0, 0, ""];
+  for (const { 0: token, index: at } of text.matchAll(STRUCTURE)) {
+    const closes = token === "]" || token === "}";
+    if (depth === 1 && token === ":") key = JSON.parse(text.slice(start, at));
+    else if (depth === 1 && (closes || token === ",")) entries.push([key, text.slice(start, at).trim()]);
+    if (closes) depth--;
+    if (token === "[" || token === "{") depth++;
+    if (depth === 1 && ["[", "{", ",", ":"].includes(token)) start = at + 1;
+  }
+  return entries.filter(([, value]) => value !== "");
+}
+
+/**
+ * Parses an object, or a page of them, except for the members in `names`, which stay JSON text.
+ * @param {string} text @param {string[]} names @returns {Record<string, any>}
+ */
+export function parseExcept(text, names) {
+  const parse = (/** @type {string} */ name, /** @type {string} */ value) =>
+    name === "items" ? entriesOf(value).map(([, item]) => parseExcept(item, names)) : JSON.parse(value);
+  return Object.fromEntries(
+    entriesOf(text).map(([name, value]) => [name, names.includes(name) ? value : parse(name, value)]),
+  );
+}

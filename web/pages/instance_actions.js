@@ -1,0 +1,145 @@
+// The buttons and dialogs that change one instance.
+import { get, hasLeader, path, post, remove } from "../lib/api.js";
+import { h, replace } from "../lib/dom.js";
+import { parseType } from "../lib/flow.js";
+import { href, navigate } from "../lib/view.js";
+import { confirmAction, field, perform, toast } from "../components/dialog.js";
+import { checkJson, jsonField, valueField } from "../components/fields.js";
+import { loadGraph } from "../components/graph.js";
+import * as ui from "../components/widgets.js";
+
+/** @typedef {import("../lib/api.js").Row} Row */
+/** @typedef {import("../lib/view.js").View} View */
+
+export const CANCEL_TEXT = "Running steps are stopped, and the undo steps of completed ones are run.";
+export const DELETE_TEXT =
+  "The calls, history and signals are deleted too, and the key can be used again. This cannot be undone.";
+export const RETRY_TEXT =
+  "A retry continues at the failure, with the newest versions of the processes. Completed steps are not run again.";
+const EXPLAIN_WAIT_MS = 2000;
+
+/**
+ * Why each open call waits, by `ref`, and whether a failed instance can be retried. Only the leader knows, so all of
+ * this is missing while there is none.
+ * @param {string | number} id @returns {Promise<{reasons: Map<number, Row>, retriable?: boolean, no_retry?: string}>}
+ */
+export async function explain(id) {
+  const late = new Promise((resolve) => setTimeout(resolve, EXPLAIN_WAIT_MS));
+  const response = hasLeader()
+    ? await Promise.race([get(path`instances/${id}/waiting`).catch(() => {}), late])
+    : undefined;
+  return {
+    reasons: new Map(response?.calls.map((/** @type {Row} */ call) => [call.ref, call])),
+    retriable: response && response.no_retry === undefined,
+    no_retry: response?.no_retry,
+  };
+}
+
+/**
+ * The signals of a workflow function have no declared types, and those of a very large workflow cannot be read. Their
+ * name is typed in, and their value is JSON.
+ * @param {View} view @param {Row} instance @param {Row} [awaited] A call that waits for a signal.
+ */
+export async function signalDialog(view, { id, process, version }, awaited) {
+  /** @type {import("../lib/dataflow.js").Signal[]} */
+  const signals = (await loadGraph(process, version).catch(() => undefined))?.signals ?? [];
+  if (view.signal.aborted || document.querySelector("dialog")) return;
+  const options = signals.map(({ name }) => h("option", { value: name, selected: name === awaited?.process }, name));
+  const name =
+    signals.length > 0
+      ? h("select", { "aria-label": "Name" }, options)
+      : h("input", { required: true, value: awaited?.process, autocomplete: "off" });
+  const key = h("input", { value: awaited?.args === "null" ? "" : awaited?.args, autocomplete: "off" });
+  const slot = h("div", { class: "contents" });
+  let [value, keyed] = [/** @type {import("../components/fields.js").Field} */ (jsonField({ label: "Value" })), true];
+  const build = () => {
+    const signal = signals.find((one) => one.name === name.value);
+    const type = signal && parseType(signal.type);
+    value = type ? valueField(type, "Value") : jsonField({ label: "Value" });
+    keyed = signal?.keyed ?? true;
+    replace(
+      slot,
+      h("div", { class: "field" }, h("span", {}, "Value", h("span", { class: "type" }, signal?.type)), value.element),
+      keyed && field("Key", key, "JSON. Only for a wait that has a key."),
+    );
+  };
+  if (signals.length > 0) name.onchange = build;
+  build();
+  confirmAction(view, {
+    title: "Send a signal",
+    body: [field("Name", name), slot],
+    label: "Send signal",
+    success: "Signal sent",
+    action: () =>
+      post(path`instances/${id}/signals/${name.value}`, value.read() ?? "", {
+        key: keyed && key.value.trim() ? checkJson(key.value.trim(), "the key") : null,
+      }),
+  });
+  if (awaited) /** @type {HTMLElement | null} */ (slot.querySelector("input, textarea, select"))?.focus();
+}
+
+/** @param {View} view @param {number} id */
+function cancelDialog(view, id) {
+  const skipUndo = h("input", { type: "checkbox" });
+  confirmAction(view, {
+    title: `Cancel workflow #${id}?`,
+    body: [
+      h("p", {}, CANCEL_TEXT),
+      h("label", { class: "check" }, skipUndo, "Terminate immediately, without running undo steps"),
+    ],
+    label: "Cancel workflow",
+    danger: true,
+    success: "Cancelling the workflow",
+    action: () => post(`instances/${id}/${skipUndo.checked ? "terminate" : "cancel"}`),
+  });
+}
+
+/** @param {View} view @param {number} id */
+function retryDialog(view, id) {
+  const same = h("input", { type: "checkbox" });
+  const action = async () => {
+    const { warning } = await post(`instances/${id}/retry`, JSON.stringify({ same_versions: same.checked }));
+    if (warning) toast(warning, "waiting");
+  };
+  confirmAction(view, {
+    title: `Retry workflow #${id}?`,
+    body: [h("p", {}, RETRY_TEXT), h("label", { class: "check" }, same, "Keep the versions that it started with")],
+    label: "Retry workflow",
+    success: "Workflow retried",
+    action,
+  });
+}
+
+/** @param {View} view @param {number} id */
+function deleteDialog(view, id) {
+  confirmAction(view, {
+    title: `Delete workflow #${id}?`,
+    body: h("p", {}, DELETE_TEXT),
+    label: "Delete workflow",
+    danger: true,
+    success: "Workflow deleted",
+    action: () => remove(`instances/${id}`).then(() => navigate(href(["workflows"]))),
+  });
+}
+
+/** A click handler for a change that needs no confirmation. @param {View} view @param {number} id @param {string} verb @param {string} success */
+export const control = (view, id, verb, success) => () =>
+  perform(() => post(`instances/${id}/${verb}`), success).then(() => view.refresh());
+
+/** @param {View} view @param {Row} instance @param {Row | undefined} awaited @param {boolean | undefined} retriable */
+export function actions(view, instance, awaited, retriable) {
+  const { id, process, state, finished_ms } = instance;
+  if (finished_ms !== null)
+    return [
+      ui.changeButton("Delete", "trash", () => deleteDialog(view, id), "danger"),
+      ui.changeLink("Run again", href(["start", process], { from: id })),
+      state === "failed" && retriable && ui.changeButton("Retry", "retry", () => retryDialog(view, id), "primary"),
+    ];
+  return [
+    ui.changeButton("Signal", "send", () => signalDialog(view, instance, awaited)),
+    state === "paused"
+      ? ui.changeButton("Resume", "play", control(view, id, "resume", "Workflow resumed"), "primary")
+      : ui.changeButton("Pause", "pause", control(view, id, "pause", "Workflow paused")),
+    ui.changeButton("Cancel", "stop", () => cancelDialog(view, id), "danger"),
+  ];
+}
