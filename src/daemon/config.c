@@ -44,7 +44,7 @@ static const struct option options[] = {
 	{"advertise", OPTION_TEXT, offsetof(struct config, advertise), 0, 0, "HOST:PORT",
          "address that others use to reach this node (default: the listen address; detected if that is 0.0.0.0 or [::])"},
 	{"dns", OPTION_TEXT, offsetof(struct config, dns), 0, 0, "HOST:PORT",
-         "answer DNS queries for JOB.service.clusterd on this UDP address; port 0 picks a free port (default: no DNS server)"},
+         "answer DNS queries for JOB.service.clusterd on this address (UDP and TCP); port 0 picks a free port (default: no DNS server)"},
 	{"http", OPTION_TEXT, offsetof(struct config, http), 0, 0, "HOST:PORT|off",
          "address of the HTTP API, metrics and web UI (default 127.0.0.1:9180; a free port if that one is taken or "
          "--listen has port 0)"},

@@ -143,6 +143,7 @@ static void asked_to_reload(void *context)
 		          host->config->config_file);
 	log_set_level(host->config->log_level);
 	network_check_secret(host->network);
+	http_reload_certificate(host->http);
 	notify_service_manager("READY=1");
 }
 

@@ -512,7 +512,8 @@ int listener_open(struct http *http, struct error *error)
 	evhttp_set_gencb(listener->evhttp, on_request, listener);
 	int code = 0;
 	if (http->options.tls_cert != NULL)
-		code = http_tls_create(http->options.tls_cert, http->options.tls_key, &listener->tls, error);
+		code = http_tls_create(http->loop, http->options.tls_cert, http->options.tls_key, &listener->tls,
+		                       error);
 	return code != 0 ? code : bind_socket(listener, http->options.listen, error);
 }
 
@@ -532,6 +533,12 @@ void listener_close(struct http *http)
 	http_tls_destroy(listener->tls);
 	mem_free(listener);
 	http->listener = NULL;
+}
+
+void http_reload_certificate(struct http *http)
+{
+	if (http != NULL && http->listener->tls != NULL)
+		http_tls_reload(http->listener->tls);
 }
 
 uint16_t listener_bound_port(const struct http *http)

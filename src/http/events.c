@@ -149,7 +149,7 @@ static void stream_create(struct exchange *exchange)
 		reply_problem(exchange, 429, "busy", "this node already serves %d event streams", STREAMS_MAX);
 		return;
 	}
-	if (!reply_stream_begin(exchange, "text/event-stream"))
+	if (!reply_stream_begin(exchange, "text/event-stream", -1))
 		return;
 	struct event_stream *stream = mem_zero(sizeof *stream);
 	exchange->http->event_streams++;

@@ -4,6 +4,7 @@
 
 #include <event2/buffer.h>
 #include <event2/http.h>
+#include <stdio.h>
 
 #define SMALL_RESPONSE (64u << 10) /* sent even when too much output is waiting */
 
@@ -243,8 +244,21 @@ void reply_error(struct exchange *exchange, int code, const char *text)
 
 /* --- streams ------------------------------------------------------------------------------------------------------ */
 
-bool reply_stream_begin(struct exchange *exchange, const char *content_type)
+bool reply_stream_begin(struct exchange *exchange, const char *content_type, int64_t size)
 {
+	if (exchange->request == NULL)
+		return false;
+	if (size >= 0) {
+		char length[24];
+		snprintf(length, sizeof length, "%" PRId64, size);
+		exchange_set_header(exchange, "Content-Length", length);
+	} else {
+		exchange_set_header(exchange, "X-Accel-Buffering", "no"); /* nginx would wait for a full buffer. */
+		/* To keep an HTTP/1.0 connection open, evhttp would declare a length of 0. */
+		const char *connection = exchange_header(exchange, "Connection");
+		if (connection != NULL && strncasecmp(connection, "keep-alive", strlen("keep-alive")) == 0)
+			evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection");
+	}
 	if (is_head(exchange)) {
 		send_response(exchange, 200, content_type, SLICE(""));
 		return false;

@@ -43,6 +43,8 @@ int http_create(struct loop *loop, struct node *node, const struct http_options 
                 struct error *error);
 /* Call it before the node is destroyed. Accepts NULL. */
 void http_destroy(struct http *http);
+/* Reads the files of the TLS certificate again, if there is one. Accepts NULL. */
+void http_reload_certificate(struct http *http);
 /* The base URL, without a trailing slash. */
 const char *http_url(const struct http *http);
 

@@ -145,8 +145,9 @@ void reply_error(struct exchange *exchange, int code, const char *text); /* for 
 void problem_begin(struct json_writer *json, int status, const char *code, const char *detail);
 void problem_send(struct exchange *exchange, int status); /* closes that object in exchange->json and sends it */
 const char *status_reason(int status);
-/* A response of unknown length. stream_begin returns false if it has finished the exchange, for a HEAD request. */
-bool reply_stream_begin(struct exchange *exchange, const char *content_type);
+/* A response that is sent in parts. `size` is -1 if it is unknown; the content must then mark its own end, because
+ * HTTP/1.0 cannot. Returns false if it has finished the exchange, for a HEAD request. */
+bool reply_stream_begin(struct exchange *exchange, const char *content_type, int64_t size);
 /* `drained` runs when the client has taken the bytes, which must not be empty. */
 void reply_stream_write(struct exchange *exchange, struct slice bytes, exchange_step *drained);
 void reply_stream_end(struct exchange *exchange);

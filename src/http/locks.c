@@ -163,15 +163,15 @@ static void release(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
 
-#define NAME PATH("name", AS_TEXT, "The name of the lock")
+#define NAME PATH("name", AS_TEXT, "The name of the lock, which may contain slashes")
 #define LEASE MEMBER("lease", AS_NUMBER, "The contender's lease", .field = "lease", .required = true)
 
 /* clang-format off */
 const struct route lock_routes[] = {
-	{"POST", "/v1/locks/{name}/acquire", "acquireLock", "Join a lock's queue and wait; repeat it to keep waiting", acquire,
+	{"POST", "/v1/locks/{name*}/acquire", "acquireLock", "Join a lock's queue and wait; repeat it to keep waiting", acquire,
 	 .request = BODY(PUT), .response = "{held:boolean,key:string,token:integer?}",
 	 .parameters = PARAMETERS(NAME, WAIT, LEASE, MEMBER("value", AS_TEXT, "The value of the contender's key"))},
-	{"POST", "/v1/locks/{name}/release", "releaseLock", "Release a lock, or leave its queue", release,
+	{"POST", "/v1/locks/{name*}/release", "releaseLock", "Release a lock, or leave its queue", release,
 	 .request = BODY(DELETE_KEY), .parameters = PARAMETERS(NAME, LEASE)},
 	{.method = NULL},
 };

@@ -198,7 +198,8 @@ static void write_path(struct json_writer *json, const struct route *first)
 				return;
 			if (!is_open) {
 				const char *star = strchr(first->path, '*');
-				char *path = star != NULL ? mem_format("%.*s}", (int)(star - first->path), first->path)
+				char *path = star != NULL ? mem_format("%.*s%s", (int)(star - first->path), first->path,
+				                                       star + 1)
 				                          : mem_string(first->path);
 				json_begin_object(json, path);
 				mem_free(path);

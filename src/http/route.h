@@ -41,7 +41,7 @@ struct parameter {
 
 struct route {
 	const char *method;
-	const char *path; /* {name} matches one segment, and {name*} the rest of the path */
+	const char *path; /* {name} matches one segment, and {name*}, which must be the last, several */
 	const char *name; /* the OpenAPI operation id */
 	const char *summary;
 	void (*handle)(struct exchange *exchange);

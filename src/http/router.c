@@ -247,7 +247,23 @@ uint32_t page_limit(const struct exchange *exchange)
 
 /* --- the parts of a request --------------------------------------------------------------------------------------- */
 
-static bool read_query(struct exchange *exchange, const char *query)
+/* Finds the next `segment` parameter, which replaces a "-" in the path, and moves `query` past it. */
+static bool next_segment(const char **query, struct slice *ret_encoded)
+{
+	const size_t prefix = strlen("segment=");
+	while (*query != NULL && **query != '\0') {
+		struct slice pair = {*query, strcspn(*query, "&")};
+		*query += pair.size + (pair.data[pair.size] == '&');
+		if (pair.size > prefix && strncmp(pair.data, "segment=", prefix) == 0) {
+			*ret_encoded = (struct slice){pair.data + prefix, pair.size - prefix};
+			return true;
+		}
+	}
+	return false;
+}
+
+/* `segments` is the number of `segment` parameters that the path has used. */
+static bool read_query(struct exchange *exchange, const char *query, size_t segments)
 {
 	const struct parameter *parameters = exchange->route->parameters;
 	while (query != NULL && *query != '\0') {
@@ -260,6 +276,10 @@ static bool read_query(struct exchange *exchange, const char *query)
 		query += size + (query[size] == '&');
 		if (size == 0)
 			continue;
+		if (segments > 0 && slice_is(name, "segment")) {
+			segments--;
+			continue;
+		}
 		int index = find_parameter(exchange, parameters, IN_QUERY, name);
 		if (index < 0 || !set_value(exchange, &parameters[index], text, &exchange->values[index]))
 			return false;
@@ -320,7 +340,9 @@ static bool match(const char *pattern, const char *path, struct slice *segments)
 			continue;
 		}
 		pattern = strchr(pattern, '}') + 1;
-		size_t size = pattern[-2] == '*' ? strlen(path) : strcspn(path, "/");
+		size_t size = strcspn(path, "/");
+		if (pattern[-2] == '*')
+			size = strlen(path) > strlen(pattern) ? strlen(path) - strlen(pattern) : 0;
 		if (size == 0)
 			return false;
 		*segments++ = (struct slice){path, size};
@@ -373,15 +395,20 @@ static void run_route(struct exchange *exchange, const struct slice *segments, c
 	static const struct parameter key = PATH("id", AS_TEXT, "");
 	const struct parameter *parameters = exchange->route->parameters;
 	exchange_step *handle = exchange->route->handle;
+	const char *rest = query;
+	size_t moved = 0;
 	for (size_t i = 0; parameters != NULL && parameters[i].name != NULL && parameters[i].place == IN_PATH; i++) {
-		struct slice text = percent_decode(&exchange->arena, segments[i], false);
+		struct slice encoded = segments[i];
+		bool is_moved = slice_is(encoded, "-") && next_segment(&rest, &encoded);
+		struct slice text = percent_decode(&exchange->arena, encoded, is_moved);
+		moved += is_moved;
 		bool is_key = i == 0 && names_instance_by_key(exchange->route, text);
 		handle = is_key ? handle_by_key : handle;
 		if (!set_value(exchange, is_key ? &key : &parameters[i], text, &exchange->values[i]))
 			return;
 	}
 	/* Browsers and load balancers add query parameters of their own to the public routes. */
-	if ((exchange->route->is_public || read_query(exchange, query)) && read_body(exchange) &&
+	if ((exchange->route->is_public || read_query(exchange, query, moved)) && read_body(exchange) &&
 	    check_common(exchange))
 		handle(exchange);
 }

@@ -4,6 +4,7 @@
 #include "wire/listings.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define DRAIN_DEADLINE_MS (3600 * 1000)
@@ -218,7 +219,10 @@ static void send_snapshot(struct exchange *exchange, const Clusterd__Wire__Respo
 		return;
 	}
 	exchange->cleanup = close_snapshot;
-	if (reply_stream_begin(exchange, "application/vnd.sqlite3"))
+	struct stat status;
+	if (fstat(exchange->native.descriptor, &status) != 0)
+		reply_error(exchange, ERR_IO, strerror(errno));
+	else if (reply_stream_begin(exchange, "application/vnd.sqlite3", status.st_size))
 		send_chunk(exchange);
 }
 

@@ -160,7 +160,7 @@ static void file_found(struct exchange *exchange, const Clusterd__Wire__Response
 	transfer->node = response->program->node;
 	transfer->digest = digest_create();
 	exchange->cleanup = release_digest;
-	if (reply_stream_begin(exchange, "application/octet-stream"))
+	if (reply_stream_begin(exchange, "application/octet-stream", (int64_t)transfer->size))
 		download_chunk(exchange);
 }
 

@@ -44,7 +44,7 @@ static void get_file(struct exchange *exchange)
 
 static void redirect(struct exchange *exchange)
 {
-	exchange_set_header(exchange, "Location", "/ui/");
+	exchange_set_header(exchange, "Location", "ui/"); /* relative, because a proxy may add a prefix */
 	reply_bytes(exchange, 302, "text/plain", SLICE(""));
 }
 

@@ -9,16 +9,20 @@ import re
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 from pathlib import Path
 from typing import Any, Callable, NamedTuple
+
+from nginx import RECIPE, Nginx
 
 CLUSTERD = os.environ["CLUSTERD"]
 CLUSTERCTL = os.environ["CLUSTERCTL"]
 os.environ.setdefault("CLUSTERD_ELECTION_TIMEOUT", "2s")  # tests share the processors
 TYPES = {"string": str, "integer": int, "boolean": bool, "object": dict, "array": list, "null": type(None)}
 
+starting = threading.Lock()
 succeeded: set[str] = set()  # the operations that have returned 200 or a redirect
 
 
@@ -71,6 +75,8 @@ class Node:
                 [CLUSTERD, *arguments, "--listen", "127.0.0.1:0", *options], stdout=log, stderr=log
             )
         self.document: Any = None
+        self.prefix = "/clusterd" if os.environ.get("CLUSTERD_TEST_NGINX") else ""
+        self.nginx: Nginx | None = None
 
     def line(self, file: str) -> str:
         until(lambda: (self.directory / file).exists() or self.process.poll() is not None)
@@ -91,8 +97,11 @@ class Node:
             body = json.dumps(body)
         headers = {**self.authorization, **(headers or {})}
         headers = {name: value for name, value in headers.items() if value is not None}
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
-        connection.request(method, path, body.encode() if isinstance(body, str) else body, headers)
+        with starting:
+            if self.prefix and self.nginx is None:
+                self.nginx = Nginx(RECIPE, self.port, self.log.with_suffix(f".nginx{self.process.pid}"))
+        connection = http.client.HTTPConnection("127.0.0.1", self.nginx.port if self.nginx else self.port, timeout=60)
+        connection.request(method, self.prefix + path, body.encode() if isinstance(body, str) else body, headers)
         return connection
 
     def request(self, method: str, path: str, body: Any = None, headers: Any = None) -> Response:
@@ -113,7 +122,7 @@ class Node:
             methods[method.lower()]
             for pattern, methods in self.document["paths"].items()
             if method.lower() in methods
-            and re.fullmatch(re.sub(r"{\w+}", "[^/]+", re.sub(r"{(key|path)}$", ".+", pattern)), path)
+            and re.fullmatch(re.sub(r"{\w+}", "[^/]+", re.sub(r"{(key|path)}$|(?<=locks/){name}", ".+", pattern)), path)
         ]
         assert len(operations) == 1, f"{method} {path} is in the document {len(operations)} times"
         succeeded.add(operations[0]["operationId"])
@@ -189,6 +198,8 @@ def stop(node: Node) -> None:
         code = node.process.wait(30)
     finally:
         node.kill()
+        if node.nginx:
+            node.nginx.stop()
     assert code in (0, -9), f"{node.name} exited with {code}:\n{node.log.read_text()[-3000:]}"
 
 

@@ -138,7 +138,7 @@ class Api(NodeTest):
 
     def test_static_files(self) -> None:
         for path in ("/", "/ui"):
-            self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).headers["Location"], "/ui/")
+            self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).headers["Location"], "ui/")
         page = self.node.request("GET", "/ui/", None, {"Authorization": None})
         self.assertEqual(page.body, (SOURCE / "web/index.html").read_bytes())
         self.assertIn("default-src 'none'; script-src 'self';", page.headers["Content-Security-Policy"])

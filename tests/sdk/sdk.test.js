@@ -184,6 +184,13 @@ test("heartbeats and small results pass a large result", async (t) => {
   });
 });
 
+test("keys that a proxy would normalize", async () => {
+  const keys = ["..", "odd/../a", "odd//a", "odd/a"];
+  for (const key of keys) await client.put(key, key);
+  const stored = await client.sql("SELECT key FROM kv WHERE key = '..' OR key LIKE 'odd%' ORDER BY key");
+  assert.equal(stored.map((row) => row.key).join(), keys.join());
+});
+
 test("keys and SQL", async () => {
   const [key, value] = ["odd/ ?#%ü", Buffer.from([255, 0])];
   assert.equal(await client.get(key), undefined);

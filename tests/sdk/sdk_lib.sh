@@ -27,10 +27,23 @@ start_cluster() {
 	export_urls
 }
 
+# Appends a node's URL, or with CLUSTERD_TEST_NGINX that of a proxy in front of it.
+add_url() {
+	local url proxy
+	url=$(head -n 1 "$work/$1/http-endpoint")
+	if [ -n "${CLUSTERD_TEST_NGINX:-}" ]; then
+		proxy=$work/nginx-${url##*:}
+		[ -d "$proxy" ] || { python3 -B "$root/tests/http/nginx.py" "${url##*:}" "$proxy" & }
+		until_true "nginx is in front of $1" test -s "$proxy/pid"
+		url=$(cat "$proxy/url")
+	fi
+	CLUSTERD_URL+=${CLUSTERD_URL:+,}$url
+}
+
 export_urls() {
 	local name
-	CLUSTERD_URL=$(head -n 1 "$work/$leader/http-endpoint")
-	for name in $(others_of "$leader"); do CLUSTERD_URL+=,$(head -n 1 "$work/$name/http-endpoint"); done
+	CLUSTERD_URL=
+	for name in "$leader" $(others_of "$leader"); do add_url "$name"; done
 	CLUSTERD_TOKEN=$(cat "$work/a/token")
 	export CLUSTERD_URL CLUSTERD_TOKEN
 }

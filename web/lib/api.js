@@ -95,12 +95,25 @@ function keepLargeIntegers(_, value, context) {
   return inexact && context?.source ? /** @type {any} */ (JSON).rawJSON(context.source) : value;
 }
 
+/**
+ * Moves the values that the browser or a proxy could change from the path to `segment` parameters.
+ * @param {string} route @param {string} query
+ */
+function protectPath(route, query) {
+  const moves = (/** @type {string} */ segment) => /%2F|^(\.\.?|-)$/.test(segment);
+  const segments = route.split("/");
+  const parameters = segments.filter(moves).map((segment) => `segment=${segment}`);
+  if (parameters.length === 0) return route + query;
+  if (query !== "") parameters.push(query.slice(1));
+  return `${segments.map((segment) => (moves(segment) ? "-" : segment)).join("/")}?${parameters.join("&")}`;
+}
+
 /** @param {string} method @param {string} route @param {Query} query @param {RequestInit} options */
 async function send(method, route, query, options) {
   const token = route === "login" ? null : localStorage.getItem(TOKEN_KEY);
   const headers = new Headers(options.headers);
   if (token !== null) headers.set("Authorization", `Bearer ${token}`);
-  const url = `../v1/${route}${queryString(query)}`;
+  const url = `../v1/${protectPath(route, queryString(query))}`;
   const response = await fetch(url, { ...options, method, headers, cache: "no-store" }).catch((error) => {
     throw new ApiError(
       0,
@@ -232,7 +245,7 @@ export async function download(sha256) {
 }
 
 /**
- * Runs a read-only query. Parameters are bound as text.
+ * Runs a read-only query. Parameters keep their type.
  * @param {string} statement @param {(string | number)[]} parameters @param {number} limit
  * @returns {Promise<{columns: string[], rows: any[][], truncated: boolean}>}
  */

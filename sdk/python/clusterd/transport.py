@@ -67,6 +67,27 @@ def quote(segment: str | int) -> str:
     return urllib.parse.quote(str(segment), safe="")
 
 
+def _protect_path(target: str) -> str:
+    """Moves the values that a proxy could change from the path to `segment` parameters."""
+    path, _, query = target.partition("?")
+    if "%2F" not in path and "/." not in path:
+        return target
+    allows_slashes = path.startswith(("/v1/kv/", "/v1/locks/"))
+
+    def is_fragile(segment: str) -> bool:
+        parts = segment.split("%2F")
+        if len(parts) == 1:
+            return segment in (".", "..")
+        return not allows_slashes or any(part in ("", ".", "..") for part in parts)
+
+    segments = path.split("/")
+    if not any(map(is_fragile, segments)):
+        return target
+    moved = [segment for segment in segments if segment == "-" or is_fragile(segment)]
+    parameters = [f"segment={segment}" for segment in moved] + ([query] if query else [])
+    return "/".join("-" if segment in moved else segment for segment in segments) + "?" + "&".join(parameters)
+
+
 def with_query(path: str, **parameters: Any) -> str:
     given = {name: value for name, value in parameters.items() if value is not None}
     return f"{path}?{urllib.parse.urlencode(given, quote_via=urllib.parse.quote)}" if given else path
@@ -287,7 +308,7 @@ class Transport:
             all_headers = {"Authorization": f"Bearer {self._token}", **(headers or {})}
             # A node that refuses a large body closes the connection, and its response gives the reason.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                connection.request(method, node.prefix + path, body, all_headers)
+                connection.request(method, node.prefix + _protect_path(path), body, all_headers)
             response = connection.getresponse()
             if response.status != 200:
                 raise _refusal(response)

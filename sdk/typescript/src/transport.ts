@@ -44,6 +44,24 @@ export function withQuery(path: string, parameters: Query): string {
   return given.length === 0 ? path : `${path}?${given.map(([name, value]) => route`${name}=${value!}`).join("&")}`;
 }
 
+/** Moves the values that a proxy could change from the path to `segment` parameters. */
+function protectPath(target: string): string {
+  const [path = "", query] = target.split("?");
+  const segments = path.split("/");
+  const allowsSlashes = /^\/v1\/(kv|locks)\//.test(path);
+  const isFragile = (segment: string) => {
+    const parts = segment.split("%2F");
+    return parts.length > 1
+      ? !allowsSlashes || parts.some((part) => /^\.{0,2}$/.test(part))
+      : /^\.\.?$/.test(segment);
+  };
+  if (!segments.some(isFragile)) return target;
+  const moves = (segment: string) => segment === "-" || isFragile(segment);
+  const parameters = segments.filter(moves).map((segment) => `segment=${segment}`);
+  if (query) parameters.push(query);
+  return `${segments.map((segment) => (moves(segment) ? "-" : segment)).join("/")}?${parameters.join("&")}`;
+}
+
 export function duration(ms: number): string {
   return `${Math.max(Math.round(ms), 0)}ms`;
 }
@@ -179,7 +197,7 @@ export class Transport {
       const outgoing = (node.url.protocol === "https:" ? https : http).request(node.url, {
         agent: node.agent,
         method: request.method,
-        path: node.url.pathname.replace(/\/$/, "") + request.path,
+        path: node.url.pathname.replace(/\/$/, "") + protectPath(request.path),
         headers: { authorization: this.#authorization, ...request.headers },
         timeout: Math.min(timeoutMs, CONNECT_MS),
         signal,

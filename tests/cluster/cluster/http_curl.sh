@@ -28,8 +28,11 @@ has "SQL shows its calls" "$(api /v1/sql --data '{"sql": "SELECT process, state,
 has "a taken port is an error" "$(refusal --http "$(sed 's|http://||' "$data/http-endpoint")")" "cannot listen for HTTP"
 stop_node
 
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=node.test \
-	-addext subjectAltName=DNS:node.test,IP:127.0.0.1 -keyout "$work/key.pem" -out "$work/cert.pem" 2>/dev/null
+new_certificate() {
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=node.test \
+		-addext subjectAltName=DNS:node.test,IP:127.0.0.1 -keyout "$work/key.pem" -out "$work/cert.pem" 2>/dev/null
+}
+new_certificate
 start_plainly --http 127.0.0.1:0 --tls-cert "$work/cert.pem" --tls-key "$work/key.pem" --log-format json
 trusted=(--cacert "$work/cert.pem")
 until_true "the node is healthy over HTTPS" is_ready "${trusted[@]}"
@@ -38,7 +41,16 @@ has "the certificate's name is accepted" "$(api /v1/instances/1 "${trusted[@]}" 
 has "another name is refused" "$(api /v1/instances/1 "${trusted[@]}" --header 'Host: other.test')" '"status":403'
 has "events stream over HTTPS" "$(api '/v1/events?instance=1' "${trusted[@]}")" 'event: end'
 has "a large body is refused" "$(api /v1/kv/a "${trusted[@]}" -X PUT --header 'Content-Length: 99999999')" '"status":413'
+new_certificate
+until_true "a replaced certificate is served" is_ready "${trusted[@]}"
+refusals_are() { [ "$(grep -c 'cannot read tls-key.*previous certificate stays in use' "$work/node.log")" = "$1" ]; }
+rm "$work/key.pem"
+until_true "a missing key is reported" refusals_are 1
+kill -HUP "$node"
+until_true "SIGHUP reads the files again" refusals_are 2
+until_true "the previous certificate stays in use" is_ready "${trusted[@]}"
 stop_node
+new_certificate
 same "every log line is JSON" "$(grep -cvE '^\{"time":"[^"]+Z","level":"[a-z]+","module":"[a-z]+","message":".*"\}$' "$work/node.log")" 0
 has "the log has the URL" "$(cat "$work/node.log")" '"message":"listening on https://127.0.0.1:'
 

@@ -1,0 +1,77 @@
+"""What a node does for the sake of reverse proxies, seen without one. behind_nginx.py has a real one."""
+
+from __future__ import annotations
+
+import http.client
+import socket
+import unittest
+from urllib.parse import quote
+
+from harness import Node, NodeTest, until
+
+SIZE = 3 << 20
+
+
+class Proxies(NodeTest):
+    node: Node
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.node = cls.start("n")
+        cls.node.await_ready()
+
+    def old_request(self, method: str, path: str) -> http.client.HTTPResponse:
+        with socket.create_connection(("127.0.0.1", self.node.port), timeout=30) as connection:
+            token = self.node.authorization["Authorization"]
+            head = f"{method} {path} HTTP/1.0\r\nConnection: keep-alive\r\nAuthorization: {token}\r\n\r\n"
+            connection.sendall(head.encode())
+            response = http.client.HTTPResponse(connection, method=method)
+        self.addCleanup(response.close)
+        response.begin()
+        return response
+
+    def test_downloads_have_a_length(self) -> None:
+        for size in (0, SIZE):
+            path = "/v1/files/" + self.node.post("/v1/files", bytes(size))["sha256"]
+            self.assertEqual(self.old_request("HEAD", path).headers["Content-Length"], str(size))
+            response = self.old_request("GET", path)
+            self.assertEqual((response.length, len(response.read())), (size, size))
+        backup = self.old_request("GET", "/v1/snapshot")
+        length, body = backup.length, backup.read()
+        self.assertEqual((len(body), body[:6]), (length, b"SQLite"))
+
+    def test_a_connection_can_be_used_again_after_a_download(self) -> None:
+        path = "/v1/files/" + self.node.post("/v1/files", bytes(SIZE))["sha256"]
+        connection = self.node.send("GET", path)
+        self.addCleanup(connection.close)
+        for _ in range(5):
+            self.assertEqual(len(connection.getresponse().read()), SIZE)
+            connection.request("GET", self.node.prefix + path, headers=self.node.authorization)
+
+    def test_events_over_http_1_0(self) -> None:
+        self.node.post("/v1/definitions", "workflow One() -> Number { 1 }")
+        instance = self.node.post("/v1/workflows/One/start?wait=30s")["id"]
+        response = self.old_request("GET", f"/v1/events?instance={instance}")
+        self.assertEqual((response.length, response.headers["X-Accel-Buffering"]), (None, "no"))
+        self.assertTrue(response.read().endswith(b"event: end\ndata: {}\n\n"))
+
+    def test_path_parameters_in_the_query(self) -> None:
+        keys = ["-", "..", "/a", "a b+c", "a/../b", "a//b"]
+        for key in keys:
+            self.node.ok("PUT", f"/v1/kv/-?segment={quote(key, safe='')}", key)
+        self.assertEqual([item["key"] for item in self.node.get("/v1/kv")["items"]], keys)
+        self.assertEqual(self.node.request("GET", "/v1/kv/-").body, b"-")
+        for path in ("kv/a?segment=b", "kv/-?segment=a&segment=b", "kv/-?segment=", "kv?segment=a"):
+            self.assertEqual(self.node.request("GET", f"/v1/{path}").problem, (400, "invalid"), path)
+
+    def test_lock_names_with_slashes(self) -> None:
+        lease = {"lease": self.node.post("/v1/leases", {"ttl": "1m"})["id"]}
+        for name in ("db/main", "db%2Fmain"):
+            self.assertRegex(self.node.post(f"/v1/locks/{name}/acquire", lease)["key"], r"^lock/db/main/\d+$")
+        self.node.post("/v1/locks/db/main/release", lease)
+        until(lambda: not self.node.get("/v1/kv?prefix=lock/")["items"])
+
+
+if __name__ == "__main__":
+    unittest.main()
