@@ -7,6 +7,7 @@
 #include "catalog/statement.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -304,13 +305,34 @@ static int find_statement(struct query_reader *reader, const char *sql, msec tim
 	return 0;
 }
 
-static int bind_parameters(sqlite3_stmt *statement, const char *const *parameters, uint32_t count, struct error *error)
+/* SQLITE_MISMATCH: the type is unknown, or the text is not a number. */
+static int bind_value(sqlite3_stmt *statement, int index, const char *text, int type)
+{
+	char *end;
+	if (type == 't')
+		return sqlite3_bind_text(statement, index, text, -1, SQLITE_STATIC);
+	if (type == 'n')
+		return sqlite3_bind_null(statement, index);
+	errno = 0;
+	long long integer = strtoll(text, &end, 10);
+	if (type == 'i' && errno == 0 && end != text && *end == '\0')
+		return sqlite3_bind_int64(statement, index, integer);
+	double real = strtod(text, &end);
+	if ((type != 'i' && type != 'r') || end == text || *end != '\0')
+		return SQLITE_MISMATCH;
+	return sqlite3_bind_double(statement, index, real);
+}
+
+static int bind_parameters(sqlite3_stmt *statement, const char *const *parameters, const char *types, uint32_t count,
+                           struct error *error)
 {
 	int expected = sqlite3_bind_parameter_count(statement);
 	if ((int64_t)count != expected)
 		return error_set(error, ERR_INVALID, "the statement has %d parameters, but %u were given", expected, count);
 	for (uint32_t i = 0; i < count; i++) {
-		int code = sqlite3_bind_text(statement, (int)i + 1, parameters[i], -1, SQLITE_STATIC);
+		int code = bind_value(statement, (int)i + 1, parameters[i], *types != '\0' ? *types++ : 't');
+		if (code == SQLITE_MISMATCH)
+			return error_set(error, ERR_INVALID, "parameter %u is not a value of its declared type", i + 1);
 		if (code != SQLITE_OK)
 			return error_set(error, ERR_LIMIT, "parameter %u has more than %d bytes", i + 1, VALUE_SIZE_MAX);
 	}
@@ -425,8 +447,9 @@ static int collect(sqlite3_stmt *statement, uint32_t row_limit, struct query_res
 	return code;
 }
 
-static int run(struct query_reader *reader, const char *sql, const char *const *parameters, uint32_t parameter_count,
-               uint32_t row_limit, msec time_limit, struct query_result *ret_result, struct error *error)
+static int run(struct query_reader *reader, const char *sql, const char *const *parameters, const char *types,
+               uint32_t parameter_count, uint32_t row_limit, msec time_limit, struct query_result *ret_result,
+               struct error *error)
 {
 	struct cached spare = {0};
 	struct cached *cached;
@@ -437,7 +460,7 @@ static int run(struct query_reader *reader, const char *sql, const char *const *
 	if (result != 0)
 		return result;
 	sqlite3_stmt *statement = cached->statement;
-	result = bind_parameters(statement, parameters, parameter_count, error);
+	result = bind_parameters(statement, parameters, types, parameter_count, error);
 	if (result == 0) {
 		reader->refused = false;
 		int code = collect(statement, row_limit, &found);
@@ -457,12 +480,19 @@ static int run(struct query_reader *reader, const char *sql, const char *const *
 int query_run(struct query_reader *reader, const char *sql, const char *const *parameters, uint32_t parameter_count,
               uint32_t row_limit, msec time_limit, struct query_result *ret_result, struct error *error)
 {
+	return query_run_typed(reader, sql, parameters, "", parameter_count, row_limit, time_limit, ret_result, error);
+}
+
+int query_run_typed(struct query_reader *reader, const char *sql, const char *const *parameters, const char *types,
+                    uint32_t parameter_count, uint32_t row_limit, msec time_limit, struct query_result *ret_result,
+                    struct error *error)
+{
 	if (row_limit == 0)
 		row_limit = QUERY_ROWS_DEFAULT;
 	if (time_limit <= 0)
 		time_limit = QUERY_TIME_DEFAULT;
 	reader->deadline_ms = clock_ms() + time_limit;
-	int result = run(reader, sql, parameters, parameter_count, row_limit, time_limit, ret_result, error);
+	int result = run(reader, sql, parameters, types, parameter_count, row_limit, time_limit, ret_result, error);
 	if (result != ERR_INVALID || strcmp(error->text, FUNCTIONS_PATTERN_ERROR) != 0)
 		return result;
 	/* Start over with the slower LIKE and GLOB. Replacing them cannot be undone, hence another connection. */
@@ -474,7 +504,7 @@ int query_run(struct query_reader *reader, const char *sql, const char *const *p
 	other->deadline_ms = reader->deadline_ms;
 	int code = functions_replace_patterns(other->database, &other->functions);
 	result = code != SQLITE_OK ? query_failure(other, code, time_limit, error)
-	                           : run(other, sql, parameters, parameter_count, row_limit, time_limit, ret_result, error);
+	                           : run(other, sql, parameters, types, parameter_count, row_limit, time_limit, ret_result, error);
 	query_reader_close(other);
 	return result;
 }

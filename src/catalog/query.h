@@ -33,6 +33,11 @@ struct query_result {
  * sorts or gathers would fill the disk. 0 limits: the defaults. */
 int query_run(struct query_reader *reader, const char *sql, const char *const *parameters, uint32_t parameter_count,
               uint32_t row_limit, msec time_limit, struct query_result *ret_result, struct error *error);
+/* `types` has a letter for each parameter: t (text), i (integer), r (real) or n (null). Those without one are text. An
+ * integer that needs more than 64 bits becomes a real, as a literal does. */
+int query_run_typed(struct query_reader *reader, const char *sql, const char *const *parameters, const char *types,
+                    uint32_t parameter_count, uint32_t row_limit, msec time_limit, struct query_result *ret_result,
+                    struct error *error);
 void query_result_finish(struct query_result *result);
 
 #endif

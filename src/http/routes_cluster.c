@@ -171,23 +171,35 @@ static void reply_rows(struct exchange *exchange, const Clusterd__Wire__Response
 	reply_json(exchange);
 }
 
+/* Appends the parameter's type to the buffer in exchange->state. */
 static void *read_sql_parameter(struct exchange *exchange, struct slice value)
 {
 	enum json_kind kind = json_kind(value);
+	char *text = kind == JSON_STRING ? unquote(exchange, value) : arena_string(&exchange->arena, value);
+	const char *type = "i";
 	if (kind == JSON_STRING)
-		return unquote(exchange, value);
-	if (kind == JSON_TRUE || kind == JSON_FALSE)
-		return arena_string(&exchange->arena, kind == JSON_TRUE ? SLICE("1") : SLICE("0"));
-	if (kind == JSON_NUMBER)
-		return arena_string(&exchange->arena, value);
-	reply_invalid(exchange, "an SQL parameter must be a string, a number or a boolean");
-	return NULL;
+		type = "t";
+	else if (kind == JSON_NULL)
+		type = "n";
+	else if (kind == JSON_TRUE || kind == JSON_FALSE)
+		memcpy(text, kind == JSON_TRUE ? "1" : "0", 2);
+	else if (kind != JSON_NUMBER)
+		reply_invalid(exchange, "an SQL parameter must be a string, a number, a boolean or null");
+	else if (strpbrk(text, ".eE") != NULL)
+		type = "r";
+	buffer_append_string(exchange->state, type);
+	return text;
 }
 
 static void run_sql(struct exchange *exchange)
 {
 	Clusterd__Wire__Query *body = native_bind(exchange);
+	struct buffer types = BUFFER_EMPTY;
+	exchange->state = &types;
 	body->parameters = parameter_array(exchange, "parameters", read_sql_parameter, &body->n_parameters);
+	body->parameter_types = arena_string(&exchange->arena, buffer_slice(&types));
+	exchange->state = NULL;
+	buffer_finish(&types);
 	native_send(&exchange->native, SLICE(""), reply_rows);
 }
 
@@ -270,6 +282,8 @@ const struct route cluster_routes[] = {
 	{"POST", "/v1/cluster/transfer", "transferLeadership", "Transfer leadership to another voter", transfer,
 	 .request = BODY(TRANSFER),
 	 .parameters = PARAMETERS(MEMBER("member", AS_TEXT, "Default: the most up-to-date voter", .field = "member"))},
+	{"POST", "/v1/time/correct", "correctTime", "Set the cluster's time back to the leader's clock", handle_native,
+	 .request = BODY(CORRECT_TIME)},
 	{"GET", "/v1/settings", "listSettings", "List the cluster settings that have been changed", list_settings,
 	 .request = BODY(QUERY), .response = LIST_OF("{name:string,value:string}"), .parameters = PARAMETERS(PAGE(AS_TEXT))},
 	{"PUT", "/v1/settings/{name}", "setSetting", "Change a cluster setting", set_setting, .request = BODY(SET_SETTING),
@@ -280,7 +294,7 @@ const struct route cluster_routes[] = {
 	 .request = BODY(QUERY), .response = "{columns:[string],rows:[[any]],truncated:boolean}",
 	 .parameters = PARAMETERS(CONSISTENCY,
 		MEMBER("sql", AS_TEXT, "One statement", .field = "sql", .required = true),
-		MEMBER("parameters", AS_ARRAY, "Values for ?1, ?2 and so on; they are bound as text", .shape = "[any]"),
+		MEMBER("parameters", AS_ARRAY, "Values for ?1, ?2 and so on; each keeps its type", .shape = "[any]"),
 		MEMBER("limit", AS_NUMBER, "The largest number of rows; default 100000", .field = "row_limit"))},
 	{"GET", "/v1/snapshot", "getSnapshot", "Download a backup from a server", get_snapshot,
 	 .request = BODY(SAVE_SNAPSHOT), .response = "application/vnd.sqlite3", .parameters = PARAMETERS(CONSISTENCY)},

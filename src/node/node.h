@@ -28,6 +28,7 @@ struct secret;
 struct node_query {
 	const char *sql;
 	char **parameters;
+	const char *parameter_types; /* as for query_run_typed; may be NULL */
 	size_t parameter_count;
 	uint32_t row_limit;
 	msec time_limit;

@@ -407,6 +407,11 @@ class Api(NodeTest):
         self.refused(404, "not_found", "DELETE", "/v1/secrets/db")
 
     def test_sql_and_snapshot(self) -> None:
+        self.node.post("/v1/time/correct")
+        typed = {"integer": [-7, 2**63 - 1, True], "real": [0.5, 1e300, 2**63], "text": ["7", ""], "null": [None]}
+        for kind, value in ((kind, value) for kind, values in typed.items() for value in values):
+            query = {"sql": "SELECT typeof(?2), ?2", "parameters": ["first", value]}
+            self.assertEqual(self.node.post("/v1/sql", query)["rows"], [[kind, value]])
         result = self.node.post("/v1/sql", {"sql": "SELECT ?1 AS a, ?2 + 1 AS b", "parameters": ["it's", 2]})
         self.assertEqual(result, {"columns": ["a", "b"], "rows": [["it's", 3]], "truncated": False})
         self.refused(400, "invalid", "POST", "/v1/sql", {"sql": "DELETE FROM kv"})

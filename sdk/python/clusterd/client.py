@@ -718,7 +718,7 @@ class Client:
 
         Args:
             query: One SQLite statement.
-            parameters: The values of ?1, ?2 and so on, which are bound as text.
+            parameters: The values of ?1, ?2 and so on. Each keeps its type; a bool is 1 or 0.
 
         Returns:
             A dictionary for each row.

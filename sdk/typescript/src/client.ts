@@ -454,7 +454,7 @@ export class Client {
 
   /**
    * Runs a read-only query on the catalog.
-   * @param parameters The values of ?1, ?2, ..., which are bound as text.
+   * @param parameters The values of ?1, ?2, ... Each keeps its type; a boolean is 1 or 0.
    * @returns An object for each row.
    * @throws ClusterdError if there are more rows than a node returns.
    */

@@ -48,6 +48,7 @@ struct reader_job {
 	struct reader_answer answer;
 	char *sql;
 	char **parameters;
+	char *parameter_types;
 	size_t parameter_count;
 	uint32_t row_limit;
 	msec time_limit;
@@ -111,6 +112,7 @@ static void job_destroy(struct reader_job *job)
 	for (size_t i = 0; i < job->parameter_count; i++)
 		mem_free(job->parameters[i]);
 	mem_free(job->parameters);
+	mem_free(job->parameter_types);
 	mem_free(job->sql);
 	mem_free(job->copy_path);
 	catalog_view_close(job->view);
@@ -166,9 +168,9 @@ static void query_job_run(struct job *base)
 		job->answer.code = query_reader_open(job->source->catalog_path, queries, error);
 	if (job->answer.code == 0) {
 		query_reader_heed(*queries, is_unwanted, job);
-		job->answer.code = query_run(*queries, job->sql, (const char *const *)job->parameters,
-		                             (uint32_t)job->parameter_count, job->row_limit, job->time_limit,
-		                             &job->answer.result, error);
+		job->answer.code = query_run_typed(*queries, job->sql, (const char *const *)job->parameters,
+		                                   job->parameter_types, (uint32_t)job->parameter_count, job->row_limit,
+		                                   job->time_limit, &job->answer.result, error);
 	}
 }
 
@@ -227,6 +229,7 @@ int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, co
 	struct reader_job *job = job_create(reader, &reader->queries[number], connection, stream, query_job_run);
 	job->number = number;
 	job->sql = mem_string(query->sql);
+	job->parameter_types = mem_string(query->parameter_types != NULL ? query->parameter_types : "");
 	job->parameter_count = query->parameter_count;
 	job->parameters = mem_array(query->parameter_count, sizeof *job->parameters);
 	for (size_t i = 0; i < query->parameter_count; i++)

@@ -15,6 +15,7 @@ void request_query(const struct request *request)
 	struct node_query query = {
 		.sql = body->sql,
 		.parameters = body->parameters,
+		.parameter_types = body->parameter_types,
 		.parameter_count = body->n_parameters,
 		.row_limit = body->row_limit,
 		.time_limit = body->time_limit_ms,
