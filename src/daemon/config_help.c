@@ -17,7 +17,7 @@
 	"Every option can also be set in the environment: --data-dir is CLUSTERD_DATA_DIR, and so on.\n" \
 	"Separate multiple tags or addresses with commas.\n"                                             \
 	"The command line overrides the environment, which overrides the configuration file.\n"
-#define SIGNALS_HELP                                                           \
+#define SIGNALS_HELP                                                                                      \
 	"SIGHUP reloads the log level and tags from the configuration file, and the HTTPS certificate.\n" \
 	"SIGTERM waits for running calls and then stops the node.\n"
 #define EXIT_CODES_HELP "0 stopped on request, 1 fatal error, 2 usage error.\n"

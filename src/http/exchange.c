@@ -131,6 +131,14 @@ static void begin_response(struct exchange *exchange, int status, const char *co
 		exchange_set_header(exchange, "Retry-After", "1");
 }
 
+/* evhttp leaves it out for HTTP/1.0, where a body that is cut short would then look complete. */
+static void set_length(struct exchange *exchange, uint64_t size)
+{
+	char length[24];
+	snprintf(length, sizeof length, "%" PRIu64, size);
+	exchange_set_header(exchange, "Content-Length", length);
+}
+
 static void send_response(struct exchange *exchange, int status, const char *content_type, struct slice body)
 {
 	if (exchange->request == NULL)
@@ -140,6 +148,7 @@ static void send_response(struct exchange *exchange, int status, const char *con
 		return;
 	}
 	begin_response(exchange, status, content_type);
+	set_length(exchange, body.size);
 	if (!is_head(exchange) && body.size != 0)
 		evbuffer_add(evhttp_request_get_output_buffer(exchange->request), body.data, body.size);
 	evhttp_send_reply(detach(exchange), status, status_reason(status), NULL);
@@ -249,9 +258,7 @@ bool reply_stream_begin(struct exchange *exchange, const char *content_type, int
 	if (exchange->request == NULL)
 		return false;
 	if (size >= 0) {
-		char length[24];
-		snprintf(length, sizeof length, "%" PRId64, size);
-		exchange_set_header(exchange, "Content-Length", length);
+		set_length(exchange, (uint64_t)size);
 	} else {
 		exchange_set_header(exchange, "X-Accel-Buffering", "no"); /* nginx would wait for a full buffer. */
 		/* To keep an HTTP/1.0 connection open, evhttp would declare a length of 0. */
@@ -259,11 +266,11 @@ bool reply_stream_begin(struct exchange *exchange, const char *content_type, int
 		if (connection != NULL && strncasecmp(connection, "keep-alive", strlen("keep-alive")) == 0)
 			evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection");
 	}
+	begin_response(exchange, 200, content_type);
 	if (is_head(exchange)) {
-		send_response(exchange, 200, content_type, SLICE(""));
+		evhttp_send_reply(detach(exchange), 200, status_reason(200), NULL);
 		return false;
 	}
-	begin_response(exchange, 200, content_type);
 	exchange->streaming = true;
 	evhttp_send_reply_start(exchange->request, 200, status_reason(200));
 	return true;

@@ -198,8 +198,6 @@ def stop(node: Node) -> None:
         code = node.process.wait(30)
     finally:
         node.kill()
-        if node.nginx:
-            node.nginx.stop()
     assert code in (0, -9), f"{node.name} exited with {code}:\n{node.log.read_text()[-3000:]}"
 
 

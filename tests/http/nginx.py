@@ -5,6 +5,7 @@ As a program, `nginx.py PORT DIRECTORY` becomes an nginx with the PLAIN settings
 
 from __future__ import annotations
 
+import atexit
 import os
 import socket
 import subprocess
@@ -42,6 +43,7 @@ class Nginx:
     def __init__(self, settings: str, node_port: int, directory: Path) -> None:
         command, self.port = prepare(settings, node_port, directory)
         self.process = subprocess.Popen(command)
+        atexit.register(self.stop)
         while not (directory / "pid").exists():
             assert self.process.poll() is None, "nginx did not start"
             time.sleep(0.01)

@@ -95,7 +95,7 @@ class Api(NodeTest):
         self.assertEqual(self.node.sql("SELECT count(*) FROM pi_instance"), before)
 
     def test_foreign_origin_or_host_changes_nothing(self) -> None:
-        own = f"127.0.0.1:{self.node.port}"
+        own = f"127.0.0.1:{(self.node.nginx or self.node).port}"
         for headers in (
             {"Origin": "http://other.test"},
             {"Origin": "null"},
@@ -531,7 +531,9 @@ class Api(NodeTest):
             self.refused(400, "invalid", "GET", f"/v1/instances?{query}")
         self.refused(400, "invalid", "GET", "/v1/instances?state=finished")
         self.refused(400, "invalid", "GET", "/v1/instances/1?wait=11m")
-        self.refused(400, "invalid", "GET", "/v1/kv/a%00b")
+        self.refused(400, "invalid", "GET", "/v1/kv/-?segment=a%00b")
+        if not self.node.nginx:  # It refuses this itself.
+            self.refused(400, "invalid", "GET", "/v1/kv/a%00b")
         for body in ("{", "[]", '{"sql":1}', "{}", '{"sql":"SELECT 1","x":1}', '{"sql":"SELECT ?","parameters":[[]]}'):
             self.refused(400, "invalid", "POST", "/v1/sql", body)
         self.refused(400, "invalid", "POST", "/v1/transactions", {"then": [{"key": "a", "base64": "!"}]})

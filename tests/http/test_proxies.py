@@ -21,10 +21,10 @@ class Proxies(NodeTest):
         cls.node = cls.start("n")
         cls.node.await_ready()
 
-    def old_request(self, method: str, path: str) -> http.client.HTTPResponse:
+    def old_request(self, method: str, path: str, mode: str = "keep-alive") -> http.client.HTTPResponse:
         with socket.create_connection(("127.0.0.1", self.node.port), timeout=30) as connection:
             token = self.node.authorization["Authorization"]
-            head = f"{method} {path} HTTP/1.0\r\nConnection: keep-alive\r\nAuthorization: {token}\r\n\r\n"
+            head = f"{method} {path} HTTP/1.0\r\nConnection: {mode}\r\nAuthorization: {token}\r\n\r\n"
             connection.sendall(head.encode())
             response = http.client.HTTPResponse(connection, method=method)
         self.addCleanup(response.close)
@@ -40,6 +40,11 @@ class Proxies(NodeTest):
         backup = self.old_request("GET", "/v1/snapshot")
         length, body = backup.length, backup.read()
         self.assertEqual((len(body), body[:6]), (length, b"SQLite"))
+
+    def test_other_responses_have_a_length(self) -> None:
+        for path in ("/v1/health", "/v1/kv/missing", "/metrics"):
+            response = self.old_request("GET", path, "close")
+            self.assertEqual(response.length, len(response.read()), path)
 
     def test_a_connection_can_be_used_again_after_a_download(self) -> None:
         path = "/v1/files/" + self.node.post("/v1/files", bytes(SIZE))["sha256"]

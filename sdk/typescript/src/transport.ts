@@ -51,9 +51,7 @@ function protectPath(target: string): string {
   const allowsSlashes = /^\/v1\/(kv|locks)\//.test(path);
   const isFragile = (segment: string) => {
     const parts = segment.split("%2F");
-    return parts.length > 1
-      ? !allowsSlashes || parts.some((part) => /^\.{0,2}$/.test(part))
-      : /^\.\.?$/.test(segment);
+    return parts.length > 1 ? !allowsSlashes || parts.some((part) => /^\.{0,2}$/.test(part)) : /^\.\.?$/.test(segment);
   };
   if (!segments.some(isFragile)) return target;
   const moves = (segment: string) => segment === "-" || isFragile(segment);
