@@ -189,6 +189,7 @@ test("keys that a proxy would normalize", async () => {
   for (const key of keys) await client.put(key, key);
   const stored = await client.sql("SELECT key FROM kv WHERE key = '..' OR key LIKE 'odd%' ORDER BY key");
   assert.equal(stored.map((row) => row.key).join(), keys.join());
+  for (const key of keys) await client.delete(key);
 });
 
 test("keys and SQL", async () => {
