@@ -53,6 +53,9 @@ struct config {
 	long long file_max; /* bytes */
 	bool sandbox;
 	bool sandbox_strict;
+	bool sandbox_image_root;
+	msec image_kept;
+	msec image_timeout;
 	struct buffer sandbox_users; /* these three are lists like `extensions` */
 	struct buffer sandbox_read_only;
 	struct buffer sandbox_writable;

@@ -134,7 +134,7 @@ static void asked_to_reload(void *context)
 	struct error error = {0};
 	int code = config_reload(host->config, &error);
 	if (code == 0)
-		code = node_tag(host->node, host->config->tags, &error);
+		code = node_tag(host->node, host_tags(host), &error);
 	if (code != 0)
 		log_write(LOG_ERROR, "config", "%s", error.text);
 	else if (host->config->config_file != NULL)

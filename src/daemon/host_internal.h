@@ -126,4 +126,11 @@ host_request_handler host_serve_exec;
 host_request_handler host_serve_output;
 host_request_handler host_serve_volumes;
 
+/* host_images.c */
+void host_open_images(struct host *host);
+void host_resolve_image(void *context, uint64_t token, struct slice name, struct slice secrets);
+void host_pull_image(void *context, const struct image_settings *image, struct slice secrets);
+/* The configured tags, and those that say what this node cannot run. They live as long as the host. */
+const char *host_tags(struct host *host);
+
 #endif

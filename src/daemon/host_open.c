@@ -50,6 +50,7 @@ static int open_executor(struct host *host, struct error *error)
 	char *directory = mem_format("%s/work", host->config->data_dir);
 	char *logs = mem_format("%s/step-logs", host->config->data_dir);
 	host->isolation = node_isolation_policy(host->config, &host->isolation_arena);
+	host_open_images(host);
 	struct executor_options options = {
 		.isolation = host->isolation,
 		.directory = directory,
@@ -218,7 +219,7 @@ static int open_all(struct host *host, struct error *error)
 	node.name = config->name;
 	node.address = network_address(host->network);
 	node.datacenter = config->datacenter;
-	node.tags = config->tags;
+	node.tags = host_tags(host);
 	node.secret = network_secret(host->network);
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;
@@ -261,6 +262,7 @@ void host_close(struct host *host)
 	desk_destroy(host->desk);
 	volume_service_destroy(host->volumes);
 	allocations_destroy(host->allocations); /* first: it cancels its transfers */
+	images_destroy(host->isolation.images);
 	arena_finish(&host->isolation_arena);
 	programs_destroy(host->programs);
 	host->programs = NULL;

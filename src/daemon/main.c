@@ -6,7 +6,7 @@
 #include "process/cgroup.h"
 #include "process/child.h"
 #include "process/init.h"
-#include "process/isolation/isolation.h"
+#include "executor/images/images.h"
 #include "process/launch.h"
 #include "process/supervisor.h"
 
@@ -64,7 +64,7 @@ int main(int argc, char **argv)
 	struct error error = {0};
 	child_shim_main(argc, argv);
 	supervisor_main(argc, argv);
-	isolation_init_main(argc, argv);
+	images_pull_main(argc, argv);
 	spare_texts();
 	if (config_read(argc, argv, &config, &error) != 0) {
 		fprintf(stderr, "clusterd: %s\n", error.text);

@@ -182,6 +182,12 @@ struct node_host {
 		void (*report_all)(void *context);
 	} tasks;
 
+	/* Container images; both may be NULL. `secrets` is a bundle with the registry's credentials, or empty. */
+	struct {
+		void (*resolve)(void *context, uint64_t token, struct slice name, struct slice secrets); /* then node_image_resolved */
+		void (*pull)(void *context, const struct image_settings *image, struct slice secrets);   /* then node_image_report */
+	} images;
+
 	struct {
 		/* Make this durable, then node_identity_saved. */
 		void (*save_identity)(void *context, const struct node_identity *identity);
@@ -341,6 +347,8 @@ void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool
 void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_calls);
 void node_call_heartbeat(struct node *node, struct call_id call);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
+void node_image_resolved(struct node *node, uint64_t token, const char *digest, const struct error *failure);
+void node_image_report(struct node *node, struct slice pin, enum image_state state, const char *text);
 void node_call_renew(struct node *node, struct call_id call);
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message);
 /* A task of a job on this machine: it has begun, was checked, has ended. */

@@ -42,6 +42,8 @@ int launch_prepare(const struct launch *launch, pid_t parent);
 int launch_execute(char *const *argv, char *const *env);
 /* "could not be executed: …", for people. `directory`: where the command would have been; NULL: here. */
 void launch_describe(char *ret_text, size_t size, const char *program, const char *directory, int failure);
+/* The same for a command that is not isolated. */
+void launch_describe_execution(char *ret_text, size_t size, const char *program, const char *directory, int failure);
 /* What errno's value says of something that was to be started, or looked at. ERR_BUSY: the machine has no process, descriptor or memory to
  * give now, and may have a moment later; ERR_NO_SPACE; ERR_IO: all else. */
 int launch_error(int failure);

@@ -26,6 +26,8 @@ static uint64_t own_hash(const struct declared *declared)
 		add_slice(&content, files[i].path);
 		add_slice(&content, files[i].hash);
 	}
+	if (definition_image(definition)->name.size != 0)
+		add_slice(&content, definition_image(definition)->pin);
 	uint64_t hash = XXH3_64bits(content.data, content.size);
 	buffer_finish(&content);
 	return hash;

@@ -1,13 +1,15 @@
-/* The isolation settings of a process or job: `user`, `sandbox`, `read_only` and `writable`. The node that runs the
- * work combines them with its own options (executor/calls/isolation_policy.h). */
+/* The isolation settings of a process or job: `user`, `sandbox`, `read_only`, `writable` and `image`. The node
+ * that runs the work combines them with its own options (executor/calls/isolation_policy.h). */
 #ifndef CLUSTERD_WORKFLOW_ISOLATION_H
 #define CLUSTERD_WORKFLOW_ISOLATION_H
 
 #include "base/arena.h"
+#include "workflow/image.h"
 
 #include <stdint.h>
 
 #define ISOLATION_PATHS_MAX 64U /* in each list */
+#define ISOLATION_PORTS_MAX 16U
 
 enum sandbox_setting { SANDBOX_UNSET, SANDBOX_ON, SANDBOX_OFF }; /* sent in a TaskIsolation message */
 
@@ -18,6 +20,9 @@ struct isolation_settings {
 	struct slice *writable;
 	uint32_t read_only_count;
 	uint32_t writable_count;
+	struct image_settings image;
+	bool network;                              /* a job has a port with `to`, so its tasks have their own network */
+	uint16_t inner_ports[ISOLATION_PORTS_MAX]; /* the `to` of each port; 0: the same number as outside */
 };
 
 /* Declaring a path asks for a sandbox, unless a variant has turned it off. */

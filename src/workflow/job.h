@@ -205,6 +205,12 @@ static inline bool job_has_homes(const struct job_settings *settings)
 	       (settings->fence || job_stops_first(settings));
 }
 
+/* Its name is empty if the definition has no image. */
+static inline const struct image_settings *definition_image(const struct definition *definition)
+{
+	return definition->kind == DEFINITION_JOB ? &definition->job->isolation.image : &definition->settings.isolation.image;
+}
+
 /* Appends the arguments with which a periodic job starts `workflow` for the time `due`. ERR_TYPE: they do not fit. */
 int job_workflow_args(const struct job_settings *settings, const struct definition *workflow, msec due, struct buffer *out,
                       struct error *error);

@@ -497,6 +497,11 @@ static void add_paths(const struct syntax_declaration *declaration, struct arena
 		return;
 	for (uint32_t i = 0; i < declaration->settings->count; i++) {
 		const struct syntax_setting *setting = &declaration->settings->entries[i];
+		if (slice_is(setting->key.text, "image") && setting->value->kind == SYNTAX_VALUE_STRING) {
+			struct slice name = parser_unquote(setting->value->text, arena);
+			if (image_archive_path(name).data != NULL && image_name_is_valid(name))
+				add_path(name, arena, paths, out);
+		}
 		if (!slice_is(setting->key.text, "files") || setting->value->kind != SYNTAX_VALUE_LIST)
 			continue;
 		for (uint32_t j = 0; j < setting->value->item_count; j++)

@@ -14,6 +14,33 @@ static const char tables_sql[] =
 	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
 	"name NOT IN ('kv', 'kv_change', 'file', 'unit', 'process', 'pi_history', 'session', 'allocation')";
 
+static const char has_archives_sql[] = "SELECT 1 FROM unit WHERE instr(attachments, '-archive:') LIMIT 1";
+
+/* The archive of an image is kept only for the definitions that can still run: the newest versions, those of active
+ * jobs and their revert targets, those of instances that can continue, and whatever these may be bound to. A definition
+ * that mentions a name is taken to be bound to the version that was then the newest, and to any that follows an `@`. */
+static const char needed_attachments_sql[] =
+	"WITH RECURSIVE root(name, version) AS ("
+	"  SELECT name, max(version) FROM process GROUP BY name"
+	"  UNION SELECT process, version FROM pi_instance WHERE finished_ms IS NULL OR state IN ('failed', 'stuck')"
+	"  UNION SELECT name, version FROM job WHERE finished_ms IS NULL"
+	"  UNION SELECT j.name, r.previous_version FROM job AS j JOIN rollout AS r ON r.job = j.id"
+	"   WHERE j.finished_ms IS NULL"
+	"  UNION SELECT j.name, a.version FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS "
+        "NULL),"
+	" name(name) AS MATERIALIZED (SELECT DISTINCT name FROM process),"
+	" needed(name, version, unit, source) AS ("
+	"  SELECT name, version, unit, source FROM root JOIN process USING (name, version)"
+	"  UNION SELECT p.name, p.version, p.unit, p.source FROM needed AS n"
+	"   CROSS JOIN name AS m ON instr(n.source, m.name) CROSS JOIN process AS p ON p.name = m.name"
+	"   WHERE p.unit <= n.unit AND (instr(n.source, '@' || p.version) OR NOT EXISTS"
+	"    (SELECT 1 FROM process AS q WHERE q.name = p.name AND q.version = p.version + 1 AND q.unit <= n.unit))),"
+	" attached(unit, path, hash) AS (SELECT u.id, json_extract(a.value, '$.path'), json_extract(a.value, '$.hash')"
+	"  FROM unit AS u, json_each(u.attachments) AS a)"
+	"SELECT hash FROM attached AS a WHERE hash GLOB '*:*' AND"
+	" (NOT (path GLOB 'oci-archive:*' OR path GLOB 'docker-archive:*') OR EXISTS"
+	"  (SELECT 1 FROM needed AS n WHERE n.unit = a.unit AND (instr(n.source, a.path) OR instr(n.source, '\\'))))";
+
 struct search {
 	sqlite3 *database;
 	file_reference_found *found;
@@ -112,6 +139,22 @@ static int take_attachment(const struct search *search, sqlite3_stmt *row)
 	return SQLITE_OK;
 }
 
+static int stop_at_row(const struct search *search, sqlite3_stmt *row)
+{
+	(void)search;
+	(void)row;
+	return SQLITE_ROW;
+}
+
+static int search_attachments(const struct search *search)
+{
+	int code = each_row(search, has_archives_sql, stop_at_row);
+	if (code == SQLITE_ROW)
+		return each_row(search, needed_attachments_sql, take_attachment);
+	return code == SQLITE_OK ? each_row(search, "SELECT hash FROM file WHERE hash GLOB '*:*'", take_attachment)
+	                         : code;
+}
+
 int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error)
 {
 	struct search search = {.found = found, .context = context};
@@ -121,7 +164,7 @@ int catalog_file_references(const char *path, file_reference_found *found, void 
 	sqlite3_busy_timeout(search.database, BUSY_TIMEOUT_MS);
 	int code = sqlite3_exec(search.database, "PRAGMA cache_size = -256; BEGIN", NULL, NULL, NULL);
 	if (code == SQLITE_OK)
-		code = each_row(&search, "SELECT hash FROM file WHERE hash GLOB '*:*'", take_attachment);
+		code = search_attachments(&search);
 	if (code == SQLITE_OK)
 		code = each_row(&search, tables_sql, take_table);
 	if (code ==

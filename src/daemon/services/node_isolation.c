@@ -40,6 +40,8 @@ int node_isolation_check(const struct config *config, struct error *error)
 			return error_set(error, ERR_INVALID,
 			                 "sandbox-user must name a user other than root, not \"%s\"", users->data + at);
 	}
+	if (config->sandbox_image_root && !config->sandbox_strict)
+		return error_set(error, ERR_INVALID, "sandbox-image-root has no effect without sandbox-strict");
 	int code = check_paths(config, &config->sandbox_read_only, "sandbox-read-only", error);
 	return code != 0 ? code : check_paths(config, &config->sandbox_writable, "sandbox-writable", error);
 }
@@ -80,5 +82,9 @@ struct isolation_policy node_isolation_policy(const struct config *config, struc
 		.read_only = values_of(&config->sandbox_read_only, arena),
 		.writable = values_of(&config->sandbox_writable, arena),
 		.hidden = {hidden, count},
+		.image_root = config->sandbox_image_root,
+		.dns = slice_of(config->dns != NULL ? config->dns : ""),
+		.port_low = config->port_low,
+		.port_high = config->port_high,
 	};
 }

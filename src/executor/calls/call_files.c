@@ -47,7 +47,9 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	transfer_add_attachments(transfer, attachments, count);
 	transfer_add_attachments(transfer, inputs, input_count);
 	arena_finish(&arena);
-	transfer = transfer_start(transfer, &call->executor->options.store);
+	const struct executor_options *options = &call->executor->options;
+	transfer = images_start_transfer(options->isolation.images, &call->process->settings.isolation.image,
+	                                 call->secrets, transfer, &options->store);
 	if (transfer != NULL)
 		enter(call, transfer);
 	return transfer != NULL;

@@ -12,8 +12,10 @@ const char *const *command_line_environment(const struct environment *environmen
 	const char *path = getenv("PATH");
 	size_t most = OWN_VARIABLES + environment->variable_count;
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
-	variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
-	variables_set(&variables, SLICE("HOME"), slice_of(environment->home));
+	if (!environment->in_image) {
+		variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
+		variables_set(&variables, SLICE("HOME"), slice_of(environment->home));
+	}
 	if (environment->key != NULL) {
 		variables_set_number(&variables, "CLUSTERD_INSTANCE", environment->key->instance);
 		variables_set_number(&variables, "CLUSTERD_CALL", environment->key->ref);

@@ -13,6 +13,7 @@ struct environment {
 	const struct executor_key *key; /* NULL: of a pool child, which is nobody's in particular */
 	const struct process_variable *variables; /* `env`: may replace any of the others */
 	uint32_t variable_count;
+	bool in_image; /* which provides PATH and HOME */
 };
 
 /* "NAME=value", NULL at the end; in the arena. */

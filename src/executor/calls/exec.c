@@ -180,14 +180,18 @@ static int execute(struct exec_call *call, struct error *error)
 	                               error);
 	if (result == 0)
 		result = command_words(call->call.process, settings->exec, settings->exec_count, args, &arena, &options.argv, error);
+	bool has_files = settings->file_count != 0 || settings->result_path.size != 0 ||
+	                 call->call.process->argument_files.size != 0 || call->call.process->result_files.size != 0;
 	if (result == 0)
-		result = isolation_wrap_step(&executor->options.isolation, &settings->isolation, &options.argv, &arena, error);
+		result = isolation_wrap_step(&executor->options.isolation, &settings->isolation, has_files, &options.argv,
+		                             &arena, error);
 	const struct process_variable *env = NULL;
 	if (result == 0)
 		result = command_variables(call->call.process, settings->env, settings->env_count, args, &arena, &env, error);
 	if (result == 0) {
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
-		                                        &call->call.key, env, settings->env_count};
+		                                        &call->call.key, env, settings->env_count,
+		                                        settings->isolation.image.name.size != 0};
 		options.env = secret_values_environment(call->call.secrets, command_line_environment(&environment, &arena), &arena);
 		options.no_core_dumps = call->call.secrets != NULL;
 		options.directory = call->call.directory;
@@ -213,7 +217,7 @@ static bool place_files(struct call *call)
 {
 	const struct process_settings *settings = &call->process->settings;
 	bool any = call->process->argument_files.size != 0 || attachments_are_stored(settings->files, settings->file_count);
-	return any && call_place_files(call, settings->files, settings->file_count);
+	return (any || settings->isolation.image.name.size != 0) && call_place_files(call, settings->files, settings->file_count);
 }
 
 static void start(struct exec_call *call)

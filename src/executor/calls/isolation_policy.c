@@ -31,14 +31,29 @@ static bool allows_user(const struct isolation_policy *policy, struct slice user
 	return slice_equal(default_user(policy), user);
 }
 
+static void plan_image(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                       struct arena *arena, struct isolation_request *request)
+{
+	static const struct slice nobody = {"nobody", sizeof "nobody" - 1};
+	request->user = settings->user;
+	request->image = images_path(policy->images, &settings->image, arena);
+	request->image_stop_signal = !settings->image.own_stop_signal;
+	request->image_root = policy->image_root;
+	request->allowed_users = policy->user_count != 0 ? (struct isolation_paths){policy->users, policy->user_count}
+	                                                 : (struct isolation_paths){&nobody, 1};
+}
+
 int isolation_plan(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                   struct isolation_request *ret_request, struct error *error)
+                   struct arena *arena, struct isolation_request *ret_request, struct error *error)
 {
 	const char *path = getenv("PATH");
+	bool image = settings->image.name.size != 0;
+	if (image && (policy->images == NULL || image_hash(&settings->image).size == 0))
+		return error_set(error, ERR_DENIED, "only a node can run a process that has an `image`");
 	if (policy->strict && settings->sandbox == SANDBOX_OFF)
 		return error_set(error, ERR_DENIED,
 		                 "`sandbox = false` is not allowed on this node, which has the option sandbox-strict");
-	if (policy->strict && settings->user.size != 0 && !allows_user(policy, settings->user))
+	if (policy->strict && !image && settings->user.size != 0 && !allows_user(policy, settings->user))
 		return error_set(error, ERR_DENIED,
 		                 "this node does not allow the user \"%.*s\"; see its option sandbox-user",
 		                 SLICE_ARGS(settings->user));
@@ -57,16 +72,19 @@ int isolation_plan(const struct isolation_policy *policy, const struct isolation
 		.allowed_read_only = policy->read_only,
 		.allowed_writable = policy->writable,
 	};
+	if (image)
+		plan_image(policy, settings, arena, ret_request);
 	return 0;
 }
 
 int isolation_wrap_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                        const char *const **argv, struct arena *arena, struct error *error)
+                        bool has_files, const char *const **argv, struct arena *arena, struct error *error)
 {
 	struct isolation_request request;
 	if (!isolation_applies(policy, settings))
 		return 0;
-	int code = isolation_plan(policy, settings, &request, error);
+	int code = isolation_plan(policy, settings, arena, &request, error);
+	request.image_directory = !has_files;
 	if (code == 0)
 		*argv = isolation_wrap(&request, *argv, arena);
 	return code;

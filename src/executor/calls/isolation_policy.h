@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_EXECUTOR_CALLS_ISOLATION_POLICY_H
 #define CLUSTERD_EXECUTOR_CALLS_ISOLATION_POLICY_H
 
+#include "executor/images/images.h"
 #include "process/isolation/isolation.h"
 #include "workflow/isolation.h"
 
@@ -15,15 +16,22 @@ struct isolation_policy {
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
 	struct isolation_paths hidden;
+	struct images *images; /* NULL: work with an image is refused */
+	bool image_root;       /* with `strict`, an image may still run as any user */
+	struct slice dns;      /* a task with its own network can reach this address and these ports of the node */
+	uint16_t port_low;
+	uint16_t port_high;
 };
 
 /* Whether work with these settings gets a user or a sandbox, or is refused. */
 bool isolation_applies(const struct isolation_policy *policy, const struct isolation_settings *settings);
-/* For settings to which isolation applies. The request borrows from both. ERR_DENIED: the policy forbids them. */
+/* For settings to which isolation applies. The request borrows from both, and from the arena.
+ * ERR_DENIED: the policy forbids them. */
 int isolation_plan(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                   struct isolation_request *ret_request, struct error *error);
-/* Replaces the argument list of a step if isolation applies to it. ERR_DENIED. */
+                   struct arena *arena, struct isolation_request *ret_request, struct error *error);
+/* Replaces the argument list of a step if isolation applies to it. A step that has files starts in its own
+ * directory, even if its image names another. ERR_DENIED. */
 int isolation_wrap_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                        const char *const **argv, struct arena *arena, struct error *error);
+                        bool has_files, const char *const **argv, struct arena *arena, struct error *error);
 
 #endif

@@ -145,11 +145,13 @@ static void on_staged(void *owner, const char *failure, struct slice value)
 	pool_pump(pool);
 }
 
-/* Its stored files are placed once for all its children. */
+/* Its stored files and its image are fetched once for all its children. */
 static int stage_files(struct pool *pool, struct error *error)
 {
 	const struct process_settings *settings = &pool->settings;
-	if (pool->staging != NULL || !attachments_are_stored(settings->files, settings->file_count))
+	const struct executor_options *options = &pool->executor->options;
+	if (pool->staging != NULL ||
+	    (!attachments_are_stored(settings->files, settings->file_count) && settings->isolation.image.name.size == 0))
 		return 0;
 	int code = workdirs_add(pool->executor->workdirs, &pool->staging, error);
 	if (code != 0)
@@ -158,7 +160,8 @@ static int stage_files(struct pool *pool, struct error *error)
 	transfer->isolated = isolation_applies(&pool->executor->options.isolation, &settings->isolation);
 	transfer->lasting = true;
 	transfer_add_attachments(transfer, settings->files, settings->file_count);
-	pool->transfer = transfer_start(transfer, &pool->executor->options.store);
+	pool->transfer = images_start_transfer(options->isolation.images, &settings->isolation.image, pool->secrets, transfer,
+	                                       &options->store);
 	return 0;
 }
 

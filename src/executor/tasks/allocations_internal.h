@@ -24,6 +24,9 @@
 struct task_isolation {
 	struct slice user; /* empty: the daemon's */
 	bool sandbox;
+	bool network;         /* of its own */
+	struct slice image;   /* its directory; empty: none */
+	bool image_directory; /* as in struct isolation_request */
 	const char *token; /* not stored; NULL: it has none */
 	pid_t pid;         /* not stored; as in struct task */
 };

@@ -115,6 +115,14 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 		buffer_append_string(&text, ",\"volumes\":1");
 	if (facts->isolation.sandbox)
 		buffer_append_string(&text, ",\"sandbox\":1");
+	if (facts->isolation.network)
+		buffer_append_string(&text, ",\"network\":1");
+	if (facts->isolation.image_directory)
+		buffer_append_string(&text, ",\"image_directory\":1");
+	if (facts->isolation.image.size != 0) {
+		buffer_append_string(&text, ",\"image\":");
+		json_quote(&text, facts->isolation.image);
+	}
 	if (facts->isolation.user.size != 0) {
 		buffer_append_string(&text, ",\"user\":");
 		json_quote(&text, facts->isolation.user);
@@ -223,6 +231,10 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		if (number(object, "volumes") != 0 && json_member(object, SLICE("name"), &check) && json_kind(check) == JSON_STRING)
 			facts.volume_job = string(check, arena);
 		facts.isolation.sandbox = number(object, "sandbox") != 0;
+		facts.isolation.network = number(object, "network") != 0;
+		facts.isolation.image_directory = number(object, "image_directory") != 0;
+		if (json_member(object, SLICE("image"), &check) && json_kind(check) == JSON_STRING)
+			facts.isolation.image = string(check, arena);
 		if (json_member(object, SLICE("user"), &check) && json_kind(check) == JSON_STRING)
 			facts.isolation.user = string(check, arena);
 		if (json_member(object, SLICE("result_path"), &check) && json_kind(check) == JSON_STRING)
@@ -265,7 +277,7 @@ bool task_reason_read(const char *directory, char *ret_text, size_t size)
 
 /* ---- What the command is executed with ---- */
 
-static void set_port(struct variables *variables, const struct job_port *port)
+static void set_port(struct variables *variables, const struct job_port *port, uint16_t inner)
 {
 	struct buffer name = BUFFER_EMPTY;
 	buffer_append_string(&name, "CLUSTERD_PORT_");
@@ -273,7 +285,7 @@ static void set_port(struct variables *variables, const struct job_port *port)
 		char c = port->name.data[i];
 		buffer_append_char(&name, c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c == '-' ? '_' : c);
 	}
-	variables_set_number(variables, buffer_string(&name), port->number);
+	variables_set_number(variables, buffer_string(&name), inner != 0 ? inner : port->number);
 	buffer_finish(&name);
 }
 
@@ -284,8 +296,10 @@ const char **task_environment(const struct allocations_options *options, const s
 	struct buffer hosts = BUFFER_EMPTY;
 	size_t most = OWN_VARIABLES + order->port_count + order->env_count;
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
-	variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
-	variables_set(&variables, SLICE("HOME"), slice_of(home));
+	if (order->isolation.image.name.size == 0) {
+		variables_set(&variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
+		variables_set(&variables, SLICE("HOME"), slice_of(home));
+	}
 	variables_set_number(&variables, "CLUSTERD_JOB", order->job);
 	variables_set(&variables, SLICE("CLUSTERD_JOB_NAME"), order->job_name);
 	variables_set_number(&variables, "CLUSTERD_VERSION", order->version);
@@ -303,7 +317,7 @@ const char **task_environment(const struct allocations_options *options, const s
 		variables_set(&variables, SLICE("CLUSTERD_HOSTS"), buffer_slice(&hosts));
 	buffer_finish(&hosts);
 	for (uint32_t i = 0; i < order->port_count; i++)
-		set_port(&variables, &order->ports[i]);
+		set_port(&variables, &order->ports[i], order->isolation.inner_ports[i]);
 	variables_set(&variables, SLICE("CLUSTERD_NODE"), slice_of(options->node_name));
 	variables_set(&variables, SLICE("CLUSTERD_ADDRESS"), slice_of(options->address));
 	variables_set(&variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));

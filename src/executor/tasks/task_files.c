@@ -34,7 +34,8 @@ static void on_placed(void *owner, const char *failure, struct slice value)
 
 int task_files_stage(struct task *task, const struct allocation_order *order, struct error *error)
 {
-	if (!attachments_are_stored(order->files, order->file_count))
+	const struct allocations_options *options = &task->allocations->options;
+	if (!attachments_are_stored(order->files, order->file_count) && order->isolation.image.name.size == 0)
 		return 0;
 	struct task_files *files = files_of(task);
 	int code = workdirs_add(task->allocations->workdirs, &files->staging, error);
@@ -44,7 +45,8 @@ int task_files_stage(struct task *task, const struct allocation_order *order, st
 	transfer->isolated = isolation_applies(&task->allocations->options.isolation, &order->isolation);
 	transfer->lasting = order->call.instance == 0;
 	transfer_add_attachments(transfer, order->files, order->file_count);
-	files->transfer = transfer_start(transfer, &task->allocations->options.store);
+	files->transfer = images_start_transfer(options->isolation.images, &order->isolation.image, task->facts.secrets,
+	                                        transfer, &options->store);
 	return 0;
 }
 

@@ -116,12 +116,36 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	struct isolation_request request;
 	if (!isolation_applies(policy, &order->isolation))
 		return 0;
-	int code = isolation_plan(policy, &order->isolation, &request, error);
+	int code = isolation_plan(policy, &order->isolation, &task->arena, &request, error);
 	if (code != 0)
 		return code;
+	bool has_files = order->file_count != 0 || order->program.path.size != 0 || task->facts.result_path.size != 0 ||
+	                 task->facts.result_files.size != 0;
 	task->facts.isolation.sandbox = request.sandbox;
+	task->facts.isolation.network = order->isolation.network;
+	task->facts.isolation.image = request.image;
+	task->facts.isolation.image_directory = !has_files || slice_is(order->argv[0], IMAGE_ENTRY_POINT);
 	task->facts.isolation.user = slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : "");
 	return derive_token(task, error);
+}
+
+static void plan_network(const struct allocations_options *options, const struct allocation_order *order,
+                         struct isolation_request *request, struct arena *arena)
+{
+	struct slice *pairs = arena_alloc(arena, order->port_count * sizeof *pairs);
+	char text[16];
+	for (uint32_t i = 0; i < order->port_count; i++) {
+		uint16_t inner = order->isolation.inner_ports[i];
+		snprintf(text, sizeof text, "%u %u", order->ports[i].number,
+		         inner != 0 ? inner : order->ports[i].number);
+		pairs[i] = slice_of(arena_string(arena, slice_of(text)));
+	}
+	request->network = true;
+	request->forwarded = (struct isolation_paths){pairs, order->port_count};
+	request->node_address = slice_of(options->address);
+	request->node_dns = options->isolation.dns;
+	request->port_low = options->isolation.port_low;
+	request->port_high = options->isolation.port_high;
 }
 
 void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
@@ -131,19 +155,26 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	struct isolation_request request;
 	if (!is_isolated(&facts->isolation))
 		return;
-	int code = isolation_plan(&task->allocations->options.isolation, &order->isolation, &request, NULL);
+	int code = isolation_plan(&task->allocations->options.isolation, &order->isolation, arena, &request, NULL);
 	assert(code == 0);
 	request.program = order->program.path;
 	request.tmp_size = facts->memory;
 	request.volumes = task_volumes_mounts(task, order, arena);
+	request.image_directory = facts->isolation.image_directory;
+	if (facts->isolation.network)
+		plan_network(&task->allocations->options, order, &request, arena);
 	options->argv = isolation_wrap(&request, options->argv, arena);
 	options->env = with_token(options->env, facts->isolation.token, arena);
 }
 
 static struct isolation_request request_beside(const struct task_isolation *isolation)
 {
-	return (struct isolation_request){
-		.user = isolation->user, .sandbox = isolation->sandbox, .beside = isolation->pid};
+	return (struct isolation_request){.user = isolation->user,
+	                                  .sandbox = isolation->sandbox,
+	                                  .beside = isolation->pid,
+	                                  .network = isolation->network,
+	                                  .image = isolation->image,
+	                                  .image_directory = isolation->image_directory};
 }
 
 void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena)

@@ -9,7 +9,8 @@
 
 static uint64_t uncounted_processes(const struct task_facts *facts)
 {
-	return facts->isolation.sandbox && facts->processes != 0 ? ISOLATION_SANDBOX_PROCESSES : 0;
+	uint64_t network = facts->isolation.network ? ISOLATION_NETWORK_PROCESSES : 0;
+	return facts->isolation.sandbox && facts->processes != 0 ? ISOLATION_SANDBOX_PROCESSES + network : 0;
 }
 
 struct cgroup_limits task_cgroup_limits(const struct task_facts *facts)

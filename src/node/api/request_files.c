@@ -4,8 +4,6 @@
 #include "node/api/request.h"
 #include "node/calls/calls.h"
 
-#define HELD_BYTES_MAX (64U << 20)
-
 static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
 {
 	if (failure != NULL) {
@@ -22,28 +20,34 @@ static void resume(struct node *node, const struct file_wait *wait, const struct
 	clusterd__wire__request__free_unpacked(message, NULL);
 }
 
+struct text *request_pack(const Clusterd__Wire__Request *message)
+{
+	size_t size = clusterd__wire__request__get_packed_size(message);
+	char *packed = mem_alloc(size + 1);
+	clusterd__wire__request__pack(message, (uint8_t *)packed);
+	struct text *text = text_create((struct slice){packed, size});
+	mem_free(packed);
+	return text;
+}
+
 static void hold(const struct request *request, struct file_ids *files)
 {
-	size_t size = clusterd__wire__request__get_packed_size(request->message);
-	char *packed = mem_alloc(size + 1);
-	clusterd__wire__request__pack(request->message, (uint8_t *)packed);
 	bool forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
 	const struct file_wait wait = {
 		.resume = resume,
 		.member = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id,
 		.connection = request->connection,
 		.stream = request->stream,
-		.message = text_create((struct slice){packed, size}),
+		.message = request_pack(request->message),
 		.payload = text_create(request->payload),
 	};
-	mem_free(packed);
 	files_hold(request->node, files, &wait);
 }
 
 static bool are_ready(const struct request *request, struct file_ids *take_files)
 {
 	bool ready = !files_needed(request->node, take_files);
-	if (!ready && files_held_bytes(request->node) > HELD_BYTES_MAX)
+	if (!ready && files_held_bytes(request->node) > REQUEST_HELD_BYTES_MAX)
 		request_refuse(request, ERR_BUSY, "too many requests are waiting for their files to be copied");
 	else if (!ready)
 		hold(request, take_files);

@@ -65,7 +65,7 @@ static int check_jobs(const struct node *node, const struct registration *regist
 }
 
 /* The registration is tried before it is proposed, so that what the log gets is accepted as a rule. When it is only to be
- * checked, this is the answer. False: it was refused, which was answered. */
+ * checked, this is the answer. False: it was refused, which was answered, or it waits for a registry. */
 static bool check_registration(const struct request *request, const struct command *command, struct buffer *names)
 {
 	struct node *node = request->node;
@@ -83,7 +83,10 @@ static bool check_registration(const struct request *request, const struct comma
 		                                     command->registering.attachments[i].hash};
 	int code = registry_register_at(machine_registry(node->machine), versions_current(node), files, file_count,
 	                                attachments, attachment_count, true, &registration, &diagnostics, &error);
-	if (code == 0) {
+	bool waits = code == 0 && !request_images_ready(request, &registration);
+	if (waits) {
+		registration_finish(&registration);
+	} else if (code == 0) {
 		const Clusterd__Wire__Register *body = request->message->register_;
 		schedules_warn(node->machine, &registration, body->run_jobs || body->plan, &diagnostics);
 		code = node_check_zones(node, &registration, &error);
@@ -100,12 +103,12 @@ static bool check_registration(const struct request *request, const struct comma
 	if (code != 0)
 		respond_error(node, request->connection, request->stream, code,
 		              diagnostics.size != 0 ? buffer_slice(&diagnostics) : slice_of(error.text));
-	if (code == 0 && request->message->register_->check_only && !request->message->register_->plan)
+	if (code == 0 && !waits && request->message->register_->check_only && !request->message->register_->plan)
 		respond_checked(request, &diagnostics);
 	buffer_finish(&diagnostics);
 	mem_free(attachments);
 	mem_free(files);
-	return code == 0;
+	return code == 0 && !waits;
 }
 
 /* Contents are kept by their hash, once for all who name it: nobody may put another content there. */

@@ -70,10 +70,12 @@ struct file_wait {
 	struct call_id call;
 	struct text *message;
 	struct text *payload;
+	const char *digest; /* during `resume`, if it has waited for the digest of an image instead */
 };
 /* Whether a value with these files must wait. It never does from inside `resume`. */
 bool files_needed(const struct node *node, const struct file_ids *files);
 void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait);
+uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait); /* returns its token */
 size_t files_held_bytes(const struct node *node);
 void files_forget(struct node *node, uint64_t connection); /* drops its requests; 0: everything */
 

@@ -28,23 +28,29 @@ size_t files_held_bytes(const struct node *node)
 	return node->calls->held_bytes;
 }
 
-void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait)
+uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait)
 {
-	const struct raft_configuration *configuration = raft_configuration(node->raft);
-	uint64_t voters[RAFT_MEMBERS_MAX];
-	size_t count = 0;
 	struct held *held = mem_zero(sizeof *held);
 	held->token = ++node->calls->last_token;
 	held->wait = *take_wait;
 	held->wait.term = raft_term(node->raft);
 	HASH_ADD(hh, node->calls->held, token, sizeof held->token, held);
 	node->calls->held_bytes += text_slice(held->wait.message).size + text_slice(held->wait.payload).size;
+	return held->token;
+}
+
+void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	uint64_t voters[RAFT_MEMBERS_MAX];
+	size_t count = 0;
+	uint64_t token = files_add_wait(node, take_wait);
 	for (uint32_t i = 0; i < configuration->count; i++) {
 		if (configuration->members[i].voter)
 			voters[count++] = configuration->members[i].id;
 	}
 	file_ids_unique(files);
-	node->host->calls.replicate(node->context, held->token, files, held->wait.member, voters, count);
+	node->host->calls.replicate(node->context, token, files, take_wait->member, voters, count);
 }
 
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure)
@@ -58,6 +64,19 @@ void node_files_replicated(struct node *node, uint64_t token, const struct error
 	if (!node->failed)
 		held->wait.resume(node, &held->wait, failure);
 	node->calls->files_replicated = false;
+	release(node, held);
+}
+
+void node_image_resolved(struct node *node, uint64_t token, const char *digest, const struct error *failure)
+{
+	struct held *held;
+	HASH_FIND(hh, node->calls->held, &token, sizeof token, held);
+	if (held == NULL)
+		return;
+	HASH_DELETE(hh, node->calls->held, held);
+	held->wait.digest = digest;
+	if (!node->failed)
+		held->wait.resume(node, &held->wait, failure);
 	release(node, held);
 }
 

@@ -63,6 +63,7 @@ void placing_destroy(struct placing *placing)
 		ids_finish(&tenant->orders);
 		ids_finish(&tenant->stops);
 		ids_finish(&tenant->taken);
+		mem_free(tenant->pulls);
 		mem_free(tenant);
 	}
 	ids_finish(&placing->stopping);

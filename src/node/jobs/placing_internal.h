@@ -55,6 +55,9 @@ struct tenant {
 	struct ids orders;
 	struct ids stops;
 	struct ids taken;
+	struct known_pull *pulls;
+	size_t pull_count;
+	size_t pull_capacity;
 	bool absent;                    /* the catalog does not list it as alive */
 	msec absent_since;              /* when this leader first saw that */
 	uint64_t failures;              /* node_use.failures at that time */
@@ -194,6 +197,20 @@ void restarts_announced(struct node *node, uint64_t member, const Clusterd__Wire
 void restarts_confirm(struct node *node, struct tenant *tenant);
 /* Why the tasks of an absent node are known to have ended; NULL if they may still run. */
 const char *restarts_ended_tasks(const struct node *node, const struct tenant *tenant, const struct node_use *use);
+
+/* pulls.c */
+void pulls_reported(struct node *node, uint64_t member, const Clusterd__Wire__PullReport *report);
+/* Has the nodes of the job's tasks pull the image of its new tasks. `error` says why that has failed. */
+enum image_state pulls_prepare(struct node *node, const struct job *job, struct error *error);
+bool pulls_explain(const struct node *node, const struct job *job, struct buffer *why); /* false: no node is pulling */
+
+/* task_image.c */
+void task_image_pack(const struct isolation_settings *isolation, Clusterd__Wire__TaskIsolation *packed, struct arena *arena);
+int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct isolation_settings *isolation); /* ERR_INVALID */
+void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull);
+
+/* tasks.c */
+void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message); /* it may get lost */
 
 /* losses.c */
 void losses_turn(struct node *node);

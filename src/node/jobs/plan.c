@@ -192,6 +192,8 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 			reason = "other_job";
 		if (reason == NULL && homes_explain(node, job, &why))
 			reason = "volume";
+		if (reason == NULL && waiting == 0 && pulls_explain(node, job, &why))
+			reason = "pulling";
 		if (reason == NULL)
 			scheduler_explain(scheduler, id, &why);
 	}

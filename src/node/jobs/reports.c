@@ -186,6 +186,8 @@ void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__T
 		return;
 	if (reports->stop != NULL)
 		restarts_announced(node, member, reports->stop);
+	if (reports->pull != NULL)
+		pulls_reported(node, member, reports->pull);
 	if (reports->renew != NULL)
 		fences_request(node, member, reports->renew);
 	for (size_t i = 0; i < reports->n_reports && !node->failed; i++) {

@@ -126,6 +126,7 @@ static void pack_isolation(const struct isolation_settings *isolation, Clusterd_
 	clusterd__wire__task_isolation__init(packed);
 	packed->user = to_bytes(isolation->user);
 	packed->sandbox = isolation->sandbox;
+	task_image_pack(isolation, packed, arena);
 	packed->n_read_only = isolation->read_only_count;
 	packed->read_only = pack_slices(isolation->read_only, isolation->read_only_count, arena);
 	packed->n_writable = isolation->writable_count;
@@ -318,7 +319,7 @@ static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct 
 		.read_only_count = (uint32_t)packed->n_read_only,
 		.writable_count = (uint32_t)packed->n_writable,
 	};
-	return 0;
+	return task_image_unpack(packed, ret_isolation);
 }
 
 static int unpack_volumes(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *order)

@@ -187,6 +187,8 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 		take_order(node, message->orders[i], lease_from, &arena);
 		arena_reset(&arena);
 	}
+	if (message->pull != NULL)
+		task_image_pull(node, message->pull);
 	for (size_t i = 0; i < message->n_stop; i++)
 		node->host->tasks.stop(node->context, message->stop[i]);
 	for (size_t i = 0; i < message->n_taken; i++)
@@ -231,6 +233,12 @@ static void send_reports(struct node *node, Clusterd__Wire__TaskReports *message
 	else
 		node->host->peers.send(node->context, node->tasks->leader, FRAME_TASK_REPORTS, 0, &message->base,
 		                       &payload, 1);
+}
+
+void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message)
+{
+	if (!node->failed && node->tasks->leader != 0)
+		send_reports(node, message, SLICE(""));
 }
 
 static void ask_for_renewal(struct node *node)

@@ -187,6 +187,19 @@ static bool start_replacement(const struct review *review, const struct allocati
 	return true;
 }
 
+/* No task is stopped for an image that its node does not have yet. A pull has its own timeout. */
+static bool has_image(const struct review *review)
+{
+	struct error error;
+	enum image_state state = pulls_prepare(review->node, review->job, &error);
+	enum rollout_state rollout = review->job->rollout.state;
+	if (state == IMAGE_FAILED && (rollout == ROLLOUT_RUNNING || rollout == ROLLOUT_REVERTING))
+		decide(review, ROLLOUT_FAIL, error.text);
+	else if (state == IMAGE_PULLING)
+		review->known->progress.at = review->now;
+	return state == IMAGE_READY;
+}
+
 /* False: there is no capacity for its replacement. */
 static bool replace(const struct review *review, const struct allocation *old)
 {
@@ -206,7 +219,8 @@ static bool replace(const struct review *review, const struct allocation *old)
 	                   : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1)) {
 		return false;
 	}
-	stop_old(review, old);
+	if (has_image(review))
+		stop_old(review, old);
 	return true;
 }
 

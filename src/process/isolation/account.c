@@ -59,7 +59,7 @@ void account_find(struct isolated *isolated)
 		const struct passwd *entry = getpwnam(name);
 		if (entry == NULL)
 			isolated_fail(isolated, 0, "there is no user \"%s\" on this node", name);
-		*account = (struct account){name, entry->pw_uid != geteuid(), entry->pw_uid, entry->pw_gid, NULL, 0};
+		*account = (struct account){name, entry->pw_uid != geteuid(), entry->pw_uid, entry->pw_gid, NULL, 0, 0};
 		name_in_environment(isolated);
 	}
 	if (account->switches && geteuid() != 0)
@@ -117,16 +117,6 @@ void account_return(const struct isolated *isolated)
 {
 	if (isolated->account.switches && (seteuid(0) != 0 || setegid(getgid()) != 0))
 		isolated_fail(isolated, errno, "cannot switch back to root");
-}
-
-int account_become(const struct account *account)
-{
-	if (!account->switches)
-		return 0;
-	if (setgroups(account->group_count, account->groups) != 0 ||
-	    setresgid(account->gid, account->gid, account->gid) != 0)
-		return -1;
-	return setresuid(account->uid, account->uid, account->uid);
 }
 
 /* Cuts `path` after the first directory that the account may not enter. Returns false if there is none. */

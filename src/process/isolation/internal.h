@@ -4,19 +4,19 @@
 #define CLUSTERD_PROCESS_ISOLATION_INTERNAL_H
 
 #include "process/isolation/isolation.h"
+#include "process/sandbox_init/order.h"
 
-#define INIT_PATH "/.clusterd-init" /* this program, inside a sandbox */
-/* The init of a running sandbox may belong to an older version of the daemon. A change to its arguments, to struct
- * init_order or to the messages of its channel needs a new mark. */
-#define INIT_MARK "--sandbox-init-1"
+#include <sys/stat.h>
 
-struct account {
-	const char *name; /* NULL: the caller's own */
-	bool switches;    /* it differs from the caller's */
-	uid_t uid;
-	gid_t gid;
-	gid_t *groups;
-	size_t group_count;
+#define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
+#define HOST_FILES 2
+
+/* A file of the host of which the sandbox has a copy. */
+struct host_file {
+	const char *source;
+	const char *path; /* of the copy, until it is mounted */
+	int copy;
+	struct stat status; /* of the source, when it was copied */
 };
 
 /* One isolated command that is being started. */
@@ -25,15 +25,14 @@ struct isolated {
 	char *const *argv;
 	char *const *env;
 	const char *directory; /* the working directory, without symbolic links */
+	const char *start_in;  /* where the command starts; NULL: in `directory` */
 	struct account account;
+	int stop_signal; /* replaces SIGTERM; 0: nothing does */
+	struct host_file host_files[HOST_FILES];
+	size_t host_file_count;
 	pid_t parent;
 	int report; /* a pipe to the parent, which takes a struct start_report; closing it means success */
 	struct arena arena;
-};
-
-struct start_report {
-	int failure; /* an errno value; 0: the command has started */
-	char text[256];
 };
 
 /* ---- request.c ---- */
@@ -57,8 +56,6 @@ void account_give_pipes(const struct isolated *isolated);
 /* Between these calls, files are opened with the account's permissions. */
 void account_borrow(const struct isolated *isolated);
 void account_return(const struct isolated *isolated);
-/* Switches permanently. Returns 0, or -1 with errno set. */
-int account_become(const struct account *account);
 /* Runs the command as the account, without a sandbox. */
 _Noreturn void account_execute(struct isolated *isolated);
 
@@ -77,30 +74,46 @@ const char *mounts_find_program(struct isolated *isolated, const char *name);
 /* Appends the arguments with which bwrap builds the sandbox's file system. They refer to open descriptors. */
 void mounts_describe(struct isolated *isolated, struct words *words);
 
-/* volumes.c */
+/* ---- volumes.c ---- */
+
 void volumes_give(const struct isolated *isolated);
 void volumes_describe(struct isolated *isolated, struct words *words);
 
-/* ---- sandbox.c and init.c ---- */
+/* ---- image.c ---- */
 
-/* The start of a file in memory. The groups follow, and then strings with their NULs: the working directory, the
- * arguments and the environment. */
-struct init_order {
-	uint32_t switches;
-	uint32_t uid;
-	uint32_t gid;
-	uint32_t group_count;
-	uint32_t argc;
-	uint32_t envc;
-};
+/* Applies the image's user, entry point, environment, working directory and stop signal. It replaces account_find. */
+void image_apply(struct isolated *isolated);
+/* Appends the arguments with which bwrap mounts the image as the root. */
+void image_describe(struct isolated *isolated, struct words *words);
 
-/* The arguments of init after INIT_MARK are the numbers of these descriptors. Init sends a struct start_report on the
- * channel, and later the command's wait status as an int. It receives the numbers of signals, also as ints. */
-enum { INIT_STDIN, INIT_STDOUT, INIT_STDERR, INIT_CHANNEL, INIT_ORDER, INIT_DESCRIPTORS };
+/* ---- host_files.c ---- */
+
+/* Appends the arguments that mount a copy of the host's file `source` at `target`. */
+void host_file_describe(struct isolated *isolated, const char *source, const char *target, struct words *words);
+void host_files_unlink(struct isolated *isolated);  /* once they are mounted */
+void host_files_refresh(struct isolated *isolated); /* copies those that have changed */
+/* Appends the arguments that let runtimes find their memory limit in /sys/fs/cgroup. */
+void host_describe_memory(const struct isolated *isolated, struct words *words);
+
+/* ---- probe.c ---- */
+
+/* Moves this process into new namespaces, and into a user namespace unless it is root. 0, or -1 with errno set. */
+int namespaces_enter(int namespaces);
+/* What to do if AppArmor keeps this user from using user namespaces; otherwise NULL. */
+const char *namespaces_restriction(void);
+
+/* ---- network.c ---- */
+
+/* Moves the monitor into a new network and connects that to the host's. Returns a socket to the forwarder. */
+int network_start(struct isolated *isolated);
+/* Answers one request of the forwarder. Returns false if the forwarder has exited. */
+bool network_serve(int forwarder);
+/* Lets the forwarder deliver what the command has sent. */
+void network_finish(int forwarder);
+
+/* ---- sandbox.c ---- */
 
 /* Runs the command in a sandbox, passes signals on to it, and ends in the same way as the command. */
 _Noreturn void sandbox_run(struct isolated *isolated);
-/* Removes all capabilities, switches to the account, and prevents any gain of privileges. 0, or -1 with errno set. */
-int init_drop_privileges(const struct account *account);
 
 #endif

@@ -10,6 +10,11 @@
 #include "process/launch.h"
 
 #define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap and init */
+#define ISOLATION_NETWORK_PROCESSES 2 /* and with a network of its own: the forwarder and pasta */
+/* As the first word of a command, this stands for the image's entry point, and for its command if no word follows. */
+#define ISOLATION_ENTRY_POINT "(entry point)"
+/* This variable holds the credentials for the image's registry. The command does not get it. */
+#define ISOLATION_IMAGE_SECRET "CLUSTERD_IMAGE_SECRET"
 /* Entries of a working directory with this prefix come and go while the command starts, and keep their owner. */
 #define ISOLATION_CALL_PREFIX ".clusterd-call-"
 
@@ -22,7 +27,7 @@ struct isolation_request {
 	struct slice user; /* empty: the caller's */
 	bool sandbox;
 	/* Not 0: the command runs beside the isolated command that has this process id, and in its sandbox. Only `user`,
-	 * `sandbox` and `cgroup` apply then. */
+	 * `sandbox`, `cgroup`, `network` and the image apply then. */
 	pid_t beside;
 	struct slice cgroup;  /* a cgroup.procs file to join first; may be empty */
 	struct slice program; /* a file in the working directory that other tasks share, and which must not change */
@@ -31,10 +36,22 @@ struct isolation_request {
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
 	struct isolation_paths volumes; /* pairs: a directory for the user, and its absolute path in a sandbox */
-	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
-	bool restricted;               /* `read_only` and `writable` must lie within the next two */
+	struct isolation_paths hidden;  /* absolute paths of files and directories that the sandbox must not see */
+	bool restricted;                /* `read_only` and `writable` must lie within the next two */
 	struct isolation_paths allowed_read_only;
 	struct isolation_paths allowed_writable;
+	/* The directory of an unpacked image, with rootfs/ and config.json. `user` is then a user of the image. */
+	struct slice image;
+	bool image_directory;                 /* the command starts in the image's working directory */
+	bool image_stop_signal;               /* SIGTERM is replaced by the image's stop signal */
+	bool image_root;                      /* with `restricted`: the image may run as any user, even root */
+	struct isolation_paths allowed_users; /* with `restricted`: those as which an image may use declared paths */
+	bool network;                         /* the sandbox has a network of its own */
+	struct isolation_paths forwarded;     /* "OUTER INNER": ports of the host that lead into that network */
+	struct slice node_address;            /* HOST:PORT, which stays reachable from there */
+	struct slice node_dns;                /* likewise; may be empty */
+	uint64_t port_low;                    /* and so do the ports that the node gives to tasks */
+	uint64_t port_high;
 };
 
 /* Returns the argument list that runs `argv` as requested. Both lists end with NULL. */
@@ -42,8 +59,9 @@ const char *const *isolation_wrap(const struct isolation_request *request, const
                                   struct arena *arena);
 /* The command's own process, given the process that was started for a sandbox. Returns 0 if it has exited. */
 pid_t isolation_sandbox_command(pid_t started);
-/* Call it first in main(). It does not return if this process is the init process of a sandbox. */
-void isolation_init_main(int argc, char **argv);
+/* Why this process cannot start sandboxes, or sandboxes with an image; NULL if it can. They take a few milliseconds. */
+const char *isolation_sandbox_obstacle(void);
+const char *isolation_image_obstacle(void);
 
 /* For launch.c. */
 bool isolation_is_requested(const char *program);

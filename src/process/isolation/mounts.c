@@ -24,10 +24,9 @@
 
 #define LINKS_MAX 40 /* as in the kernel */
 
-/* resolv.conf is often a link into /run. */
-static const char *const system_paths[] = {"/usr",      "/etc",   "/opt",   "/bin",    "/sbin",
-                                           "/lib",      "/lib32", "/lib64", "/libx32", "/etc/resolv.conf",
-                                           "/etc/hosts"};
+static const char *const system_paths[] = {"/usr", "/etc",   "/opt",   "/bin",   "/sbin",
+                                           "/lib", "/lib32", "/lib64", "/libx32"};
+static const char *const name_files[HOST_FILES] = {"/etc/resolv.conf", "/etc/hosts"};
 
 /* Mounts of the same path are made in this order. */
 enum mount_kind { MOUNT_READ_ONLY, MOUNT_WRITABLE, MOUNT_FILTERED, MOUNT_EMPTY };
@@ -333,20 +332,59 @@ static void describe_temporary(const struct isolation_request *request, const ch
 	words_add(words, "--perms", "1777", "--tmpfs", path, NULL);
 }
 
-/* After an upgrade, the file of the running program has no name any more and can only be copied. */
-static void describe_init(struct isolated *isolated, struct words *words)
+/* Joins without looking at the file system, where the directories of a link's target may be links themselves. */
+static char *follow(struct isolated *isolated, const char *directory, char *target)
 {
-	struct stat status;
-	char number[16];
-	int program = open("/proc/self/exe", O_RDONLY);
-	if (program < 0 || fstat(program, &status) != 0)
-		isolated_fail(isolated, errno, "cannot open the daemon's program");
-	snprintf(number, sizeof number, "%d", program);
-	const char *path = read_link(isolated, "/proc/self/exe");
-	if (path != NULL && access(path, F_OK) == 0)
-		words_add(words, "--ro-bind-fd", number, INIT_PATH, NULL);
-	else
-		words_add(words, "--perms", "0555", "--file", number, INIT_PATH, NULL);
+	char *path = arena_string(&isolated->arena, slice_of(target[0] == '/' ? "/" : directory));
+	for (const char *part = strsep(&target, "/"); part != NULL; part = strsep(&target, "/")) {
+		if (strcmp(part, "..") == 0)
+			path = parent_of(isolated, path);
+		else if (part[0] != '\0' && strcmp(part, ".") != 0)
+			path = join(isolated, path, part);
+	}
+	return path;
+}
+
+static bool is_mounted_alone(const struct plan *plan, const char *path)
+{
+	for (const struct mount *mount = plan->mounts; mount < plan->mounts + plan->count; mount++) {
+		if (mount->kind == MOUNT_FILTERED && strcmp(mount->path, parent_of(plan->isolated, path)) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Whether the sandbox has this directory of the host, under this name. */
+static bool has_directory(const struct plan *plan, const char *path)
+{
+	for (const struct mount *mount = plan->mounts; mount < plan->mounts + plan->count; mount++) {
+		if (mount->alias != NULL && is_within(path, mount->alias))
+			return true;
+	}
+	return is_visible(plan, path);
+}
+
+/* Such a file is often a link into /run, and is replaced by a rename, which a mount of the file would not follow. The
+ * sandbox gets a copy at the place where the links leave what it can see. */
+static void describe_name_file(const struct plan *plan, const char *name, struct words *words)
+{
+	struct isolated *isolated = plan->isolated;
+	char resolved[PATH_MAX];
+	const char *path = name;
+	if (realpath(name, resolved) != NULL && hidden_above(plan, resolved) != NULL)
+		return;
+	for (int i = 0; isolated->request.image.size == 0 && has_directory(plan, parent_of(isolated, path)); i++) {
+		char *target = read_link(isolated, path);
+		if (i == LINKS_MAX || realpath(parent_of(isolated, path), resolved) == NULL)
+			return;
+		if (target == NULL && is_mounted_alone(plan, path) && access(path, F_OK) == 0)
+			break;
+		if (target == NULL)
+			return;
+		path = follow(isolated, resolved, target);
+	}
+	describe_parent(isolated, path, words);
+	host_file_describe(isolated, name, path, words);
 }
 
 static void make_plan(struct plan *plan)
@@ -355,13 +393,14 @@ static void make_plan(struct plan *plan)
 	const struct isolation_request *request = &isolated->request;
 	for (size_t i = 0; i < request->hidden.count; i++)
 		hide(plan, request->hidden.all[i].data);
-	for (size_t i = 0; i < sizeof system_paths / sizeof *system_paths; i++)
+	for (size_t i = 0; request->image.size == 0 && i < sizeof system_paths / sizeof *system_paths; i++)
 		add_if_present(plan, system_paths[i]);
 	for (size_t i = 0; i < request->read_only.count; i++)
 		add_declared(plan, MOUNT_READ_ONLY, request->read_only.all[i].data);
 	for (size_t i = 0; i < request->writable.count; i++)
 		add_declared(plan, MOUNT_WRITABLE, request->writable.all[i].data);
-	add_if_present(plan, mounts_find_program(isolated, "clusterctl"));
+	if (request->image.size == 0)
+		add_if_present(plan, mounts_find_program(isolated, "clusterctl"));
 	for (size_t i = 0; i < plan->hidden.count; i++)
 		add_cover(plan, plan->hidden.all[i]);
 	if (plan->count != 0)
@@ -371,11 +410,17 @@ static void make_plan(struct plan *plan)
 void mounts_describe(struct isolated *isolated, struct words *words)
 {
 	struct plan plan = {.isolated = isolated};
+	bool image = isolated->request.image.size != 0;
 	make_plan(&plan);
-	words_add(words, "--proc", "/proc", "--dev", "/dev", NULL);
+	if (image)
+		image_describe(isolated, words);
+	else
+		words_add(words, "--proc", "/proc", NULL);
+	words_add(words, "--dev", "/dev", "--dir", SANDBOX_MARK, NULL);
 	describe_temporary(&isolated->request, "/dev/shm", words);
-	describe_temporary(&isolated->request, "/tmp", words);
-	describe_init(isolated, words);
+	if (!image)
+		describe_temporary(&isolated->request, "/tmp", words);
+	host_describe_memory(isolated, words);
 	for (size_t i = 0; i < plan.count; i++)
 		describe_mount(&plan, &plan.mounts[i], words);
 	describe_parent(isolated, isolated->directory, words);
@@ -392,10 +437,14 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 		describe_parent(isolated, mount->alias, words);
 		words_add(words, "--symlink", mount->path, mount->alias, NULL);
 	}
+	for (size_t i = 0; i < HOST_FILES; i++)
+		describe_name_file(&plan, name_files[i], words);
 	for (size_t i = 0; i < plan.count; i++) {
 		if (plan.mounts[i].kind >= MOUNT_FILTERED)
 			words_add(words, "--remount-ro", plan.mounts[i].path, NULL);
 	}
-	words_add(words, "--remount-ro", "/dev", "--remount-ro", "/", NULL);
+	words_add(words, "--remount-ro", "/dev", NULL);
+	if (!image)
+		words_add(words, "--remount-ro", "/", NULL);
 	mem_free(plan.mounts);
 }

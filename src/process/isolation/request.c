@@ -26,11 +26,22 @@ static const struct field {
 	{FIELD(tmp_size), SIZE},
 	{FIELD(read_only), PATHS},
 	{FIELD(writable), PATHS},
-	{FIELD(volumes), PATHS},
 	{FIELD(hidden), PATHS},
 	{FIELD(restricted), FLAG},
 	{FIELD(allowed_read_only), PATHS},
 	{FIELD(allowed_writable), PATHS},
+	{FIELD(volumes), PATHS},
+	{FIELD(image), TEXT},
+	{FIELD(image_directory), FLAG},
+	{FIELD(image_stop_signal), FLAG},
+	{FIELD(image_root), FLAG},
+	{FIELD(allowed_users), PATHS},
+	{FIELD(network), FLAG},
+	{FIELD(forwarded), PATHS},
+	{FIELD(node_address), TEXT},
+	{FIELD(node_dns), TEXT},
+	{FIELD(port_low), SIZE},
+	{FIELD(port_high), SIZE},
 };
 
 #define FIELD_COUNT (sizeof fields / sizeof *fields)
@@ -79,8 +90,11 @@ const char *const *isolation_wrap(const struct isolation_request *request, const
 	size_t count = 0;
 	while (argv[argc] != NULL)
 		argc++;
-	size_t paths = request->read_only.count + request->writable.count + request->hidden.count + request->volumes.count +
-	               request->allowed_read_only.count + request->allowed_writable.count;
+	size_t paths = 0;
+	for (size_t i = 0; i < FIELD_COUNT; i++) {
+		const void *place = (const char *)request + fields[i].offset;
+		paths += fields[i].kind == PATHS ? ((const struct isolation_paths *)place)->count : 0;
+	}
 	const char **words = arena_alloc(arena, (FIELD_COUNT + paths + argc + 3) * sizeof *words);
 	words[count++] = MARK;
 	for (size_t i = 0; i < FIELD_COUNT; i++)

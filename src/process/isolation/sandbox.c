@@ -1,6 +1,6 @@
 /* The monitor: the process that stands for a sandboxed command outside the sandbox.
  *
- * It starts an init process (init.c) in a new sandbox by running bwrap, or in an existing one by joining its
+ * It starts an init process (sandbox_init/) in a new sandbox by running bwrap, or in an existing one by joining its
  * namespaces. bwrap does not pass signals on, and reports death by a signal as an exit code. The monitor and init
  * therefore exchange both over a socket, and the monitor ends exactly as the command did.
  *
@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -28,6 +29,11 @@
 
 #define INIT_DEPTH 2 /* generations below the monitor */
 #define STRAY_MARK "CLUSTERD_DIRECTORY="
+#define REFRESH_MS 1000 /* how often the host's files are compared with their copies */
+
+/* init_program.c */
+extern const char init_program[];
+extern const char init_program_end[];
 
 struct monitor {
 	struct isolated *isolated;
@@ -36,6 +42,7 @@ struct monitor {
 	int channel;
 	int errors[2]; /* a pipe for the messages of bwrap */
 	int signals;
+	int forwarder; /* -1: the sandbox has the network of the host */
 	pid_t child;
 };
 
@@ -75,11 +82,15 @@ static int write_order(const struct isolated *isolated)
 	struct buffer text = BUFFER_EMPTY;
 	struct init_order order = {.uid = account->uid, .gid = account->gid};
 	order.switches = account->switches && isolated->request.beside == 0;
+	order.capabilities = account->capabilities;
+	order.filters = isolated->request.image.size != 0;
+	order.one_user = order.filters && !account->switches;
 	order.group_count = (uint32_t)account->group_count;
 	buffer_append(&text, &order, sizeof order);
 	for (size_t i = 0; i < account->group_count; i++)
 		buffer_append(&text, &account->groups[i], sizeof account->groups[i]);
-	buffer_append(&text, isolated->directory, strlen(isolated->directory) + 1);
+	const char *directory = isolated->start_in != NULL ? isolated->start_in : isolated->directory;
+	buffer_append(&text, directory, strlen(directory) + 1);
 	order.argc = append_strings(&text, isolated->argv);
 	order.envc = append_strings(&text, isolated->env);
 	memcpy(text.data, &order, sizeof order);
@@ -87,6 +98,17 @@ static int write_order(const struct isolated *isolated)
 	if (file < 0 || write(file, text.data, text.size) != (ssize_t)text.size)
 		isolated_fail(isolated, errno, "cannot pass the command to the sandbox");
 	buffer_finish(&text);
+	return file;
+}
+
+/* Init is executed from a sealed file in memory. It is always of this version, and the sandbox cannot change it. */
+static int open_init(const struct isolated *isolated)
+{
+	size_t size = (size_t)(init_program_end - init_program);
+	int file = memfd_create("clusterd-init", MFD_ALLOW_SEALING);
+	if (file < 0 || write(file, init_program, size) != (ssize_t)size ||
+	    fcntl(file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) != 0)
+		isolated_fail(isolated, errno, "cannot create the init of the sandbox");
 	return file;
 }
 
@@ -110,6 +132,35 @@ static void open_descriptors(struct monitor *monitor)
 	}
 }
 
+static void describe_capabilities(uint32_t capabilities, struct words *words)
+{
+	static const char *const names[] = {
+		[CAP_CHOWN] = "CAP_CHOWN",
+		[CAP_DAC_OVERRIDE] = "CAP_DAC_OVERRIDE",
+		[CAP_FOWNER] = "CAP_FOWNER",
+		[CAP_FSETID] = "CAP_FSETID",
+		[CAP_KILL] = "CAP_KILL",
+		[CAP_SETGID] = "CAP_SETGID",
+		[CAP_SETUID] = "CAP_SETUID",
+		[CAP_SETPCAP] = "CAP_SETPCAP",
+		[CAP_NET_BIND_SERVICE] = "CAP_NET_BIND_SERVICE",
+		[CAP_SYS_CHROOT] = "CAP_SYS_CHROOT",
+	};
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		if ((capabilities >> i & 1) != 0)
+			words_add(words, "--cap-add", names[i], NULL);
+	}
+}
+
+static void describe_user_namespace(const struct account *account, struct words *words)
+{
+	char uid[16];
+	char gid[16];
+	snprintf(uid, sizeof uid, "%u", (unsigned)account->uid);
+	snprintf(gid, sizeof gid, "%u", (unsigned)account->gid);
+	words_add(words, "--unshare-user", "--uid", uid, "--gid", gid, NULL);
+}
+
 /* Under root, bwrap needs no user namespace. Init keeps just the capabilities that it needs to switch users. */
 static void describe_sandbox(struct isolated *isolated, struct words *words)
 {
@@ -119,11 +170,10 @@ static void describe_sandbox(struct isolated *isolated, struct words *words)
 	words_add(words, bwrap, "--unshare-pid", "--unshare-ipc", "--as-pid-1", "--die-with-parent", "--new-session",
 	          NULL);
 	words_add(words, "--chdir", "/", "--cap-drop", "ALL", NULL);
-	if (isolated->account.switches)
-		words_add(words, "--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP",
-		          NULL);
-	else
-		words_add(words, "--unshare-user", NULL);
+	uint32_t to_switch = isolated->account.switches ? 1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_SETPCAP : 0;
+	describe_capabilities(isolated->account.capabilities | to_switch, words);
+	if (!isolated->account.switches)
+		describe_user_namespace(&isolated->account, words);
 	mounts_describe(isolated, words);
 	words_add(words, "--", NULL);
 }
@@ -133,6 +183,7 @@ static void join_sandbox(const struct isolated *isolated)
 	struct stat outside;
 	struct stat inside;
 	int namespaces = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC | (isolated->account.switches ? 0 : CLONE_NEWUSER);
+	namespaces |= isolated->request.network ? CLONE_NEWNET : 0;
 	pid_t init = find_descendant(isolated->request.beside, INIT_DEPTH);
 	int handle = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
 	if (handle < 0 || stat(".", &outside) != 0)
@@ -141,11 +192,11 @@ static void join_sandbox(const struct isolated *isolated)
 		isolated_fail(isolated, errno, "cannot enter the task's sandbox");
 	close(handle);
 	/* The process id may have been reused by a process outside this sandbox. */
-	if (access(INIT_PATH, F_OK) != 0 || stat(isolated->directory, &inside) != 0 ||
+	if (access(SANDBOX_MARK, F_OK) != 0 || stat(isolated->directory, &inside) != 0 ||
 	    inside.st_dev != outside.st_dev || inside.st_ino != outside.st_ino)
 		isolated_fail(isolated, 0, "the task has just exited");
 	/* The child of this process is visible to the task before it has executed init. */
-	if (init_drop_privileges(&isolated->account) != 0)
+	if (account_confine(&isolated->account) != 0)
 		isolated_fail(isolated, errno, "cannot drop privileges");
 }
 
@@ -169,7 +220,9 @@ static _Noreturn void execute(const struct monitor *monitor)
 static void start(struct monitor *monitor)
 {
 	struct isolated *isolated = monitor->isolated;
-	char number[16];
+	char number[32];
+	if (isolated->request.network && isolated->request.beside == 0)
+		monitor->forwarder = network_start(isolated);
 	if (isolated->request.beside != 0)
 		join_sandbox(isolated);
 	else
@@ -178,7 +231,9 @@ static void start(struct monitor *monitor)
 	if (getppid() != isolated->parent)
 		_exit(1);
 	open_descriptors(monitor);
-	words_add(&monitor->words, INIT_PATH, INIT_MARK, NULL);
+	int init = open_init(isolated);
+	snprintf(number, sizeof number, "/proc/self/fd/%d", init);
+	words_add(&monitor->words, number, NULL);
 	for (int i = 0; i < INIT_DESCRIPTORS; i++) {
 		snprintf(number, sizeof number, "%d", monitor->theirs[i]);
 		words_add(&monitor->words, number, NULL);
@@ -190,6 +245,7 @@ static void start(struct monitor *monitor)
 		execute(monitor);
 	/* The command's pipes must end when the command closes them. */
 	close_range(0, STDERR_FILENO, 0);
+	close(init);
 	for (int i = 0; i < INIT_DESCRIPTORS; i++)
 		close(monitor->theirs[i]);
 }
@@ -203,13 +259,18 @@ static _Noreturn void report_setup_failure(const struct monitor *monitor)
 	if (read(monitor->errors[0], text, sizeof text - 1) <= 0)
 		isolated_fail(monitor->isolated, 0, "the sandbox was killed during its setup");
 	text[strcspn(text, "\n")] = '\0';
+	const char *restriction = namespaces_restriction();
+	if (restriction != NULL && (strstr(text, "ermission") != NULL || strstr(text, "not permitted") != NULL))
+		isolated_fail(monitor->isolated, 0, "%s (%s)", restriction, text);
 	isolated_fail(monitor->isolated, 0, "%s", text);
 }
 
 static void await_start(const struct monitor *monitor)
 {
 	struct start_report report;
-	if (recv(monitor->channel, &report, sizeof report, 0) != (ssize_t)sizeof report)
+	ssize_t size = recv(monitor->channel, &report, sizeof report, 0);
+	host_files_unlink(monitor->isolated);
+	if (size != (ssize_t)sizeof report)
 		report_setup_failure(monitor);
 	if (report.failure != 0) {
 		waitpid(monitor->child, NULL, 0);
@@ -225,20 +286,28 @@ static bool take_signal(const struct monitor *monitor)
 	siginfo_t child = {0};
 	if (read(monitor->signals, &info, sizeof info) <= 0)
 		return true;
+	int number = (int)info.ssi_signo;
+	if (number == SIGTERM && monitor->isolated->stop_signal != 0)
+		number = monitor->isolated->stop_signal;
 	if (info.ssi_signo != SIGCHLD)
-		send(monitor->channel, &(int){(int)info.ssi_signo}, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
+		send(monitor->channel, &number, sizeof number, MSG_NOSIGNAL | MSG_DONTWAIT);
 	return waitid(P_PID, (id_t)monitor->child, &child, WEXITED | WNOHANG | WNOWAIT) == 0 && child.si_pid == 0;
 }
 
-/* Returns the command's wait status. If bwrap or init was killed, the command counts as killed too. Closing the channel
+/* Returns the command's wait status. If bwrap, init or the forwarder was killed, the command counts as killed too. Closing the channel
  * ends an init that has outlived bwrap, which may not signal a process of another user. */
 static int await_end(const struct monitor *monitor)
 {
 	struct pollfd ready[] = {{.fd = monitor->channel, .events = POLLIN},
-	                         {.fd = monitor->signals, .events = POLLIN}};
+	                         {.fd = monitor->signals, .events = POLLIN},
+	                         {.fd = monitor->forwarder, .events = POLLIN}};
 	int status;
 	while (ready[0].revents == 0) {
-		if (poll(ready, 2, -1) > 0 && ready[1].revents != 0 && !take_signal(monitor))
+		int count = poll(ready, 3, monitor->isolated->host_file_count != 0 ? REFRESH_MS : -1);
+		host_files_refresh(monitor->isolated);
+		if (count > 0 && ready[1].revents != 0 && !take_signal(monitor))
+			break;
+		if (count > 0 && ready[2].revents != 0 && !network_serve(monitor->forwarder))
 			break;
 	}
 	/* If init exits with a signal unread, the first call fails with ECONNRESET although the status is there. */
@@ -251,13 +320,15 @@ static int await_end(const struct monitor *monitor)
 
 void sandbox_run(struct isolated *isolated)
 {
-	struct monitor monitor = {.isolated = isolated};
+	struct monitor monitor = {.isolated = isolated, .forwarder = -1};
 	sigset_t fatal;
 	prctl(PR_SET_NAME, "clusterd-mon");
 	start(&monitor);
 	await_start(&monitor);
 	int status = await_end(&monitor);
 	waitpid(monitor.child, NULL, 0);
+	if (monitor.forwarder >= 0)
+		network_finish(monitor.forwarder);
 	if (WIFSIGNALED(status)) {
 		prctl(PR_SET_DUMPABLE, 0); /* a core dump of the monitor would be misleading */
 		sigemptyset(&fatal);

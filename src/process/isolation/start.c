@@ -66,7 +66,10 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 		isolated_fail(&isolated, 0, "the request is invalid");
 	if (isolated.request.cgroup.size != 0)
 		join_cgroup(isolated.request.cgroup.data);
-	account_find(&isolated);
+	if (isolated.request.image.size != 0)
+		image_apply(&isolated);
+	else
+		account_find(&isolated);
 	account_give_pipes(&isolated);
 	if (isolated.request.beside == 0)
 		account_give_directory(&isolated);

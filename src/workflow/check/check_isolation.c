@@ -37,10 +37,13 @@ struct isolation_settings isolation_settings_copy(const struct isolation_setting
 	copy.user = settings->user.size != 0 ? slice_of(arena_string(arena, settings->user)) : SLICE("");
 	copy.read_only = copy_paths(settings->read_only, settings->read_only_count, arena);
 	copy.writable = copy_paths(settings->writable, settings->writable_count, arena);
+	copy.image.name = slice_of(arena_string(arena, settings->image.name));
+	copy.image.pin = slice_of(arena_string(arena, settings->image.pin));
+	copy.image.secret = slice_of(arena_string(arena, settings->image.secret));
 	return copy;
 }
 
-static struct isolation_settings *isolation_of(const struct setting_context *context)
+struct isolation_settings *settings_isolation(const struct setting_context *context)
 {
 	struct definition *definition = context->definition;
 	return context->rules == job_rules ? &definition->job->isolation : &definition->settings.isolation;
@@ -53,7 +56,7 @@ static void take_user(const struct setting_context *context, const struct syntax
 	if (!setting_text(context, &setting->key, setting->value, expected, &name))
 		return;
 	if (isolation_user_is_valid(name))
-		isolation_of(context)->user = name;
+		settings_isolation(context)->user = name;
 	else
 		setting_refuse(context, &setting->key, setting->value, expected);
 }
@@ -61,7 +64,8 @@ static void take_user(const struct setting_context *context, const struct syntax
 static void take_sandbox(const struct setting_context *context, const struct syntax_setting *setting)
 {
 	if (setting->value->kind == SYNTAX_VALUE_TRUE || setting->value->kind == SYNTAX_VALUE_FALSE)
-		isolation_of(context)->sandbox = setting->value->kind == SYNTAX_VALUE_TRUE ? SANDBOX_ON : SANDBOX_OFF;
+		settings_isolation(context)->sandbox = setting->value->kind == SYNTAX_VALUE_TRUE ? SANDBOX_ON
+		                                                                                 : SANDBOX_OFF;
 	else
 		setting_refuse(context, &setting->key, setting->value, "true or false");
 }
@@ -82,14 +86,14 @@ static void take_paths(const struct setting_context *context, const struct synta
 			               value->kind == SYNTAX_VALUE_LIST ? value->items[i] : value,
 			               "absolute paths such as \"/srv/data\", below / and without `.`, `..` or `//`");
 	}
-	if (*ret_count > 0 && isolation_of(context)->sandbox == SANDBOX_OFF)
+	if (*ret_count > 0 && settings_isolation(context)->sandbox == SANDBOX_OFF)
 		diagnostics_error(context->checker->diagnostics, setting->key.span, "`%.*s` needs `sandbox = true`",
 		                  SLICE_ARGS(setting->key.text));
 }
 
 void setting_isolation(struct setting_context *context, const struct syntax_setting *setting)
 {
-	struct isolation_settings *isolation = isolation_of(context);
+	struct isolation_settings *isolation = settings_isolation(context);
 	if (slice_is(setting->key.text, "user"))
 		take_user(context, setting);
 	else if (slice_is(setting->key.text, "sandbox"))

@@ -157,6 +157,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "type", .apply = apply_type},
 	{"parameters", apply_parameters, false, BATCH, "only dispatched batch jobs take arguments"},
 	{.name = "exec", .apply = apply_exec},
+	{.name = "command", .apply = job_command, .since = FEATURE_IMAGES},
 	{.name = "files", .apply = apply_files},
 	{.name = "program", .apply = job_program},
 	{.name = "env", .apply = apply_env},
@@ -297,7 +298,8 @@ static void check_together(const struct setting_context *context)
 {
 	const struct syntax_setting *within = settings_get(context, "retries_within");
 	struct job_settings *job = context->definition->job;
-	if (settings_get(context, "exec") == NULL && settings_get(context, "workflow") == NULL) {
+	if (settings_get(context, "exec") == NULL && settings_get(context, "workflow") == NULL &&
+	    settings_get(context, "image") == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics,
 		                                                  context->declared->syntax->name.span,
 		                                                  "a job needs `exec`, the command to run");
@@ -317,6 +319,7 @@ static void check_together(const struct setting_context *context)
 	job_check_workflow(context);
 	job_check_overlap(context);
 	job_hash_tasks(context);
+	job_check_image(context);
 }
 
 bool check_job(struct checker *checker, struct declared *declared)

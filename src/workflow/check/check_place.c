@@ -217,7 +217,12 @@ static void add_port(const struct setting_context *context, struct span span, st
 static void take_fixed_port(const struct setting_context *context, const struct syntax_entry *entry)
 {
 	long long number = 0;
-	if (entry->value->kind == SYNTAX_VALUE_NUMBER && json_integer(entry->value->text, 0, 65535, &number) == 0)
+	uint32_t fixed = 0;
+	if (entry->value->kind == SYNTAX_VALUE_OBJECT) {
+		check_needs_version(context->checker, FEATURE_IMAGES, entry->value->span, "a port with `to`");
+		job_forwarded_port(context, entry->value, &fixed);
+		add_port(context, entry->key.span, entry->key.text, fixed);
+	} else if (entry->value->kind == SYNTAX_VALUE_NUMBER && json_integer(entry->value->text, 0, 65535, &number) == 0)
 		add_port(context, entry->key.span, entry->key.text, (uint32_t)number);
 	else
 		diagnostics_error(context->checker->diagnostics, entry->value->span,

@@ -402,6 +402,7 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 			settings_apply(&context, i);
 	settings_order_backoff(&context, settings_of(&context)->backoff, &settings_of(&context)->backoff_max);
 	settings_check_pool_env(&context);
+	process_check_image(&context);
 	process_check_isolation(&context);
 	process_check_secrets(&context);
 	give_warnings(&context);

@@ -95,7 +95,7 @@ void job_on_lost(struct setting_context *context, const struct syntax_setting *s
 		context->definition->job->fail_lost = index == 1;
 }
 
-static void avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag)
+void job_avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag)
 {
 	if (job->on_count > 0 && slice_is(job->on[job->on_count - 1].text, tag))
 		return;
@@ -108,12 +108,12 @@ static void avoid_tag(const struct setting_context *context, struct job_settings
 
 void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
 {
-	avoid_tag(context, job, JOB_TAG_NO_FENCING);
+	job_avoid_tag(context, job, JOB_TAG_NO_FENCING);
 }
 
 void job_avoid_nodes_before_0_3(const struct setting_context *context)
 {
-	avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_3);
+	job_avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_3);
 }
 
 /* After job_on and job_lost_after. */

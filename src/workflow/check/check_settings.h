@@ -90,9 +90,22 @@ void settings_check_pool_env(const struct setting_context *context);
 /* check_isolation.c */
 /* Rows of both tables. `sandbox` comes before the paths, and in a job all of them come after `on`. */
 #define ISOLATION_RULE(key) {.name = (key), .apply = setting_isolation, .since = FEATURE_ISOLATION}
-#define ISOLATION_RULES ISOLATION_RULE("user"), ISOLATION_RULE("sandbox"), ISOLATION_RULE("read_only"), ISOLATION_RULE("writable")
+#define ISOLATION_RULES \
+	ISOLATION_RULE("user"), ISOLATION_RULE("sandbox"), ISOLATION_RULE("read_only"), ISOLATION_RULE("writable"), \
+		{.name = "image", .apply = setting_image, .since = FEATURE_IMAGES}, \
+		{.name = "image_secret", .apply = setting_image_secret, .since = FEATURE_IMAGES}
+struct isolation_settings *settings_isolation(const struct setting_context *context); /* of the process or job */
 void setting_isolation(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_isolation(const struct setting_context *context); /* after all settings */
+
+/* check_image.c */
+void setting_image(struct setting_context *context, const struct syntax_setting *setting);
+void setting_image_secret(struct setting_context *context, const struct syntax_setting *setting);
+void job_command(struct setting_context *context, const struct syntax_setting *setting);
+/* Takes `{to: N}` for the port that is added next. `ret_number` is its number on the node, if it has a fixed one. */
+void job_forwarded_port(const struct setting_context *context, const struct syntax_value *value, uint32_t *ret_number);
+void process_check_image(const struct setting_context *context); /* after all settings */
+void job_check_image(const struct setting_context *context);     /* after job_hash_tasks */
 
 /* check_secrets.c */
 void process_secrets(struct setting_context *context, const struct syntax_setting *setting);
@@ -148,6 +161,7 @@ void job_fence(struct setting_context *context, const struct syntax_setting *set
 void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job);
 /* The same for a setting of version 4. */
 void job_avoid_nodes_before_0_3(const struct setting_context *context);
+void job_avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag);
 
 /* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
 void job_volumes(struct setting_context *context, const struct syntax_setting *setting);

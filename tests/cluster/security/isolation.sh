@@ -292,6 +292,11 @@ ln -s "$(command -v sh)" tools/
 [ ${#as_daemon[@]} = 0 ] || as_daemon[0]=$(command -v setpriv)
 node_path=$work/tools start_node
 has "a step needs bwrap" "$(step "writable = \"$work/out\"" ": >$work/out/ran")" "install the package bubblewrap"
+has "the node is tagged for the scheduler" "$(value 'SELECT tags FROM node')" clusterd.no-sandbox
+stop_node
+ln -s "$(command -v bwrap)" tools/
+node_path=$work/tools start_node
+rm tools/bwrap
 printf '#!/bin/sh\necho "bwrap: No permissions to create new namespace" >&2\nexit 1\n' >tools/bwrap
 chmod +x tools/bwrap
 has "a task reports why bwrap failed" "$(task "writable = \"$work/out\"" ": >$work/out/ran")" \

@@ -17,6 +17,7 @@
 #define CONTENT_MAX (3u << 20) /* of the attachments together: they travel in one frame; more is uploaded */
 #define ATTACHMENTS_MAX 5000u
 #define INLINE_MEMBERS_MAX 64u /* files found in directories that travel in the frame */
+#define REGISTRY_TIMEOUT_MS 120000 /* the leader asks registries for digests, and says so if one does not answer */
 #define PATH_SIZE_MAX 1024u
 
 /* Everything that is sent, with the memory that it lives in. */
@@ -57,7 +58,8 @@ static int take_content(struct parcel *parcel, const char *path, const struct st
 	struct file_id file;
 	char hash[FILE_HASH_SIZE + 24];
 	int code;
-	if ((uint64_t)status->st_size > CONTENT_MAX - parcel->content_size || (is_member && parcel->members > INLINE_MEMBERS_MAX)) {
+	if (image_archive_path(slice_of(attachment->path)).data != NULL || /* only a stored file can be deleted again */
+	    (uint64_t)status->st_size > CONTENT_MAX - parcel->content_size || (is_member && parcel->members > INLINE_MEMBERS_MAX)) {
 		code = upload_file(context, path, parcel->message.check_only || parcel->message.plan, &file);
 		if (code != 0)
 			return code;
@@ -143,14 +145,20 @@ static int add_attachment(struct parcel *parcel, const char *name)
 	struct stat status = {0};
 	char *path = NULL;
 	size_t before = parcel->members;
+	const char *archive = image_archive_path(slice_of(name)).data;
+	const char *file = archive != NULL ? archive : name;
 	assert(parcel->message.n_files > 0);
 	for (size_t i = 0; i < parcel->message.n_files; i++) {
 		const char *source = parcel->message.files[i]->path;
 		const char *slash = strrchr(source, '/');
 		mem_free(path);
-		path = slash != NULL ? mem_format("%.*s/%s", (int)(slash - source), source, name) : mem_string(name);
+		path = slash != NULL ? mem_format("%.*s/%s", (int)(slash - source), source, file) : mem_string(file);
 		if (stat(path, &status) == 0)
 			break;
+	}
+	if (archive != NULL && S_ISDIR(status.st_mode)) {
+		mem_free(path);
+		return error_set(&parcel->context->error, ERR_INVALID, "the image %s is a directory, not a tar file", name);
 	}
 	int code = add_entry(parcel, name, path, false);
 	if (S_ISDIR(status.st_mode) && code == 0 && parcel->members == before) {
@@ -185,6 +193,15 @@ static int add_attachments(struct parcel *parcel, struct error *error)
 	return code;
 }
 
+static bool may_name_images(const struct parcel *parcel)
+{
+	for (size_t i = 0; i < parcel->message.n_files; i++) {
+		if (memmem(parcel->sources[i].text.data, parcel->sources[i].text.size, "image", strlen("image")) != NULL)
+			return true;
+	}
+	return false;
+}
+
 static int send_parcel(struct context *context, struct parcel *parcel, struct buffer *ret_json)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -193,6 +210,8 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 	request.register_ = &parcel->message;
 	if (parcel->uploaded && !context->timeout_given) /* the files are copied to other servers first */
 		client_set_timeout(context->client, MSEC_NEVER);
+	else if (!context->timeout_given && may_name_images(parcel))
+		client_set_timeout(context->client, REGISTRY_TIMEOUT_MS);
 	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)

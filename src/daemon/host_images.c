@@ -1,0 +1,79 @@
+/* Connects the node with its images (executor/images), and tags a node that cannot run sandboxes or images. */
+#include "daemon/host_internal.h"
+
+#include "base/json.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+static void on_report(void *context, struct slice pin, enum image_state state, const char *text)
+{
+	node_image_report(((struct host *)context)->node, pin, state, text);
+}
+
+static void on_resolved(void *context, uint64_t token, const char *digest, const struct error *failure)
+{
+	node_image_resolved(((struct host *)context)->node, token, digest, failure);
+}
+
+void host_open_images(struct host *host)
+{
+	char *root = realpath(host->config->data_dir, NULL);
+	char *directory = mem_format("%s/images", root != NULL ? root : host->config->data_dir);
+	const struct images_options options = {
+		.directory = directory,
+		.store = {host_transfer, host},
+		.kept = host->config->image_kept,
+		.timeout = host->config->image_timeout,
+		.report = on_report,
+		.resolved = on_resolved,
+		.context = host,
+	};
+	host->isolation.images = images_create(host->loop, &options);
+	mem_free(directory);
+	free(root);
+}
+
+void host_resolve_image(void *context, uint64_t token, struct slice name, struct slice secrets)
+{
+	struct host *host = context;
+	struct secret_values *values = NULL;
+	/* The node has checked that it can decrypt them. Without them, the registry's refusal is reported. */
+	secret_values_open(network_secret(host->network), secrets, &values, &(struct error){0});
+	images_resolve(host->isolation.images, token, name, values);
+	secret_values_release(values);
+}
+
+void host_pull_image(void *context, const struct image_settings *image, struct slice secrets)
+{
+	struct host *host = context;
+	struct secret_values *values = NULL;
+	if (secret_values_open(network_secret(host->network), secrets, &values, &(struct error){0}) == 0)
+		images_prepare(host->isolation.images, image, values);
+	else
+		node_image_report(host->node, image->pin, IMAGE_FAILED, "cannot decrypt the secret in `image_secret`");
+	secret_values_release(values);
+}
+
+static void add_tag(struct buffer *tags, const char *name, const char *what, const char *obstacle)
+{
+	struct slice value;
+	if (obstacle == NULL || json_member(buffer_slice(tags), slice_of(name), &value))
+		return;
+	log_write(LOG_INFO, "node", "this node cannot run %s: %s", what, obstacle);
+	tags->size--;
+	buffer_format(tags, "%s\"%s\":\"1\"}", tags->size > 1 ? "," : "", name);
+}
+
+const char *host_tags(struct host *host)
+{
+	struct buffer tags = BUFFER_EMPTY;
+	const char *images = isolation_image_obstacle();
+	buffer_append_string(&tags, host->config->tags);
+	add_tag(&tags, TAG_NO_SANDBOX, "sandboxes", images != NULL ? isolation_sandbox_obstacle() : NULL);
+	add_tag(&tags, TAG_NO_IMAGES, "images", images);
+	const char *kept = arena_string(&host->isolation_arena, buffer_slice(&tags));
+	buffer_finish(&tags);
+	return kept;
+}

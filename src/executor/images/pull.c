@@ -1,0 +1,453 @@
+/* The child process that pulls an image with skopeo and unpacks it with umoci, or looks up its digest. It runs under a
+ * shim, so it and these programs end with the daemon. It watches them for a registry that stalls and for a disk that
+ * fills up. See internal.h for its arguments. Every failure ends the process. */
+#include "executor/images/internal.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "wire/crypto/digest.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <spawn.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/utsname.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LAYOUT "layout"
+#define BLOBS LAYOUT "/blobs/sha256"
+#define UNPACKED "image"
+#define POLL_MS 20
+#define PROGRESS_MS 1000
+#define RESERVE_MAX (UINT64_C(512) << 20) /* left free for the node; a tenth of a smaller disk */
+#define OUTPUT_MAX (4 << 20)
+#define MIB 1048576.0
+
+enum phase { ASKING, DOWNLOADING, WORKING };
+
+static msec timeout;
+static char here[PATH_MAX]; /* the working directory */
+
+static _Noreturn void __attribute__((format(printf, 2, 3))) fail(int code, const char *format, ...)
+{
+	va_list args;
+	va_start(args, format);
+	vfprintf(stderr, format, args);
+	va_end(args);
+	_exit(code);
+}
+
+static msec now(void)
+{
+	struct timespec time;
+	clock_gettime(CLOCK_MONOTONIC, &time);
+	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
+}
+
+static int memory_file(void)
+{
+	int file = memfd_create("pull", 0);
+	if (file < 0)
+		fail(PULL_FAILED, "cannot create a descriptor: %s", strerror(errno));
+	return file;
+}
+
+static struct slice content_of(int file)
+{
+	static char text[OUTPUT_MAX + 1];
+	ssize_t size = pread(file, text, OUTPUT_MAX, 0);
+	text[size > 0 ? size : 0] = '\0';
+	return (struct slice){text, size > 0 ? (size_t)size : 0};
+}
+
+/* ---- Running a program ---- */
+
+static uint64_t bytes_in(const char *directory)
+{
+	struct stat status;
+	uint64_t bytes = 0;
+	DIR *listing = opendir(directory);
+	for (const struct dirent *entry; listing != NULL && (entry = readdir(listing)) != NULL;) {
+		if (fstatat(dirfd(listing), entry->d_name, &status, 0) == 0 && S_ISREG(status.st_mode))
+			bytes += (uint64_t)status.st_size;
+	}
+	if (listing != NULL)
+		closedir(listing);
+	return bytes;
+}
+
+static void check_space(void)
+{
+	struct statvfs disk;
+	if (statvfs(".", &disk) != 0)
+		return;
+	uint64_t reserve = disk.f_blocks / 10 * disk.f_frsize;
+	reserve = reserve < RESERVE_MAX ? reserve : RESERVE_MAX;
+	if (disk.f_bavail * disk.f_frsize < reserve)
+		fail(PULL_NO_SPACE, "it does not fit on the node's disk, where %.0f MiB must stay free",
+		     (double)reserve / MIB);
+}
+
+static int await(pid_t pid, enum phase phase, const char *doing)
+{
+	msec moved = now();
+	msec told = 0;
+	uint64_t bytes = 0;
+	int status;
+	while (waitpid(pid, &status, WNOHANG) != pid) {
+		uint64_t more = phase == DOWNLOADING ? bytes_in(LAYOUT) + bytes_in(BLOBS) : 0;
+		moved = more != bytes ? now() : moved;
+		bytes = more;
+		if (phase != WORKING && now() - moved > timeout)
+			fail(PULL_TIMED_OUT,
+			     "the registry has sent nothing for %g s; see the node option image-timeout",
+			     (double)timeout / 1000);
+		if (phase != ASKING)
+			check_space();
+		if (phase != ASKING && now() - told >= PROGRESS_MS) {
+			told = now();
+			if (phase == DOWNLOADING)
+				dprintf(STDOUT_FILENO, "%.1f MiB downloaded\n", (double)bytes / MIB);
+			else
+				dprintf(STDOUT_FILENO, "%s\n", doing);
+		}
+		usleep(POLL_MS * 1000);
+	}
+	return status;
+}
+
+/* Both programs end with a line that has the cause last, after the steps that led to it. */
+static _Noreturn void report_failure(const char *program, int status, int complaints)
+{
+	struct slice text = content_of(complaints);
+	if (strstr(text.data, "o space left") != NULL)
+		fail(PULL_NO_SPACE, "it does not fit on the node's disk");
+	const char *message = strstr(text.data, "level=fatal msg=\"");
+	message = message != NULL ? message + strlen("level=fatal msg=\"") : text.data;
+	size_t size = strlen(message);
+	while (size > 0 && strchr("\"\n ", message[size - 1]) != NULL)
+		size--;
+	if (size == 0)
+		fail(PULL_FAILED, "%s %s", program, WIFSIGNALED(status) ? "was killed" : "failed");
+	const char *start = message;
+	for (const char *next; size - (size_t)(start - message) > 150 && (next = strstr(start, ": ")) != NULL;)
+		start = next + 2;
+	bool denied = strstr(message, "unauthorized") != NULL || strstr(message, "denied") != NULL;
+	fail(PULL_FAILED, "%s: %.*s%s", program, (int)(size - (size_t)(start - message)), start,
+	     denied && strcmp(program, "skopeo") == 0 ? "; check the name and `image_secret`" : "");
+}
+
+/* Returns a file in memory with its output. */
+static int run(const char *const *argv, enum phase phase, const char *doing)
+{
+	posix_spawn_file_actions_t actions;
+	int output = memory_file();
+	int complaints = memory_file();
+	pid_t pid;
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+	posix_spawn_file_actions_adddup2(&actions, complaints, STDERR_FILENO);
+	int failure = posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	if (failure != 0)
+		fail(PULL_FAILED, "cannot execute %s: %s; install the package %s on the node", argv[0],
+		     strerror(failure), argv[0]);
+	int status = await(pid, phase, doing);
+	if (status != 0)
+		report_failure(argv[0], status, complaints);
+	close(complaints);
+	return output;
+}
+
+/* ---- The registry ---- */
+
+/* The part before the first slash, if it looks like a host. Otherwise skopeo chooses its default registry. */
+static struct slice registry_of(const char *name)
+{
+	struct slice host = {name, strcspn(name, "/")};
+	bool named = name[host.size] == '/' && (strcspn(name, ".:") < host.size || slice_is(host, "localhost"));
+	return named ? host : SLICE("");
+}
+
+/* As with Docker, a registry on this machine need not use TLS. */
+static bool is_local(const char *name)
+{
+	struct slice host = registry_of(name);
+	size_t size = strcspn(name, ":/");
+	return host.size != 0 && (slice_is((struct slice){name, size}, "localhost") || strncmp(name, "[::1]", 5) == 0 ||
+	                          (strncmp(name, "127.", 4) == 0 && strspn(name, "0123456789.") == size));
+}
+
+/* `digest` may be NULL. skopeo takes a tag or a digest, but not both. */
+static char *reference_of(const char *name, const char *digest)
+{
+	size_t size = strcspn(name, "@");
+	digest = digest != NULL ? digest : name[size] == '@' ? name + size + 1 : NULL;
+	if (digest == NULL)
+		return mem_format("docker://%s", name);
+	const char *last = memrchr(name, '/', size);
+	last = last != NULL ? last : name;
+	return mem_format("docker://%.*s@%s", (int)(last - name) + (int)strcspn(last, ":@"), name, digest);
+}
+
+static void append_base64(struct buffer *out, const char *text)
+{
+	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+	for (size_t at = 0, size = strlen(text); at < size; at += 3) {
+		uint32_t bits = 0;
+		for (size_t i = 0; i < 3; i++)
+			bits = bits << 8 | (at + i < size ? (unsigned char)text[at + i] : 0U);
+		for (size_t i = 0; i < 4; i++)
+			buffer_append(out, at + i <= size ? &digits[bits >> (18 - 6 * i) & 63] : "=", 1);
+	}
+}
+
+/* The credentials are in a file in memory, because anybody can read a command line. Returns skopeo's option. */
+static char *credentials_for(const char *name)
+{
+	struct buffer text = BUFFER_EMPTY;
+	const char *secret = getenv(IMAGE_SECRET_VARIABLE);
+	struct slice host = registry_of(name);
+	if (secret != NULL && strchr(secret, ':') == NULL)
+		fail(PULL_FAILED, "the secret in `image_secret` must have the form USER:PASSWORD");
+	if (secret != NULL && host.size == 0)
+		fail(PULL_FAILED, "with `image_secret`, the name must start with the host of its registry");
+	buffer_append_string(&text, "{\"auths\":{");
+	if (secret != NULL) {
+		buffer_format(&text, "\"%.*s\":{\"auth\":\"", SLICE_ARGS(host));
+		append_base64(&text, secret);
+		buffer_append_string(&text, "\"}");
+	}
+	int file = memory_file();
+	dprintf(file, "%s}}", buffer_string(&text));
+	buffer_finish(&text);
+	unsetenv(IMAGE_SECRET_VARIABLE);
+	return mem_format("--authfile=/proc/self/fd/%d", file);
+}
+
+/* The digest of an index covers the images of all platforms. */
+static void resolve(const char *name)
+{
+	const char *const argv[] = {"skopeo",
+	                            "inspect",
+	                            "--raw",
+	                            credentials_for(name),
+	                            is_local(name) ? "--tls-verify=false" : "--raw",
+	                            reference_of(name, NULL),
+	                            NULL};
+	char hex[DIGEST_SIZE];
+	struct digest *digest = digest_create();
+	digest_add(digest, content_of(run(argv, ASKING, NULL)));
+	digest_end(digest, hex);
+	const char *at = strchr(name, '@');
+	if (at != NULL && strcmp(at + 1 + strlen(IMAGE_DIGEST_PREFIX), hex) != 0)
+		fail(PULL_FAILED, "the registry sent a manifest with another digest, " IMAGE_DIGEST_PREFIX "%s", hex);
+	dprintf(STDOUT_FILENO, IMAGE_DIGEST_PREFIX "%s\n", hex);
+}
+
+/* skopeo's own extraction fails unless it may change owners. Returns skopeo's name for the image. */
+static const char *open_oci_archive(void)
+{
+	char directory[] = "archive";
+	const char *const argv[] = {"tar", "-xf",     PULL_ARCHIVE, "--no-same-owner", "--no-same-permissions",
+	                            "-C",  directory, NULL};
+	mkdir(directory, 0700);
+	close(run(argv, WORKING, "reading the archive"));
+	unlink(PULL_ARCHIVE);
+	FTS *walk = fts_open((char *const[]){directory, NULL}, FTS_PHYSICAL, NULL);
+	for (const FTSENT *entry; walk != NULL && (entry = fts_read(walk)) != NULL;) {
+		if (entry->fts_info != FTS_F && entry->fts_info != FTS_D && entry->fts_info != FTS_DP)
+			fail(PULL_FAILED, "it is not an OCI archive, which contains only files and directories");
+	}
+	if (walk == NULL || fts_close(walk) != 0 || access("archive/index.json", F_OK) != 0)
+		fail(PULL_FAILED, "it is not an OCI archive, which has an index.json; try docker-archive:");
+	return "oci:archive";
+}
+
+/* umoci needs layers that are compressed with gzip. Those that already are stay as they are. */
+static void download(const char *name, const char *pin)
+{
+	bool archive = image_archive_path(slice_of(name)).data != NULL;
+	const char *source = !archive         ? reference_of(name, pin)
+	                     : name[0] == 'o' ? open_oci_archive()
+	                                      : "docker-archive:" PULL_ARCHIVE;
+	const char *const argv[] = {"skopeo",
+	                            "--tmpdir",
+	                            here,
+	                            "copy",
+	                            "--remove-signatures",
+	                            "--dest-compress-format=gzip",
+	                            "--dest-compress-level=1",
+	                            credentials_for(name),
+	                            !archive && is_local(name) ? "--src-tls-verify=false" : "--quiet",
+	                            source,
+	                            "oci:" LAYOUT ":image",
+	                            NULL};
+	close(run(argv, archive ? WORKING : DOWNLOADING, "reading the archive"));
+	unlink(PULL_ARCHIVE);
+}
+
+/* ---- Unpacking ---- */
+
+static const char *own_architecture(void)
+{
+	static const char *const names[][2] = {{"x86_64", "amd64"},
+	                                       {"aarch64", "arm64"},
+	                                       {"armv", "arm"},
+	                                       {"i686", "386"},
+	                                       {"loongarch64", "loong64"}};
+	static struct utsname system;
+	uname(&system);
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		if (strncmp(system.machine, names[i][0], strlen(names[i][0])) == 0)
+			return names[i][1];
+	}
+	return system.machine;
+}
+
+static struct slice member_text(struct slice object, const char *name)
+{
+	struct slice value;
+	bool found = json_member(object, slice_of(name), &value) && json_kind(value) == JSON_STRING;
+	return found ? (struct slice){value.data + 1, value.size - 2} : SLICE("unknown");
+}
+
+static void save_configuration(void)
+{
+	const char *const argv[] = {"skopeo", "inspect", "--config", "oci:" LAYOUT ":image", NULL};
+	struct slice config = json_trim(content_of(run(argv, WORKING, "checking")));
+	if (json_check(config, NULL) != 0 || json_kind(config) != JSON_OBJECT)
+		fail(PULL_FAILED, "its configuration is not a JSON object");
+	struct slice system = member_text(config, "os");
+	struct slice architecture = member_text(config, "architecture");
+	if (!slice_is(system, "linux") || !slice_is(architecture, own_architecture()))
+		fail(PULL_FAILED, "it is for the platform %.*s/%.*s, but this node is linux/%s", SLICE_ARGS(system),
+		     SLICE_ARGS(architecture), own_architecture());
+	int file = mkdir(UNPACKED, 0700) == 0 ? open(UNPACKED "/config.json", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)
+	                                      : -1;
+	if (file < 0 || write(file, config.data, config.size) != (ssize_t)config.size)
+		fail(PULL_NO_SPACE, "cannot write its configuration: %s", strerror(errno));
+	close(file);
+}
+
+static bool leaves_root(char *path)
+{
+	int depth = 0;
+	for (const char *part = strsep(&path, "/\n"); part != NULL && depth >= 0; part = strsep(&path, "/\n"))
+		depth += strcmp(part, "..") == 0 ? -1 : part[0] != '\0' && strcmp(part, ".") != 0;
+	return depth < 0;
+}
+
+/* umoci would keep such a file inside the root, but an image that has one is broken or hostile. */
+static void check_layer(struct slice digest)
+{
+	char *path = mem_format(BLOBS "/%.*s", IMAGE_HASH_DIGITS, digest.data + strlen(IMAGE_DIGEST_PREFIX));
+	const char *const argv[] = {"tar", "-tPf", path, NULL};
+	char *line = NULL;
+	size_t capacity = 0;
+	FILE *names = fdopen(run(argv, WORKING, "checking"), "r");
+	if (names == NULL || fseek(names, 0, SEEK_SET) != 0)
+		fail(PULL_FAILED, "cannot list a layer: %s", strerror(errno));
+	while (getline(&line, &capacity, names) > 0) {
+		char shown[100];
+		snprintf(shown, sizeof shown, "%.*s", (int)strcspn(line, "\n"), line);
+		if (leaves_root(line))
+			fail(PULL_FAILED, "a layer has the path %s, which is outside its root", shown);
+	}
+	free(line);
+	fclose(names);
+	mem_free(path);
+}
+
+static void check_layers(void)
+{
+	const char *const argv[] = {"skopeo", "inspect", "--raw", "oci:" LAYOUT ":image", NULL};
+	char *text = mem_string(content_of(run(argv, WORKING, "checking")).data);
+	struct slice manifest = json_trim(slice_of(text));
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice layer;
+	if (json_check(manifest, NULL) != 0 || json_kind(manifest) != JSON_OBJECT ||
+	    !json_member(manifest, SLICE("layers"), &layer) || json_kind(layer) != JSON_ARRAY)
+		fail(PULL_FAILED, "its manifest lists no layers");
+	for (json_iterate(&iterator, layer); json_next(&iterator, &key, &layer);) {
+		const struct image_settings blob = {
+			.pin = json_kind(layer) == JSON_OBJECT ? member_text(layer, "digest") : SLICE("")};
+		if (image_hash(&blob).size == 0)
+			fail(PULL_FAILED, "a layer has no SHA-256 digest");
+		check_layer(blob.pin);
+	}
+	mem_free(text);
+}
+
+/* A device file would give access to the host's device. The sandbox mounts the host's resolv.conf and hosts, for which
+ * links are in the way. */
+static void remove_obstacles(void)
+{
+	char root[] = UNPACKED "/rootfs";
+	FTS *walk = fts_open((char *const[]){root, NULL}, FTS_PHYSICAL, NULL);
+	if (walk == NULL)
+		fail(PULL_FAILED, "cannot read its files: %s", strerror(errno));
+	for (const FTSENT *entry; (entry = fts_read(walk)) != NULL;) {
+		const char *path = entry->fts_path + strlen(root);
+		bool device = entry->fts_info == FTS_DEFAULT && !S_ISFIFO(entry->fts_statp->st_mode);
+		bool link = entry->fts_info == FTS_SL &&
+		            (strcmp(path, "/etc/resolv.conf") == 0 || strcmp(path, "/etc/hosts") == 0);
+		bool unread = geteuid() == 0 &&
+		              (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR || entry->fts_info == FTS_NS);
+		if (unread || ((device || link) && unlink(entry->fts_accpath) != 0))
+			fail(PULL_FAILED, "cannot check or remove its file %.100s", path);
+	}
+	fts_close(walk);
+}
+
+static void unpack(const char *target)
+{
+	const char *const argv[] = {"umoci",
+	                            "raw",
+	                            "unpack",
+	                            geteuid() != 0 ? "--rootless" : "--rootless=false",
+	                            "--image=" LAYOUT ":image",
+	                            UNPACKED "/rootfs",
+	                            NULL};
+	close(run(argv, WORKING, "unpacking"));
+	check_space();
+	remove_obstacles();
+	int directory = open(UNPACKED, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (directory < 0 || futimens(directory, NULL) != 0 || syncfs(directory) != 0 || rename(UNPACKED, target) != 0)
+		fail(PULL_FAILED, "cannot store it: %s", strerror(errno));
+}
+
+void images_pull_main(int argc, char **argv)
+{
+	if ((argc != PULL_PIN && argc != PULL_ARGUMENTS) || strcmp(argv[1], PULL_MARK) != 0)
+		return;
+	prctl(PR_SET_NAME, "clusterd-pull");
+	umask(022);
+	if (getcwd(here, sizeof here) == NULL)
+		fail(PULL_FAILED, "cannot find the working directory: %s", strerror(errno));
+	setenv("XDG_DATA_HOME", here, 1); /* for skopeo's cache */
+	setenv("LC_ALL", "C", 1);
+	timeout = strtoll(argv[PULL_TIMEOUT], NULL, 10);
+	if (argc == PULL_PIN) {
+		resolve(argv[PULL_NAME]);
+		_exit(0);
+	}
+	download(argv[PULL_NAME], argv[PULL_PIN]);
+	save_configuration();
+	check_layers();
+	unpack(argv[PULL_TARGET]);
+	_exit(0);
+}

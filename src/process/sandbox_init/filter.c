@@ -1,0 +1,145 @@
+/* See filter.h. Most of the refused calls also need a capability that the command lacks. The others expose parts of
+ * the kernel that services do not need and that have often been exploited. */
+#include "process/sandbox_init/filter.h"
+
+#include <elf.h>
+#include <errno.h>
+#include <link.h>
+#include <linux/audit.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sched.h>
+#include <stddef.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+#define STEPS_MAX 160
+#define X32_CALLS 0x40000000U
+#define LITTLE (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__)
+#define FIRST_ARGUMENT (offsetof(struct seccomp_data, args) + (LITTLE ? 0 : 4)) /* its lower half */
+#define NAMESPACES \
+	(CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET)
+
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker defines it */
+extern const ElfW(Ehdr) __ehdr_start;
+
+/* clang-format off */
+static const unsigned refused[] = {
+	SYS_mount, SYS_umount2, SYS_pivot_root, SYS_open_tree, SYS_move_mount, SYS_fsopen, SYS_fsconfig, SYS_fsmount,
+	SYS_fspick, SYS_mount_setattr, SYS_setns, SYS_open_by_handle_at, SYS_swapon, SYS_swapoff, SYS_quotactl,
+	SYS_init_module, SYS_finit_module, SYS_delete_module, SYS_kexec_load, SYS_reboot, SYS_acct, SYS_syslog,
+	SYS_settimeofday, SYS_clock_settime, SYS_sethostname, SYS_setdomainname, SYS_vhangup, SYS_fanotify_init,
+	SYS_add_key, SYS_request_key, SYS_keyctl, SYS_bpf, SYS_perf_event_open, SYS_userfaultfd, SYS_kcmp,
+	SYS_pidfd_getfd, SYS_migrate_pages, SYS_move_pages, SYS_io_uring_setup, SYS_io_uring_enter,
+	SYS_io_uring_register,
+#ifdef __x86_64__
+	SYS_iopl, SYS_ioperm, SYS_kexec_file_load, SYS_uselib,
+#endif
+};
+
+/* With the arguments that are ids. For setgroups, a count other than 0 stands for another group. */
+static const struct change {
+	unsigned call;
+	int first;
+	int count;
+} changes[] = {
+	{SYS_setuid, 0, 1}, {SYS_setgid, 0, 1}, {SYS_setreuid, 0, 2}, {SYS_setregid, 0, 2}, {SYS_setresuid, 0, 3},
+	{SYS_setresgid, 0, 3}, {SYS_setgroups, 0, 1}, {SYS_fchown, 1, 2}, {SYS_fchownat, 2, 2},
+#ifdef SYS_chown
+	{SYS_chown, 1, 2}, {SYS_lchown, 1, 2},
+#endif
+};
+/* clang-format on */
+
+struct program {
+	struct sock_filter steps[STEPS_MAX];
+	unsigned short count;
+};
+
+_Static_assert(2 * COUNT(refused) + 32 <= STEPS_MAX, "the filter must fit");
+
+static void load(struct program *program, unsigned offset)
+{
+	program->steps[program->count++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offset);
+}
+
+static void give(struct program *program, unsigned action)
+{
+	program->steps[program->count++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, action);
+}
+
+static void jump(struct program *program, unsigned short test, unsigned value, unsigned char yes, unsigned char no)
+{
+	program->steps[program->count++] = (struct sock_filter)BPF_JUMP(BPF_JMP | test | BPF_K, value, yes, no);
+}
+
+static void give_if(struct program *program, unsigned short test, unsigned value, unsigned action)
+{
+	jump(program, test, value, 0, 1);
+	give(program, action);
+}
+
+static void refuse_argument(struct program *program, unsigned call, unsigned short test, unsigned value)
+{
+	jump(program, BPF_JEQ, call, 0, 4);
+	load(program, FIRST_ARGUMENT);
+	give_if(program, test, value, SECCOMP_RET_ERRNO | EPERM);
+	give(program, SECCOMP_RET_ALLOW);
+}
+
+static int install(struct program *program, unsigned flags)
+{
+	give(program, SECCOMP_RET_ALLOW);
+	const struct sock_fprog whole = {program->count, program->steps};
+	return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_SPEC_ALLOW, &whole);
+}
+
+int filter_install(void)
+{
+	struct program program = {.count = 0};
+	unsigned own = __ehdr_start.e_machine | (sizeof(long) == 8 ? __AUDIT_ARCH_64BIT : 0) |
+	               (LITTLE ? __AUDIT_ARCH_LE : 0);
+	/* Calls have other numbers in the other instruction sets that a machine can run. */
+	load(&program, offsetof(struct seccomp_data, arch));
+	jump(&program, BPF_JEQ, own, 1, 0);
+	give(&program, SECCOMP_RET_KILL_PROCESS);
+	load(&program, offsetof(struct seccomp_data, nr));
+	give_if(&program, BPF_JGE, X32_CALLS, SECCOMP_RET_ERRNO | ENOSYS);
+	for (size_t i = 0; i < COUNT(refused); i++)
+		give_if(&program, BPF_JEQ, refused[i], SECCOMP_RET_ERRNO | EPERM);
+	/* A filter cannot read the flags of clone3. C libraries fall back to clone. */
+	give_if(&program, BPF_JEQ, SYS_clone3, SECCOMP_RET_ERRNO | ENOSYS);
+	refuse_argument(&program, SYS_clone, BPF_JSET, NAMESPACES);
+	refuse_argument(&program, SYS_unshare, BPF_JSET, NAMESPACES);
+	refuse_argument(&program, SYS_socket, BPF_JEQ, AF_VSOCK);
+	return install(&program, 0);
+}
+
+int filter_watch_users(void)
+{
+	struct program program = {.count = 0};
+	load(&program, offsetof(struct seccomp_data, nr));
+	for (size_t i = 0; i < COUNT(changes); i++)
+		give_if(&program, BPF_JEQ, changes[i].call, SECCOMP_RET_USER_NOTIF);
+	return install(&program, SECCOMP_FILTER_FLAG_NEW_LISTENER);
+}
+
+bool filter_take_change(int watch)
+{
+	struct seccomp_notif call = {0};
+	bool other = false;
+	if (ioctl(watch, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0)
+		return false;
+	for (const struct change *change = changes; change < changes + COUNT(changes); change++) {
+		for (int i = 0; change->call == (unsigned)call.data.nr && i < change->count; i++) {
+			uid_t id = (uid_t)call.data.args[change->first + i];
+			other = other || (id != 0 && id != (uid_t)-1);
+		}
+	}
+	struct seccomp_notif_resp response = {.id = call.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
+	ioctl(watch, SECCOMP_IOCTL_NOTIF_SEND, &response);
+	return other;
+}

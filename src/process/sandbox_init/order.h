@@ -1,0 +1,47 @@
+/* What the monitor (isolation/sandbox.c) and the init of a sandbox agree on. Both are always of the same build. */
+#ifndef CLUSTERD_PROCESS_SANDBOX_INIT_ORDER_H
+#define CLUSTERD_PROCESS_SANDBOX_INIT_ORDER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct account {
+	const char *name; /* NULL: the caller's own */
+	bool switches;    /* the process has to change its user or groups */
+	uid_t uid;
+	gid_t gid;
+	gid_t *groups;
+	size_t group_count;
+	uint32_t capabilities; /* bit N: it keeps capability N; only root in an image has any */
+};
+
+/* The start of a file in memory. The groups follow, and then strings with their NULs: the working directory, the
+ * arguments and the environment. */
+struct init_order {
+	uint32_t switches;
+	uint32_t uid;
+	uint32_t gid;
+	uint32_t capabilities;
+	uint32_t filters;  /* system calls */
+	uint32_t one_user; /* no other user exists in the sandbox */
+	uint32_t group_count;
+	uint32_t argc;
+	uint32_t envc;
+};
+
+struct start_report {
+	int failure; /* an errno value; 0: the command has started */
+	char text[256];
+};
+
+/* The arguments of init are the numbers of these descriptors. Init sends a struct start_report on the channel, and
+ * later the command's wait status as an int. It receives the numbers of signals, also as ints. */
+enum { INIT_STDIN, INIT_STDOUT, INIT_STDERR, INIT_CHANNEL, INIT_ORDER, INIT_DESCRIPTORS };
+
+/* Switches permanently. Returns 0, or -1 with errno set. */
+int account_become(const struct account *account);
+/* The same, and removes all other capabilities and prevents any gain of privileges. */
+int account_confine(const struct account *account);
+
+#endif

@@ -1,0 +1,113 @@
+#!/bin/bash
+# Jobs, steps and pools in container images, under a root daemon or an unprivileged one.
+#   images.sh CLUSTERD CLUSTERCTL [unprivileged]
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2 mode=${3:-root}
+# shellcheck source=/dev/null
+. "$(dirname "$0")/images_lib.sh"
+
+mkdir -p first/srv/old second/srv/old second/etc bare
+touch first/srv/{deleted,kept,old/file} second/srv/{.wh.deleted,old/.wh..wh..opq,old/new}
+ln -s /run/nowhere second/etc/resolv.conf
+make_image app.tar '{"Entrypoint": ["echo", "entry"], "Cmd": ["command"], "Env": ["A=image", "B=image", "PATH=/bin"],
+	"User": "app", "WorkingDir": "/srv", "StopSignal": "SIGUSR1"}' base first second
+make_image root.tar '{}' base
+app='image = "oci-archive:app.tar"' root='image = "oci-archive:root.tar"'
+start_node
+
+# --- The image's configuration
+same "the entry point and the command apply" "$(task "$app")" "entry command"
+same "command replaces the command" "$(task "$app command = [\"mine\"]")" "entry mine"
+same "exec replaces both" "$(task "$app exec = [\"echo\", \"mine\"]")" mine
+same "so do the environment, user and working directory" \
+	"$(step "$app env = {B: \"mine\"}" 'echo $A $B $PATH $HOME $(id -un) $(id -gn) $PWD')" \
+	"image mine /bin /home/app app app /srv"
+same "later layers delete files" "$(step "$app" 'echo $(find . -type f | sort)')" "./kept ./old/new"
+same "the host is not visible" "$(step "$app" "ls -d /usr $data/token 2>/dev/null; echo end")" end
+same "names resolve as on the host" "$(step "$app" 'cat /etc/resolv.conf /etc/hosts | md5sum')" \
+	"$(cat /etc/resolv.conf /etc/hosts 2>/dev/null | md5sum)"
+step "$root" 'touch /written' >/dev/null
+same "a change does not outlast its step" "$(step "$root" 'test -e /written || echo clean')" clean
+same "user overrides the image's" "$(step "$root user = \"app\"" 'id -u')" 1234
+has "an unknown user is reported" "$(step "$root user = \"nemo\"" true)" 'no user "nemo" in the image'
+has "and so is an image without a command" "$(task "$root")" "no entry point or command"
+echo attached >note
+same "a step with files starts beside them" "$(step "$app files = [\"note\"]" 'cat note')" attached
+same "the memory limit is visible" \
+	"$(task "$app memory = \"64MiB\" exec = [\"cat\", \"/sys/fs/cgroup/memory.max\"]")" 67108864
+same "each image was pulled once" "$(grep -c 'pulled oci-archive' node.log)" 2
+
+cp base/bin/busybox bare/echo
+make_image bare.tar '{"Entrypoint": ["/echo", "no shell"], "User": "4321:4321"}' bare
+skopeo --tmpdir "$work" copy --quiet oci-archive:bare.tar docker-archive:docker.tar || fail "cannot convert an archive"
+same "a Docker archive without a shell or users runs" "$(task 'image = "docker-archive:docker.tar"')" "no shell"
+
+cat >pool.sh <<'END'
+while read -r line; do echo "{\"call\":$(echo "$line" | sed 's/.*"call":\([^,}]*\).*/\1/'),\"output\":\"$A\"}"; done
+END
+make_image pool.tar '{"Env": ["A=pooled"]}' base
+echo 'process P() -> Text { image = "oci-archive:pool.tar" pool = ["sh", "pool.sh"] files = ["pool.sh"] retries = 0 }
+	workflow Main() -> [Text] { [P(), P()] }' >pool.flow
+same "a pool runs in an image" "$(ctl run pool.flow 2>&1)" '["pooled","pooled"]'
+
+# --- Privileges
+privileges='echo $(grep -E "^(CapEff|CapBnd|NoNewPrivs|Seccomp):" /proc/self/status | cut -f 2)'
+same "another user has no capabilities" "$(step "$app" "$privileges")" "0000000000000000 0000000000000000 1 2"
+same "root has a few" "$(step "$root" "$privileges")" "00000000000405fb 00000000000405fb 1 2"
+has "namespaces are refused" "$(step "$root" 'unshare -U true 2>&1; true')" "not permitted"
+switch='mkdir /data && chown app /data && exec su app -c "touch /data/x && stat -c %U /data/x"'
+if [ "$mode" = root ]; then
+	same "an entry point can chown and drop its privileges" "$(step "$root" "$switch")" app
+	same "the user has its groups" "$(step "$app" 'id -Gn')" "app extra"
+	same "the kernel's settings are read-only" "$(step "$root" 'grep -c " /proc/sys proc ro" /proc/mounts')" 1
+else
+	has "an image that needs two users is explained" "$(step "$root" "$switch")" "needs a second user"
+fi
+
+# --- A service
+stop_node
+start_node
+service web "$app exec = [\"sh\", \"-c\", \"trap 'echo usr1; exit' USR1; touch /tmp/up; while :; do sleep 0.1; done\"]
+	health = {exec: [\"sh\", \"-c\", \"test -e /tmp/up -a \$A = image\"], interval: 100ms}" >/dev/null
+until_true "a command checks health inside the image" is_healthy web
+allocation=$(running web)
+kill_node
+start_node
+same "the task is adopted, and exec enters it" "$(beside web 'echo $(ls /tmp/up) $(id -un) $A $PWD')" "/tmp/up app image /srv"
+same "it is the same task" "$(running web)" "$allocation"
+stop_job web
+same "it gets the image's stop signal" "$(ctl allocation logs "$allocation" 2>/dev/null)" usr1
+
+service idle "$root exec = [\"sleep\", \"600\"]" >/dev/null
+until_true "another service runs" is_running idle
+same "exec as root has the same privileges" "$(beside idle "$privileges")" "00000000000405fb 00000000000405fb 1 2"
+for victim in sleep clusterd-init bwrap clusterd-mon clusterd-super; do
+	allocation=$(running idle) old=$(processes sleep)
+	# shellcheck disable=SC2046 # one id for each word
+	kill -9 $(processes $victim) || fail "there is no $victim"
+	until_true "after kill -9 of $victim the task is replaced" eval \
+		'[ ! -e "/proc/$old/exe" ] && is_running idle && [ "$(running idle)" != "$allocation" ]'
+done
+
+# --- Removal
+stop_node
+start_node --image-kept 1s
+count_images() { find "$data/images" -maxdepth 2 -name rootfs | wc -l; }
+until_true "unused images are removed" eval '[ "$(count_images)" = 1 ] && no_partial_image'
+same "that of an adopted task stays" "$(beside idle 'ls /bin/sh')" /bin/sh
+stop_job idle
+until_true "until the task has ended" eval '[ "$(count_images)" = 0 ] && no_partial_image'
+stop_node
+until_true "no process is left" nothing_runs
+same "and no mount" "$(grep -c "$work" /proc/mounts)" 0
+
+if [ "$mode" = root ]; then
+	start_node --sandbox-strict
+	has "a strict node refuses root" "$(step "$root" true)" "sandbox-image-root"
+	same "but runs other users" "$(step "$app" 'id -u')" 1234
+	stop_node
+	start_node --sandbox-strict --sandbox-image-root
+	same "unless the operator allows root" "$(step "$root" 'id -u')" 0
+	stop_node
+fi
+finish
