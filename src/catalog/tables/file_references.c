@@ -27,7 +27,7 @@ static const char needed_attachments_sql[] =
 	"  UNION SELECT j.name, r.previous_version FROM job AS j JOIN rollout AS r ON r.job = j.id"
 	"   WHERE j.finished_ms IS NULL"
 	"  UNION SELECT j.name, a.version FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS "
-        "NULL),"
+	"NULL),"
 	" name(name) AS MATERIALIZED (SELECT DISTINCT name FROM process),"
 	" needed(name, version, unit, source) AS ("
 	"  SELECT name, version, unit, source FROM root JOIN process USING (name, version)"
