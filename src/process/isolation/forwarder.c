@@ -110,20 +110,22 @@ static void close_unwanted(void)
 	}
 }
 
-static void found_inside(const struct address *listener)
+/* What listens only on the task's loopback interface stays private. */
+static void found_inside(const struct address *listener, bool takes_ipv4)
 {
-	for (size_t i = 0; i < state.count; i++) {
-		if (state.inner[i] == address_port(listener) && (state.listening >> i & 1) == 0 &&
+	for (size_t i = 0; i < state.count && takes_ipv4 && address_is_any(listener); i++) {
+		if (state.inner[i] == address_port(listener) &&
 		    want((struct door){.kind = DOOR_STREAM,
 		                       .side = HOST,
 		                       .address = with_port(state.outside, state.outer[i]),
-		                       .target = reachable(listener)}))
+		                       .target = with_port(parsed(FORWARDED_HOST ":1"), state.inner[i])}))
 			state.listening |= 1U << i;
 	}
 }
 
-static void found_outside(const struct address *listener)
+static void found_outside(const struct address *listener, bool takes_ipv4)
 {
+	(void)takes_ipv4;
 	uint16_t port = address_port(listener);
 	bool of_cluster = (port >= state.request->port_low && port <= state.request->port_high) || port == DNS_PORT ||
 	                  (state.node.size != 0 && port == address_port(&state.node)) ||
@@ -144,8 +146,20 @@ static struct address address_of(const struct inet_diag_msg *found)
 	return with_port(address, ntohs(found->id.idiag_sport));
 }
 
+static bool is_ipv6_only(const struct nlmsghdr *header)
+{
+	const struct nlattr *attribute;
+	for (size_t at = NLMSG_SPACE(sizeof(struct inet_diag_msg)); at + sizeof *attribute < header->nlmsg_len;
+	     at += NLMSG_ALIGN(attribute->nla_len)) {
+		attribute = (const void *)((const char *)header + at);
+		if (attribute->nla_type == INET_DIAG_SKV6ONLY)
+			return *(const char *)(attribute + 1) != 0;
+	}
+	return false;
+}
+
 /* Returns false if the kernel does not answer. */
-static bool list_listeners(enum side side, uint8_t family, void (*found)(const struct address *))
+static bool list_listeners(enum side side, uint8_t family, void (*found)(const struct address *, bool))
 {
 	static _Alignas(struct nlmsghdr) char answer[32768];
 	const struct {
@@ -165,7 +179,7 @@ static bool list_listeners(enum side side, uint8_t family, void (*found)(const s
 			if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY)
 				return header->nlmsg_type == NLMSG_DONE;
 			const struct address listener = address_of((const void *)(header + 1));
-			found(&listener);
+			found(&listener, !is_ipv6_only(header));
 		}
 	}
 	return false;
@@ -218,7 +232,7 @@ static void open_port(const struct isolated *isolated, const char *pair)
 	struct door door = {.kind = DOOR_STREAM, .side = HOST, .address = with_port(state.outside, outer)};
 	int failure = address_try_bind(&door.address, outer, SOCK_STREAM);
 	door.kind = DOOR_DATAGRAM;
-	door.target = with_port(parsed("127.0.0.1:1"), inner);
+	door.target = with_port(parsed(FORWARDED_HOST ":1"), inner);
 	if (failure != 0 || !want(door))
 		isolated_fail(isolated, failure != 0 ? failure : errno, "cannot forward port %u", outer);
 }

@@ -7,6 +7,10 @@
 
 #include <sys/queue.h>
 
+/* An address of the sandbox to which the task's ports are forwarded. Clients appear to come from it. It must not be a
+ * loopback address, because programs such as PostgreSQL let those in without a password. */
+#define FORWARDED_HOST "169.254.78.1"
+
 enum side { HOST, SANDBOX };
 
 /* A socket that takes connections or datagrams on one side. They are passed to `target` on the other. */

@@ -159,7 +159,7 @@ static void find_groups(const struct image *image, const char *group, struct acc
 static void check_strict(struct isolated *isolated)
 {
 	const struct isolation_request *request = &isolated->request;
-	struct account *account = &isolated->account;
+	const struct account *account = &isolated->account;
 	if (account->uid == 0)
 		isolated_fail(isolated, 0,
 		              "the image runs as root, which a node with sandbox-strict refuses; set `user`, or give "
@@ -168,14 +168,14 @@ static void check_strict(struct isolated *isolated)
 		return;
 	for (size_t i = 0; i < request->allowed_users.count; i++) {
 		const struct passwd *entry = getpwnam(request->allowed_users.all[i].data);
-		if (entry != NULL && entry->pw_uid == account->uid) {
-			account->gid = entry->pw_gid;
-			account->group_count = 0;
+		if (entry != NULL && entry->pw_uid == account->uid && entry->pw_gid == account->gid &&
+		    account->group_count == 0)
 			return;
-		}
 	}
-	isolated_fail(isolated, 0, "this node does not let user %u use its paths; see its option sandbox-user",
-	              (unsigned)account->uid);
+	isolated_fail(
+		isolated, 0,
+		"this node does not let the image's user %u:%u or its groups use paths; see its option sandbox-user",
+		(unsigned)account->uid, (unsigned)account->gid);
 }
 
 static void apply_user(struct image *image)

@@ -162,6 +162,15 @@ static _Noreturn void forward(struct isolated *isolated, int channel, pid_t moni
 	_exit(0);
 }
 
+static int set_address(int any, unsigned long what, const char *text)
+{
+	struct ifreq request = {.ifr_name = "lo:1"};
+	struct address address;
+	address_parse(text, &address);
+	request.ifr_addr = address.any;
+	return ioctl(any, what, &request);
+}
+
 /* Any user may listen on any port there, as images expect. */
 static int prepare_network(void)
 {
@@ -169,6 +178,9 @@ static int prepare_network(void)
 	int any = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	int setting = open("/proc/sys/net/ipv4/ip_unprivileged_port_start", O_WRONLY | O_CLOEXEC);
 	if (any < 0 || setting < 0 || ioctl(any, SIOCSIFFLAGS, &loopback) != 0 || write(setting, "0", 1) != 1)
+		return -1;
+	if (set_address(any, SIOCSIFADDR, FORWARDED_HOST ":1") != 0 ||
+	    set_address(any, SIOCSIFNETMASK, "255.255.255.255:1") != 0)
 		return -1;
 	close(any);
 	return close(setting);

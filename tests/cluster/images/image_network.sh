@@ -9,6 +9,9 @@ CLUSTERD=$1 CLUSTERCTL=$2 mode=${3:-root}
 
 mkdir -p site/www
 echo hello >site/www/index.html
+mkdir site/www/cgi-bin
+printf '#!/bin/sh\necho; echo $REMOTE_ADDR\n' >site/www/cgi-bin/client
+chmod +x site/www/cgi-bin/client
 head -c 6000000 /dev/urandom >site/www/large
 make_image web.tar '{"User": "app", "Cmd": ["sh", "-c",
 	"until [ -e /tmp/go ]; do sleep 0.05; done; exec httpd -f -p $CLUSTERD_PORT_HTTP -h /www"]}' base site
@@ -28,6 +31,7 @@ beside db 'touch /tmp/go'
 beside web 'touch /tmp/go'
 until_true "then both are healthy on port 80" eval 'is_healthy db && is_healthy web'
 same "the allocated port leads there" "$(get "$(port_of db)")" hello
+has "a client does not seem to be local" "$(get "$(port_of db)" cgi-bin/client)" 169.254.78.1
 same "a large response arrives whole" "$(get "$(port_of db)" large | md5sum)" "$(md5sum <site/www/large)"
 until_true "one task reaches the other at its endpoint" eval \
 	'[ "$(beside web "wget -q -O - http://127.0.0.1:$(port_of db)/")" = hello ]'

@@ -109,9 +109,9 @@ start_node --program-kept 2s
 is_stored() { [ -n "$(find "$data/programs" -name "$(sha256sum <"$1.tar" | cut -c 1-64)*")" ]; }
 echo 'process Old() -> () { image = "oci-archive:two.tar" exec = ["true"] }
 	workflow Bound() -> () { Old() }' >bound.flow
-ctl register bound.flow >/dev/null
+ctl process register bound.flow >/dev/null || fail "cannot register"
 echo 'process Old() -> () { exec = ["true"] }' >bound.flow
-ctl register bound.flow >/dev/null
+ctl process register bound.flow >/dev/null || fail "cannot register"
 for name in one three slow; do
 	roll_out kept "image = \"oci-archive:$name.tar\" update = {min_healthy: 0s}" >/dev/null || fail "$name fails"
 done

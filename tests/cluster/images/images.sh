@@ -31,6 +31,7 @@ same "a change does not outlast its step" "$(step "$root" 'test -e /written || e
 same "user overrides the image's" "$(step "$root user = \"app\"" 'id -u')" 1234
 has "an unknown user is reported" "$(step "$root user = \"nemo\"" true)" 'no user "nemo" in the image'
 has "and so is an image without a command" "$(task "$root")" "no entry point or command"
+same "declared paths are mounted" "$(step "$app read_only = \"$work/first\"" "ls $work/first")" srv
 echo attached >note
 same "a step with files starts beside them" "$(step "$app files = [\"note\"]" 'cat note')" attached
 same "the memory limit is visible" \
@@ -49,6 +50,10 @@ make_image pool.tar '{"Env": ["A=pooled"]}' base
 echo 'process P() -> Text { image = "oci-archive:pool.tar" pool = ["sh", "pool.sh"] files = ["pool.sh"] retries = 0 }
 	workflow Main() -> [Text] { [P(), P()] }' >pool.flow
 same "a pool runs in an image" "$(ctl run pool.flow 2>&1)" '["pooled","pooled"]'
+
+has "command needs an image" "$(task 'command = ["true"]')" '`command` needs `image`'
+has "an image needs its sandbox" "$(task "$app sandbox = false")" 'needs `sandbox = true`'
+has "a port needs a number" "$(task "$app ports = {a: {too: 80}}")" 'but no `too`'
 
 # --- Privileges
 privileges='echo $(grep -E "^(CapEff|CapBnd|NoNewPrivs|Seccomp):" /proc/self/status | cut -f 2)'
@@ -102,7 +107,8 @@ until_true "no process is left" nothing_runs
 same "and no mount" "$(grep -c "$work" /proc/mounts)" 0
 
 if [ "$mode" = root ]; then
-	start_node --sandbox-strict
+	start_node --sandbox-strict --sandbox-read-only "$work/first"
+	has "a strict node keeps its paths from the image's users" "$(step "$app read_only = \"$work/first\"" true)" sandbox-user
 	has "a strict node refuses root" "$(step "$root" true)" "sandbox-image-root"
 	same "but runs other users" "$(step "$app" 'id -u')" 1234
 	stop_node
