@@ -211,5 +211,5 @@ void job_check_image(const struct setting_context *context)
 		use_entry_point(context, job);
 	add_secret(context, image->secret, &job->secrets);
 	image->own_stop_signal = settings_get(context, "stop_signal") != NULL;
-	job->task_hash = XXH3_64bits_withSeed(image->pin.data, image->pin.size, job->task_hash);
+	job->task_hash ^= XXH3_64bits(image->pin.data, image->pin.size);
 }
