@@ -14,7 +14,7 @@
 
 static const char *const metric_names[METRICS] = {
 	"active",          "position",     "events_missed", "assignments", "commands",
-	"results_ignored", "dead_letters", "queued_bytes",  "errors",
+	"results_ignored", "dead_letters", "queued_bytes",  "errors",      "stalls",
 };
 
 void bridge_wake(void *bridge)
@@ -103,12 +103,14 @@ static void activate(struct bridge *bridge)
 static void run_flows(struct bridge *bridge)
 {
 	if (bridge->connection == NULL)
-		bridge->connection = connection_open(bridge);
+		bridge->connection = connection_open(bridge, false);
 	if (bridge->connection == NULL) {
 		bridge->failed = true;
 		return;
 	}
-	if (!connection_run(bridge->connection))
+	bool open = connection_run(bridge->connection);
+	bridge->failed = connection_is_broken(bridge->connection);
+	if (!open || bridge->failed)
 		return;
 	if (bridge->metrics[METRIC_ACTIVE] == 0)
 		activate(bridge);

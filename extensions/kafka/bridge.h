@@ -32,21 +32,32 @@ struct options {
 	size_t offer_count;
 	uint64_t concurrency;
 	uint64_t takeover_ms;
+	uint64_t stall_ms;
 	size_t value_max; /* of a produced message */
 	rd_kafka_conf_t *producer;
 	rd_kafka_conf_t *consumer;
+	int32_t (*partitioner)(const rd_kafka_topic_t *, const void *key, size_t size, int32_t count, void *, void *);
+	char **secrets; /* values from the properties file */
+	size_t secret_count;
 };
 
 /* The caller calls options_finish, also after a failure. */
 int options_read(struct options *options, const struct clusterd_extension *extension, struct clusterd_error *error);
 void options_finish(struct options *options);
 
+/* properties.c */
+
+/* Fills in `value_max` and the members after it. */
+int properties_read(struct options *options, const struct clusterd_extension *extension, struct clusterd_error *error);
+/* Returns a text of librdkafka, or a substitute if it may contain a password. */
+const char *properties_censor(const struct options *options, const char *text);
+
 /* bridge.c */
 
 /* clang-format off */
 enum metric {
 	METRIC_ACTIVE, METRIC_POSITION, METRIC_EVENTS_MISSED, METRIC_ASSIGNMENTS, METRIC_COMMANDS, METRIC_IGNORED,
-	METRIC_DEAD_LETTERS, METRIC_QUEUED_BYTES, METRIC_ERRORS, METRICS
+	METRIC_DEAD_LETTERS, METRIC_QUEUED_BYTES, METRIC_ERRORS, METRIC_STALLS, METRICS
 };
 /* clang-format on */
 
@@ -88,11 +99,14 @@ struct output {
 	struct delivery *delivery;
 };
 
-struct connection *connection_open(struct bridge *bridge); /* NULL: it failed, and the reason is logged */
-void connection_close(struct connection *connection);      /* returns immediately; accepts NULL */
+/* A connection for the history writes only to Results. It stores no message after one that was refused, and is then
+ * broken. The other kind serves all other topics. NULL: it failed, and the reason is logged. */
+struct connection *connection_open(struct bridge *bridge, bool for_history);
+bool connection_is_broken(const struct connection *connection); /* it must be closed */
+void connection_close(struct connection *connection);           /* returns immediately; accepts NULL */
 /* Reports deliveries and errors. The functions below may be called once this has returned true. */
 bool connection_run(struct connection *connection);
-/* False: the message was not queued, usually because the queue is full; try again later. */
+/* False: the message was not queued, for example because the queue is full; try again later. */
 bool connection_send(struct connection *connection, const struct output *output);
 rd_kafka_message_t *connection_receive(struct connection *connection, enum topic topic);
 /* Lets the consumer commit the offsets up to and including `offset`. */

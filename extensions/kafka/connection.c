@@ -3,8 +3,13 @@
  * clients' queues. After connection_close the thread owns the connection, and frees it without anyone waiting.
  *
  * Only one node runs the bridge, so a consumer assigns itself all partitions and uses its group only to store offsets.
- * A takeover therefore does not wait for the broker to expire the previous consumer. */
+ * A takeover therefore does not wait for the broker to expire the previous consumer.
+ *
+ * The history has a connection of its own, whose producer stops at the first batch that is refused. The broker rejects
+ * the batches that are already on their way, because of the gap in their sequence numbers. It cannot see a gap before a
+ * producer's first batch for a partition, so the first message for each partition is sent alone. */
 #include "bridge.h"
+#include "partitions.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -20,8 +25,9 @@
 
 #define PRODUCER INPUT_TOPICS /* its index among the clients */
 #define CLIENTS (INPUT_TOPICS + 1)
-#define LOOKUP_TIMEOUT_MS 1000
-#define LOOKUP_INTERVAL_S 30
+#define LOOKUP_INTERVAL_MAX_MS 15000
+#define LOOKUPS_PER_STALL 4
+#define REMEMBERED_MS 60000 /* far less than a broker remembers an idle producer */
 #define EXIT_WAIT_MS 3000
 
 enum state { OPENING, OPEN, FAILED };
@@ -32,15 +38,34 @@ struct client {
 	rd_kafka_queue_t *events;
 	rd_kafka_queue_t *messages;
 	char topic[TOPIC_NAME_SIZE];
-	int assigned;            /* the number of partitions */
-	atomic_int lookup_error; /* for the loop to log */
+	struct partitions *partitions; /* of a consumer */
+	atomic_int partition_count;    /* of `topic`, if that is not empty; 0 until it is known */
+	atomic_int lookup_error;       /* for the loop to log */
+	atomic_bool stalled;
+};
+
+/* A partition of Results. */
+struct lane {
+	size_t unacknowledged;
+	int64_t known_until_ms; /* the broker knows the producer's sequence number */
 };
 
 struct connection {
-	struct bridge *bridge; /* for the loop only, as is `io` */
+	/* For the loop only */
+	struct bridge *bridge;
 	struct clusterd_io *io;
+	bool broken;
+	size_t unacknowledged;
+	int64_t queued_bytes;
+	int64_t progress_ms; /* when the producer last got an answer or had nothing to wait for */
+	struct lane *lanes;
+	int lane_count;
+
+	bool for_history;
+	int64_t stall_ms;
 	int descriptor; /* readable when a queue is no longer empty */
 	sem_t closed;
+	atomic_bool closing;
 	atomic_int state;
 	char failure[256];
 	struct client clients[CLIENTS];
@@ -67,6 +92,7 @@ static bool client_create(struct connection *connection, struct client *client, 
 		snprintf(connection->failure, sizeof connection->failure, "the property group.id is empty");
 		return false;
 	}
+	client->partitions = partitions_create(client->handle, client->topic);
 	rd_kafka_queue_io_event_enable(client->messages, connection->descriptor, &wake_count, sizeof wake_count);
 	return true;
 }
@@ -77,56 +103,47 @@ static void client_destroy(struct client *client)
 		rd_kafka_conf_destroy(client->configuration);
 	if (client->handle == NULL)
 		return;
+	partitions_destroy(client->partitions);
 	if (client->messages != NULL)
 		rd_kafka_queue_destroy(client->messages);
 	rd_kafka_queue_destroy(client->events);
 	rd_kafka_destroy_flags(client->handle, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
 }
 
-static rd_kafka_resp_err_t assign_partitions(struct client *client, int count)
+static rd_kafka_resp_err_t look_up(struct connection *connection, struct client *client)
 {
-	rd_kafka_topic_partition_list_t *added = rd_kafka_topic_partition_list_new(count);
-	rd_kafka_topic_partition_list_add_range(added, client->topic, client->assigned, count - 1);
-	rd_kafka_error_t *error = rd_kafka_incremental_assign(client->handle, added);
-	rd_kafka_resp_err_t code = rd_kafka_error_code(error);
-	rd_kafka_topic_partition_list_destroy(added);
-	if (error != NULL)
-		rd_kafka_error_destroy(error);
-	else
-		client->assigned = count;
-	return code;
-}
-
-static rd_kafka_resp_err_t find_partitions(struct client *client)
-{
-	const struct rd_kafka_metadata *metadata;
-	rd_kafka_topic_t *topic = rd_kafka_topic_new(client->handle, client->topic, NULL);
-	if (topic == NULL)
-		return rd_kafka_last_error();
-	rd_kafka_resp_err_t code = rd_kafka_metadata(client->handle, 0, topic, &metadata, LOOKUP_TIMEOUT_MS);
-	rd_kafka_topic_destroy(topic);
-	if (code != 0)
+	int count = 0;
+	rd_kafka_resp_err_t code = partitions_count(client->handle, client->topic, &count);
+	if (code == 0)
+		client->partition_count = count;
+	if (client->partitions == NULL || connection->closing)
 		return code;
-	code = metadata->topic_cnt == 1 ? metadata->topics[0].err : RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC;
-	if (code == 0 && metadata->topics[0].partition_cnt > client->assigned)
-		code = assign_partitions(client, metadata->topics[0].partition_cnt);
-	rd_kafka_metadata_destroy(metadata);
+	if (code != 0) {
+		partitions_excuse(client->partitions);
+		return code;
+	}
+	partitions_renew(client->partitions);
+	code = partitions_assign(client->partitions, count);
+	if (!connection->closing && partitions_stalled_ms(client->partitions) >= connection->stall_ms)
+		client->stalled = true;
 	return code;
 }
 
-/* Returns the number of seconds until the next lookup. */
-static int look_up_topics(struct connection *connection)
+/* Returns the number of milliseconds until the next lookup. */
+static int64_t look_up_topics(struct connection *connection)
 {
-	int interval = LOOKUP_INTERVAL_S;
-	for (size_t i = 0; i < INPUT_TOPICS && connection->state == OPEN; i++) {
+	int64_t interval_ms = connection->stall_ms / LOOKUPS_PER_STALL;
+	for (size_t i = 0; i < CLIENTS && connection->state == OPEN && !connection->closing; i++) {
 		struct client *client = &connection->clients[i];
-		if (client->handle == NULL)
+		if (client->handle == NULL || client->topic[0] == '\0')
 			continue;
-		client->lookup_error = find_partitions(client);
-		if (client->assigned == 0)
-			interval = 1;
+		rd_kafka_resp_err_t code = look_up(connection, client);
+		client->lookup_error = code;
+		if (code != 0)
+			interval_ms = RETRY_MS;
+		eventfd_write(connection->descriptor, 1);
 	}
-	return interval;
+	return interval_ms < LOOKUP_INTERVAL_MAX_MS ? interval_ms : LOOKUP_INTERVAL_MAX_MS;
 }
 
 static void connection_free(struct connection *connection)
@@ -135,6 +152,7 @@ static void connection_free(struct connection *connection)
 		client_destroy(&connection->clients[i]);
 	sem_destroy(&connection->closed);
 	close(connection->descriptor);
+	free(connection->lanes);
 	free(connection);
 }
 
@@ -165,10 +183,11 @@ static void *run_thread(void *context)
 	connection->state = created ? OPEN : FAILED;
 	eventfd_write(connection->descriptor, 1);
 	do {
-		int interval = look_up_topics(connection);
-		clock_gettime(CLOCK_REALTIME, &until);
-		until.tv_sec += interval;
-	} while (sem_timedwait(&connection->closed, &until) != 0);
+		int64_t interval_ms = look_up_topics(connection);
+		clock_gettime(CLOCK_MONOTONIC, &until);
+		int64_t nanoseconds = until.tv_nsec + interval_ms * 1000000;
+		until = (struct timespec){until.tv_sec + nanoseconds / 1000000000, nanoseconds % 1000000000};
+	} while (sem_clockwait(&connection->closed, CLOCK_MONOTONIC, &until) != 0);
 	connection_free(connection);
 	threads--;
 	return NULL;
@@ -202,7 +221,7 @@ static void on_readable(void *context, bool readable, bool writable)
 	bridge_wake(connection->bridge);
 }
 
-struct connection *connection_open(struct bridge *bridge)
+struct connection *connection_open(struct bridge *bridge, bool for_history)
 {
 	int descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (descriptor < 0) {
@@ -213,8 +232,15 @@ struct connection *connection_open(struct bridge *bridge)
 	connection->bridge = bridge;
 	connection->descriptor = descriptor;
 	sem_init(&connection->closed, 0, 0);
-	connection->clients[PRODUCER].configuration = rd_kafka_conf_dup(bridge->options.producer);
-	for (size_t i = 0; i < INPUT_TOPICS; i++) {
+	connection->for_history = for_history;
+	connection->stall_ms = (int64_t)bridge->options.stall_ms;
+	struct client *producer = &connection->clients[PRODUCER];
+	producer->configuration = rd_kafka_conf_dup(bridge->options.producer);
+	if (for_history) {
+		memcpy(producer->topic, bridge->options.topics[TOPIC_RESULTS], TOPIC_NAME_SIZE);
+		rd_kafka_conf_set(producer->configuration, "enable.gapless.guarantee", "true", NULL, 0);
+	}
+	for (size_t i = 0; i < INPUT_TOPICS && !for_history; i++) {
 		memcpy(connection->clients[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
 		if (bridge->options.consumes[i])
 			connection->clients[i].configuration = rd_kafka_conf_dup(bridge->options.consumer);
@@ -234,37 +260,59 @@ void connection_close(struct connection *connection)
 	if (connection == NULL)
 		return;
 	clusterd_io_destroy(connection->io);
-	connection->bridge->metrics[METRIC_QUEUED_BYTES] = 0;
+	connection->bridge->metrics[METRIC_QUEUED_BYTES] -= connection->queued_bytes;
+	connection->closing = true;
 	sem_post(&connection->closed);
 }
 
-static void report_deliveries(struct bridge *bridge, rd_kafka_event_t *event)
+bool connection_is_broken(const struct connection *connection)
 {
+	return connection->broken;
+}
+
+static void count_message(struct connection *connection, int32_t partition, size_t size, int change)
+{
+	connection->unacknowledged += (size_t)change;
+	connection->queued_bytes += change * (int64_t)size;
+	connection->bridge->metrics[METRIC_QUEUED_BYTES] += change * (int64_t)size;
+	if (partition >= 0 && partition < connection->lane_count)
+		connection->lanes[partition].unacknowledged += (size_t)change;
+}
+
+static void report_deliveries(struct connection *connection, rd_kafka_event_t *event)
+{
+	struct bridge *bridge = connection->bridge;
 	const rd_kafka_message_t *message;
+	connection->progress_ms = bridge->now_ms;
 	while ((message = rd_kafka_event_message_next(event)) != NULL) {
 		const struct delivery *delivery = message->_private;
-		bridge->metrics[METRIC_QUEUED_BYTES] -= (int64_t)message->len;
-		if (message->err != 0)
+		count_message(connection, message->partition, message->len, -1);
+		if (message->err != 0) {
 			bridge_warn(bridge, "cannot write to %s, retrying: %s", rd_kafka_topic_name(message->rkt),
 			            rd_kafka_err2str(message->err));
+			connection->broken |= connection->for_history;
+		} else if (message->partition >= 0 && message->partition < connection->lane_count) {
+			connection->lanes[message->partition].known_until_ms = bridge->now_ms + REMEMBERED_MS;
+		}
 		delivery->done(delivery->context, message->err == 0);
 	}
 }
 
-static void report_event(struct bridge *bridge, rd_kafka_event_t *event)
+static void report_event(struct connection *connection, rd_kafka_event_t *event)
 {
+	struct bridge *bridge = connection->bridge;
 	const char *facility;
 	const char *text;
 	int level;
 	if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR) {
-		report_deliveries(bridge, event);
+		report_deliveries(connection, event);
 	} else if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_ERROR) {
-		if (rd_kafka_event_error_is_fatal(event)) {
-			bridge->failed = true;
+		connection->broken |= rd_kafka_event_error_is_fatal(event) != 0;
+		if (rd_kafka_event_error_is_fatal(event) && !connection->for_history)
 			bridge->quiet_ms = 0;
-		}
-		bridge_warn(bridge, "%s", rd_kafka_event_error_string(event));
+		bridge_warn(bridge, "%s", properties_censor(&bridge->options, rd_kafka_event_error_string(event)));
 	} else if (rd_kafka_event_log(event, &facility, &text, &level) == 0) {
+		text = properties_censor(&bridge->options, text);
 		/* CONFWARN says that a property from the shared file applies only to the other kind of client. */
 		if (level > LOG_WARNING || strcmp(facility, "CONFWARN") == 0)
 			clusterd_extension_log(bridge->extension, CLUSTERD_LOG_DEBUG, "%s", text);
@@ -273,33 +321,76 @@ static void report_event(struct bridge *bridge, rd_kafka_event_t *event)
 	}
 }
 
+static void run_client(struct connection *connection, struct client *client)
+{
+	struct bridge *bridge = connection->bridge;
+	rd_kafka_event_t *event;
+	while ((event = rd_kafka_queue_poll(client->events, 0)) != NULL) {
+		report_event(connection, event);
+		rd_kafka_event_destroy(event);
+	}
+	rd_kafka_resp_err_t code = atomic_exchange(&client->lookup_error, 0);
+	if (code != 0)
+		bridge_warn(bridge, "cannot look up the topic %s or its offsets, retrying: %s", client->topic,
+		            rd_kafka_err2str(code));
+	if (client->stalled) {
+		connection->broken = true;
+		bridge->metrics[METRIC_STALLS]++;
+		bridge->quiet_ms = 0;
+		bridge_warn(bridge, "reading %s has made no progress for %d s; restarting the bridge", client->topic,
+		            (int)(connection->stall_ms / 1000));
+	}
+}
+
 bool connection_run(struct connection *connection)
 {
 	struct bridge *bridge = connection->bridge;
 	int state = connection->state;
 	if (state == FAILED) {
-		bridge_warn(bridge, "cannot create a Kafka client: %s", connection->failure);
-		bridge->failed = true;
+		bridge_warn(bridge, "cannot create a Kafka client: %s",
+		            properties_censor(&bridge->options, connection->failure));
+		connection->broken = true;
 	}
-	for (size_t i = 0; i < CLIENTS && state == OPEN; i++) {
-		struct client *client = &connection->clients[i];
-		rd_kafka_event_t *event;
-		while (client->handle != NULL && (event = rd_kafka_queue_poll(client->events, 0)) != NULL) {
-			report_event(bridge, event);
-			rd_kafka_event_destroy(event);
-		}
-		rd_kafka_resp_err_t code = atomic_exchange(&client->lookup_error, 0);
-		if (code != 0)
-			bridge_warn(bridge, "cannot look up the topic %s: %s", client->topic, rd_kafka_err2str(code));
+	for (size_t i = 0; i < CLIENTS && state == OPEN; i++)
+		if (connection->clients[i].handle != NULL)
+			run_client(connection, &connection->clients[i]);
+	if (connection->unacknowledged == 0) {
+		connection->progress_ms = bridge->now_ms;
+	} else if (bridge->now_ms - connection->progress_ms >= connection->stall_ms) {
+		/* librdkafka retries silently. The history's producer can be replaced without disturbing any call. */
+		connection->progress_ms = bridge->now_ms;
+		connection->broken |= connection->for_history;
+		bridge->metrics[METRIC_STALLS]++;
+		bridge_warn(bridge, "the broker has acknowledged no message for %d s; retrying",
+		            (int)(connection->stall_ms / 1000));
 	}
 	return state == OPEN;
+}
+
+/* Returns false if the message has to wait. */
+static bool choose_lane(struct connection *connection, struct span key, int32_t *ret_partition)
+{
+	int count = connection->clients[PRODUCER].partition_count;
+	if (count == 0)
+		return false;
+	if (count > connection->lane_count)
+		connection->lanes = allocated(realloc(connection->lanes, (size_t)count * sizeof *connection->lanes));
+	while (connection->lane_count < count)
+		connection->lanes[connection->lane_count++] = (struct lane){0};
+	*ret_partition = connection->bridge->options.partitioner(NULL, key.data, key.size, count, NULL, NULL);
+	const struct lane *lane = &connection->lanes[*ret_partition];
+	return lane->unacknowledged == 0 || connection->bridge->now_ms < lane->known_until_ms;
 }
 
 bool connection_send(struct connection *connection, const struct output *output)
 {
 	struct bridge *bridge = connection->bridge;
 	const char *topic = bridge->options.topics[output->topic];
+	int32_t partition = RD_KAFKA_PARTITION_UA;
+	if (connection->for_history && !choose_lane(connection, output->key, &partition))
+		return false;
 	const rd_kafka_vu_t fields[] = {
+		{RD_KAFKA_VTYPE_PARTITION, .u.i32 = partition},
 		{RD_KAFKA_VTYPE_TOPIC, .u.cstr = topic},
 		{RD_KAFKA_VTYPE_MSGFLAGS, .u.i = RD_KAFKA_MSG_F_COPY},
 		{RD_KAFKA_VTYPE_KEY, .u.mem = {(void *)output->key.data, output->key.size}},
@@ -310,7 +401,7 @@ bool connection_send(struct connection *connection, const struct output *output)
 	size_t count = sizeof fields / sizeof *fields - (output->headers == NULL);
 	rd_kafka_error_t *error = rd_kafka_produceva(connection->clients[PRODUCER].handle, fields, count);
 	if (error == NULL) {
-		bridge->metrics[METRIC_QUEUED_BYTES] += (int64_t)output->value.size;
+		count_message(connection, partition, output->value.size, +1);
 		return true;
 	}
 	if (rd_kafka_error_code(error) != RD_KAFKA_RESP_ERR__QUEUE_FULL)
@@ -327,20 +418,19 @@ rd_kafka_message_t *connection_receive(struct connection *connection, enum topic
 	rd_kafka_message_t *message;
 	while ((message = rd_kafka_consume_queue(client->messages, 0)) != NULL && message->err != 0) {
 		bridge_warn(connection->bridge, "cannot read from %s: %s", client->topic,
-		            rd_kafka_message_errstr(message));
+		            properties_censor(&connection->bridge->options, rd_kafka_message_errstr(message)));
 		rd_kafka_message_destroy(message);
 	}
+	if (message == NULL)
+		partitions_drained(client->partitions);
 	return message;
 }
 
 void connection_acknowledge(struct connection *connection, enum topic topic, int32_t partition, int64_t offset)
 {
 	struct client *client = &connection->clients[topic];
-	rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
-	rd_kafka_topic_partition_list_add(list, client->topic, partition)->offset = offset + 1;
-	rd_kafka_resp_err_t code = rd_kafka_offsets_store(client->handle, list);
+	rd_kafka_resp_err_t code = partitions_acknowledge(client->partitions, partition, offset);
 	if (code != 0)
 		bridge_warn(connection->bridge, "cannot store an offset of %s: %s", client->topic,
 		            rd_kafka_err2str(code));
-	rd_kafka_topic_partition_list_destroy(list);
 }

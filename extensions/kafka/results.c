@@ -11,6 +11,7 @@
 #define PAGE_EVENTS 500
 #define TURN_BYTES (256 << 10) /* converted before the loop gets another turn */
 #define IDLE_MS 100
+#define RECONNECT_MS 2000
 
 enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, COLUMNS };
 static const char *const names[COLUMNS] = {"seq",     "instance", "time_ms", "kind",  "ref",
@@ -18,6 +19,8 @@ static const char *const names[COLUMNS] = {"seq",     "instance", "time_ms", "ki
 
 struct results {
 	struct bridge *bridge;
+	struct connection *connection;
+	int64_t connect_ms; /* when to open it again */
 	char key[TOPIC_NAME_SIZE + 16];
 	enum { LOADING, READING, PUBLISHING, SAVING } step;
 	struct clusterd_request *request;
@@ -30,7 +33,6 @@ struct results {
 	uint64_t produced;
 	uint64_t missed;
 	size_t unacknowledged;
-	bool undelivered;
 	struct delivery delivery;
 };
 
@@ -115,21 +117,19 @@ static void page_read(void *context, struct clusterd_reply *reply, const struct 
 	results->page = clusterd_reply_hold(reply);
 	results->produced = results->position;
 	results->missed = 0;
-	results->undelivered = false;
 	results->step = PUBLISHING;
 }
 
 static void event_delivered(void *context, bool delivered)
 {
 	struct results *results = context;
-	results->unacknowledged--;
-	results->undelivered |= !delivered;
+	results->unacknowledged -= delivered; /* Otherwise the connection is broken. */
 }
 
 static bool produce(struct results *results, struct span key, struct span value, uint64_t seq)
 {
 	struct output output = {TOPIC_RESULTS, key, value, NULL, &results->delivery};
-	if (!connection_send(results->bridge->connection, &output))
+	if (!connection_send(results->connection, &output))
 		return false;
 	results->unacknowledged++;
 	results->produced = seq;
@@ -207,7 +207,7 @@ static bool produce_rows(struct results *results)
 	struct span rest = results->rows;
 	struct span row;
 	size_t bytes = 0;
-	while (!results->undelivered && scan_next(&rest, NULL, &row)) {
+	while (scan_next(&rest, NULL, &row)) {
 		if (!produce_event(results, row))
 			return false;
 		results->rows = rest;
@@ -227,11 +227,6 @@ static void publish(struct results *results)
 		return;
 	clusterd_reply_destroy(results->page);
 	results->page = NULL;
-	if (results->undelivered) {
-		results->step = READING;
-		results->due_ms = bridge->now_ms + RETRY_MS;
-		return;
-	}
 	if (results->missed != 0)
 		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
 		                       "%" PRIu64 " events before event %" PRIu64
@@ -242,10 +237,35 @@ static void publish(struct results *results)
 	results->step = SAVING;
 }
 
+/* Returns whether events can be produced. After a refusal, a new connection starts the page again. */
+static bool run_connection(struct results *results)
+{
+	struct bridge *bridge = results->bridge;
+	if (results->connection == NULL && bridge->now_ms >= results->connect_ms) {
+		results->connection = connection_open(bridge, true);
+		bridge->failed |= results->connection == NULL;
+	}
+	if (results->connection == NULL)
+		return false;
+	bool open = connection_run(results->connection);
+	if (!connection_is_broken(results->connection))
+		return open;
+	connection_close(results->connection);
+	results->connection = NULL;
+	results->connect_ms = bridge->now_ms + RECONNECT_MS;
+	results->unacknowledged = 0;
+	if (results->step == PUBLISHING) {
+		clusterd_reply_destroy(results->page);
+		results->page = NULL;
+		results->step = READING;
+	}
+	return false;
+}
+
 void results_run(struct results *results)
 {
 	struct bridge *bridge = results->bridge;
-	if (results->step == PUBLISHING)
+	if (run_connection(results) && results->step == PUBLISHING)
 		publish(results);
 	if (results->request != NULL || bridge->now_ms < results->due_ms)
 		return;
@@ -273,6 +293,7 @@ void results_destroy(struct results *results)
 {
 	if (results == NULL)
 		return;
+	connection_close(results->connection);
 	clusterd_request_cancel(results->request);
 	clusterd_reply_destroy(results->page);
 	free(results);

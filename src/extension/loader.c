@@ -142,7 +142,7 @@ static int parse_options(struct slice options, struct buffer *out, struct cluste
 		struct slice value = word;
 		if (!take_word(&value, '=', &key) || key.size == 0 || key.size == word.size)
 			return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
-			                          "an option must be KEY=VALUE, not \"%.*s\"", SLICE_ARGS(word));
+			                          "an option must be KEY=VALUE, but option %zu is not", count);
 		buffer_append_slice(out, key);
 		buffer_append_char(out, '\0');
 		buffer_append_slice(out, value);

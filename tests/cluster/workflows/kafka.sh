@@ -17,19 +17,15 @@ export KCAT_CONFIG=/dev/null
 brokers=${CLUSTERD_TEST_KAFKA_BROKERS:-}
 mock=
 if [ -z "$brokers" ]; then
-	"$MOCK" >"$work/mock" &
-	mock=$!
-	until_true "the mock broker listens" [ -s "$work/mock" ]
-	brokers=$(head -n 1 "$work/mock")
+	coproc MOCKED { exec "$MOCK"; }
+	mock=$MOCKED_PID
+	read -r brokers <&"${MOCKED[0]}"
 fi
 prefix=clusterd-test-$$-$RANDOM
 
-broker() { # down|up SIGNAL
-	[ -n "$mock" ] || return 0
-	kill "-$2" "$mock"
-	until_true "the broker is $1" broker_is "$1"
+broker() { # down|up
+	[ -z "$mock" ] || { echo "$1" >&"${MOCKED[1]}" && read -r <&"${MOCKED[0]}"; } || fail "the mock broker has ended"
 }
-broker_is() { [ "$(tail -n 1 "$work/mock")" = "$1" ]; }
 kafka() { kcat -q -b "$brokers" "$@"; }
 send() { # TOPIC MESSAGE...: all to one partition
 	printf '%s\n' "${@:2}" | kafka -P -t "$prefix.$1" -p 0 || fail "kcat cannot write to $1"
@@ -133,7 +129,7 @@ kill_member "$first"
 send SequenceRequest "{\"call\":\"$(call_for 2)\",\"output\":4}"
 send Command '{"start":"Twice","arguments":{"n":4},"id":"four"}' \
 	'{"signal":"number","instance":"😀","value":12345678901234567890}'
-broker down USR1
+broker down
 # The bridge holds the first page that it reads. This makes it a small one, read before the measurement.
 of w workflow start Echo small >/dev/null || fail "a workflow does not start"
 until_true "the agent takes over" metric_is w active 1
@@ -151,7 +147,7 @@ if [ -n "$mock" ]; then
 	same "the position waits for the broker" "$(of w kv get "kafka/$prefix/position")" "$position"
 	has "the outage is logged" "$(grep kafka "$work/w.log")" "$brokers"
 fi
-broker up USR2
+broker up
 until_true "a result sent during the takeover counts" ended two "completed 4"
 until_true "each signal arrived once, in order, with its digits" \
 	query_is "SELECT result = '[1.50,12345678901234567890]' FROM pi_instance WHERE key = '😀'" 1
@@ -258,7 +254,7 @@ until_true "later events follow" grep -q '"result":"kept"' "$work/Results"
 
 # Closing the Kafka clients does not depend on the broker
 
-broker down USR1
+broker down
 of w workflow start Echo unsent --wait >/dev/null
 timeout=10s of w extension unload kafka >/dev/null || fail "unloading waits for the broker"
 load w || fail "loading waits for the broker"

@@ -1,0 +1,138 @@
+#!/bin/bash
+# The Kafka extension against a broker that answers with errors, and its checks of the properties file.
+#   kafka_faults.sh CLUSTERD CLUSTERCTL KAFKA_MOCK KAFKA_LAG
+# shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2 MOCK=${3:-} LAG=${4:-}
+if [ -z "$MOCK" ] || ! command -v kcat >/dev/null; then
+	echo "skipped: librdkafka or kcat is not installed"
+	exit 77
+fi
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/node.sh"
+patience=50
+export KCAT_CONFIG=/dev/null
+
+# Kafka's numbers for requests and errors. Error -195 closes the connection.
+PRODUCE=0 FETCH=1 LIST_OFFSETS=2 OFFSET_COMMIT=8 OFFSET_FETCH=9 FIND_COORDINATOR=10 INIT_PRODUCER_ID=22
+NOT_LEADER=6 NOT_COORDINATOR=16 NOT_AUTHORIZED=29
+declare -A retriable=(
+	[$PRODUCE]="3 5 6 7 19 20 56 -195"
+	[$FETCH]="3 5 6 7 9 56 74 75 78 -195"
+	[$LIST_OFFSETS]="3 5 6 7 9 56 74 75 78 -195"
+	[$OFFSET_COMMIT]="3 7 14 15 16 -195"
+	[$OFFSET_FETCH]="7 14 15 16 88 -195"
+	[$FIND_COORDINATOR]="14 15 -195"
+	[$INIT_PRODUCER_ID]="7 14 15 16 -195"
+)
+
+coproc MOCKED { exec "$MOCK"; }
+read -r brokers <&"${MOCKED[0]}"
+mock() { { echo "$*" >&"${MOCKED[1]}" && read -r answer <&"${MOCKED[0]}"; } || fail "the mock broker has ended"; }
+answered() { mock pending "$1" && [ "$answer" = 0 ]; }
+kafka() { kcat -q -b "$brokers" "$@"; }
+command_for() { echo "{\"start\":\"Keep\",\"arguments\":{\"text\":\"$1\"},\"id\":\"$1\"}" | kafka -P -t clusterd.Command; }
+started() { [ "$(sql "SELECT state FROM pi_instance WHERE key = '$1'")" = completed ]; }
+load() { ctl extension load kafka "brokers=$brokers" "$@" 2>&1; }
+reload() { ctl extension unload kafka && load "$@"; }
+metric() { ctl stats -o json | sed -n "s/.*\"extension_kafka_$1\":\([0-9]*\).*/\1/p"; }
+has_stalled() { [ "$(metric stalls)" -gt 0 ]; }
+published() { [ "$(metric position)" = "$(sql 'SELECT max(seq) FROM pi_event')" ]; }
+committed() { [ "$("$LAG" "$brokers" clusterd.bridge clusterd.Command)" = 0 ]; }
+# The events that remain after the manual's rule for duplicates.
+kept() {
+	kafka -C -t clusterd.Results -e -f '%k %s\n' | sed 's/ {"seq":\([0-9]*\).*/ \1/' |
+		awk '$2 > last[$1] { last[$1] = $2; print $2 }' | sort -n | xargs
+}
+
+start_node
+for topic in Command Results DeadLetter; do mock create "clusterd.$topic" 1; done
+cat >"$work/keep.flow" <<'END'
+workflow Keep(text: Text) -> Text { text }
+END
+ctl process register "$work/keep.flow" >/dev/null || fail "the definition is refused"
+
+# Properties
+
+with() { printf '%b\n' "$1" >"$work/properties" && load "properties=$work/properties"; }
+for line in acks=1 topic.request.required.acks=0 topic.message.timeout.ms=5 partitioner=random queuing.strategy=lifo \
+	max.in.flight=6 retries=0 auto.offset.reset=latest topic.auto.offset.reset=error auto.commit.interval.ms=0 \
+	auto.commit.enable=false offset.store.method=file enable.partition.eof=true enabled_events=0 topic.blacklist=.* \
+	api.version.request=false test.mock.num.brokers=1 enable.gapless.guarantee=true linger.ms=900000 group.id= \
+	debug=broker,security; do
+	has "$line is refused" "$(with "$line")" "${line%%=*} cannot be set"
+done
+has "sizes must fit together" "$(with fetch.max.bytes=1000)" "at least message.max.bytes"
+has "tokens need a source" "$(with sasl.mechanism=OAUTHBEARER)" "method=oidc"
+for line in 'sasl.password hunter2=' 'hunter2==' 'hunter2' 'security.protocol=sasl_ssl hunter2' \
+	'sasl.mechanism=PLAIN sasl.password=hunter2' 'client.id=x\rhunter2' 'sasl.jaas.config=x password="hunter2";'; do
+	has "a malformed line is named by its number" "$(with "$line" | tee -a "$work/said")" "line 1 of the properties file"
+done
+has "brokers take no password" "$(ctl extension load kafka brokers=me:hunter2@127.0.0.1:1 2>&1 | tee -a "$work/said")" "only HOST:PORT"
+has "a stray word is not quoted" "$(load hunter2 | tee -a "$work/said")" "KEY=VALUE"
+same "harmless values are accepted" "$(with 'acks=all\nsecurity.protocol=sasl_plaintext\nsasl.mechanism=hunter2\nsasl.password=hunter2')" ""
+until_true "an error that quotes the password is withheld" grep -q "may contain a password" "$work/node.log"
+same "no password was shown" "$(cat "$work/said" "$work/node.log" | grep -c hunter2)" 0
+
+# The watchdog. This comes first, because the mock ignores `jam` after a `fail` for the same request.
+
+echo group.id=watched >"$work/properties"
+for jam in "$FETCH $NOT_LEADER" "$OFFSET_FETCH $NOT_COORDINATOR"; do
+	ctl extension unload kafka
+	command_for "after $jam"
+	mock jam "$jam"
+	load stall_ms=2000 "properties=$work/properties"
+	until_true "a consumer that is stuck at request ${jam% *} is noticed" has_stalled
+	same "and does not report itself active" "$(metric active)" 0
+	mock unjam "${jam% *}"
+	until_true "the bridge starts again" started "after $jam"
+done
+until_true "the history catches up" published
+reload stall_ms=2000 commands=false
+mock jam $PRODUCE 19
+ctl workflow start Keep stuck --wait >/dev/null
+until_true "a producer that gets nothing through is noticed" has_stalled
+mock unjam $PRODUCE
+until_true "and continues" published
+ctl extension unload kafka
+
+# Every retriable error of every request. Only the bridge talks to the broker meanwhile.
+
+command_for first
+for api in "${!retriable[@]}"; do
+	for code in ${retriable[$api]}; do mock fail "$api" "$code"; done
+done
+mock topic clusterd.Command 5
+: >"$work/node.log"
+load stall_ms=3600000 || fail "the extension does not load"
+until_true "a topic without a leader is reported" grep -q "warning kafka: .*clusterd.Command" "$work/node.log"
+mock topic clusterd.Command 0
+patience=100 until_true "the command is applied" started first
+until_true "its history is published" published
+for api in "${!retriable[@]}"; do until_true "request $api met all its errors" answered "$api"; done
+until_true "its offset is committed" committed
+same "without help from the watchdog" "$(metric stalls)" 0
+
+# A batch is refused for good. The start and the result are too large to share one.
+
+{ printf '{"text":"' && head -c 600000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
+for passing in 0 1; do
+	ctl extension unload kafka
+	[ $passing = 0 ] || ctl workflow start Keep small --wait >/dev/null
+	ctl workflow start Keep --args "$work/large.json" --wait >/dev/null
+	[ $passing = 0 ] || mock fail $PRODUCE 0
+	mock late $PRODUCE $NOT_AUTHORIZED
+	load
+	until_true "the history is published after a refusal" published
+	answered $PRODUCE || fail "no batch was refused"
+	same "and the rule for duplicates loses no event" "$(kept)" "$(sql 'SELECT seq FROM pi_event ORDER BY seq' | xargs)"
+done
+
+# Offsets are committed again while nothing happens, also those that an earlier bridge stored.
+
+reload stall_ms=2000
+for _ in 1 2 3 4 5 6 7 8; do mock fail $OFFSET_COMMIT 0; done
+until_true "an idle bridge renews its offsets" answered $OFFSET_COMMIT
+committed || fail "the renewal changed the offset"
+same "and is not taken for stalled" "$(metric stalls)" 0
+stop_node
+finish
