@@ -57,7 +57,7 @@ void bytes_append(struct bytes *bytes, const void *data, size_t size)
 {
 	if (size == 0)
 		return;
-	if (bytes->size + size > bytes->capacity) {
+	if (bytes->data == NULL || bytes->size + size > bytes->capacity) {
 		bytes->capacity = 2 * bytes->size + size + 64;
 		char *grown = realloc(bytes->data, bytes->capacity);
 		if (grown == NULL)
@@ -128,4 +128,24 @@ struct span read_string(struct reader *reader)
 		return (struct span){"", 0};
 	}
 	return (struct span){whole.data + digits + 1, size};
+}
+
+size_t names_set(struct bytes *names, struct span name, bool present, size_t limit)
+{
+	struct bytes kept = {0};
+	size_t count = 0;
+	for (struct reader reader = {.rest = bytes_span(names)}; reader_has_more(&reader);) {
+		struct span other = read_string(&reader);
+		if (span_compare(other, name) != 0) {
+			write_string(&kept, other);
+			count++;
+		}
+	}
+	if (present && count < limit) {
+		write_string(&kept, name);
+		count++;
+	}
+	bytes_finish(names);
+	*names = kept;
+	return count;
 }

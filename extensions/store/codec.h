@@ -45,4 +45,7 @@ bool reader_has_more(const struct reader *reader);
 uint64_t read_number(struct reader *reader);
 struct span read_string(struct reader *reader);
 
+/* Adds a name to a set of netstrings, unless that has `limit` members, or removes it. Returns the size of the set. */
+size_t names_set(struct bytes *names, struct span name, bool present, size_t limit);
+
 #endif

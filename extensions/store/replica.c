@@ -2,12 +2,15 @@
  * the counts and the summary are cached in memory, and are loaded again after a change is rolled back. */
 #include "replica.h"
 
+#include <errno.h>
 #include <sqlite3.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define FILE_FORMAT 1
 #define PURGE_BATCH 10000
+#define DAMAGED_MAX 256 /* that are repaired at one time */
 
 enum statement {
 	FIND,
@@ -20,13 +23,17 @@ enum statement {
 	SAVE_STATE,
 	LOAD_OWNER,
 	SAVE_OWNER,
+	SAVE_CHECKSUM,
 	STATEMENT_COUNT
 };
 
 #define VERSION_COLUMNS "name, timestamp, origin, deleted"
 
 static const char *const statement_texts[STATEMENT_COUNT] = {
-	[FIND] = "SELECT " VERSION_COLUMNS ", iif(?3, value, NULL) FROM records WHERE bucket = ?1 AND name = ?2",
+	[FIND] = "SELECT " VERSION_COLUMNS
+		 ", iif(?3, value, NULL), iif(?3, (SELECT hash FROM checksums WHERE name = ?2), NULL)"
+		 " FROM records WHERE bucket = ?1 AND name = ?2",
+	[SAVE_CHECKSUM] = "REPLACE INTO checksums VALUES (?1, ?2)",
 	[SCAN] = "SELECT " VERSION_COLUMNS ", NULL FROM records WHERE bucket = ?1 AND name > ?2 ORDER BY name",
 	[SCAN_ALL] = "SELECT " VERSION_COLUMNS ", NULL FROM records",
 	[STORE] = "REPLACE INTO records VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
@@ -38,12 +45,18 @@ static const char *const statement_texts[STATEMENT_COUNT] = {
 	[SAVE_OWNER] = "REPLACE INTO owner (rowid, node) VALUES (1, ?1)",
 };
 
+/* Because of the triggers, a version that writes no checksums leaves no stale ones. */
 static const char schema[] =
 	"PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; BEGIN;"
 	"CREATE TABLE IF NOT EXISTS state (format INTEGER, replica INTEGER, summary BLOB);"
 	"CREATE TABLE IF NOT EXISTS owner (node INTEGER);"
 	"CREATE TABLE IF NOT EXISTS records (bucket INTEGER, name BLOB, timestamp INTEGER, origin INTEGER,"
 	" deleted INTEGER, value BLOB, UNIQUE (bucket, name));"
+	"CREATE TABLE IF NOT EXISTS checksums (name BLOB PRIMARY KEY, hash INTEGER) WITHOUT ROWID;"
+	"CREATE TRIGGER IF NOT EXISTS stored AFTER INSERT ON records"
+	" BEGIN DELETE FROM checksums WHERE name = new.name; END;"
+	"CREATE TRIGGER IF NOT EXISTS removed AFTER DELETE ON records"
+	" BEGIN DELETE FROM checksums WHERE name = old.name; END;"
 	"CREATE INDEX IF NOT EXISTS tombstones ON records (timestamp) WHERE deleted; COMMIT";
 
 struct replica {
@@ -56,69 +69,10 @@ struct replica {
 	uint64_t id;
 	struct summary summary;
 	struct replica_stats stats;
+	struct bytes damaged; /* names */
+	uint32_t scrubbed;    /* counts buckets */
 	uint64_t digests[BUCKETS];
 };
-
-uint32_t bucket_of(struct span name)
-{
-	return (uint32_t)(span_hash(name) % BUCKETS);
-}
-
-int record_compare(const struct record *left, const struct record *right)
-{
-	int order = clusterd_clock_compare(left->timestamp, left->origin, right->timestamp, right->origin);
-	return order != 0 ? order : left->deleted - right->deleted;
-}
-
-struct progress *summary_entries(const struct summary *summary, size_t *ret_count)
-{
-	*ret_count = summary->vector.size / sizeof(struct progress);
-	return (void *)summary->vector.data;
-}
-
-static struct progress *summary_find(const struct summary *summary, uint64_t origin)
-{
-	size_t count;
-	struct progress *entries = summary_entries(summary, &count);
-	for (size_t i = 0; i < count; i++)
-		if (entries[i].origin == origin)
-			return &entries[i];
-	return NULL;
-}
-
-/* The vector alone would do, were it not for a file restored from a backup: its vector claims the writes that it made
- * after the backup. Those are newer than `purged`, so it takes them back instead of declaring them deleted. */
-bool summary_covers(const struct summary *summary, const struct record *record)
-{
-	if (record->timestamp > summary->purged)
-		return false;
-	const struct progress *progress = summary_find(summary, record->origin);
-	return progress != NULL && record->timestamp <= progress->timestamp;
-}
-
-void summary_write(struct bytes *out, const struct summary *summary)
-{
-	size_t count;
-	const struct progress *entries = summary_entries(summary, &count);
-	write_number(out, summary->purged);
-	write_number(out, count);
-	for (size_t i = 0; i < count; i++) {
-		write_number(out, entries[i].origin);
-		write_number(out, entries[i].timestamp);
-	}
-}
-
-void summary_read(struct reader *reader, struct summary *summary)
-{
-	summary->purged = read_number(reader);
-	summary->vector.size = 0;
-	for (uint64_t count = read_number(reader); count > 0 && !reader->bad; count--) {
-		struct progress progress;
-		progress.origin = read_number(reader);
-		progress.timestamp = read_number(reader);
-		bytes_append(&summary->vector, &progress, sizeof progress);
-	}
-}
 
 static bool failed(const struct replica *replica)
 {
@@ -139,7 +93,8 @@ static void check(struct replica *replica, int result)
 	const char *advice = "";
 	if (result == SQLITE_CORRUPT || result == SQLITE_NOTADB) {
 		code = CLUSTERD_ERR_CORRUPT;
-		advice = "; unload the store, move the file away, and load the store to copy the data from other nodes";
+		advice = "; it is rebuilt as soon as another replica is alive, or restore a backup";
+		replica->stats.unreadable = true;
 	}
 	clusterd_error_set(&replica->failure, code, "cannot use %s: %s%s", replica->config.path,
 	                   sqlite3_errmsg(replica->db), advice);
@@ -312,13 +267,45 @@ struct replica *replica_create(const struct replica_config *config)
 	return replica;
 }
 
+static void close_file(struct replica *replica)
+{
+	for (int i = 0; i < STATEMENT_COUNT; i++) {
+		sqlite3_finalize(replica->statements[i]);
+		replica->statements[i] = NULL;
+	}
+	sqlite3_close(replica->db);
+	replica->db = NULL;
+	replica->loaded = false;
+}
+
 void replica_destroy(struct replica *replica)
 {
-	for (int i = 0; i < STATEMENT_COUNT; i++)
-		sqlite3_finalize(replica->statements[i]);
-	sqlite3_close(replica->db);
+	close_file(replica);
 	bytes_finish(&replica->summary.vector);
+	bytes_finish(&replica->damaged);
 	free(replica);
+}
+
+int replica_set_aside(struct replica *replica, struct clusterd_error *error)
+{
+	static const char *const suffixes[] = {"-wal", "-shm", ""};
+	int code = 0;
+	close_file(replica);
+	for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0] && code == 0; i++) {
+		char *from = sqlite3_mprintf("%s%s", replica->config.path, suffixes[i]);
+		char *to = sqlite3_mprintf("%s.damaged%s", replica->config.path, suffixes[i]);
+		if (from == NULL || to == NULL)
+			abort();
+		if (rename(from, to) != 0 && errno != ENOENT)
+			code = clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot rename %s: %s", from,
+			                          strerror(errno));
+		sqlite3_free(from);
+		sqlite3_free(to);
+	}
+	replica->config.new_id = hash_mix(replica->config.new_id + 1);
+	replica->damaged.size = 0;
+	replica->stats = (struct replica_stats){.unreadable = code != 0, .merged = replica->stats.merged};
+	return code;
 }
 
 struct replica_stats replica_stats(const struct replica *replica)
@@ -374,13 +361,82 @@ int replica_end(struct replica *replica, struct clusterd_error *error)
 	return error->code;
 }
 
-bool replica_find(struct replica *replica, struct span name, bool with_value, struct record *ret_record)
+static int64_t checksum(const struct record *record)
+{
+	return (int64_t)hash_mix(hash_mix(hash_mix(span_hash(record->value) + record->deleted) ^ record->timestamp) ^
+	                         record->origin);
+}
+
+static void save_checksum(struct replica *replica, struct span name, int64_t hash)
+{
+	sqlite3_stmt *statement = prepare(replica, SAVE_CHECKSUM);
+	if (statement == NULL)
+		return;
+	bind_span(replica, statement, 1, name);
+	sqlite3_bind_int64(statement, 2, hash);
+	step(replica, statement);
+}
+
+static void set_damaged(struct replica *replica, struct span name, bool damaged)
+{
+	if (damaged || replica->damaged.size != 0)
+		replica->stats.damaged = (int64_t)names_set(&replica->damaged, name, damaged, DAMAGED_MAX);
+}
+
+enum finding { FOUND_NOTHING, FOUND_UNCHECKED, FOUND_INTACT, FOUND_DAMAGED };
+
+static enum finding examine(struct replica *replica, struct span name, bool with_value, struct record *ret_record)
 {
 	sqlite3_stmt *statement = prepare_at(replica, FIND, bucket_of(name), name);
 	if (statement == NULL)
-		return false;
+		return FOUND_NOTHING;
 	sqlite3_bind_int(statement, 3, with_value);
-	return next_record(replica, statement, ret_record);
+	if (!next_record(replica, statement, ret_record))
+		return FOUND_NOTHING;
+	if (sqlite3_column_type(statement, 5) == SQLITE_NULL)
+		return FOUND_UNCHECKED;
+	if (sqlite3_column_int64(statement, 5) == checksum(ret_record))
+		return FOUND_INTACT;
+	set_damaged(replica, name, true);
+	return FOUND_DAMAGED;
+}
+
+bool replica_find(struct replica *replica, struct span name, bool with_value, struct record *ret_record)
+{
+	enum finding finding = examine(replica, name, with_value, ret_record);
+	if (finding != FOUND_DAMAGED)
+		return finding != FOUND_NOTHING;
+	size_t key = strnlen(name.data, name.size - 1) + 1;
+	clusterd_error_set(&replica->failure, CLUSTERD_ERR_CORRUPT,
+	                   "key %.*s of keyspace %.*s is damaged on disk; it is repaired if another replica has it, or "
+	                   "write it again",
+	                   (int)(name.size - key < 100 ? name.size - key : 100), name.data + key, (int)key - 1,
+	                   name.data);
+	return false;
+}
+
+static bool collect_name(void *names, const struct record *record)
+{
+	write_string(names, record->name);
+	return true;
+}
+
+void replica_scrub(struct replica *replica)
+{
+	struct bytes names = {0};
+	struct record record;
+	replica_scan(replica, replica->scrubbed++ % BUCKETS, (struct span){"", 0}, collect_name, &names);
+	for (struct reader reader = {.rest = bytes_span(&names)}; reader_has_more(&reader);) {
+		struct span name = read_string(&reader);
+		if (examine(replica, name, true, &record) == FOUND_UNCHECKED)
+			save_checksum(replica, name, checksum(&record));
+	}
+	bytes_finish(&names);
+}
+
+struct span replica_damaged(const struct replica *replica)
+{
+	return bytes_span(&replica->damaged);
 }
 
 void replica_scan(struct replica *replica, uint32_t bucket, struct span after, record_visitor *visit, void *context)
@@ -424,6 +480,8 @@ static void put_record(struct replica *replica, const struct record *record)
 	sqlite3_bind_int(statement, 5, record->deleted);
 	bind_span(replica, statement, 6, record->value);
 	step(replica, statement);
+	save_checksum(replica, record->name, checksum(record));
+	set_damaged(replica, record->name, false);
 }
 
 void replica_write(struct replica *replica, struct record *record)
@@ -459,7 +517,9 @@ bool replica_wants(struct replica *replica, const struct record *record)
 
 void replica_merge(struct replica *replica, const struct record *record)
 {
-	if (replica_wants(replica, record)) {
+	struct record old;
+	if (replica_wants(replica, record) ||
+	    (examine(replica, record->name, true, &old) == FOUND_DAMAGED && record_compare(record, &old) >= 0)) {
 		put_record(replica, record);
 		replica->stats.merged++;
 	}
@@ -525,6 +585,7 @@ void replica_purge(struct replica *replica)
 		replica->changed = true;
 		account(replica, &record, -1);
 		raise_purged(replica, record.timestamp);
+		set_damaged(replica, record.name, false);
 		step(replica, prepare_at(replica, REMOVE, bucket_of(record.name), record.name));
 	}
 }

@@ -56,6 +56,8 @@ struct replica_config {
 struct replica_stats {
 	uint64_t id;      /* 0 until the file is open */
 	uint64_t highest; /* see replica_highest */
+	bool unreadable;  /* SQLite has found the file damaged */
+	int64_t damaged;  /* records that failed their checksum and have not been replaced */
 	int64_t keys;
 	int64_t tombstones;
 	int64_t merged; /* records taken from other replicas since the start */
@@ -69,6 +71,8 @@ void replica_destroy(struct replica *replica);
 struct replica_stats replica_stats(const struct replica *replica);
 /* Writes a consistent copy to a new file. */
 int replica_copy(struct replica *replica, const char *path, struct clusterd_error *error);
+/* Renames the file to PATH.damaged and continues with an empty one. No round may be in progress. */
+int replica_set_aside(struct replica *replica, struct clusterd_error *error);
 
 /* The functions below run between replica_begin and replica_end. After the first failure they change nothing and find
  * nothing, and replica_end rolls back and returns that failure. Otherwise the changes are durable when it returns. */
@@ -76,7 +80,7 @@ void replica_begin(struct replica *replica);
 int replica_end(struct replica *replica, struct clusterd_error *error);
 void replica_fail(struct replica *replica, int code, const char *text);
 
-/* The record is valid until the next call for this replica. */
+/* The record is valid until the next call for this replica. With `with_value`, a damaged one fails the transaction. */
 bool replica_find(struct replica *replica, struct span name, bool with_value, struct record *ret_record);
 /* Calls `visit`, which must not use the replica, for the records of a bucket whose names are above `after`, in order
  * and without their values, until it returns false. */
@@ -101,6 +105,10 @@ void replica_introduce(struct replica *replica, uint64_t origin);
 void replica_adopt(struct replica *replica, const struct summary *summary);
 /* Purges a bounded number of tombstones. */
 void replica_purge(struct replica *replica);
+/* Verifies the records of one bucket; successive calls take the buckets in turn. */
+void replica_scrub(struct replica *replica);
+/* Netstrings with the names of the damaged records. replica_merge replaces one with the same or a newer version. */
+struct span replica_damaged(const struct replica *replica);
 /* Makes later local writes supersede a timestamp. Fails the transaction like replica_observe. */
 void replica_pass(struct replica *replica, uint64_t timestamp);
 /* Replaces the timestamps that are too far ahead of the clock, which the caller knows to be right. Returns the number
@@ -115,6 +123,7 @@ int record_compare(const struct record *left, const struct record *right);
 /* Whether the summary's owner has seen the record, and could have purged a tombstone that superseded it. */
 bool summary_covers(const struct summary *summary, const struct record *record);
 struct progress *summary_entries(const struct summary *summary, size_t *ret_count);
+struct progress *summary_find(const struct summary *summary, uint64_t origin); /* NULL: it has no such entry */
 void summary_write(struct bytes *out, const struct summary *summary);
 void summary_read(struct reader *reader, struct summary *summary);
 

@@ -315,6 +315,10 @@ void store_handle_keys(struct store *store, const struct clusterd_rpc_message *m
 		clusterd_error_set(&work->error, CLUSTERD_ERR_INVALID, "the store has the methods put, get and delete");
 	else if (request->method != METHOD_GET && store_is_frozen(store))
 		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
+	else if (request->method == METHOD_GET && store->rebuilding)
+		clusterd_error_set(
+			&work->error, CLUSTERD_ERR_BUSY,
+			"this node is rebuilding its damaged copy of the store; try again or use another node");
 	else if (parse(request, &work->error) == 0)
 		level_parse(&request->level, request->level_name, &work->error);
 

@@ -140,8 +140,10 @@ void roster_refresh(struct roster *roster)
 		take_node(roster, &nodes[i]);
 	members = roster_members(roster, &count);
 	for (struct member *member = members; member < members + count; member++) {
-		if (member_is_replica(member) && is_replaced(member, nodes, node_count))
+		if (roster_counts(roster, member) && is_replaced(member, nodes, node_count)) {
+			set_replica(roster, member, true);
 			set_replica(roster, member, false);
+		}
 		if (member->listed || member->seated || is_worth_keeping(member, wall_ms))
 			memmove(&members[kept++], member, sizeof *member);
 	}

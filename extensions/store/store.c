@@ -76,6 +76,8 @@ static void finish_work(void *context)
 	clusterd_extension_metric(store->extension, "keys", work->stats.keys);
 	clusterd_extension_metric(store->extension, "tombstones", work->stats.tombstones);
 	clusterd_extension_metric(store->extension, "merged", work->stats.merged);
+	clusterd_extension_metric(store->extension, "damaged", work->stats.damaged + work->stats.unreadable);
+	clusterd_extension_metric(store->extension, "rebuilds", store->rebuilds);
 	clusterd_extension_metric(store->extension, "sync_rounds", store->rounds);
 	clusterd_extension_metric(store->extension, "sync_bytes", store->sync_bytes);
 	work->done(work);
@@ -178,7 +180,10 @@ static void handle_peer(void *context, const struct clusterd_rpc_message *messag
 static void end_round(struct store *store, const struct clusterd_error *error)
 {
 	store_warn(store, "anti-entropy", error);
-	store->rounds += error->code == 0 && store->round.phase == ROUND_COMPLETE;
+	if (error->code == 0 && store->round.phase == ROUND_COMPLETE) {
+		store->rounds++;
+		store->rebuilding = false;
+	}
 	round_finish(&store->round);
 	clusterd_timer_set(store->timer, store->sync_interval_ms);
 }
@@ -236,6 +241,7 @@ static int purge(struct work *work)
 	backup_expire(&work->store->backup);
 	replica_begin(work->store->replica);
 	replica_purge(work->store->replica);
+	replica_scrub(work->store->replica);
 	return replica_end(work->store->replica, &work->error);
 }
 
@@ -253,9 +259,35 @@ static void purged(struct work *work)
 		skip_round(work);
 }
 
+static int set_aside(struct work *work)
+{
+	return replica_set_aside(work->store->replica, &work->error);
+}
+
+static bool can_rebuild(struct store *store)
+{
+	size_t count;
+	roster_refresh(&store->roster);
+	const struct member *members = roster_members(&store->roster, &count);
+	for (const struct member *member = members; member < members + count; member++)
+		if (member->live && member->id != store->roster.self && member_is_replica(member) && member->greeted &&
+		    !member->without_store)
+			return !store_is_frozen(store);
+	return false;
+}
+
 static void start_round(void *context)
 {
-	work_submit(work_create(context, NULL, 0, NULL), purge, purged);
+	struct store *store = context;
+	bool rebuild = store->stats.unreadable && can_rebuild(store);
+	if (rebuild) {
+		clusterd_extension_log(store->extension, CLUSTERD_LOG_WARNING,
+		                       "%s is damaged; keeping it as store.db.damaged and copying the other replicas",
+		                       store->path);
+		store->rebuilding = true;
+		store->rebuilds++;
+	}
+	work_submit(work_create(store, NULL, 0, NULL), rebuild ? set_aside : purge, purged);
 }
 
 /* Starting and stopping */

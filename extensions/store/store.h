@@ -40,6 +40,8 @@ struct store {
 	struct clusterd_member_watch *member_watch;
 	struct clusterd_timer *greeting_timer;
 	bool repairing;
+	bool rebuilding; /* the file was set aside, and no round has completed since */
+	int64_t rebuilds;
 
 	struct handover *handover; /* in progress */
 	int64_t frozen_until_ms;

@@ -231,6 +231,7 @@ static void take_digests(struct round *round, struct replica *replica, struct re
 		replica_observe(replica, entries[i].timestamp);
 		replica_introduce(replica, entries[i].origin);
 	}
+	bytes_assign(&round->wanted, replica_damaged(replica));
 	round->listed_all = !reader_has_more(reply);
 	compare_digests(replica, reply, round->differing);
 }

@@ -1,6 +1,6 @@
 # The seeded simulation of extensions/store, and the same simulation with a bug injected into a copy of the source.
 set(source ${CMAKE_SOURCE_DIR}/extensions/store)
-add_library(store_simulation OBJECT simulation.c ${source}/codec.c)
+add_library(store_simulation OBJECT simulation.c ${source}/codec.c ${source}/summary.c)
 target_include_directories(store_simulation PUBLIC ${source} ${CMAKE_SOURCE_DIR}/src/extension ${CMAKE_SOURCE_DIR}/src/client)
 target_compile_definitions(store_simulation PUBLIC BUCKETS=8u PAGE_RECORDS=3 PAGE_BYTES=100)
 target_link_libraries(store_simulation PUBLIC clusterd_flags clusterd_membership PkgConfig::SQLITE)

@@ -164,14 +164,16 @@ done
 until_true "the tombstone is purged after their return" metric_is a tombstones 0
 must lacks a stale
 
-# A damaged file is reported, and the node is filled again once it is removed.
+# A damaged file is reported, and rebuilt by the next round.
 must of d extension unload store
 head -c 8192 /dev/urandom >"$file"
-must of d extension load store sync_interval=20ms
-refused 1 "move the file away" of d store get s alone
+must of d extension load store sync_interval=1d
+refused 1 "it is rebuilt as soon as" of d store get s alone
+has "status shows the damage" "$(of d status -o json)" '"extension_store_damaged":1'
 must of d extension unload store
-rm "$file"
 must of d extension load store sync_interval=20ms
+until_true "the file is rebuilt" holds d alone v
+must test -s "$file.damaged"
 until_true "an empty replica receives everything" caught_up d
 of d store get large 3 | cmp - "$work/large" || fail "the largest value was changed by anti-entropy"
 for name in a b c d; do stop_member "$name" || fail_with "$name" "$name did not stop cleanly"; done

@@ -89,6 +89,27 @@ must holds c future new
 same "and keeps its timestamps" "$(rewinds)" "$before"
 shift_clock c 0
 
+# A value that has changed on disk
+must of a store put s pay 1000 --level all
+must of b extension unload store
+sqlite3 "$(file_of b)" "UPDATE records SET value = CAST('9000' AS BLOB) WHERE value = CAST('1000' AS BLOB)"
+reload b sync_interval=1d
+refused 1 "key pay of keyspace s is damaged" of b store get s pay
+must metric_is b damaged 1
+reload b sync_interval=1ms
+until_true "it is repaired from another replica" holds b pay 1000
+must metric_is b damaged 0
+reload b sync_interval=50ms
+
+# A node that returns with a new id replaces its old self.
+kill_member c
+until_true "c is down" all_see 1 failed a
+rm -r "$work/c"
+agent c
+reload c sync_interval=50ms
+until_true "the old id is not counted" counts a a b c
+until_true "level all works again" writes a k v --level all
+
 # Backups, and a node that starts with one
 head -c 400000 /dev/urandom >"$work/large"
 for key in 1 2 3 4; do must of a store put large "$key" <"$work/large"; done
@@ -126,7 +147,8 @@ must of a store put s stays v
 refused 1 "because it is alive" of a store forget e
 refused 1 "has no replica" of a store forget nobody
 stop_member e
-until_true "e is down" all_see 1 failed a
+is_down() { of a store replicas | grep -q "^$1 .*down"; }
+until_true "e is down" is_down e
 refused 1 "level all needs 4 nodes" of a store put s k v --level all
 must of a store forget e
 until_true "the others learn that it is forgotten" counts b a b c

@@ -110,7 +110,7 @@ static void print_status_summary(struct slice status)
 {
 	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
 	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
-	                                    "last_plaintext_client", "version", "member_versions"};
+	                                    "last_plaintext_client", "version", "member_versions", "extension_store_damaged"};
 	struct buffer summary = BUFFER_EMPTY;
 	buffer_append_char(&summary, '{');
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
