@@ -275,7 +275,7 @@ const struct route login_routes[] = {
 	 .request = BODY(CREATE_LOGIN_CODE), .response = "{url:string,code:string,expires_in_ms:integer}"},
 	{"POST", "/v1/login", "logIn", "Exchange a login code for a token that lasts 12 hours", log_in,
 	 .parameters = PARAMETERS(MEMBER("code", AS_TEXT, "The login code", .required = true)),
-	 .response = "{token:string,role:string,expires_ms:integer}", .is_public = true},
+	 .response = "{token:string,role:" ROLE_SHAPE ",expires_ms:integer}", .is_public = true},
 	{.method = NULL},
 };
 /* clang-format on */

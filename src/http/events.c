@@ -205,7 +205,8 @@ const struct route event_routes[] = {
 	 .request = BODY(WATCH), .response = "text/event-stream",
 	 .parameters = PARAMETERS(
 		QUERY("instance", AS_NUMBER, "Only this instance, from its first event; default: all, from now on"),
-		QUERY("after", AS_NUMBER, "Start after this event; the Last-Event-ID header overrides it"))},
+		QUERY("after", AS_NUMBER, "Start after this event; the Last-Event-ID header overrides it"),
+		HEADER("Last-Event-ID", "The id of the last event received"))},
 	{.method = NULL},
 };
 /* clang-format on */

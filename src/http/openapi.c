@@ -1,62 +1,14 @@
-/* Generates the OpenAPI 3.1 document from the route table.
- *
- * The table describes JSON values by shapes, a short form of JSON Schema. A shape is a type name (string, integer,
- * boolean, object, any), [SHAPE] or {name:SHAPE,...}. A ? after a member's name makes it optional, and one after a type
- * name allows null. Text with a slash is a media type instead. */
+/* Generates the OpenAPI 3.1 document from the route table. The table describes a body by a shape (see shapes.h), or by
+ * a media type, which is any text with a slash. */
 #include "http/internal.h"
+#include "http/shapes.h"
 #include "wire/request.h"
 
-#define PROBLEM_SHAPE "{type:string,title:string,status:integer,code:string,detail:string,diagnostics?:[object]}"
-
-static const char *write_shape(struct json_writer *json, const char *shape);
-
-static const char *write_members(struct json_writer *json, const char *shape)
-{
-	struct buffer required = BUFFER_EMPTY;
-	struct json_writer names = {.out = &required};
-	json_begin_array(&names, NULL);
-	json_write_string(json, "type", "object");
-	json_begin_object(json, "properties");
-	while (*shape != '}') {
-		struct slice name = {shape + 1, strcspn(shape + 1, "?:")};
-		if (name.data[name.size] == ':')
-			json_write_slice(&names, NULL, name);
-		json_write_key(json, name);
-		json_begin_object(json, NULL);
-		shape = write_shape(json, strchr(name.data, ':') + 1);
-		json_end_object(json);
-	}
-	json_end_object(json);
-	json_end_array(&names);
-	json_write_raw(json, "required", buffer_slice(&required));
-	buffer_finish(&required);
-	return shape + 1;
-}
-
-/* Writes the members of a schema object, and returns the text after the shape. */
-static const char *write_shape(struct json_writer *json, const char *shape)
-{
-	if (*shape == '{')
-		return write_members(json, shape);
-	if (*shape == '[') {
-		json_write_string(json, "type", "array");
-		json_begin_object(json, "items");
-		shape = write_shape(json, shape + 1);
-		json_end_object(json);
-		return shape + 1;
-	}
-	struct slice type = {shape, strcspn(shape, "?,]}")};
-	if (shape[type.size] == '?') {
-		json_begin_array(json, "type");
-		json_write_slice(json, NULL, type);
-		json_write_string(json, NULL, "null");
-		json_end_array(json);
-		return shape + type.size + 1;
-	}
-	if (!slice_is(type, "any"))
-		json_write_slice(json, "type", type);
-	return shape + type.size;
-}
+#define PROBLEM_SHAPE                                                                                           \
+	"Problem{type:string,title:string,status:integer,code:ProblemCode(invalid|type_mismatch|unauthorized|"  \
+	"forbidden|not_found|method_not_allowed|request_timeout|conflict|already_exists|idempotency_conflict|"  \
+	"compacted|precondition_failed|too_large|busy|internal|unsupported|unavailable|timeout),detail:string," \
+	"diagnostics?:[" DIAGNOSTIC_SHAPE "]}"
 
 static const char *shape_of(const struct parameter *parameter)
 {
@@ -67,46 +19,75 @@ static const char *shape_of(const struct parameter *parameter)
 	return parameter->shape != NULL ? parameter->shape : shapes[parameter->type];
 }
 
-static void write_content(struct json_writer *json, const char *media_type, const char *shape)
+static const char *cursor_of(const struct route *route)
 {
-	bool is_media_type = strchr(shape, '/') != NULL;
-	json_begin_object(json, "content");
-	json_begin_object(json, is_media_type ? shape : media_type);
-	json_begin_object(json, "schema");
-	write_shape(json, is_media_type ? "string" : shape);
-	json_end_object(json);
-	json_end_object(json);
-	json_end_object(json);
+	for (const struct parameter *at = route->parameters; at != NULL && at->name != NULL; at++) {
+		if (strcmp(at->name, "after") == 0)
+			return at->type == AS_TEXT ? "string?" : "integer?";
+	}
+	return "null";
 }
 
-static void write_parameter(struct json_writer *json, const char *place, const struct parameter *parameter)
+static void write_schema(struct shape_writer *shapes, const char *shape)
 {
+	json_begin_object(shapes->json, "schema");
+	shape_write(shapes, shape);
+	json_end_object(shapes->json);
+}
+
+/* `other` is a second form of the body, or NULL. */
+static void write_content(struct shape_writer *shapes, const char *json_type, const char *body, const char *other)
+{
+	const char *const forms[] = {body, other, NULL};
+	json_begin_object(shapes->json, "content");
+	for (const char *const *form = forms; *form != NULL; form++) {
+		bool is_media_type = strchr(*form, '/') != NULL;
+		json_begin_object(shapes->json, is_media_type ? *form : json_type);
+		if (is_media_type && strncmp(*form, "text/", strlen("text/")) != 0)
+			json_write_raw(shapes->json, "schema", SLICE("{\"type\":\"string\",\"format\":\"binary\"}"));
+		else
+			write_schema(shapes, is_media_type ? "string" : *form);
+		json_end_object(shapes->json);
+	}
+	json_end_object(shapes->json);
+}
+
+static void write_parameter(struct shape_writer *shapes, const struct parameter *parameter)
+{
+	static const char *const places[] = {[IN_PATH] = "path", [IN_QUERY] = "query", [IN_HEADER] = "header"};
+	struct json_writer *json = shapes->json;
 	json_begin_object(json, NULL);
 	json_write_string(json, "name", parameter->name);
-	json_write_string(json, "in", place);
+	json_write_string(json, "in", places[parameter->place]);
 	json_write_string(json, "description", parameter->help);
 	json_write_bool(json, "required", parameter->required);
-	json_begin_object(json, "schema");
-	write_shape(json, shape_of(parameter));
-	json_end_object(json);
+	write_schema(shapes, shape_of(parameter));
 	json_end_object(json);
 }
 
-static void write_parameters(struct json_writer *json, const struct route *route)
+static void write_parameters(struct shape_writer *shapes, const struct route *route)
 {
-	static const struct parameter key = {.name = "Idempotency-Key", .help = "Makes a repeat of this request safe"};
-	json_begin_array(json, "parameters");
+	static const struct parameter key = HEADER("Idempotency-Key", "Makes a repeat of this request safe");
+	static const struct parameter segment = QUERY(
+		"segment", AS_ARRAY, "The values of the path parameters that are given as -, safe from proxies",
+		.shape = "[string]");
+	json_begin_array(shapes->json, "parameters");
 	for (const struct parameter *at = route->parameters; at != NULL && at->name != NULL; at++) {
 		if (at->place != IN_BODY)
-			write_parameter(json, at->place == IN_PATH ? "path" : "query", at);
+			write_parameter(shapes, at);
 	}
+	if (strchr(route->path, '{') != NULL && !route->is_public)
+		write_parameter(shapes, &segment);
 	if (route->request != 0 && request_type_find(route->request)->kind == REQUEST_WRITE)
-		write_parameter(json, "header", &key);
-	json_end_array(json);
+		write_parameter(shapes, &key);
+	json_end_array(shapes->json);
 }
 
-static void write_body_members(struct json_writer *json, const struct parameter *first)
+/* Returns whether a member is required. */
+static bool write_body_members(struct shape_writer *shapes, const struct parameter *first)
 {
+	struct json_writer *json = shapes->json;
+	bool is_required = false;
 	json_begin_object(json, "content");
 	json_begin_object(json, "application/json");
 	json_begin_object(json, "schema");
@@ -116,7 +97,7 @@ static void write_body_members(struct json_writer *json, const struct parameter 
 	for (const struct parameter *at = first; at->name != NULL; at++) {
 		json_begin_object(json, at->name);
 		json_write_string(json, "description", at->help);
-		write_shape(json, shape_of(at));
+		shape_write(shapes, shape_of(at));
 		json_end_object(json);
 	}
 	json_end_object(json);
@@ -124,26 +105,57 @@ static void write_body_members(struct json_writer *json, const struct parameter 
 	for (const struct parameter *at = first; at->name != NULL; at++) {
 		if (at->required)
 			json_write_string(json, NULL, at->name);
+		is_required = is_required || at->required;
 	}
 	json_end_array(json);
 	json_end_object(json);
 	json_end_object(json);
 	json_end_object(json);
+	return is_required;
 }
 
 /* A route lists the members of its body last. */
-static void write_body(struct json_writer *json, const struct route *route)
+static void write_body(struct shape_writer *shapes, const struct route *route)
 {
 	const struct parameter *member = route->parameters;
 	while (member != NULL && member->name != NULL && member->place != IN_BODY)
 		member++;
 	if (route->body == NULL && (member == NULL || member->name == NULL))
 		return;
-	json_begin_object(json, "requestBody");
+	json_begin_object(shapes->json, "requestBody");
 	if (route->body != NULL)
-		write_content(json, "application/json", route->body);
-	else
-		write_body_members(json, member);
+		write_content(shapes, "application/json", route->body, route->other_body);
+	else if (write_body_members(shapes, member))
+		json_write_bool(shapes->json, "required", true);
+	json_end_object(shapes->json);
+}
+
+/* `names` ends with NULL. */
+static void write_headers(struct shape_writer *shapes, const char *const *names)
+{
+	json_begin_object(shapes->json, "headers");
+	for (; *names != NULL; names++) {
+		json_begin_object(shapes->json, *names);
+		write_schema(shapes, "string");
+		json_end_object(shapes->json);
+	}
+	json_end_object(shapes->json);
+}
+
+static void write_responses(struct shape_writer *shapes, const struct route *route)
+{
+	struct json_writer *json = shapes->json;
+	bool redirects = route->response_header != NULL && strcmp(route->response_header, "Location") == 0;
+	shapes->cursor = cursor_of(route);
+	json_begin_object(json, "responses");
+	json_begin_object(json, redirects ? "302" : "200");
+	json_write_string(json, "description", redirects ? "Redirect" : "Success");
+	if (route->response_header != NULL)
+		write_headers(shapes, (const char *const[]){route->response_header, NULL});
+	write_content(shapes, "application/json", route->response != NULL ? route->response : "{}",
+	              route->other_response);
+	json_end_object(json);
+	json_write_raw(json, "default", SLICE("{\"$ref\":\"#/components/responses/Problem\"}"));
 	json_end_object(json);
 }
 
@@ -157,8 +169,9 @@ static void write_roles(struct json_writer *json, const struct route *route)
 	json_end_array(json);
 }
 
-static void write_operation(struct json_writer *json, const char *tag, const struct route *route)
+static void write_operation(struct shape_writer *shapes, const char *tag, const struct route *route)
 {
+	struct json_writer *json = shapes->json;
 	char method[8] = "";
 	for (size_t i = 0; route->method[i] != '\0'; i++)
 		method[i] = (char)(route->method[i] - 'A' + 'a');
@@ -174,21 +187,16 @@ static void write_operation(struct json_writer *json, const char *tag, const str
 		json_write_raw(json, "security", SLICE("[]"));
 	else
 		write_roles(json, route);
-	write_parameters(json, route);
-	write_body(json, route);
-	json_begin_object(json, "responses");
-	json_begin_object(json, "200");
-	json_write_string(json, "description", "Success");
-	write_content(json, "application/json", route->response != NULL ? route->response : "object");
-	json_end_object(json);
-	json_write_raw(json, "default", SLICE("{\"$ref\":\"#/components/responses/Problem\"}"));
-	json_end_object(json);
+	write_parameters(shapes, route);
+	write_body(shapes, route);
+	write_responses(shapes, route);
 	json_end_object(json);
 }
 
 /* Writes all operations of a route's path, unless an earlier route has the same path. */
-static void write_path(struct json_writer *json, const struct route *first)
+static void write_path(struct shape_writer *shapes, const struct route *first)
 {
+	struct json_writer *json = shapes->json;
 	bool is_open = false;
 	for (const struct route_group *group = route_groups; group->name != NULL; group++) {
 		for (const struct route *route = group->routes; route->method != NULL; route++) {
@@ -205,7 +213,7 @@ static void write_path(struct json_writer *json, const struct route *first)
 				mem_free(path);
 			}
 			is_open = true;
-			write_operation(json, group->name, route);
+			write_operation(shapes, group->name, route);
 		}
 	}
 	json_end_object(json);
@@ -214,6 +222,7 @@ static void write_path(struct json_writer *json, const struct route *first)
 static void get_document(struct exchange *exchange)
 {
 	struct json_writer *json = &exchange->json;
+	struct shape_writer shapes = {.json = json};
 	json_begin_object(json, NULL);
 	json_write_string(json, "openapi", "3.1.0");
 	json_write_raw(json, "info", SLICE("{\"title\":\"clusterd\",\"version\":\"1\"}"));
@@ -221,7 +230,7 @@ static void get_document(struct exchange *exchange)
 	json_begin_object(json, "paths");
 	for (const struct route_group *group = route_groups; group->name != NULL; group++) {
 		for (const struct route *route = group->routes; route->method != NULL; route++)
-			write_path(json, route);
+			write_path(&shapes, route);
 	}
 	json_end_object(json);
 	json_begin_object(json, "components");
@@ -229,8 +238,12 @@ static void get_document(struct exchange *exchange)
 	json_begin_object(json, "responses");
 	json_begin_object(json, "Problem");
 	json_write_string(json, "description", "An error, as in RFC 9457");
-	write_content(json, "application/problem+json", PROBLEM_SHAPE);
+	write_headers(&shapes, (const char *const[]){"Allow", "Retry-After", "WWW-Authenticate", NULL});
+	write_content(&shapes, "application/problem+json", PROBLEM_SHAPE, NULL);
 	json_end_object(json);
+	json_end_object(json);
+	json_begin_object(json, "schemas");
+	shape_write_definitions(&shapes);
 	json_end_object(json);
 	json_end_object(json);
 	json_end_object(json);

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_HTTP_ROUTE_H
 #define CLUSTERD_HTTP_ROUTE_H
 
+#include "http/schemas.h"
 #include "proto/wire.pb-c.h"
 #include "wire/crypto/credential.h"
 
@@ -16,7 +17,8 @@ struct exchange;
 enum parameter_place {
 	IN_PATH,
 	IN_QUERY,
-	IN_BODY, /* a member of the JSON object */
+	IN_HEADER, /* only for the OpenAPI document; the handler reads it with exchange_header */
+	IN_BODY,   /* a member of the JSON object */
 };
 
 enum parameter_type {
@@ -36,7 +38,7 @@ struct parameter {
 	const char *help;
 	const char *field; /* optional: the field of the native request that gets the value */
 	bool required;
-	const char *shape; /* of an AS_ARRAY parameter; see openapi.c */
+	const char *shape; /* optional: a more precise type for the OpenAPI document; see shapes.h */
 };
 
 struct route {
@@ -48,8 +50,11 @@ struct route {
 	/* The row of wire/request.c that the route stands for, which gives its kind and permission. 0: it has none. */
 	uint32_t request;
 	const struct parameter *parameters;
-	const char *body;                   /* a shape or media type, if the handler reads the body itself */
-	const char *response;               /* a shape or media type; NULL: an empty object */
+	const char *body;       /* a shape or media type, if the handler reads the body itself */
+	const char *response;   /* a shape or media type; NULL: an empty object */
+	const char *other_body; /* optional: a second form of each */
+	const char *other_response;
+	const char *response_header;        /* optional; with "Location", the response is a redirect */
 	enum request_permission permission; /* if it has no request, or needs more than that does */
 	bool is_public;                     /* it needs no token */
 	bool any_host;                      /* it reveals and changes nothing, so Host and Origin are not checked */
@@ -80,11 +85,19 @@ extern const struct route cluster_routes[], definition_routes[], workflow_routes
 	{                                                                          \
 		.name = label, .place = IN_BODY, .type = kind, .help = __VA_ARGS__ \
 	}
+#define HEADER(label, ...)                                                              \
+	{                                                                               \
+		.name = label, .place = IN_HEADER, .type = AS_TEXT, .help = __VA_ARGS__ \
+	}
 
-#define CONSISTENCY QUERY("consistency", AS_TEXT, "linearizable (the default), leader or local")
+#define CONSISTENCY                                                                  \
+	QUERY("consistency", AS_TEXT, "linearizable (the default), leader or local", \
+	      .shape = "Consistency(linearizable|leader|local)")
 #define WAIT QUERY("wait", AS_DURATION, "How long to wait, such as 30s; at most 10m")
 #define LIMIT QUERY("limit", AS_NUMBER, "The largest number of items, from 1 to 1000; default 100")
 #define PAGE(cursor_type) LIMIT, QUERY("after", cursor_type, "The `next` of the previous page"), CONSISTENCY
-#define LIST_OF(item) "{items:[" item "],next:any}"
+#define LIST_OF(item) "{items:[" item "],next:cursor}"
+#define INSTANCE \
+	PATH("id", AS_NUMBER, "The id of the instance, or key:KEY", .field = "instance", .shape = "integer|string")
 
 #endif

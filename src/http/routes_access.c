@@ -82,20 +82,22 @@ static void list_audit(struct exchange *exchange)
 /* clang-format off */
 const struct route access_routes[] = {
 	{"POST", "/v1/tokens", "createToken", "Create a token; only this response contains it", create_token,
-	 .request = BODY(CREATE_TOKEN), .response = "{name:string,role:string,token:string,unconfirmed:[string]}",
+	 .request = BODY(CREATE_TOKEN), .response = "{name:string,role:" ROLE_SHAPE ",token:string,unconfirmed:[string]}",
 	 .parameters = PARAMETERS(
 		MEMBER("name", AS_TEXT, "The name of the token", .field = "name", .required = true),
-		MEMBER("role", AS_TEXT, "read, work, write or admin", .field = "role", .required = true),
+		MEMBER("role", AS_TEXT, "read, work, write or admin", .field = "role", .required = true,
+		       .shape = ROLE_SHAPE),
 		MEMBER("ttl", AS_DURATION, "How long it is valid; default: until it is revoked", .field = "ttl_ms"))},
 	{"GET", "/v1/tokens", "listTokens", "List all named tokens", list_tokens, .request = BODY(LIST_TOKENS),
-	 .response = LIST_OF("{name:string,role:string,state:string,created_ms:integer,expires_ms:integer?}"),
+	 .response = LIST_OF("Token{name:string,role:" ROLE_SHAPE ",state:(active|expired|unusable),"
+	                     "created_ms:integer,expires_ms:integer?}"),
 	 .parameters = PARAMETERS(CONSISTENCY)},
 	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections", handle_native,
 	 .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the token", .field = "name"))},
 	{"GET", "/v1/audit", "listAudit", "List administrative and definition changes, oldest first", list_audit,
 	 .request = BODY(QUERY),
-	 .response = LIST_OF("{id:integer,time_ms:integer,token:string,action:string,object:string}"),
+	 .response = LIST_OF("AuditRecord{id:integer,time_ms:integer,token:string,action:string,object:string}"),
 	 .parameters = PARAMETERS(QUERY("token", AS_TEXT, "Only changes made with this token"), PAGE(AS_NUMBER))},
 	{.method = NULL},
 };

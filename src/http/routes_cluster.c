@@ -244,6 +244,14 @@ static void get_snapshot(struct exchange *exchange)
 	native_wait(&exchange->native, SLICE(""), send_snapshot, MSEC_NEVER, NULL);
 }
 
+/* The other members are counters. */
+#define STATUS_SHAPE                                                                                           \
+	"Status{node:string,state:" NODE_STATE_SHAPE ",ready:boolean,role:" NODE_ROLE_SHAPE ",leader:string,"  \
+	"cluster:string,problem:string,address:string,term:integer,raft_role?:string,version:string,"          \
+	"member_versions:{*:integer},unserved?:string?,require_tls:boolean,plaintext_peers_allowed:boolean,"   \
+	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"           \
+	"datagrams_refused:{*:integer},discovery:[{source:string,found:[string],looks:integer,errors:integer," \
+	"problem:string}],*:integer}"
 #define MEMBER_NAME PATH("name", AS_TEXT, "The name or id of the member", .field = "member")
 
 /* clang-format off */
@@ -252,17 +260,21 @@ const struct route cluster_routes[] = {
 	 .response = "{ready:boolean}", .is_public = true, .any_host = true},
 	{"GET", "/v1/cluster/info", "getClusterInfo", "Show this node's role, the leader and the other live members", get_info,
 	 .request = BODY(STATUS), .permission = PERMISSION_READ,
-	 .response = "{id:integer,name:string,cluster_id:string,state:string,term:integer,primaries:[string],secondaries:[string]}"},
+	 .response = "{id:integer,name:string,cluster_id:string,state:" NODE_STATE_SHAPE ","
+	             "term:integer,primaries:[string],secondaries:[string]}"},
 	{"GET", "/v1/status", "getStatus", "Show this node's state and counters", handle_native, .request = BODY(STATUS),
-	 .response = "{node:string,state:string,ready:boolean,role:string,leader:string,cluster:string,problem:string,term:integer,"
-	             "version:string,member_versions:object}"},
+	 .response = STATUS_SHAPE},
 	{"GET", "/v1/members", "listMembers", "List the members as this node sees them", list_members, .request = BODY(MEMBERS),
-	 .response = LIST_OF("{id:integer,name:string,role:string,address:string,datacenter:string,state:string,seat:string,"
-	                     "leader:boolean,generation:integer,tags:object,drain:string,version:string}"),
+	 .response = LIST_OF("Member{id:integer,name:string,role:" NODE_ROLE_SHAPE ",address:string,"
+	                     "datacenter:string,state:string,seat:string,"
+	                     "leader:boolean,generation:integer,tags:{*:string},drain:string,version:string,"
+	                     "memory_limits:string}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
 	{"GET", "/v1/nodes", "listNodes", "List the nodes with their capacity and number of tasks", list_nodes,
 	 .request = BODY(QUERY),
-	 .response = LIST_OF("{id:integer,name:string,role:string,state:string,cpu:integer?,memory:integer?,eligible:integer,"
+	 .response = LIST_OF("Node{id:integer,name:string,role:" NODE_ROLE_SHAPE ",state:string,address:string,"
+	                     "datacenter:string,generation:integer,tags:{*:string},port_low:integer?,port_high:integer?,"
+	                     "drain_until_ms:integer?,cpu:integer?,memory:integer?,eligible:integer,"
 	                     "drain:string?,tasks:integer}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
@@ -285,7 +297,7 @@ const struct route cluster_routes[] = {
 	{"POST", "/v1/time/correct", "correctTime", "Set the cluster's time back to the leader's clock", handle_native,
 	 .request = BODY(CORRECT_TIME)},
 	{"GET", "/v1/settings", "listSettings", "List the cluster settings that have been changed", list_settings,
-	 .request = BODY(QUERY), .response = LIST_OF("{name:string,value:string}"), .parameters = PARAMETERS(PAGE(AS_TEXT))},
+	 .request = BODY(QUERY), .response = LIST_OF("Setting{name:string,value:string}"), .parameters = PARAMETERS(PAGE(AS_TEXT))},
 	{"PUT", "/v1/settings/{name}", "setSetting", "Change a cluster setting", set_setting, .request = BODY(SET_SETTING),
 	 .response = "{warning?:string}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the setting", .field = "name"),
@@ -294,7 +306,7 @@ const struct route cluster_routes[] = {
 	 .request = BODY(QUERY), .response = "{columns:[string],rows:[[any]],truncated:boolean}",
 	 .parameters = PARAMETERS(CONSISTENCY,
 		MEMBER("sql", AS_TEXT, "One statement", .field = "sql", .required = true),
-		MEMBER("parameters", AS_ARRAY, "Values for ?1, ?2 and so on; each keeps its type", .shape = "[any]"),
+		MEMBER("parameters", AS_ARRAY, "Values for ?1, ?2 and so on; each keeps its type", .shape = "[string|number|boolean?]"),
 		MEMBER("limit", AS_NUMBER, "The largest number of rows; default 100000", .field = "row_limit"))},
 	{"GET", "/v1/snapshot", "getSnapshot", "Download a backup from a server", get_snapshot,
 	 .request = BODY(SAVE_SNAPSHOT), .response = "application/vnd.sqlite3", .parameters = PARAMETERS(CONSISTENCY)},

@@ -91,17 +91,18 @@ static void get_published(struct exchange *exchange)
 	query_require(exchange, "pi_instance", "workflow", list_published);
 }
 
-#define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
 #define AFTER QUERY("after", AS_NUMBER, "The `next` of the previous page", .field = "after")
-#define JOURNAL_SHAPE                                                                                                 \
-	"{entries:[{seq:integer,time_ms:integer,type:string,ref?:integer,op?:string,name?:string,cancelled?:boolean," \
-	"value?:any,error?:object,args?:any,first_ref?:integer,seed?:string}],next:integer,more:boolean,answered:"    \
+#define JOURNAL_SHAPE                                                                                                  \
+	"Journal{entries:[JournalEntry{seq:integer,time_ms:integer,type:string,ref?:integer,op?:string,name?:string,"  \
+	"cancelled?:boolean,"                                                                                          \
+	"value?:any,error?:{cause:string,message:string,type?:string,traceback?:string},args?:any,first_ref?:integer," \
+	"seed?:string}],next:integer,more:boolean,answered:"                                                           \
 	"integer}"
 
 /* clang-format off */
 const struct route code_routes[] = {
 	{"GET", "/v1/instances/{id}/published", "listPublished", "List the latest values that an instance has published",
-	 get_published, .request = BODY(QUERY), .response = LIST_OF("{name:string,value:any,time_ms:integer}"),
+	 get_published, .request = BODY(QUERY), .response = LIST_OF("Published{name:string,value:any,time_ms:integer}"),
 	 .parameters = PARAMETERS(INSTANCE, QUERY("after", AS_TEXT, "The `next` of the previous page"), CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/journal", "readJournal", "Read the journal of a workflow that is a function",
 	 handle_native, .request = BODY(READ_JOURNAL), .permission = PERMISSION_READ, .response = JOURNAL_SHAPE,
@@ -111,7 +112,7 @@ const struct route code_routes[] = {
 
 const struct route worker_query_routes[] = {
 	{"GET", "/v1/workers", "listWorkers", "List the connected workers", handle_native, .request = BODY(LIST_WORKERS),
-	 .response = "{items:[{id:string,node:string?,host:string?,pid:integer?,processes:[string],concurrency:integer,"
+	 .response = "{items:[Worker{id:string,node:string?,host:string?,pid:integer?,processes:[string],concurrency:integer,"
 	             "running:integer,activations:integer}]}"},
 	{"GET", "/v1/workers/journal", "readJournalOfCall", "Read the journal that a worker needs for one of its calls",
 	 read_journal_of_call, .request = BODY(READ_JOURNAL), .permission = PERMISSION_WORK, .response = JOURNAL_SHAPE,

@@ -6,8 +6,24 @@
 #include "workflow/code/declaration.h"
 
 #define BUNDLE_HELP "; the body is a .flow file, or a JSON object with files and attachments"
-#define DIAGNOSTICS "diagnostics:[{path:string,line:integer,column:integer,severity:string,message:string}]"
-#define DEFINITION "name:string,version:integer,kind:string,signature:string"
+#define DIAGNOSTICS "diagnostics:[" DIAGNOSTIC_SHAPE "]"
+#define DEFINITION "name:string,version:integer,kind:" DEFINITION_KIND_SHAPE ",signature:string"
+#define REGISTRATION_SHAPE "Registration{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}"
+#define FILES_SHAPE "[SourceFile{path:string,text?:string,base64?:string,executable?:boolean}]"
+#define BUNDLE_SHAPE "Bundle{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}"
+#define DECLARATIONS_SHAPE \
+	"[Declaration{name:string,parameters?:[{name:string,type?:any,default?:any}],result?:any,settings?:object}]"
+#define GRAPH_SHAPE                                                                                          \
+	"Graph{name:string,version:integer,"                                                                 \
+	"nodes:[{id:integer,kind:string,label:string,process?:string,group:integer?}],"                      \
+	"edges:[{from:integer,to:integer,label:string}],groups:[{id:integer,label:string,parent:integer?}]," \
+	"signals?:[{name:string,type:string,keyed:boolean}]}"
+/* The optional members are those of a plan. */
+#define JOB_CHANGE_SHAPE                                                                         \
+	"JobChange{id?:integer?,name:string,version:integer,change:(started|updated|unchanged)," \
+	"type?:" JOB_TYPE_SHAPE ",running_version?:integer,scaled_to?:integer,"                  \
+	"settings?:[{setting:string,old:string?,new:string?}],tasks?:integer,unplaced?:integer," \
+	"placements?:[{task:integer,node:string,evicts:integer}],why?:string}"
 
 /* --- diagnostics -------------------------------------------------------------------------------------------------- */
 
@@ -255,29 +271,29 @@ static void get_graph(struct exchange *exchange)
 /* clang-format off */
 const struct route definition_routes[] = {
 	{"POST", "/v1/definitions", "register", "Register definitions" BUNDLE_HELP, register_definitions,
-	 .request = BODY(REGISTER), .body = "text/plain",
-	 .response = "{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}",
+	 .request = BODY(REGISTER), .body = "text/plain", .other_body = BUNDLE_SHAPE,
+	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
 	{"POST", "/v1/declarations", "declare", "Declare the steps and workflows that are functions in a worker", declare,
-	 .request = BODY(REGISTER), .body = "{steps?:[object],workflows?:[object]}",
-	 .response = "{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}",
+	 .request = BODY(REGISTER), .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE "}",
+	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"))},
 	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,
-	 .request = BODY(QUERY), .response = LIST_OF("{" DEFINITION ",registered_ms:integer}"),
-	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job"),
+	 .request = BODY(QUERY), .response = LIST_OF("Definition{" DEFINITION ",registered_ms:integer}"),
+	 .parameters = PARAMETERS(QUERY("kind", AS_TEXT, "process, workflow or job", .shape = DEFINITION_KIND_SHAPE),
 		QUERY("search", AS_TEXT, "Only names that contain this text, in any case"), PAGE(AS_TEXT))},
 	{"GET", "/v1/definitions/{name}", "getDefinition", "Show a definition with its source", get_definition,
 	 .request = BODY(QUERY), .response = "{" DEFINITION ",registered_ms:integer,source:string?}",
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY)},
 	{"GET", "/v1/definitions/{name}/graph", "getGraph", "Show the data flow of a workflow", get_graph,
 	 .request = BODY(INSPECT),
-	 .response = "{name:string,version:integer,nodes:[object],edges:[object],groups:[object],"
-	             "signals?:[{name:string,type:string,keyed:boolean}]}",
+	 .response = GRAPH_SHAPE, .other_response = "text/plain",
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY,
-		QUERY("format", AS_TEXT, "json (the default), or dot or mermaid, which are sent as text/plain"))},
+		QUERY("format", AS_TEXT, "json (the default), or dot or mermaid, which are sent as text/plain",
+		      .shape = "(json|dot|mermaid)"))},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,
-	 .request = BODY(REGISTER), .body = "text/plain",
-	 .response = "{jobs:[{id?:integer?,name:string,version:integer,change:string}]," DIAGNOSTICS "}",
+	 .request = BODY(REGISTER), .body = "text/plain", .other_body = BUNDLE_SHAPE,
+	 .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "}",
 	 .parameters = PARAMETERS(QUERY("plan", AS_BOOL, "Only show what would change", .field = "plan"), SOURCE_PATH)},
 	{.method = NULL},
 };

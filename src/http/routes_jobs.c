@@ -3,15 +3,20 @@
 #include "http/internal.h"
 #include "wire/listings.h"
 
-#define JOB_SHAPE                                                                                              \
-	"{id:integer,key:string?,name:string,version:integer,type:string,state:string,args:any,error:string?," \
-	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"    \
-	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"         \
-	"rollout?:string?}"
-#define ALLOCATION_SHAPE                                                                                    \
-	"{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
-	"state:string,attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"  \
-	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?}"
+#define JOB_SHAPE                                                                                                    \
+	"Job{id:integer,key:string?,name:string,version:integer,type:" JOB_TYPE_SHAPE ",state:" JOB_STATE_SHAPE      \
+	",args:any,error:string?,"                                                                                   \
+	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"          \
+	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
+	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
+	"?}"
+#define ALLOCATION_SHAPE                                                                                              \
+	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
+	"state:" ALLOCATION_STATE_SHAPE                                                                               \
+	",attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"                        \
+	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?,registered:integer,stopping:"       \
+	"integer,"                                                                                                    \
+	"failures:integer,window_ms:integer?}"
 #define LOG_BYTES_DEFAULT (256u << 10)
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
@@ -265,8 +270,8 @@ static void show_allocations(struct exchange *exchange)
 	query_filter(exchange, &query, "AND a.state = ?", "state");
 	if (parameter_number(exchange, "current")) {
 		buffer_append_string(&query.sql, " AND " ALLOCATION_IS_CURRENT);
-		query_filter(exchange, &query,
-		             "AND (a.task, -a.id) > (SELECT task, -id FROM allocation WHERE id = ?)", "after");
+		query_filter(exchange, &query, "AND (a.task, -a.id) > (SELECT task, -id FROM allocation WHERE id = ?)",
+		             "after");
 		query_reply_list(exchange, &query, "ORDER BY a.task, a.id DESC");
 		return;
 	}
@@ -352,8 +357,9 @@ const struct route job_routes[] = {
 	{"GET", "/v1/jobs", "listJobs", "List jobs, newest first", list_jobs,
 	 .request = BODY(QUERY), .response = LIST_OF(JOB_SHAPE),
 	 .parameters = PARAMETERS(
-		QUERY("state", AS_TEXT, "Only jobs in this state"), QUERY("name", AS_TEXT, "Only jobs with this name"),
-		QUERY("type", AS_TEXT, "Only jobs of this type"),
+		QUERY("state", AS_TEXT, "Only jobs in this state", .shape = JOB_STATE_SHAPE),
+		QUERY("name", AS_TEXT, "Only jobs with this name"),
+		QUERY("type", AS_TEXT, "Only jobs of this type", .shape = JOB_TYPE_SHAPE),
 		QUERY("active", AS_BOOL, "Only jobs that have not finished, or if false only those that have"),
 		QUERY("search", AS_TEXT, "Only names that contain this text, in any case"),
 		QUERY("rollout", AS_BOOL, "Add the state of each job's latest rollout"),
@@ -361,22 +367,26 @@ const struct route job_routes[] = {
 	{"GET", "/v1/jobs/{job}", "getJob", "Show a job, optionally after waiting for it to finish", get_job,
 	 .request = BODY(QUERY), .response = JOB_SHAPE, .parameters = PARAMETERS(JOB, WAIT, CONSISTENCY)},
 	{"POST", "/v1/jobs/{name}/dispatch", "dispatchJob", "Run a registered batch job with arguments", dispatch,
-	 .request = BODY(DISPATCH_JOB), .body = "object", .response = "{id:integer,state:string,error?:string}",
+	 .request = BODY(DISPATCH_JOB), .body = "object",
+	 .response = "{id:integer,state:" JOB_STATE_SHAPE ",error?:string}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the job", .field = "name"), WAIT,
 		QUERY("version", AS_NUMBER, "The version; default: the newest", .field = "version"),
 		QUERY("key", AS_TEXT, "The job's unique key; default: the Idempotency-Key; empty: none"))},
 	{"GET", "/v1/jobs/{job}/explain", "explainJob", "Explain why tasks are waiting to be placed", handle_for_job,
-	 .request = BODY(EXPLAIN_JOB), .response = "{waiting:integer,why:string}", .parameters = PARAMETERS(JOB)},
+	 .request = BODY(EXPLAIN_JOB), .response = "{waiting:integer,in_backoff:integer,why:string,reason?:string}",
+	 .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/scale", "scaleJob", "Change the number of tasks", handle_for_job, .request = BODY(SCALE_JOB),
 	 .parameters = PARAMETERS(JOB, MEMBER("count", AS_NUMBER, "The number of tasks", .field = "count", .required = true))},
 	{"POST", "/v1/jobs/{job}/stop", "stopJob", "Stop a job", handle_for_job,
 	 .request = BODY(STOP_JOB), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/jobs/{job}/rollout", "getRollout", "Show the latest rollout of an active job", get_rollout,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, CONSISTENCY),
-	 .response = "{job:integer,kind:string,state:string,version:integer,previous_version:integer?,reason:string?,"
+	 .response = "Rollout{job:integer,kind:(start|update|restart|revert),state:" ROLLOUT_STATE_SHAPE ","
+	             "version:integer,previous_version:integer?,reason:string?,"
 	             "started_ms:integer,finished_ms:integer?,promoted:integer,name:string,desired:integer,"
-	             "updated:integer,healthy:integer,outdated:integer}"},
+	             "updated:integer,healthy:integer,outdated:integer,restart:integer,"
+	             "first_allocation:integer?,revision:integer}"},
 	{"POST", "/v1/jobs/{job}/promote", "promoteJob", "Promote the canaries of a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,
@@ -386,7 +396,7 @@ const struct route job_routes[] = {
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/jobs/{job}/schedule", "getSchedule", "Show the schedule of an active periodic job", get_schedule,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, CONSISTENCY),
-	 .response = "{job:integer,name:string,paused:integer,next_ms:integer?,queued:integer}"},
+	 .response = "Schedule{job:integer,name:string,paused:integer,next_ms:integer?,queued:integer}"},
 	{"GET", "/v1/jobs/{job}/skipped", "listSkippedTimes", "List the scheduled times that got no run, newest first",
 	 list_skipped, .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("{seq:integer,first_ms:integer,last_ms:integer,count:integer?,reason:string}")},
@@ -405,11 +415,13 @@ const struct route job_routes[] = {
 	 change_schedule, .request = BODY(CONTROL_SCHEDULE), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/endpoints/{job}", "listEndpoints", "List the addresses of a job's healthy tasks", list_endpoints,
 	 .request = BODY(QUERY), .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name or id of the job"), PAGE(AS_NUMBER)),
-	 .response = LIST_OF("{job:string,node:string,address:string,port_name:string?,port:integer?,job_id:integer,"
+	 .response = LIST_OF("Endpoint{position:integer,job:string,node:string,address:string,"
+	                     "port_name:string?,port:integer?,job_id:integer,"
 	                     "task:integer,allocation:integer,version:integer}")},
 	{"GET", "/v1/volumes", "listVolumes", "List volumes", list_volumes, .request = BODY(QUERY),
 	 .parameters = PARAMETERS(QUERY("job", AS_TEXT, "Only those of the job with this name"), PAGE(AS_NUMBER)),
-	 .response = LIST_OF("{job:string,name:string,task:integer,node:string,created:integer,node_id:integer?,in_use:integer}")},
+	 .response = LIST_OF("Volume{position:integer,job:string,name:string,task:integer,node:string,"
+	                     "created:integer,node_id:integer?,in_use:integer}")},
 	{"GET", "/v1/volumes/{job}/{name}/size", "getVolumeSize", "Measure a volume on its node", get_volume_size,
 	 .request = BODY(MEASURE_VOLUME), .response = "{bytes:integer}",
 	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name of the job", .field = "job"),
@@ -421,12 +433,13 @@ const struct route job_routes[] = {
 		QUERY("job", AS_TEXT, "Only those of the job with this id or name"),
 		QUERY("current", AS_BOOL, "Only unfinished ones and the last attempt of each task, in the order of the tasks"),
 		QUERY("node", AS_TEXT, "Only those on the node with this name or id"),
-		QUERY("state", AS_TEXT, "Only those in this state"), PAGE(AS_NUMBER))},
+		QUERY("state", AS_TEXT, "Only those in this state", .shape = ALLOCATION_STATE_SHAPE), PAGE(AS_NUMBER))},
 	{"GET", "/v1/allocations/{id}", "getAllocation", "Show an allocation", get_allocation,
 	 .request = BODY(QUERY), .response = ALLOCATION_SHAPE, .parameters = PARAMETERS(ALLOCATION, CONSISTENCY)},
 	{"GET", "/v1/allocations/{id}/logs", "readTaskLogs", "Read a task's output", get_logs,
 	 .request = BODY(READ_OUTPUT), .response = "{text:string,offset:integer,next:integer,ended:boolean}",
-	 .parameters = PARAMETERS(ALLOCATION, QUERY("stream", AS_TEXT, "stdout (the default) or stderr"),
+	 .parameters = PARAMETERS(ALLOCATION,
+		QUERY("stream", AS_TEXT, "stdout (the default) or stderr", .shape = "(stdout|stderr)"),
 		QUERY("offset", AS_SIGNED, "The first byte, such as the previous `next`; -1: the end", .field = "offset"),
 		QUERY("limit", AS_NUMBER, "The largest number of bytes; default 256 KiB, at most 1 MiB", .field = "size"),
 		CONSISTENCY)},

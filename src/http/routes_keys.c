@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #define KEY_SHAPE "key:string,version:integer,created:integer,lease:integer?,size:integer,value?:string,base64?:string"
-#define WRITES_SHAPE "[{key:string,value?:string,base64?:string,delete?:boolean,lease?:integer}]"
-#define LEASE_SHAPE "{id:integer,ttl_ms:integer}"
+#define WRITES_SHAPE "[Write{key:string,value?:string,base64?:string,delete?:boolean,lease?:integer}]"
+#define LEASE_SHAPE "Lease{id:integer,ttl_ms:integer}"
 
 /* --- one key ------------------------------------------------------------------------------------------------------ */
 
@@ -246,25 +246,29 @@ static void list_leases(struct exchange *exchange)
 }
 
 #define KEY PATH("key", AS_TEXT, "The key, which may contain slashes", .field = "key")
+#define IF_MATCH HEADER("If-Match", "Only if the key has this version, with or without quotes")
 #define LEASE PATH("id", AS_NUMBER, "The id of the lease", .field = "lease")
 
 /* clang-format off */
 const struct route key_routes[] = {
 	{"GET", "/v1/kv/{key*}", "getKey", "Read a key; the ETag is its version", get_key,
-	 .request = BODY(GET), .response = "application/octet-stream", .parameters = PARAMETERS(KEY, CONSISTENCY)},
+	 .request = BODY(GET), .response = "application/octet-stream", .response_header = "ETag",
+	 .parameters = PARAMETERS(KEY, CONSISTENCY)},
 	{"PUT", "/v1/kv/{key*}", "putKey", "Write a key, optionally with If-Match or If-None-Match: *", put_key,
 	 .request = BODY(PUT), .body = "application/octet-stream", .response = "{version:integer}",
-	 .parameters = PARAMETERS(KEY, QUERY("lease", AS_NUMBER, "Delete the key when this lease ends", .field = "lease"))},
+	 .response_header = "ETag",
+	 .parameters = PARAMETERS(KEY, QUERY("lease", AS_NUMBER, "Delete the key when this lease ends", .field = "lease"),
+		IF_MATCH, HEADER("If-None-Match", "Only if the key does not exist", .shape = "(*)"))},
 	{"DELETE", "/v1/kv/{key*}", "deleteKey", "Delete a key, optionally with If-Match", delete_key,
-	 .request = BODY(DELETE_KEY), .response = "{version:integer}", .parameters = PARAMETERS(KEY)},
+	 .request = BODY(DELETE_KEY), .response = "{version:integer}", .parameters = PARAMETERS(KEY, IF_MATCH)},
 	{"GET", "/v1/kv", "listKeys", "List keys", list_keys,
-	 .request = BODY(LIST_KEYS), .response = "{items:[{" KEY_SHAPE "}],next:string?,version:integer}",
+	 .request = BODY(LIST_KEYS), .response = "{items:[Key{" KEY_SHAPE "}],next:string?,version:integer}",
 	 .parameters = PARAMETERS(
 		QUERY("prefix", AS_TEXT, "Only keys that start with this", .field = "prefix"),
 		QUERY("keys_only", AS_BOOL, "Omit the values", .field = "keys_only"), LIMIT,
 		QUERY("after", AS_TEXT, "The `next` of the previous page", .field = "after"), CONSISTENCY)},
 	{"GET", "/v1/watch", "watchKeys", "Wait for changes to a key or a prefix", watch_keys,
-	 .request = BODY(WATCH_KEYS), .response = "{items:[{" KEY_SHAPE ",deleted:boolean}],next:integer}",
+	 .request = BODY(WATCH_KEYS), .response = "{items:[KeyChange{" KEY_SHAPE ",deleted:boolean}],next:integer}",
 	 .parameters = PARAMETERS(
 		QUERY("key", AS_TEXT, "The key to watch", .field = "key"),
 		QUERY("prefix", AS_TEXT, "The prefix to watch", .field = "key"),
@@ -282,7 +286,7 @@ const struct route key_routes[] = {
 		MEMBER("ttl", AS_DURATION, "How long it lasts without renewal", .field = "ttl_ms", .required = true),
 		MEMBER("owner", AS_TEXT, "A description of its holder", .field = "owner"))},
 	{"GET", "/v1/leases", "listLeases", "List leases", list_leases, .request = BODY(QUERY),
-	 .response = LIST_OF("{id:integer,ttl_ms:integer,owner:string,granted_ms:integer,state:string}"),
+	 .response = LIST_OF("{id:integer,ttl_ms:integer,owner:string,granted_ms:integer,state:(held|ending)}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
 	{"POST", "/v1/leases/{id}/renew", "renewLease", "Renew a lease", send_lease,
 	 .request = BODY(KEEP_LEASE), .response = LEASE_SHAPE, .parameters = PARAMETERS(LEASE)},

@@ -20,7 +20,7 @@ static void put_secret(struct exchange *exchange)
 const struct route secret_routes[] = {
 	{"GET", "/v1/secrets", "listSecrets", "List secrets, without their values", handle_native,
 	 .request = BODY(LIST_SECRETS), .parameters = PARAMETERS(CONSISTENCY),
-	 .response = "{items:[{name:string,version:integer,created_ms:integer,updated_ms:integer,key_id:string,"
+	 .response = "{items:[Secret{name:string,version:integer,created_ms:integer,updated_ms:integer,key_id:string,"
 	             "readable:boolean}]}"},
 	{"PUT", "/v1/secrets/{name}", "putSecret", "Create or replace a secret; the body is its value", put_secret,
 	 .request = BODY(PUT_SECRET), .body = "application/octet-stream", .parameters = PARAMETERS(NAME)},

@@ -45,7 +45,7 @@ static void get_file(struct exchange *exchange)
 static void redirect(struct exchange *exchange)
 {
 	exchange_set_header(exchange, "Location", "ui/"); /* relative, because a proxy may add a prefix */
-	reply_bytes(exchange, 302, "text/plain", SLICE(""));
+	reply_bytes(exchange, 302, "text/html", SLICE(""));
 }
 
 /* clang-format off */
@@ -53,8 +53,10 @@ const struct route ui_routes[] = {
 	{"GET", "/ui/", "getUi", "Open the web UI", get_file, .response = "text/html", .is_public = true},
 	{"GET", "/ui/{path*}", "getUiFile", "Download a file of the web UI", get_file, .response = "*/*", .is_public = true,
 	 .parameters = PARAMETERS(PATH("path", AS_TEXT, "The path of the file"))},
-	{"GET", "/ui", "redirectUi", "Redirect to /ui/", redirect, .response = "text/html", .is_public = true},
-	{"GET", "/", "redirectRoot", "Redirect to /ui/", redirect, .response = "text/html", .is_public = true},
+	{"GET", "/ui", "redirectUi", "Redirect to /ui/", redirect, .response = "text/html", .is_public = true,
+	 .response_header = "Location"},
+	{"GET", "/", "redirectRoot", "Redirect to /ui/", redirect, .response = "text/html", .is_public = true,
+	 .response_header = "Location"},
 	{.method = NULL},
 };
 /* clang-format on */

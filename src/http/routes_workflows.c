@@ -13,19 +13,24 @@
 	"iif(state IN ('ready', 'backoff') OR state = 'running' AND kind NOT IN ('process', 'run', 'child'), " \
 	"'waiting', state)"
 #define PARENT_COLUMN "(SELECT parent FROM instance_parent WHERE instance = pi_instance.id AND started)"
-#define INSTANCE_SHAPE                                                                                           \
-	"{id:integer,key:string?,process:string,version:integer,state:string,args:any,result:any,error:string?," \
-	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:string?,due_ms:integer?,"  \
+#define INSTANCE_SHAPE                                                                               \
+	"Instance{id:integer,key:string?,process:string,version:integer,state:" INSTANCE_STATE_SHAPE \
+	",args:any,result:any,error:string?,"                                                        \
+	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:" PHASE_SHAPE  \
+	"?,due_ms:integer?,"                                                                         \
 	"parent:integer?}"
 #define CALL_SHAPE                                                                                          \
-	"{ref:integer,instance:integer,process:string,state:string,args:any,result:any,error:string?,"      \
+	"Call{ref:integer,instance:integer,process:string,state:" CALL_STATE_SHAPE                          \
+	",args:any,result:any,error:string?,"                                                               \
 	"attempts:integer,node:string?,called_ms:integer,returned_ms:integer?,kind:string,version:integer," \
-	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer,progress:string}"
-#define EVENT_SHAPE                                                                                                   \
-	"{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:any," \
+	"attempt:integer,step:integer,started_ms:integer?,due_ms:integer?,lost:integer,progress:" PROGRESS_SHAPE "}"
+#define EVENT_SHAPE                                                                                                    \
+	"Event{seq:integer,instance:integer,time_ms:integer,kind:string,ref:integer?,process:string?,args:any,result:" \
+	"any,"                                                                                                         \
 	"error:string?,detail:any}"
-#define LOGS_SHAPE                                                                                         \
-	"{items:[{ref:integer,attempt:integer,process:string,node:string,time_ms:integer,skipped:integer," \
+#define LOGS_SHAPE                                                                                                     \
+	"{items:[LogChunk{log:integer,ref:integer,attempt:integer,process:string,node:string,time_ms:integer,skipped:" \
+	"integer,"                                                                                                     \
 	"text:string}],next:string,more:boolean,unavailable:[string],removed:[string]}"
 
 /* A start that waits is one native request, but the session cannot forget later responses while it is unanswered.
@@ -341,7 +346,6 @@ static void control(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
 
-#define INSTANCE PATH("id", AS_NUMBER, "The id of the instance", .field = "instance")
 #define BRIEF QUERY("brief", AS_BOOL, "Give null in place of values that are longer than 2,000 characters")
 #define CALLED QUERY("process", AS_TEXT, "Only calls with this name")
 
@@ -355,7 +359,8 @@ static void control(struct exchange *exchange)
 
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
-	 .request = BODY(START), .body = "object", .response = "{id:integer,state:string,result?:any,error?:string}",
+	 .request = BODY(START), .body = "object",
+	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,error?:string}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT, START_OPTIONS,
 		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"),
@@ -373,14 +378,14 @@ const struct route workflow_routes[] = {
 	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
 	 .request = BODY(QUERY), .response = LIST_OF(INSTANCE_SHAPE),
 	 .parameters = PARAMETERS(
-		QUERY("state", AS_TEXT, "Only instances in this state"),
+		QUERY("state", AS_TEXT, "Only instances in this state", .shape = INSTANCE_STATE_SHAPE),
 		QUERY("process", AS_TEXT, "Only instances of this workflow"),
 		QUERY("key", AS_TEXT, "Only the instance with this key"),
 		QUERY("key_prefix", AS_TEXT, "Only instances whose key starts with this text"),
 		QUERY("argument", AS_TEXT, "VALUE or NAME=VALUE: only instances with this value, at any depth of their arguments"),
 		QUERY("parent", AS_NUMBER, "Only the children of this instance"),
 		QUERY("queue", AS_TEXT, "Only instances of this queue"),
-		QUERY("phase", AS_TEXT, "Only instances that are delayed, queued or cancelling"),
+		QUERY("phase", AS_TEXT, "Only instances that are delayed, queued or cancelling", .shape = PHASE_SHAPE),
 		QUERY("since", AS_NUMBER, "Only instances started at or after this time, in ms since 1970"),
 		QUERY("until", AS_NUMBER, "Only instances started before this time"), BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}", "getInstance", "Show an instance, optionally after waiting for it to finish", get_instance,
@@ -388,15 +393,16 @@ const struct route workflow_routes[] = {
 	{"DELETE", "/v1/instances/{id}", "deleteInstance", "Delete a finished instance", control,
 	 .request = BODY(CONTROL), .parameters = PARAMETERS(INSTANCE)},
 	{"GET", "/v1/instances/{id}/signals", "listSignals", "List the signals that no wait has consumed", get_signals,
-	 .request = BODY(QUERY), .response = LIST_OF("{seq:integer,name:string,key:any,value:any}"),
+	 .request = BODY(QUERY), .response = LIST_OF("Signal{seq:integer,name:string,key:any,value:any}"),
 	 .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/calls", "listCalls", "List the calls of an instance", get_calls,
 	 .request = BODY(QUERY), .response = LIST_OF(CALL_SHAPE),
 	 .parameters = PARAMETERS(INSTANCE, CALLED, QUERY("kind", AS_TEXT, "Only calls of this kind, such as signal"),
-		QUERY("progress", AS_TEXT, "Only calls that are waiting, running, done, failed or cancelled"),
+		QUERY("progress", AS_TEXT, "Only calls that are waiting, running, done, failed or cancelled",
+		      .shape = PROGRESS_SHAPE),
 		QUERY("offset", AS_NUMBER, "Skip this many calls"), BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/progress", "countCalls", "Count the calls of an instance by their progress", get_progress,
-	 .request = BODY(QUERY), .response = LIST_OF("{progress:string,count:integer,last_ref:integer}"),
+	 .request = BODY(QUERY), .response = LIST_OF("{progress:" PROGRESS_SHAPE ",count:integer,last_ref:integer}"),
 	 .parameters = PARAMETERS(INSTANCE, CALLED, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/history", "listHistory", "List the events of an instance", get_history,
 	 .request = BODY(QUERY), .response = LIST_OF(EVENT_SHAPE),

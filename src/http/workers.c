@@ -669,19 +669,20 @@ uint32_t workers_count(const struct http *http)
 const struct route worker_routes[] = {
 	{"POST", "/v1/workers/poll", "poll", "Hand in results and heartbeats, and wait for calls and cancellations", handle_poll,
 	 .permission = PERMISSION_WORK,
-	 .response = "{calls:[{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
+	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer}],cancel:[string],taken:[string],reset:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
 		MEMBER("processes", AS_ARRAY, "What it serves: names, or objects with a name and a signature", .required = true,
-		       .shape = "[any]"),
+		       .shape = "[string|{name:string,workflow?:boolean,open?:boolean,signature?:string,"
+		                "parameters?:[{name:string,type?:any,default?:any,optional?:boolean}]}]"),
 		MEMBER("concurrency", AS_NUMBER, "The number of calls that it may run in total", .required = true),
 		MEMBER("wait", AS_DURATION, "How long to wait for something to respond with; at most 60s"),
 		MEMBER("held", AS_ARRAY, "The calls received and not yet taken or cancelled", .shape = "[string]"),
 		MEMBER("heartbeats", AS_ARRAY, "The calls that are making progress", .shape = "[string]"),
 		MEMBER("results", AS_ARRAY, "The calls that have finished",
-		       .shape = "[{call:string,output?:any,metadata?:object,error?:string,retry?:boolean,type?:string,"
+		       .shape = "[Result{call:string,output?:any,metadata?:object,error?:string,retry?:boolean,type?:string,"
 		                "traceback?:string,timed_out?:boolean}]"),
 		MEMBER("logs", AS_ARRAY, "What its calls have logged", .shape = "[{call:string,ref?:integer,text:string}]"),
 		MEMBER("host", AS_TEXT, "Where it runs, for the list of workers"),

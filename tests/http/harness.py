@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Any, Callable, NamedTuple
 
 from nginx import RECIPE, Nginx
+from schema import GENERAL_HEADERS, violations
 
 CLUSTERD = os.environ["CLUSTERD"]
 CLUSTERCTL = os.environ["CLUSTERCTL"]
 os.environ.setdefault("CLUSTERD_ELECTION_TIMEOUT", "2s")  # tests share the processors
-TYPES = {"string": str, "integer": int, "boolean": bool, "object": dict, "array": list, "null": type(None)}
 
 starting = threading.Lock()
 succeeded: set[str] = set()  # the operations that have returned 200 or a redirect
@@ -34,20 +34,6 @@ def until(condition: Callable[[], Any], seconds: float = 30) -> Any:
             raise AssertionError(f"the condition was still false after {seconds} s")
         time.sleep(0.02)
     return result
-
-
-def check_schema(value: Any, schema: dict[str, Any], where: str) -> None:
-    """Checks the keywords that the generated document uses."""
-    names = schema.get("type", list(TYPES))
-    allowed = [TYPES[name] for name in ([names] if isinstance(names, str) else names)]
-    assert "type" not in schema or type(value) in allowed, f"{where}: {value!r} is not {names}"
-    for name in schema.get("required", []):
-        assert name in value, f"{where}: {name} is missing from {value!r}"
-    for name, member in schema.get("properties", {}).items():
-        if name in value:
-            check_schema(value[name], member, f"{where}.{name}")
-    for item in value if "items" in schema else []:
-        check_schema(item, schema["items"], f"{where}[]")
 
 
 class Response(NamedTuple):
@@ -113,8 +99,7 @@ class Node:
 
     def check(self, method: str, path: str, response: Response) -> None:
         if response.status >= 400:
-            content = self.document["components"]["responses"]["Problem"]["content"]
-            check_schema(response.json, content[response.headers["Content-Type"]]["schema"], path)
+            self.check_declared(response, self.document["components"]["responses"]["Problem"], path)
             assert response.json["status"] == response.status
             assert response.status not in (429, 503) or response.headers["Retry-After"]
             return
@@ -126,9 +111,16 @@ class Node:
         ]
         assert len(operations) == 1, f"{method} {path} is in the document {len(operations)} times"
         succeeded.add(operations[0]["operationId"])
-        content = operations[0]["responses"]["200"]["content"]
-        if "application/json" in content:
-            check_schema(response.json, content[response.headers["Content-Type"]]["schema"], path)
+        self.check_declared(response, operations[0]["responses"][str(response.status)], operations[0]["operationId"])
+
+    def check_declared(self, response: Response, declared: Any, where: str) -> None:
+        undeclared = set(response.headers) - GENERAL_HEADERS - set(declared.get("headers", []))
+        found = [f"{where}: the header {name} is not declared" for name in undeclared]
+        if "*/*" not in declared["content"]:
+            schema = declared["content"][response.headers.get_content_type()]["schema"]
+            if response.headers.get_content_type().endswith("json"):
+                found += violations(self.document, response.json, schema, where)
+        assert not found, "\n".join(sorted(set(found)))
 
     def ok(self, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
         response = self.request(method, path, body, headers)

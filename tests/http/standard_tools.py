@@ -1,4 +1,4 @@
-"""Checks a cluster with the tools that its users have: Prometheus, promtool and an OpenAPI validator.
+"""Checks a cluster with the tools that its users have: Prometheus, promtool, an OpenAPI validator and a generator.
 
 `tools/check http` installs them and runs this file.
 """
@@ -32,13 +32,26 @@ class StandardTools(NodeTest):
         super().setUpClass()
         cls.nodes = cls.start_three()
 
-    def run_tool(self, *command: str, text: bytes = b"") -> None:
-        result = subprocess.run(command, input=text, cwd=SOURCE, capture_output=True, timeout=120, check=False)
+    def run_tool(self, *command: str, text: bytes = b"", directory: Path = SOURCE) -> None:
+        result = subprocess.run(command, input=text, cwd=directory, capture_output=True, timeout=120, check=False)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
 
     def test_openapi_document_is_valid(self) -> None:
         (self.root / "openapi.json").write_bytes(self.nodes[0].request("GET", "/openapi.json").body)
         self.run_tool("node", "--input-type=commonjs", "--eval", VALIDATE, str(self.root / "openapi.json"))
+
+    def test_generated_client(self) -> None:
+        node = self.nodes[0]
+        work = shutil.copytree(SOURCE / "tests" / "http" / "client", self.root / "client")
+        (work / "openapi.json").write_bytes(node.request("GET", "/openapi.json").body)
+        (work / "hello.flow").write_text((SOURCE / "README.md").read_text().split("file=hello.flow")[1].split("```")[0])
+        for command in (
+            "npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier",
+            "node_modules/.bin/openapi-typescript openapi.json --output api.ts",
+            "node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext main.ts",
+            f"node main.js {node.line('http-endpoint')} {node.line('token')}",
+        ):
+            self.run_tool(*command.split(), directory=work)
 
     def test_metrics_and_rules_pass_promtool(self) -> None:
         for node in self.nodes:
@@ -76,9 +89,10 @@ class StandardTools(NodeTest):
         self.nodes[0].post("/v1/definitions", "workflow One() -> Number { 1 }")
         for node in self.nodes:
             node.post("/v1/workflows/One/start?wait=30s")
+        [[completed]] = self.nodes[0].sql("SELECT count(*) FROM pi_instance WHERE state = 'completed'")
         until(lambda: values("up") == ["1"] * 3, 60)
         until(lambda: values("sum(clusterd_raft_is_leader)") == ["1"])
-        until(lambda: values('sum(clusterd_workflows_finished_total{outcome="completed"})') == ["3"])
+        until(lambda: values('sum(clusterd_workflows_finished_total{outcome="completed"})') == [str(completed)])
         leader_of(self.nodes).kill()  # This is the last test of the class.
         until(lambda: "ClusterdNodeDown" in [alert["labels"]["alertname"] for alert in get("alerts")["alerts"]])
         self.assertEqual({rule["health"] for rule in get("rules")["groups"][0]["rules"]}, {"ok"})

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Prometheus scrapes three nodes, promtool checks the metrics and alert rules, and a validator checks /openapi.json.
+# Prometheus scrapes three nodes, promtool checks the metrics and alert rules, and /openapi.json yields a working client.
 . "$(dirname "$0")/../build_lib.sh"
 
 tools/bootstrap --metrics --node

@@ -1,0 +1,19 @@
+/* The named shapes that several files of routes use, and the enums of the API; see shapes.h. Private to src/http. */
+#ifndef CLUSTERD_HTTP_SCHEMAS_H
+#define CLUSTERD_HTTP_SCHEMAS_H
+
+#define INSTANCE_STATE_SHAPE "InstanceState(running|paused|completed|failed|cancelled|stuck|expired)"
+#define PHASE_SHAPE "InstancePhase(delayed|queued|cancelling)"
+#define CALL_STATE_SHAPE "CallState(ready|running|backoff|done|failed|cancelled)"
+#define PROGRESS_SHAPE "CallProgress(waiting|running|done|failed|cancelled)"
+#define JOB_STATE_SHAPE "JobState(pending|running|stopping|completed|failed|stopped)"
+#define JOB_TYPE_SHAPE "JobType(batch|service|system|periodic)"
+#define ALLOCATION_STATE_SHAPE "AllocationState(placed|running|completed|failed|stopped|lost)"
+#define ROLLOUT_STATE_SHAPE "RolloutState(running|paused|completed|failed|reverting|reverted)"
+#define DEFINITION_KIND_SHAPE "DefinitionKind(process|workflow|job)"
+#define ROLE_SHAPE "Role(read|work|write|admin)"
+#define NODE_ROLE_SHAPE "NodeRole(server|agent)"
+#define NODE_STATE_SHAPE "NodeState(primary|secondary|inactive)"
+#define DIAGNOSTIC_SHAPE "Diagnostic{path:string,line:integer,column:integer,severity:(error|warning),message:string}"
+
+#endif
