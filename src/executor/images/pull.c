@@ -29,6 +29,8 @@
 #define LAYOUT "layout"
 #define BLOBS LAYOUT "/blobs/sha256"
 #define UNPACKED "image"
+#define LAYOUT_IMAGE "oci:layout:image"
+#define ROOT "image/rootfs"
 #define POLL_MS 20
 #define PROGRESS_MS 1000
 #define RESERVE_MAX (UINT64_C(512) << 20) /* left free for the node; a tenth of a smaller disk */
@@ -293,7 +295,7 @@ static void download(const char *name, const char *pin)
 	                            credentials_for(name),
 	                            !archive && is_local(name) ? "--src-tls-verify=false" : "--quiet",
 	                            source,
-	                            "oci:" LAYOUT ":image",
+	                            LAYOUT_IMAGE,
 	                            NULL};
 	close(run(argv, archive ? WORKING : DOWNLOADING, "reading the archive"));
 	unlink(PULL_ARCHIVE);
@@ -326,7 +328,7 @@ static struct slice member_text(struct slice object, const char *name)
 
 static void save_configuration(void)
 {
-	const char *const argv[] = {"skopeo", "inspect", "--config", "oci:" LAYOUT ":image", NULL};
+	const char *const argv[] = {"skopeo", "inspect", "--config", LAYOUT_IMAGE, NULL};
 	struct slice config = json_trim(content_of(run(argv, WORKING, "checking")));
 	if (json_check(config, NULL) != 0 || json_kind(config) != JSON_OBJECT)
 		fail(PULL_FAILED, "its configuration is not a JSON object");
@@ -373,7 +375,7 @@ static void check_layer(struct slice digest)
 
 static void check_layers(void)
 {
-	const char *const argv[] = {"skopeo", "inspect", "--raw", "oci:" LAYOUT ":image", NULL};
+	const char *const argv[] = {"skopeo", "inspect", "--raw", LAYOUT_IMAGE, NULL};
 	char *text = mem_string(content_of(run(argv, WORKING, "checking")).data);
 	struct slice manifest = json_trim(slice_of(text));
 	struct json_iterator iterator;
@@ -396,7 +398,7 @@ static void check_layers(void)
  * links are in the way. */
 static void remove_obstacles(void)
 {
-	char root[] = UNPACKED "/rootfs";
+	char root[] = ROOT;
 	FTS *walk = fts_open((char *const[]){root, NULL}, FTS_PHYSICAL, NULL);
 	if (walk == NULL)
 		fail(PULL_FAILED, "cannot read its files: %s", strerror(errno));
@@ -415,13 +417,9 @@ static void remove_obstacles(void)
 
 static void unpack(const char *target)
 {
-	const char *const argv[] = {"umoci",
-	                            "raw",
-	                            "unpack",
-	                            geteuid() != 0 ? "--rootless" : "--rootless=false",
-	                            "--image=" LAYOUT ":image",
-	                            UNPACKED "/rootfs",
-	                            NULL};
+	const char *const argv[] = {
+		"umoci", "raw", "unpack", geteuid() != 0 ? "--rootless" : "--rootless=false", "--image=layout:image",
+		ROOT,    NULL};
 	close(run(argv, WORKING, "unpacking"));
 	check_space();
 	remove_obstacles();

@@ -116,10 +116,10 @@ for name in one three slow; do
 	roll_out kept "image = \"oci-archive:$name.tar\" update = {min_healthy: 0s}" >/dev/null || fail "$name fails"
 done
 until_true "an old archive is deleted" eval '! is_stored one && ! is_stored foreign'
-is_stored three && is_stored slow || fail "the running version or its revert target has lost its archive"
+{ is_stored three && is_stored slow; } || fail "the running version or its revert target has lost its archive"
 stop_job kept
 until_true "the revert target goes with its job" eval '! is_stored three'
-is_stored slow && is_stored two || fail "a newest version, or a process bound to one, has lost its archive"
+{ is_stored slow && is_stored two; } || fail "a newest version, or a process bound to one, has lost its archive"
 stop_node
 
 # --- A node without the programs

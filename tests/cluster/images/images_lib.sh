@@ -102,6 +102,7 @@ stop_job() {
 	until_true "job $1 stops" eval "! is_running $1"
 }
 # processes [NAME]: those whose working directory, environment or arguments are in the data directory.
+# shellcheck disable=SC2120 # the tests pass a name
 processes() {
 	local pid
 	for pid in $({
