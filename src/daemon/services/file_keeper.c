@@ -157,6 +157,7 @@ int file_keeper_create(struct loop *loop, struct node *node, struct programs *pr
 	keeper->timer = loop_timer_create(loop, on_timer, keeper);
 	loop_watch_set(keeper->watch, true, false);
 	loop_timer_set(keeper->timer, loop_now(loop) + msec_earlier(keeper->period, FIRST_MS));
+	programs_touch_all(programs); /* however long the start took, nothing expires before the first search */
 	programs_expire_until(programs, loop_now(loop));
 	*ret_keeper = keeper;
 	return 0;

@@ -95,7 +95,7 @@ bool program_has_room(const char *directory, uint64_t size)
 static int make(struct part *part, struct error *error)
 {
 	if (!program_has_room(part->directory, part->size))
-		return error_set(error, ERR_NO_SPACE, "not enough disk space for a program of %" PRIu64 " bytes", part->size);
+		return error_set(error, ERR_NO_SPACE, "not enough disk space to store %" PRIu64 " bytes", part->size);
 	part->file = open(part->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (part->file < 0)
 		return fails("make", part, error);

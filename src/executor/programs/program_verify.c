@@ -101,6 +101,7 @@ static void note_intact(struct programs *programs, struct stored *stored, uint64
 	stored->verified = ticket;
 	stored->fresh_until = status->st_size >= LARGE_SIZE ? loop_now(programs->loop) + FRESH_MS : 0;
 	stored->changed = status->st_ctim;
+	stored->modified = status->st_mtim;
 }
 
 void program_note_intact(struct programs *programs, struct stored *stored)
@@ -202,6 +203,14 @@ static void run(struct check *check)
 	jobs_give(check->programs->movers, &check->job);
 }
 
+static bool was_modified_meanwhile(const struct check *check)
+{
+	struct stat status;
+	return check->ended && check->error.code == 0 && stat_stored(check->programs, check->hash, &status) &&
+	       (status.st_mtim.tv_sec != check->status.st_mtim.tv_sec ||
+	        status.st_mtim.tv_nsec != check->status.st_mtim.tv_nsec);
+}
+
 static void on_slice(struct job *job)
 {
 	struct check *check = (struct check *)job;
@@ -209,6 +218,8 @@ static void on_slice(struct job *job)
 	check->running = false;
 	if (programs->closing)
 		return;
+	if (was_modified_meanwhile(check))
+		check->ticket = 0;
 	if (must_start_again(check) || (!check->ended && check->wanted)) {
 		run(check);
 		return;

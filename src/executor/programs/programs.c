@@ -35,6 +35,7 @@ static struct stored *add(struct programs *programs, const char *hash)
 	if (program == NULL) {
 		program = mem_zero(sizeof *program);
 		snprintf(program->hash, sizeof program->hash, "%s", hash);
+		program->modified.tv_sec = 1; /* as file_install leaves it */
 		HASH_ADD_STR(programs->all, hash, program);
 	}
 	program->used = loop_now(programs->loop);
@@ -85,7 +86,8 @@ void program_discard(struct programs *programs, struct stored *program)
 	forget(programs, program);
 }
 
-/* A task works with a second name of the very file: one that has written to it is seen by its time, and it is nobody's program then. */
+/* A task has a hard link to the file and may write to it, which changes the modification time. So does copying the data
+ * directory, and therefore only the hash decides whether the file is damaged. */
 bool program_size(struct programs *programs, const char *hash, uint64_t *ret_size)
 {
 	struct stored *program = program_find(programs, hash);
@@ -95,10 +97,16 @@ bool program_size(struct programs *programs, const char *hash, uint64_t *ret_siz
 	char *path = program_path(programs, hash);
 	bool there = lstat(path, &status) == 0 && S_ISREG(status.st_mode);
 	mem_free(path);
-	if (!there || status.st_mtim.tv_sec != 1 || status.st_mtim.tv_nsec != 0) {
-		log_write(LOG_WARNING, "programs", "stored program %s was modified or removed on disk; discarding it", hash);
+	if (!there) {
+		log_write(LOG_WARNING, "programs", "stored program %s was removed from the disk", hash);
 		program_discard(programs, program);
 		return false;
+	}
+	if (status.st_mtim.tv_sec != program->modified.tv_sec || status.st_mtim.tv_nsec != program->modified.tv_nsec) {
+		program->modified = status.st_mtim;
+		program->verified = 0;
+		program->fresh_until = 0;
+		program_start_check(programs, hash);
 	}
 	program->used = loop_now(programs->loop);
 	*ret_size = (uint64_t)status.st_size;

@@ -31,6 +31,7 @@ struct stored {
 	uint64_t verified;       /* the ticket that was drawn when its hash was last computed; 0: never */
 	msec fresh_until;        /* it need not be hashed again before then, unless it has been changed */
 	struct timespec changed; /* st_ctim at that time */
+	struct timespec modified; /* st_mtim when it was last looked at */
 	UT_hash_handle hh;
 };
 

@@ -68,6 +68,15 @@ job=$(of b submit --on a ./program)
 of a job wait "$job" >/dev/null || fail "the program fails after damage"
 same "a task runs the program that was submitted" "$(of a job logs "$job")" right
 
+echo "only here" >single
+of a file put single >/dev/null
+touch "$work"/[ab]/programs/*
+same "a file with another modification time is kept" "$(of a file get "$(hash_of single)")" "only here"
+value=$(of b file put large)
+of a workflow start --wait Check "$value" >/dev/null || fail "a step cannot use a file with another modification time"
+chmod u+w "$(stored a large)" && echo more >>"$(stored a large)"
+same "one that was written to is replaced" "$(of a workflow start --wait Check "$value")" "\"$(hash_of large)\""
+
 value=$(of b file put small)
 damage "$(stored a small)"
 damage "$(stored b small)"
