@@ -571,6 +571,19 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	return command->run(context, &arguments);
 }
 
+/* `help job stop` and `job help` mean the same as --help. */
+static void take_help_word(struct typed *typed)
+{
+	int at = typed->word_count > 1 && is_noun(typed->words[0]) ? 1 : 0;
+	int taken;
+	if (typed->word_count == 0 || strcmp(typed->words[at], "help") != 0 ||
+	    find_command(typed->words, typed->word_count, &taken) != NULL)
+		return;
+	typed->word_count--;
+	memmove(typed->words + at, typed->words + at + 1, (size_t)(typed->word_count - at) * sizeof typed->words[0]);
+	typed->globals[flag_index(global_flags, "--help")] = "";
+}
+
 static int run(int argc, char **argv)
 {
 	static struct typed typed;
@@ -585,6 +598,7 @@ static int run(int argc, char **argv)
 		code = read_globals(&typed, &context);
 	if (code != 0)
 		return code;
+	take_help_word(&typed);
 	if (global_value(&typed, "--version") != NULL) {
 		puts("clusterctl " CLUSTERD_VERSION);
 		return 0;

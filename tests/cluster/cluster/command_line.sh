@@ -24,6 +24,9 @@ for noun in job node allocation topic service collection catalog workflow proces
 	esac
 done
 ok "each noun has help with an example"
+same "help is a command, too" "$(ctl help)" "$(ctl --help)"
+same "before a command" "$(ctl help job stop)" "$(ctl job stop --help)"
+same "and after a noun" "$(ctl job help)" "$(ctl job --help)"
 # What an option does stands behind its 24 characters, whatever these are.
 lines_up() {
 	local LC_ALL=C.UTF-8 line

@@ -72,6 +72,8 @@ sleep 2 # two times of the schedule
 same "no task is placed" "$(value_of new "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL")" 0
 [ ! -e ticks ] || fail "the schedule has fired"
 [ ! -e steps ] || fail "the step has run"
+has "a drain says why it waits" "$(timeout=1s of new node drain new 2>&1)" "the cluster is paused"
+of new node drain new --cancel >/dev/null || fail "the drain cannot be cancelled"
 
 of new setting set paused false || fail "it cannot be resumed"
 same "the step runs after resuming" "$(of new workflow wait "$instance")" '"content"'

@@ -132,6 +132,16 @@ static int note_tasks(struct drain *drain)
 	return code;
 }
 
+static void warn_if_paused(const struct drain *drain)
+{
+	static const char sql[] = "SELECT count(*) FROM setting WHERE name = 'paused' AND value = 'true'";
+	struct buffer row = BUFFER_EMPTY;
+	if (query_row(drain->context, sql, NULL, 0, &row) == 0 && row_number(&row, 0) > 0)
+		fprintf(stderr, "clusterctl: warning: the cluster is paused, so the drain waits until you run: "
+		                "clusterctl setting set paused false\n");
+	buffer_finish(&row);
+}
+
 static int drain_and_wait(struct context *context, Clusterd__Wire__Request *request)
 {
 	msec now = client_clock(context->client);
@@ -145,6 +155,7 @@ static int drain_and_wait(struct context *context, Clusterd__Wire__Request *requ
 	if (code == 0)
 		code = ask_simple(context, request, SLICE(""));
 	if (code == 0) {
+		warn_if_paused(&drain);
 		interrupt_say(STILL_DRAINING, drain.name);
 		code = await_empty(&drain);
 	}
