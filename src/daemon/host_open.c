@@ -1,6 +1,7 @@
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"
+#include "daemon/storage/patrol.h"
 #include "daemon/services/node_isolation.h"
 #include "daemon/storage/damage.h"
 #include "store/lock.h"
@@ -236,7 +237,11 @@ static int open_all(struct host *host, struct error *error)
 	host->upkeep = (struct upkeep){.disk = host->disk, .catalog = host->catalog, .node = host->node};
 	host_open_extensions(host, &node);
 	code = host_open_http(host, node.id, error);
-	return code != 0 ? code : open_dns(host, &node, error);
+	if (code == 0)
+		code = open_dns(host, &node, error);
+	if (code == 0)
+		host->upkeep.patrol = patrol_create(host->loop, host->disk, config->data_dir, host_fail, host);
+	return code;
 }
 
 int host_open(struct host *host, struct error *error)
@@ -274,6 +279,7 @@ void host_close(struct host *host)
 	node_destroy(host->node);
 	zones_destroy(host->zones);
 	catalog_close(host->catalog);
+	patrol_destroy(host->upkeep.patrol);
 	if (host->disk != NULL)
 		damage_note_stop(host->config->data_dir, host->failure.code);
 	log_facts_finish(&host->data.facts);
@@ -288,6 +294,8 @@ void host_close(struct host *host)
 	}
 	mem_free(host->catalog_path);
 	mem_free(host->socket_path);
+	if (host->data.locked)
+		lock_release(host->data.lock);
 	if (host->lock >= 0)
 		lock_release(host->lock);
 }

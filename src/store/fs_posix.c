@@ -22,6 +22,7 @@ struct fs_posix {
 
 struct fs_file {
 	int descriptor;
+	bool linked; /* the file system counted a name for it when it was opened */
 };
 
 static int directory_of(struct fs *fs)
@@ -38,6 +39,13 @@ static bool name_allowed(const char *name)
 	return strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
 }
 
+/* It asks for no timestamp, since that can make the next write update the inode. */
+static bool is_unlinked(int descriptor)
+{
+	struct statx status;
+	return statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_NLINK, &status) == 0 && status.stx_nlink == 0;
+}
+
 static int posix_open(struct fs *fs, const char *name, bool create, struct fs_file **ret_file)
 {
 	int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | (create ? O_CREAT : 0);
@@ -48,6 +56,7 @@ static int posix_open(struct fs *fs, const char *name, bool create, struct fs_fi
 		return -errno;
 	*ret_file = mem_zero(sizeof **ret_file);
 	(*ret_file)->descriptor = descriptor;
+	(*ret_file)->linked = !is_unlinked(descriptor);
 	return 0;
 }
 
@@ -116,9 +125,12 @@ static int posix_truncate(struct fs_file *file, uint64_t size)
 }
 
 /* Never tried again: after a failure the pages count as clean, and a second call would say that all is well. */
+/* A file that was deleted can still be written and synced, but nothing in it is durable. */
 static int posix_sync(struct fs_file *file)
 {
-	return fdatasync(file->descriptor) == 0 ? 0 : -errno;
+	if (fdatasync(file->descriptor) != 0)
+		return -errno;
+	return file->linked && is_unlinked(file->descriptor) ? -ENOENT : 0;
 }
 
 static int posix_rename(struct fs *fs, const char *from, const char *to)

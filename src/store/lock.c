@@ -8,10 +8,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define ORPHAN_TRIES 1000
+#define DIRECTORY_TRIES 200
 #define ORPHAN_PAUSE_US 5000
 
 static int cannot(struct error *error, const char *doing, const char *directory)
@@ -123,6 +125,23 @@ int lock_take(const char *directory, int *ret_fd, struct error *error)
 	if (result < 0) {
 		close(fd);
 		return result;
+	}
+	*ret_fd = fd;
+	return 0;
+}
+
+/* Some file systems cannot lock a directory, and the file has to do there. */
+int lock_take_directory(const char *directory, int *ret_fd, struct error *error)
+{
+	int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return cannot(error, "use the directory", directory);
+	for (int tries = 0; flock(fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK; tries++) {
+		if (tries == DIRECTORY_TRIES) {
+			close(fd);
+			return error_set(error, ERR_BUSY, "%s is in use by another process", directory);
+		}
+		usleep(ORPHAN_PAUSE_US);
 	}
 	*ret_fd = fd;
 	return 0;

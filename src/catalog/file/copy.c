@@ -40,7 +40,7 @@ static int transfer(sqlite3 *from, const char *path, bool live, sqlite3 *to, con
 	if (code == SQLITE_OK)
 		return 0;
 	int result = (live ? sqlite_read_failure : sqlite_failure)(to, sqlite3_extended_errcode(to), error, "copy", path);
-	error_prefix(error, "to %s", into);
+	error_prefix(error, "cannot make %s", into);
 	return result;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "catalog/file/page_sums.h"
 #include "daemon/storage/remains.h"
 #include "daemon/storage/repair.h"
 
@@ -65,7 +66,7 @@ static int set_aside(const char *directory, const char *name, struct error *erro
 
 int damage_set_catalog_aside(const char *directory, struct error *error)
 {
-	static const char *const names[] = {"catalog.db", "catalog.db-wal", "catalog.db-shm"};
+	static const char *const names[] = {"catalog.db", "catalog.db-wal", "catalog.db-shm", "catalog.db-sums"};
 	int code = 0;
 	for (size_t i = 0; i < sizeof names / sizeof names[0] && code == 0; i++)
 		code = set_aside(directory, names[i], error);
@@ -194,6 +195,8 @@ int damage_check_catalog(const struct witness *witness, const char *path, struct
 	off_t size = size_of(path, "");
 	if (witness->catalog_hash != 0 && hash_catalog(path) != witness->catalog_hash && !is_deliberate(path))
 		return error_set(error, ERR_CORRUPT, "catalog.db differs from what the node left when it stopped");
+	if (page_sums_check(path, witness->suspect || size <= HASHED_BYTES_MAX, error) != 0)
+		return ERR_CORRUPT;
 	bool unverified = witness->catalog_hash == 0 && size + size_of(path, "-wal") <= CHECKED_BYTES_MAX;
 	if (size > 0 && (witness->suspect || unverified) && catalog_check(path, error) == ERR_CORRUPT)
 		return ERR_CORRUPT;

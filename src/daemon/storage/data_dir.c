@@ -7,6 +7,7 @@
 #include "daemon/storage/damage.h"
 #include "daemon/storage/repair.h"
 #include "daemon/storage/servers.h"
+#include "store/lock.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -395,7 +396,10 @@ int data_dir_open(const struct config *config, struct data_dir *data, struct err
 {
 	char *path = mem_format("%s/catalog.db", config->data_dir);
 	*data = (struct data_dir){0};
-	int code = open_mended_disk(config, data, path, error);
+	int code = lock_take_directory(config->data_dir, &data->lock, error);
+	data->locked = code == 0;
+	if (code == 0)
+		code = open_mended_disk(config, data, path, error);
 	if (code == 0)
 		code = need_identity(config, &data->vote, error);
 	if (code == 0) {

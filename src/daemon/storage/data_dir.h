@@ -9,6 +9,8 @@
 #define DATA_DIR_CATALOG_MODE 0640
 
 struct data_dir {
+	bool locked;
+	int lock; /* of the directory itself */
 	struct disk *disk;
 	struct catalog *catalog;
 	struct vote_state vote;       /* as it is on the disk: this start is counted */
@@ -18,7 +20,7 @@ struct data_dir {
 
 /* Before anything is written there: ERR_DENIED when it is the directory of a node of another user. */
 int data_dir_check(const struct config *config, struct error *error);
-/* The directory is locked and is this process's. What was opened is in `data` also when it fails: disk, catalog and facts are the
+/* The directory is locked and is this process's. What was opened is in `data` also when it fails: lock, disk, catalog and facts are the
  * caller's to close. What is damaged or was changed is repaired first (damage.h, repair.h). ERR_BUSY: that cannot be done yet, or
  * another program holds the catalog's write lock; try again later. */
 int data_dir_open(const struct config *config, struct data_dir *data, struct error *error);

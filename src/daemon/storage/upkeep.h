@@ -9,6 +9,7 @@ struct upkeep {
 	struct disk *disk;
 	struct catalog *catalog;
 	struct node *node;
+	struct patrol *patrol;
 	uint64_t wal_from, log_from; /* size of the catalog's WAL and of the log when the last checkpoint began, or less since */
 	bool holding;                /* no transaction begins until the checkpoint is over */
 	bool second_due;             /* that checkpoint starts when the open transaction is committed */

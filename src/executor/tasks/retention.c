@@ -153,6 +153,20 @@ static int order_by_end(const void *left, const void *right)
 	return a->since != b->since ? (a->since > b->since) - (a->since < b->since) : (a->id > b->id) - (a->id < b->id);
 }
 
+/* A running node would have removed whatever precedes an interval as long as `kept_for`. Such an interval is therefore
+ * downtime or a jump of the clock, and does not count. Nor does time that lies in the future. */
+static void skip_jumps(struct retention *retention, msec now)
+{
+	msec later = now;
+	msec age = 0;
+	for (size_t i = retention->count; i-- > 0;) {
+		msec since = msec_earlier(retention->all[i].since, now);
+		age += later - since < retention->kept_for ? later - since : 0;
+		later = since;
+		retention->all[i].since = now - age;
+	}
+}
+
 static void look_through(struct retention *retention, DIR *directory, msec now, msec wall)
 {
 	struct dirent *entry;
@@ -171,6 +185,7 @@ static void look_through(struct retention *retention, DIR *directory, msec now, 
 	}
 	if (retention->count > 0)
 		qsort(retention->all, retention->count, sizeof *retention->all, order_by_end);
+	skip_jumps(retention, now);
 	retention_prune(retention, now);
 }
 

@@ -21,7 +21,9 @@ log             stop  salvage  salvage  rejoins
 SEGMENT         stop  salvage  salvage  rejoins
 catalog.db      stop  -        -        starts
 witness         kill  starts   starts   starts
-OTHERS          kill  starts   starts   starts'
+OTHERS          kill  starts   starts   starts
+catalog.db-sums kill  starts   starts   -
+servers         kill  -        -        starts'
 others='catalog.db-shm token http-endpoint lock tls-only-peers'
 kinds='deleted empty truncated flipped older'
 
@@ -151,6 +153,7 @@ else
 	of a leader transfer b || fail "b cannot lead"
 	while read -r files how _ _ outcome; do
 		for kind in $kinds; do
+			[ "$outcome" != - ] || continue
 			! applies "$kind" "$files" || check_member "$files" "$how" "$kind" "$outcome" </dev/null
 		done
 	done <<<"${table#?}"
