@@ -75,3 +75,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: More than 10% of the workflows fail.
+
+      - alert: ClusterdJobFailed
+        expr: clusterd_job_last_run_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The last run of {{ $labels.name }} failed. `clusterctl job logs {{ $labels.name }}` tells why."
+
+      - alert: ClusterdServiceDegraded
+        expr: max by (job, name) (clusterd_job_tasks_healthy) < max by (job, name) (clusterd_job_tasks_desired)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.name }} has {{ $value }} of
+            {{ printf "clusterd_job_tasks_desired{job=%q,name=%q}" $labels.job $labels.name | query | first | value }}
+            tasks healthy.

@@ -12,3 +12,11 @@ scrape_configs:
       credentials_file: token
     static_configs:
       - targets: ["127.0.0.1:9181", "127.0.0.1:9182", "127.0.0.1:9183"]
+
+  # The tasks of all jobs that have the setting `metrics`. Their label `job` is the name of their job.
+  - job_name: tasks
+    http_sd_configs:
+      - url: http://127.0.0.1:9181/v1/discovery/prometheus
+        refresh_interval: 10s
+        authorization:
+          credentials_file: token

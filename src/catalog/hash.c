@@ -45,6 +45,7 @@ static const char *const tables[] = {
 	"SELECT * FROM schedule_queue ORDER BY job, backfill, due_ms",
 	"SELECT * FROM schedule_skip ORDER BY job, seq",
 	"SELECT * FROM job_port ORDER BY job, version, position",
+	"SELECT * FROM job_setting ORDER BY name, version, setting",
 	"SELECT * FROM topic ORDER BY id",
 	"SELECT * FROM publication ORDER BY id",
 	"SELECT * FROM subscription ORDER BY id",

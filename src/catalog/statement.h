@@ -6,6 +6,7 @@
 #include "catalog/catalog.h"
 #include "catalog/tables/code_statements.h"
 #include "catalog/tables/job_statements.h"
+#include "catalog/tables/services.h"
 #include "catalog/tables/key_buffer.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -145,6 +146,7 @@ enum statement_id {
 	STATEMENT_TASKS_DELETE,
 	STATEMENT_TASKS,
 	JOB_STATEMENTS(JOB_STATEMENT_ID)
+	SERVICE_STATEMENTS(JOB_STATEMENT_ID)
 	STATEMENT_ROLLOUT_PUT,
 	STATEMENT_ROLLOUT_DELETE,
 	STATEMENT_ROLLOUTS,

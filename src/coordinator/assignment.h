@@ -25,6 +25,24 @@ struct allocation_call {
 	struct slice result_files; /* a shape of workflow/types/file_value.h */
 };
 
+#define ALLOCATION_TEMPLATE_PURPOSE "template" /* of the envelopes below */
+
+struct allocation_template {
+	struct slice path;
+	struct slice content;
+	bool secret; /* the content is an envelope */
+};
+
+/* As TaskTemplates in wire.proto. */
+struct allocation_templates {
+	struct allocation_template files[TEMPLATES_MAX];
+	uint32_t count;
+	struct slice failure;
+	struct slice secrets;
+	int signal;
+	bool restart;
+};
+
 /* What the group has decided. Everything that the node needs is in it: agents have no catalog. Kept in the allocation's directory
  * (file `order`, JSON), so that it is known after a restart. Borrowed during the call. */
 struct allocation_order {
@@ -44,6 +62,7 @@ struct allocation_order {
 	const struct process_file *files;
 	uint32_t file_count;
 	struct job_program program;
+	const struct allocation_templates *templates; /* NULL: none */
 	const struct slice *hosts; /* HOST:PORT of each task of a group, in order of their indices */
 	uint32_t host_count;
 	const struct job_port *ports; /* with their numbers */
@@ -88,6 +107,7 @@ struct allocation_report {
 	enum allocation_state state;
 	bool checked; /* RUNNING: it has a health check that has answered */
 	bool healthy;
+	bool outdated; /* RUNNING: a template has changed, and it needs a restart */
 	bool lost;     /* ENDED: nobody knows how */
 	int exit_code; /* ENDED; −1: by a signal, or not started */
 	int exit_signal;

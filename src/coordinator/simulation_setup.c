@@ -47,7 +47,7 @@ static int register_with(struct simulation *simulation, const struct simulation_
 	for (size_t i = 0; i < options->file_count; i++)
 		files[i] = (struct command_file){options->files[i].path, options->files[i].text};
 	for (size_t at = 0; at < paths.size; at += strlen(paths.data + at) + 1, count++) {
-		attachments[count] = (struct attachment){slice_of(paths.data + at), SLICE(hash)};
+		attachments[count] = (struct attachment){slice_of(paths.data + at), SLICE(hash), SLICE("")};
 		contents[count] = (struct command_attachment){attachments[count].path, SLICE(hash), false, SLICE("")};
 	}
 	struct registry *registry = machine_registry(simulation->machine);

@@ -231,6 +231,7 @@ static void host_task_start(void *context, const struct allocation_order *order)
 {
 	step_logs_add_task(executor_logs(((struct host *)context)->executor), order);
 	allocations_start(((struct host *)context)->allocations, order);
+	allocations_take_templates(((struct host *)context)->allocations, order);
 }
 
 static void host_task_stop(void *context, uint64_t allocation)

@@ -225,6 +225,9 @@ void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, st
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
 
+/* routes_tasks.c */
+void list_tasks(struct exchange *exchange); /* of the job exchange->id */
+
 /* routes_code.c */
 #define INSTANCE_KEY_PREFIX "key:"             /* in place of an instance's id in a path */
 void handle_by_key(struct exchange *exchange); /* replaces the key by the id, and then runs the route's handler */

@@ -1,7 +1,9 @@
 /* Serves /metrics in the Prometheus text format. Most metrics are fields of the node's status under another name. Every
- * label has a fixed set of values, so the number of series does not depend on the workload. */
+ * label has a fixed set of values, except the names of jobs, of which there are at most JOBS_MAX. */
 #include "http/internal.h"
 #include "node/metrics.h"
+
+#define JOBS_MAX 1000
 
 struct status_metric {
 	const char *field;
@@ -152,6 +154,33 @@ static void write_work(struct buffer *out, const struct node *node)
 	            (double)node_longest_wait(node) / 1000);
 }
 
+/* The name of a job is an identifier, so it needs no escaping. */
+static void write_jobs(struct buffer *out, const struct node *node)
+{
+	static const char *const families[][2] = {
+		{"clusterd_job_tasks_desired", "Tasks that a service or system job should have."},
+		{"clusterd_job_tasks_healthy", "Tasks of a service or system job that are running and healthy."},
+		{"clusterd_job_last_run_failed", "Whether the last finished run of a periodic job failed."},
+		{"clusterd_job_last_success_timestamp_seconds", "When a run of a periodic job last completed, or 0."},
+	};
+	struct job_metrics *jobs = mem_array(JOBS_MAX, sizeof *jobs);
+	size_t total = node_job_metrics(node, jobs, JOBS_MAX);
+	size_t count = total < JOBS_MAX ? total : JOBS_MAX;
+	for (size_t family = 0; family < sizeof families / sizeof *families; family++) {
+		describe(out, families[family][0], "gauge", families[family][1]);
+		for (const struct job_metrics *job = jobs; job < jobs + count; job++) {
+			const int64_t values[] = {job->desired, job->healthy, job->last_failed,
+			                          job->last_success_ms / 1000};
+			if (job->periodic == (family >= 2))
+				buffer_format(out, "%s{name=\"%.*s\"} %" PRId64 "\n", families[family][0],
+				              SLICE_ARGS(job->name), values[family]);
+		}
+	}
+	write_gauge(out, "clusterd_jobs_omitted", "Jobs without metrics of their own, because there are too many.",
+	            (double)(total - count));
+	mem_free(jobs);
+}
+
 static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
@@ -162,6 +191,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_versions(out, payload);
 	write_extensions(out, payload);
 	write_work(out, http->node);
+	write_jobs(out, http->node);
 	write_histogram(out, "clusterd_raft_fsync_duration_seconds",
 	                "The time to write and sync a batch of log entries.", http->options.sync_times);
 	write_histogram(out, "clusterd_raft_apply_duration_seconds",

@@ -22,7 +22,7 @@ const struct route_group route_groups[] = {
 	{"Workflows", code_routes},
 	{"Definitions", definition_routes},
 	{"Workers", worker_routes}, {"Workers", worker_query_routes},
-	{"Jobs", job_routes},
+	{"Jobs", job_routes}, {"Jobs", discovery_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", openapi_routes},

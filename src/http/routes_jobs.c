@@ -163,6 +163,11 @@ static void show_rollout(struct exchange *exchange)
 	query_reply_row(exchange, &query, "rollout of the job", parameter_text(exchange, "job"));
 }
 
+static void get_tasks(struct exchange *exchange)
+{
+	find_job(exchange, list_tasks);
+}
+
 static void get_rollout(struct exchange *exchange)
 {
 	find_job(exchange, show_rollout);
@@ -387,6 +392,10 @@ const struct route job_routes[] = {
 	             "started_ms:integer,finished_ms:integer?,promoted:integer,name:string,desired:integer,"
 	             "updated:integer,healthy:integer,outdated:integer,restart:integer,"
 	             "first_allocation:integer?,revision:integer}"},
+	{"GET", "/v1/jobs/{job}/tasks", "listTasks", "List the running tasks with their CPU, memory, image and volumes",
+	 get_tasks, .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
+	 .response = LIST_OF("{allocation:integer,task:integer,node:string?,cpu:number?,cpu_ms:integer?,memory:integer?,"
+	                     "image:string?,volumes:{*:string}?}")},
 	{"POST", "/v1/jobs/{job}/promote", "promoteJob", "Promote the canaries of a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,

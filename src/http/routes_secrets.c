@@ -25,7 +25,7 @@ const struct route secret_routes[] = {
 	{"PUT", "/v1/secrets/{name}", "putSecret", "Create or replace a secret; the body is its value", put_secret,
 	 .request = BODY(PUT_SECRET), .body = "application/octet-stream", .parameters = PARAMETERS(NAME)},
 	{"DELETE", "/v1/secrets/{name}", "deleteSecret", "Delete a secret", handle_native,
-	 .request = BODY(DELETE_SECRET), .parameters = PARAMETERS(NAME)},
+	 .request = BODY(DELETE_SECRET), .response = "{warning?:string}", .parameters = PARAMETERS(NAME)},
 	{.method = NULL},
 };
 /* clang-format on */

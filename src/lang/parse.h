@@ -29,6 +29,7 @@ struct parser {
 	bool basic;          /* the grammar without expressions, see parser_parse */
 	bool plain_words;    /* the grammar in which do, finally, now and number are always names */
 	struct buffer scratch; /* a stack of siblings of unknown number */
+	struct buffer *inputs; /* of struct syntax_input; NULL outside a template */
 };
 
 /* Splits a part of a source into tokens. */
@@ -159,5 +160,10 @@ struct syntax_expr *parse_function(struct parser *p);
 bool parse_starts_index(const struct parser *p);
 struct syntax_expr *parse_index(struct parser *p, struct syntax_expr *list, uint32_t first);
 struct syntax_expr *parse_format(struct parser *p);
+void parse_push_hole(struct parser *p, struct span hole);
+
+/* parse_template.c */
+bool parse_starts_input(const struct parser *p);
+struct syntax_expr *parse_input(struct parser *p);
 
 #endif

@@ -310,6 +310,8 @@ static struct syntax_expr *parse_primary(struct parser *p)
 	case TOKEN_LOWER:
 		if (parse_starts_do(p))
 			return parse_do(p);
+		if (parse_starts_input(p))
+			return parse_input(p);
 		return parse_starts_function(p) ? parse_function(p) : parse_lower(p);
 	case TOKEN_FORMAT:
 		return parse_format(p);

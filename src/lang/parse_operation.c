@@ -277,7 +277,7 @@ static void push_characters(struct parser *p, struct span span)
 }
 
 /* Pushes the expression of a hole. `hole` includes the braces, so that an error at its end can name the closing one. */
-static void push_hole(struct parser *p, struct span hole)
+void parse_push_hole(struct parser *p, struct span hole)
 {
 	struct parser inner;
 	struct scope scope;
@@ -286,6 +286,7 @@ static void push_hole(struct parser *p, struct span hole)
 	parse_init(&inner, p->source, hole.offset, hole.offset + hole.size, false, p->arena, p->diagnostics);
 	inner.depth = inner.deepest = p->depth;
 	inner.plain_words = p->plain_words;
+	inner.inputs = p->inputs;
 	parse_begin_segment(&inner, inner.count);
 	if (parse_open(&inner, TOKEN_BRACE_OPEN, "\"{\"", &scope))
 		expr = parse_expr(&inner);
@@ -319,7 +320,7 @@ struct syntax_expr *parse_format(struct parser *p)
 			continue;
 		}
 		push_characters(p, (struct span){p->source, from, at - from});
-		push_hole(p, (struct span){p->source, at, size});
+		parse_push_hole(p, (struct span){p->source, at, size});
 		from = at += size;
 	}
 	push_characters(p, (struct span){p->source, from, end - from});

@@ -21,6 +21,19 @@ int parser_parse(const struct source *sources, size_t source_count, struct synta
 int parser_parse_settings(const struct source *source, struct arena *arena, struct syntax_settings *ret_settings,
                           struct diagnostics *diagnostics, struct error *error);
 
+/* A call of endpoints, key, secret or env in a template. */
+struct syntax_input {
+	struct slice function;
+	struct slice arguments[2];
+	uint32_t argument_count;
+	bool optional;           /* `??` follows it */
+	struct syntax_expr *use; /* a name that takes its place in the tree; the caller chooses the name */
+};
+
+/* Parses a template as an f-string, and appends a struct syntax_input to `inputs` for each call. NULL after an error. */
+struct syntax_expr *parser_parse_template(const struct source *source, struct arena *arena, struct buffer *inputs,
+                                          struct diagnostics *diagnostics);
+
 /* Milliseconds of a duration as the language writes it: "30s". 0; ERR_INVALID: not a duration; ERR_LIMIT: longer than
  * DURATION_MAX_MS. */
 int parser_duration(struct slice text, int64_t *ret_ms);

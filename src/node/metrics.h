@@ -4,6 +4,7 @@
 #define CLUSTERD_NODE_METRICS_H
 
 #include "base/histogram.h"
+#include "base/slice.h"
 #include "base/time.h"
 
 #define METRIC_OUTCOMES 4
@@ -27,6 +28,19 @@ struct node_metrics {
 const struct node_metrics *node_metrics(const struct node *node);
 /* How long the oldest call in the leader's queues has waited; 0 if there is none. */
 msec node_longest_wait(const struct node *node);
+
+struct job_metrics {
+	struct slice name;
+	bool periodic;
+	uint32_t desired; /* tasks; not of a periodic job */
+	uint32_t healthy;
+	bool last_failed; /* of a periodic job */
+	msec last_success_ms;
+};
+
+/* Fills in at most `limit`, and returns the number of active services, system jobs and periodic jobs. Only the leader
+ * has any. */
+size_t node_job_metrics(const struct node *node, struct job_metrics *ret_jobs, size_t limit);
 
 /* For apply.c and effects.c. */
 void metrics_count_command(struct node *node, const struct command *command);

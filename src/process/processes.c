@@ -19,6 +19,7 @@ static bool read_process(pid_t pid, struct process *ret_process)
 	int parent;
 	long threads;
 	unsigned long pages;
+	unsigned long times[4];
 	snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
 	int file = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t size = file >= 0 ? read(file, text, sizeof text - 1) : -1;
@@ -26,10 +27,11 @@ static bool read_process(pid_t pid, struct process *ret_process)
 		close(file);
 	text[size > 0 ? size : 0] = '\0';
 	const char *end = strrchr(text, ')');
-	if (end == NULL || sscanf(end + 1, " %*c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %ld %*d %*u %*u %lu",
-	                          &parent, &threads, &pages) != 3)
+	if (end == NULL || sscanf(end + 1, " %*c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %ld %*d %*u %*u %lu",
+	                          &parent, &times[0], &times[1], &times[2], &times[3], &threads, &pages) != 7)
 		return false;
 	*ret_process = (struct process){.pid = pid, .parent = parent, .threads = threads > 0 ? (uint32_t)threads : 1};
+	ret_process->ticks = (uint64_t)times[0] + times[1] + times[2] + times[3];
 	ret_process->resident = (uint64_t)pages * (uint64_t)getpagesize();
 	return true;
 }

@@ -12,6 +12,7 @@ struct process {
 	pid_t parent;
 	uint32_t threads;
 	uint64_t resident; /* bytes, including the pages of files and pages that other processes share */
+	uint64_t ticks;    /* of CPU time, including that of the children that it has waited for */
 	int mark; /* the caller's, 0 at first */
 };
 

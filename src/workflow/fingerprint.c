@@ -28,6 +28,8 @@ static uint64_t own_hash(const struct declared *declared)
 	}
 	if (definition_image(definition)->name.size != 0)
 		add_slice(&content, definition_image(definition)->pin);
+	for (uint32_t i = 0; job && i < definition->job->templates.count; i++)
+		add_slice(&content, definition->job->templates.all[i].hash);
 	uint64_t hash = XXH3_64bits(content.data, content.size);
 	buffer_finish(&content);
 	return hash;

@@ -7,6 +7,7 @@
 #include "base/slice.h"
 #include "base/time.h"
 #include "workflow/definition.h"
+#include "workflow/template.h"
 
 #define JOB_COUNT_MAX 1000000u /* allocations of one job */
 #define JOB_PORTS_MAX 16u      /* of one allocation */
@@ -133,6 +134,9 @@ struct job_settings {
 	struct process_variable *env;
 	uint32_t env_count;
 	struct secret_uses secrets;
+	struct job_templates templates;
+	struct job_target route;
+	struct job_target metrics;
 	uint32_t count; /* tasks; SYSTEM: 1, on each node. default 1 */
 
 	enum job_placement placement;
@@ -210,6 +214,10 @@ static inline const struct image_settings *definition_image(const struct definit
 {
 	return definition->kind == DEFINITION_JOB ? &definition->job->isolation.image : &definition->settings.isolation.image;
 }
+
+/* The index of the port with this name, or with this CLUSTERD_PORT_ variable; -1 if there is none. */
+int job_port_named(const struct job_settings *settings, struct slice name);
+int job_port_of_variable(const struct job_settings *settings, struct slice variable);
 
 /* Appends the arguments with which a periodic job starts `workflow` for the time `due`. ERR_TYPE: they do not fit. */
 int job_workflow_args(const struct job_settings *settings, const struct definition *workflow, msec due, struct buffer *out,

@@ -171,6 +171,14 @@ struct slice registry_nearest(const struct registry *registry, struct slice name
 	return suggestion.nearest;
 }
 
+void registry_each_newest(const struct registry *registry, void (*each)(void *context, const struct definition *newest),
+                          void *context)
+{
+	for (const struct named *named = registry->names; named != NULL; named = named->hh.next)
+		if (named->count > 0)
+			each(context, named->versions[named->count - 1]);
+}
+
 static void add_definition(struct registry *registry, const struct definition *definition)
 {
 	struct named *named = find_named(registry, definition->name);
@@ -502,6 +510,10 @@ static void add_paths(const struct syntax_declaration *declaration, struct arena
 			if (image_archive_path(name).data != NULL && image_name_is_valid(name))
 				add_path(name, arena, paths, out);
 		}
+		bool templates = slice_is(setting->key.text, "templates") && setting->value->kind == SYNTAX_VALUE_OBJECT;
+		for (uint32_t j = 0; templates && j < setting->value->entry_count; j++)
+			if (setting->value->entries[j].value->kind == SYNTAX_VALUE_STRING)
+				add_path(parser_unquote(setting->value->entries[j].value->text, arena), arena, paths, out);
 		if (!slice_is(setting->key.text, "files") || setting->value->kind != SYNTAX_VALUE_LIST)
 			continue;
 		for (uint32_t j = 0; j < setting->value->item_count; j++)

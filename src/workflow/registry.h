@@ -17,6 +17,7 @@ struct source_file {
 struct attachment {
 	struct slice path; /* as `files` names it */
 	struct slice hash; /* 32 hex digits */
+	struct slice content; /* needed only of a template */
 };
 
 #define REGISTRY_SOURCE_SIZE_MAX (1u << 20) /* of all files of one unit */
@@ -55,6 +56,9 @@ void registration_finish(struct registration *registration);
 
 /* The state machine version that the registered units need; 0: any. */
 uint32_t registry_since(const struct registry *registry);
+/* Visits the newest version of each name, in the order in which the names were first registered. */
+void registry_each_newest(const struct registry *registry, void (*each)(void *context, const struct definition *newest),
+                          void *context);
 /* version 0: the newest. NULL: none. Definitions live as long as the registry. */
 const struct definition *registry_find(const struct registry *registry, struct slice name, uint32_t version);
 /* The newest version of an atomic process that can be called in place of this one: its parameters and its result are the same. */

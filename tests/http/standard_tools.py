@@ -61,6 +61,7 @@ class StandardTools(NodeTest):
     def start_prometheus(self) -> int:
         targets = json.dumps([f"127.0.0.1:{node.port}" for node in self.nodes])
         example = (EXAMPLE / "prometheus.yml").read_text().replace("15s", "500ms\n  evaluation_interval: 500ms")
+        example = example.replace("10s", "500ms").replace("9181/", f"{self.nodes[0].port}/")
         (self.root / "prometheus.yml").write_text(re.sub(r"targets: \[.*\]", f"targets: {targets}", example))
         shutil.copy(EXAMPLE / "alerts.yml", self.root)
         shutil.copy(self.nodes[0].directory / "token", self.root)
@@ -74,6 +75,17 @@ class StandardTools(NodeTest):
         self.addCleanup(process.kill)
         until(lambda: "Server is ready" in log.read_text(), 60)
         return port
+
+    def start_jobs(self) -> None:
+        """The third task of the service never listens, and the periodic job always fails."""
+        serve = ("echo shop_task $CLUSTERD_TASK >metrics.txt; [ $CLUSTERD_TASK = 2 ] && exec sleep 300;"
+                 " exec python3 -m http.server --bind 127.0.0.1 $CLUSTERD_PORT_HTTP")
+        self.nodes[0].post("/v1/jobs", f"""
+            job shop {{
+              type = service  count = 3  ports = ["http"]  exec = ["sh", "-c", "{serve}"]  update = {{drain: 0s}}
+              health = {{tcp: "http", interval: 200ms, restart: false}}  metrics = {{port: "http", path: "/metrics.txt"}}
+            }}
+            job backup {{ type = periodic  schedule = "@every 2s"  retries = 0  exec = ["false"] }}""")
 
     def test_prometheus_scrapes_three_nodes(self) -> None:
         port = self.start_prometheus()
@@ -93,6 +105,14 @@ class StandardTools(NodeTest):
         until(lambda: values("up") == ["1"] * 3, 60)
         until(lambda: values("sum(clusterd_raft_is_leader)") == ["1"])
         until(lambda: values('sum(clusterd_workflows_finished_total{outcome="completed"})') == [str(completed)])
+        self.start_jobs()
+        until(lambda: sorted(values('shop_task{job="shop"}')) == ["0", "1"], 60)
+        summaries = {"shop has 2 of 3 tasks healthy.",
+                     "The last run of backup failed. `clusterctl job logs backup` tells why."}
+        until(lambda: summaries <= {alert["annotations"]["summary"] for alert in get("alerts")["alerts"]}, 60)
+        for name in ("shop", "backup"):
+            self.nodes[0].post(f"/v1/jobs/{name}/stop")
+        until(lambda: values("up") == ["1"] * 3, 60)
         leader_of(self.nodes).kill()  # This is the last test of the class.
         until(lambda: "ClusterdNodeDown" in [alert["labels"]["alertname"] for alert in get("alerts")["alerts"]])
         self.assertEqual({rule["health"] for rule in get("rules")["groups"][0]["rules"]}, {"ok"})

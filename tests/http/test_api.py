@@ -524,7 +524,8 @@ class Api(NodeTest):
         reference = (SOURCE / "docs/reference/metrics.md").read_text()
         self.assertEqual(set(re.findall(r"^\| `(\w+)", reference, re.M)), names)
         alerts = (SOURCE / "examples/prometheus/alerts.yml").read_text()
-        self.assertLessEqual(set(re.findall(r"clusterd_\w+", alerts)), {name.split("{")[0] for name in self.metrics()})
+        names |= {name.split("{")[0] for name in self.metrics()}  # a histogram's samples have other names
+        self.assertLessEqual(set(re.findall(r"clusterd_\w+", alerts)), names)
 
     def test_bad_parameters(self) -> None:
         for query in ("limit=0", "limit=1001", "limit=x", "stat=failed", "consistency=weak", "key=%ff", "key=a&key=b"):
@@ -548,7 +549,8 @@ class Api(NodeTest):
         documented = {operation["operationId"] for methods in paths.values() for operation in methods.values()}
         # Removing a member needs a second node: test_cluster.py does it.
         in_test_code = {"declare", "listPublished", "readJournal", "readJournalOfCall", "listWorkers"}
-        self.assertEqual(documented - harness.succeeded - in_test_code, {"removeMember"})
+        in_test_services = {"discoverRoutes", "discoverTargets", "listTasks"}
+        self.assertEqual(documented - harness.succeeded - in_test_code - in_test_services, {"removeMember"})
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/service_settings.h"
 
 #include <inttypes.h>
 
@@ -28,7 +29,7 @@ static void files_print(const struct command *command, struct buffer *out)
 	buffer_append_char(out, ']');
 }
 
-static void attachments_print(const struct command *command, struct buffer *out)
+static void attachments_print(const struct command *command, const struct registration *registration, struct buffer *out)
 {
 	buffer_append_char(out, '[');
 	for (size_t i = 0; i < command->registering.attachment_count; i++) {
@@ -36,6 +37,10 @@ static void attachments_print(const struct command *command, struct buffer *out)
 		append_field(out, "path", command->registering.attachments[i].path);
 		buffer_append_char(out, ',');
 		append_field(out, "hash", command->registering.attachments[i].hash);
+		if (registration_has_template(registration, command->registering.attachments[i].path)) {
+			buffer_append_char(out, ',');
+			append_field(out, "text", command->registering.attachments[i].content);
+		}
 		buffer_append_char(out, '}');
 	}
 	buffer_append_char(out, ']');
@@ -65,7 +70,7 @@ static int store_unit(struct machine *machine, const struct command *command, co
 	int code = 0;
 	buffer_clear(text);
 	files_print(command, text);
-	attachments_print(command, &attachments);
+	attachments_print(command, registration, &attachments);
 	code = catalog_unit_insert(machine->catalog, unit, buffer_slice(text), buffer_slice(&attachments), machine->now);
 	buffer_finish(&attachments);
 	for (size_t i = 0; i < command->registering.attachment_count && code == 0; i++) {
@@ -85,6 +90,8 @@ static int store_unit(struct machine *machine, const struct command *command, co
 		};
 		if (registration->entries[i].is_new)
 			code = catalog_process_insert(machine->catalog, &row);
+		if (registration->entries[i].is_new && code == 0)
+			code = service_settings_store(machine->catalog, definition);
 	}
 	effect_add(machine, EFFECT_REGISTERED, 0);
 	return code;
@@ -102,7 +109,8 @@ int register_unit(struct machine *machine, const struct command *command, struct
 		files[i] = (struct source_file){command->registering.files[i].path, command->registering.files[i].text};
 	for (size_t i = 0; i < attachment_count; i++)
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
-		                                     command->registering.attachments[i].hash};
+		                                     command->registering.attachments[i].hash,
+		                                     command->registering.attachments[i].content};
 	int code = registry_register_at(machine->registry, machine->version, files, file_count, attachments, attachment_count,
 	                                false, ret_registration, ret_diagnostics, &refused);
 	if (code != 0) {
@@ -175,6 +183,7 @@ static int unit_loaded(void *context, uint64_t id, struct slice files_json, stru
 	for (size_t i = 0; json_next(&rows, &key, &row); i++) {
 		attachments[i].path.data = member_text(&arena, row, "path", &attachments[i].path.size);
 		attachments[i].hash.data = member_text(&arena, row, "hash", &attachments[i].hash.size);
+		attachments[i].content.data = member_text(&arena, row, "text", &attachments[i].content.size);
 	}
 	int code = registry_register(loading->machine->registry, files, file_count, attachments, attachment_count, false,
 	                             &registration, &diagnostics, loading->error);

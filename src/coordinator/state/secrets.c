@@ -80,6 +80,8 @@ static int delete_secret(struct machine *machine, struct slice name, struct answ
 		return 0;
 	}
 	forget(machine, find(machine, name));
+	if (machine->version >= FEATURE_TEMPLATES)
+		ret_answer->text = secret_users_warning(machine, name);
 	return catalog_secret_delete(machine->catalog, name);
 }
 

@@ -8,6 +8,9 @@
  * that dispatching never waits for a commit of the catalog. */
 struct slice machine_secret(const struct machine *machine, struct slice name);
 
+/* secret_users.c: {"warning": …} if a job or process uses the secret, otherwise NULL. */
+struct text *secret_users_warning(const struct machine *machine, struct slice name);
+
 /* For machine.c. */
 int secrets_load(struct machine *machine, struct error *error);
 void secrets_release(struct machine *machine);

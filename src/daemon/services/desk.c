@@ -1,6 +1,7 @@
 #include "daemon/services/desk.h"
 
 #include "base/memory.h"
+#include "executor/tasks/task_usage.h"
 #include "net/jobs.h"
 
 #include <limits.h>
@@ -13,6 +14,9 @@ struct desk {
 	void *context;
 	struct jobs *jobs;
 	struct loop_watch *watch;
+	struct jobs *meter; /* measuring tasks takes long, so it has its own thread; NULL until it is needed */
+	struct loop_watch *meter_watch;
+	struct loop *loop;
 	unsigned waiting;
 };
 
@@ -42,6 +46,8 @@ static void jobs_ready(void *context, bool readable, bool writable)
 	(void)readable;
 	(void)writable;
 	jobs_collect(desk->jobs);
+	if (desk->meter != NULL)
+		jobs_collect(desk->meter);
 }
 
 int desk_create(struct loop *loop, struct allocations *allocations, desk_answer *answer, void *context,
@@ -49,6 +55,7 @@ int desk_create(struct loop *loop, struct allocations *allocations, desk_answer 
 {
 	struct desk *desk = mem_zero(sizeof *desk);
 	desk->allocations = allocations;
+	desk->loop = loop;
 	desk->answer = answer;
 	desk->context = context;
 	int code = jobs_create("desk", &desk->jobs);
@@ -80,6 +87,9 @@ void desk_destroy(struct desk *desk)
 	loop_watch_destroy(desk->watch);
 	if (desk->jobs != NULL)
 		jobs_abandon(desk->jobs, errand_drop);
+	loop_watch_destroy(desk->meter_watch);
+	if (desk->meter != NULL)
+		jobs_abandon(desk->meter, errand_drop);
 	mem_free(desk);
 }
 
@@ -171,6 +181,28 @@ static void read_output(struct desk *desk, uint64_t connection, uint32_t stream,
 	send(desk, errand);
 }
 
+/* --- what tasks use ------------------------------------------------------------------------------------------------ */
+
+static void usage_run(struct job *job)
+{
+	task_usage_measure(&((struct errand *)job)->bytes);
+}
+
+static int read_usage(struct desk *desk, uint64_t connection, uint32_t stream, uint64_t job)
+{
+	if (desk->meter == NULL) {
+		if (jobs_create("meter", &desk->meter) != 0)
+			return ERR_BUSY;
+		desk->meter_watch = loop_watch_create(desk->loop, jobs_descriptor(desk->meter), jobs_ready, desk);
+		loop_watch_set(desk->meter_watch, true, false);
+	}
+	struct errand *errand = errand_create(desk, connection, stream, usage_run, output_done);
+	task_usage_prepare(desk->allocations, job, &errand->bytes);
+	desk->waiting++;
+	jobs_give(desk->meter, &errand->job);
+	return 0;
+}
+
 /* --- the door ------------------------------------------------------------------------------------------------------ */
 
 static void refused_run(struct job *job)
@@ -193,6 +225,8 @@ int desk_ask(struct desk *desk, uint64_t connection, uint32_t stream, const Clus
 	if (desk->waiting >= DESK_QUEUE_MAX)
 		return ERR_BUSY;
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT) {
+		if (request->read_output->allocation == 0 && request->read_output->usage_of_job != 0)
+			return read_usage(desk, connection, stream, request->read_output->usage_of_job);
 		read_output(desk, connection, stream, request->read_output);
 		return 0;
 	}

@@ -58,6 +58,7 @@ static void report(struct task *task)
 		.state = task->state,
 		.checked = task->checked,
 		.healthy = task->healthy,
+		.outdated = task_templates_outdated(task),
 		.lost = task->lost,
 		.exit_code = task->exit_code,
 		.exit_signal = task->exit_signal,
@@ -157,6 +158,7 @@ static void drop(struct task *task)
 	loop_timer_destroy(task->timeout);
 	loop_timer_destroy(task->again);
 	task_files_destroy(task);
+	task_templates_destroy(task);
 	supervised_release(task->supervised);
 	secret_values_release(task->facts.secrets);
 	arena_finish(&task->arena);
@@ -180,6 +182,7 @@ static void put_by(struct task *task)
 static void set_ended(struct task *task)
 {
 	task->state = ALLOCATION_ENDED;
+	task_templates_remove(task);
 	task_hold_destroy(task->hold);
 	task->hold = NULL;
 	task_limits_remove(task->allocations->limits, task->id);
@@ -361,7 +364,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 		code = task_place_program(&order->program, program, work, error);
 	if (code == 0)
 		code = task_volumes_install(task, order, work, error);
-	if (code == 0) {
+	if (code == 0 && (code = task_templates_install(task, error)) == 0) {
 		struct supervised_options how = {
 			.directory = task->directory,
 			.argv = task_words(order->argv, order->argv_count, &arena),

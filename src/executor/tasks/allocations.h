@@ -61,6 +61,8 @@ void allocations_destroy(struct allocations *allocations);
  * that is known (also as ended) is reported again and nothing else. An order is ignored if one of its secrets is missing or
  * has an unknown key. */
 void allocations_start(struct allocations *allocations, const struct allocation_order *order);
+/* Call it after allocations_start. It takes the order's rendered templates, also for a task that already runs. */
+void allocations_take_templates(struct allocations *allocations, const struct allocation_order *order);
 /* The program that tasks wait for is in the file `path`, whole, with its executable bit; NULL: it cannot be had, and `why`. */
 void allocations_supply(struct allocations *allocations, struct slice hash, const char *path, const char *why);
 void allocations_stop(struct allocations *allocations, uint64_t id);  /* it is reported as ended, later; unknown: as lost, at once */

@@ -161,6 +161,14 @@ void task_secrets_load(struct task *task);                           /* after it
 void task_secrets_remove(const struct task *task);
 void task_secrets_follow_rotation(struct allocations *allocations);
 
+/* ---- task_templates.c: they do nothing for a task without templates ---- */
+
+int task_templates_install(struct task *task, struct error *error);
+void task_templates_describe(const struct task *task, struct isolation_request *request, struct arena *arena);
+bool task_templates_outdated(const struct task *task);
+void task_templates_remove(const struct task *task); /* deletes the files */
+void task_templates_destroy(struct task *task);
+
 /* ---- health.c ---- */
 
 struct health;
@@ -213,6 +221,7 @@ struct task {
 	enum allocation_state state;
 	struct task_hold *hold; /* until it runs; without `supervised` it waits: for its turn, its program, the machine, forgotten ones */
 	struct task_start start;
+	struct task_templates *templates; /* NULL: it has none, or no order has come since the daemon started */
 	struct task_files *files; /* NULL: it has none from the store */
 	const char *program;    /* where it is, when it has come */
 	bool wants;             /* it has not */

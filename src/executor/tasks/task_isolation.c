@@ -158,6 +158,7 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	int code = isolation_plan(&task->allocations->options.isolation, &order->isolation, arena, &request, NULL);
 	assert(code == 0);
 	request.program = order->program.path;
+	task_templates_describe(task, &request, arena);
 	request.tmp_size = facts->memory;
 	request.volumes = task_volumes_mounts(task, order, arena);
 	request.image_directory = facts->isolation.image_directory;

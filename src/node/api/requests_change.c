@@ -80,7 +80,8 @@ static bool check_registration(const struct request *request, const struct comma
 		files[i] = (struct source_file){command->registering.files[i].path, command->registering.files[i].text};
 	for (size_t i = 0; i < attachment_count; i++)
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
-		                                     command->registering.attachments[i].hash};
+		                                     command->registering.attachments[i].hash,
+		                                     command->registering.attachments[i].content};
 	int code = registry_register_at(machine_registry(node->machine), versions_current(node), files, file_count,
 	                                attachments, attachment_count, true, &registration, &diagnostics, &error);
 	bool waits = code == 0 && !request_images_ready(request, &registration);

@@ -15,6 +15,7 @@ bool job_is_paused_step(const struct node *node, const struct job *job)
 
 void job_review_hold(struct node *node, const struct job *job)
 {
+	templates_watch(node, job);
 	scheduler_job_hold(node->placing->scheduler, job->id,
 	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job) || job_order_holds(node, job));
 }

@@ -5,7 +5,8 @@
 
 bool job_lacks_secrets(const struct node *node, const struct job *job)
 {
-	return secrets_obstacle(node, job_placed_definition(job)->job->secrets, node->id, NULL) != NULL;
+	return secrets_obstacle(node, job_placed_definition(job)->job->secrets, node->id, NULL) != NULL ||
+	       templates_fail(node, job, NULL);
 }
 
 static bool may_wait_for_secrets(const struct allocation *allocation)
@@ -51,5 +52,6 @@ const char *job_explain_secrets(const struct node *node, const struct job *job, 
 		if (reason != NULL)
 			return reason;
 	}
-	return needed ? secrets_obstacle(node, placed->job->secrets, node->id, why) : NULL;
+	const char *reason = needed ? secrets_obstacle(node, placed->job->secrets, node->id, why) : NULL;
+	return reason == NULL && templates_fail(node, job, why) ? "template" : reason;
 }

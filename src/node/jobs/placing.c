@@ -45,6 +45,7 @@ static void clear(struct placing *placing)
 	periodic_clear(placing);
 	traffic_clear(placing);
 	table_finish(&placing->volumes_missing);
+	templates_clear(placing);
 	placing->groups.count = placing->awaiting.count = 0;
 	placing->order_at = MSEC_NEVER;
 	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
@@ -506,6 +507,7 @@ void placing_turn(struct node *node)
 	losses_turn(node);
 	traffic_turn(node);
 	job_order_turn(node);
+	templates_turn(node);
 	if (!machine_settings(node->machine)->paused) {
 		periodic_turn(node);
 		groups_turn(node);
@@ -525,10 +527,10 @@ msec placing_deadline(const struct node *node)
 	if (!placing->leading || !node->ready)
 		return MSEC_NEVER;
 	if (machine_settings(node->machine)->paused)
-		return msec_earlier(placing->losses_at, fences_deadline(placing));
+		return msec_earlier(placing->templates_at, msec_earlier(placing->losses_at, fences_deadline(placing)));
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
 	known = msec_earlier(known,
 	                     msec_earlier(placing->updates_at, msec_earlier(placing->traffic_at, placing->order_at)));
 	known = msec_earlier(known, msec_earlier(placing->losses_at, fences_deadline(placing)));
-	return msec_earlier(known, decisions_deadline(placing));
+	return msec_earlier(msec_earlier(known, placing->templates_at), decisions_deadline(placing));
 }

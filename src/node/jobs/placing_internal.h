@@ -28,6 +28,7 @@
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
+#include "node/jobs/templates.h"
 #include "node/replication/replication.h"
 
 /* In TaskReport. */
@@ -131,6 +132,9 @@ struct placing {
 		uint64_t index;
 	} mark;
 	struct table volumes_missing; /* the allocations whose nodes say so */
+	struct templated *templated; /* jobs that have templates */
+	msec templates_at;           /* when to look at their inputs */
+	uint64_t templates_index;    /* the log index of the last look */
 	msec leading_since;
 	bool fences_asked;    /* a tenant has a request that is not confirmed */
 	uint64_t fence_entry; /* the stamp of the entry that confirms requests; 0: none is in progress */

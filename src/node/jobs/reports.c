@@ -144,6 +144,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		                 (struct slice){(const char *)report->text.data, report->text.len});
 	switch (report->state) {
 	case TASK_RUNNING:
+		if (report->outdated)
+			templates_outdated(node, allocation);
 		if (allocation->phase == ALLOCATION_PLACED) {
 			what.event = ALLOCATION_EVENT_STARTED;
 			change(placing, &what);

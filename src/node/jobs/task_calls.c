@@ -39,6 +39,9 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
                          struct arena *arena)
 {
 	task_order_add_secrets(node, allocation, order, arena);
+	templates_pack(node, allocation, order, arena);
+	if (order->templates != NULL)
+		templates_ordered(node, allocation->job);
 	if (allocation->definition->argument_files.size != 0 && allocation->job->args != NULL)
 		add_inputs(allocation, order, arena);
 	const struct call *call = call_of(node, allocation);

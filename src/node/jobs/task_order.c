@@ -210,7 +210,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 {
 	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
-	       order->n_ports +
+	       order->n_ports + (order->templates != NULL ? 1 + order->templates->n_files : 0) +
 	       (order->isolation != NULL ? 1 + order->isolation->n_read_only + order->isolation->n_writable : 0) +
 	       order->n_volumes + (order->check != NULL ? order->check->n_exec : 0) +
 	       (order->program != NULL ? order->program->n_at : 0);
@@ -388,6 +388,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.files = files,
 		.file_count = (uint32_t)packed->n_files,
 		.program = program,
+		.templates = templates_unpack(packed->templates, arena),
 		.hosts = unpack_slices(packed->hosts, packed->n_hosts, arena),
 		.host_count = (uint32_t)packed->n_hosts,
 		.ports = ports,

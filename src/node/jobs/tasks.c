@@ -16,7 +16,7 @@
 struct task_report {
 	uint64_t id;
 	enum task_state state;
-	bool checked, healthy;
+	bool checked, healthy, outdated;
 	int exit_code, exit_signal;
 	bool told;
 	struct text *text; /* NULL: none */
@@ -101,6 +101,7 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 				 .state = state_of(report),
 				 .checked = report->checked,
 				 .healthy = report->healthy,
+				 .outdated = report->outdated,
 				 .exit_code = report->exit_code,
 				 .exit_signal = report->exit_signal,
 				 .told = report->told,
@@ -213,6 +214,7 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	packed->state = (uint32_t)report->state;
 	packed->checked = report->checked;
 	packed->healthy = report->healthy;
+	packed->outdated = report->outdated;
 	packed->exit_code = report->exit_code;
 	packed->exit_signal = (uint32_t)report->exit_signal;
 	packed->told = report->told;

@@ -287,7 +287,9 @@ void image_describe(struct isolated *isolated, struct words *words)
 	                                     "/proc/kpagecount", "/proc/latency_stats", "/proc/sched_debug"};
 	static const char *const emptied[] = {"/proc/acpi", "/proc/asound", "/proc/scsi", "/proc/dynamic_debug"};
 	char *root = mem_format("%s/rootfs", isolated->request.image.data);
-	words_add(words, "--overlay-src", root, "--tmp-overlay", "/", "--proc", "/proc", NULL);
+	words_add(words, "--overlay-src", root, NULL);
+	templates_describe_layer(isolated, root, words);
+	words_add(words, "--tmp-overlay", "/", "--proc", "/proc", NULL);
 	mem_free(root);
 	words_add(words, "--dir", "/sys/devices/system", "--ro-bind-try", "/sys/devices/system/cpu",
 	          "/sys/devices/system/cpu", NULL);

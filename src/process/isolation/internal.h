@@ -111,6 +111,15 @@ bool network_serve(int forwarder);
 /* Lets the forwarder deliver what the command has sent. */
 void network_finish(int forwarder);
 
+/* ---- templates.c ---- */
+
+/* Resolves the directories of a template's path on the host. `ret_replaced` is the entry of the last existing one. */
+const char *template_on_host(struct isolated *isolated, const char *path, const char **ret_replaced);
+void template_describe_link(size_t index, const char *path, struct words *words);
+void templates_describe_directory(const struct isolated *isolated, struct words *words);
+void templates_describe_layer(const struct isolated *isolated, const char *rootfs, struct words *words);
+char *const *templates_hide_secrets(struct isolated *isolated); /* returns the environment without them */
+
 /* ---- sandbox.c ---- */
 
 /* Runs the command in a sandbox, passes signals on to it, and ends in the same way as the command. */

@@ -15,6 +15,9 @@
 #define ISOLATION_ENTRY_POINT "(entry point)"
 /* This variable holds the credentials for the image's registry. The command does not get it. */
 #define ISOLATION_IMAGE_SECRET "CLUSTERD_IMAGE_SECRET"
+/* Nor does it get those with this prefix. They hold the secrets of templates, so that its output is masked. */
+#define ISOLATION_TEMPLATE_SECRET "CLUSTERD_TEMPLATE_SECRET_"
+#define ISOLATION_TEMPLATES "/.clusterd-templates" /* in a sandbox, has template N as the file N */
 /* Entries of a working directory with this prefix come and go while the command starts, and keep their owner. */
 #define ISOLATION_CALL_PREFIX ".clusterd-call-"
 
@@ -52,6 +55,8 @@ struct isolation_request {
 	struct slice node_dns;                /* likewise; may be empty */
 	uint64_t port_low;                    /* and so do the ports that the node gives to tasks */
 	uint64_t port_high;
+	struct slice templates;                /* a directory whose files/ becomes ISOLATION_TEMPLATES; may be empty */
+	struct isolation_paths template_paths; /* the absolute ones become links into it */
 };
 
 /* Returns the argument list that runs `argv` as requested. Both lists end with NULL. */

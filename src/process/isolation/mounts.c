@@ -387,7 +387,21 @@ static void describe_name_file(const struct plan *plan, const char *name, struct
 	host_file_describe(isolated, name, path, words);
 }
 
-static void make_plan(struct plan *plan)
+/* Where the link to a template has to be made, or NULL. It hides what the host has at that place. */
+static const char *place_template(struct plan *plan, size_t index)
+{
+	const char *path = plan->isolated->request.template_paths.all[index].data;
+	const char *replaced;
+	if (path[0] != '/')
+		return NULL;
+	const char *resolved = template_on_host(plan->isolated, path, &replaced);
+	if (!is_visible(plan, resolved))
+		return plan->isolated->request.image.size == 0 ? path : NULL;
+	words_add(&plan->hidden, replaced, NULL);
+	return resolved;
+}
+
+static void make_plan(struct plan *plan, const char **template_links)
 {
 	struct isolated *isolated = plan->isolated;
 	const struct isolation_request *request = &isolated->request;
@@ -401,6 +415,8 @@ static void make_plan(struct plan *plan)
 		add_declared(plan, MOUNT_WRITABLE, request->writable.all[i].data);
 	if (request->image.size == 0)
 		add_if_present(plan, mounts_find_program(isolated, "clusterctl"));
+	for (size_t i = 0; i < request->template_paths.count; i++)
+		template_links[i] = place_template(plan, i);
 	for (size_t i = 0; i < plan->hidden.count; i++)
 		add_cover(plan, plan->hidden.all[i]);
 	if (plan->count != 0)
@@ -411,7 +427,9 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 {
 	struct plan plan = {.isolated = isolated};
 	bool image = isolated->request.image.size != 0;
-	make_plan(&plan);
+	size_t templates = isolated->request.template_paths.count;
+	const char **template_links = arena_alloc(&isolated->arena, (templates + 1) * sizeof *template_links);
+	make_plan(&plan, template_links);
 	if (image)
 		image_describe(isolated, words);
 	else
@@ -439,6 +457,11 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 	}
 	for (size_t i = 0; i < HOST_FILES; i++)
 		describe_name_file(&plan, name_files[i], words);
+	templates_describe_directory(isolated, words);
+	for (size_t i = 0; i < templates; i++) {
+		if (template_links[i] != NULL)
+			template_describe_link(i, template_links[i], words);
+	}
 	for (size_t i = 0; i < plan.count; i++) {
 		if (plan.mounts[i].kind >= MOUNT_FILTERED)
 			words_add(words, "--remount-ro", plan.mounts[i].path, NULL);

@@ -42,6 +42,8 @@ static const struct field {
 	{FIELD(node_dns), TEXT},
 	{FIELD(port_low), SIZE},
 	{FIELD(port_high), SIZE},
+	{FIELD(templates), TEXT},
+	{FIELD(template_paths), PATHS},
 };
 
 #define FIELD_COUNT (sizeof fields / sizeof *fields)

@@ -64,6 +64,7 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 	isolated.argv = request_parse(launch->argv, &isolated.arena, &isolated.request);
 	if (isolated.argv == NULL)
 		isolated_fail(&isolated, 0, "the request is invalid");
+	isolated.env = templates_hide_secrets(&isolated);
 	if (isolated.request.cgroup.size != 0)
 		join_cgroup(isolated.request.cgroup.data);
 	if (isolated.request.image.size != 0)

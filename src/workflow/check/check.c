@@ -386,6 +386,7 @@ void checker_run(struct checker *checker, const struct syntax *syntax)
 	for (uint32_t i = 0; i < checker->declared_count; i++)
 		if (checker->declared[i].syntax->kind == SYNTAX_WORKFLOW)
 			check_body(checker, &checker->declared[i]);
+	check_template_references(checker);
 	check_recursion(checker);
 	check_signals(checker);
 	if (checker->version >= FEATURE_SEQUENCES && checker->diagnostics->error_count == 0) {

@@ -183,6 +183,13 @@ const char *check_parse_rate(struct slice text, struct process_settings *setting
 /* check_word.c */
 struct core *check_with(struct checker *checker, const struct syntax_expr *expr, const struct expected *expected);
 
+/* Compiles an expression over the parameters of `owner` to a workflow without calls. NULL after an error. */
+const struct definition *check_pure_expression(struct checker *checker, const struct definition *owner,
+                                               const struct syntax_expr *expr);
+
+/* job_templates.c */
+void check_template_references(struct checker *checker); /* once all jobs are checked */
+
 /* check_command.c */
 /* What is wrong with a path of `files`; NULL: nothing. */
 const char *check_path_fault(struct slice path);

@@ -174,6 +174,8 @@ const struct setting_rule job_rules[] = {
 	{.name = "disk", .apply = job_disk},
 	ISOLATION_RULES,
 	{.name = "ports", .apply = job_ports},
+	{"route", job_target, FEATURE_TEMPLATES, SERVICE, "only services and system jobs receive traffic"},
+	{.name = "metrics", .apply = job_target, .since = FEATURE_TEMPLATES},
 	{.name = "retries", .apply = job_retries},
 	{"retries_within", job_retries_within, false, SERVICE, "all attempts of a task count"},
 	{.name = "backoff", .apply = job_backoff},
@@ -197,6 +199,8 @@ const struct setting_rule job_rules[] = {
 	{.name = "fence", .apply = job_fence, .since = FEATURE_LOST_TASKS},
 	{.name = "needs", .apply = job_needs, .since = FEATURE_STOP_FIRST},
 	{.name = "volumes", .apply = job_volumes, .since = FEATURE_VOLUMES},
+	{.name = "templates", .apply = job_templates, .since = FEATURE_TEMPLATES},
+	{.name = "on_change", .apply = job_on_change, .since = FEATURE_TEMPLATES},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 

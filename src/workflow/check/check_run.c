@@ -48,7 +48,8 @@ void job_timeout(struct setting_context *context, const struct syntax_setting *s
 	                 &context->definition->job->timeout);
 }
 
-void job_stop_signal(struct setting_context *context, const struct syntax_setting *setting)
+void setting_signal(const struct setting_context *context, const struct syntax_setting *setting, const char *due,
+                    int *ret_signal)
 {
 	static const struct {
 		const char *name;
@@ -57,7 +58,6 @@ void job_stop_signal(struct setting_context *context, const struct syntax_settin
 		{"TERM", SIGTERM}, {"INT", SIGINT},   {"QUIT", SIGQUIT},   {"HUP", SIGHUP},
 		{"USR1", SIGUSR1}, {"USR2", SIGUSR2}, {"WINCH", SIGWINCH}, {"KILL", SIGKILL},
 	};
-	const char *due = "the name of a signal: TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL";
 	const struct syntax_value *value = setting->value;
 	bool bare = value->kind == SYNTAX_VALUE_UPPER || value->kind == SYNTAX_VALUE_LOWER;
 	struct slice text = value->text;
@@ -69,10 +69,16 @@ void job_stop_signal(struct setting_context *context, const struct syntax_settin
 			continue;
 		if (bare || !slice_is(text, signals[i].name))
 			check_needs_version(context->checker, FEATURE_COMMON_SPELLINGS, value->span, "this spelling");
-		context->definition->job->stop_signal = signals[i].number;
+		*ret_signal = signals[i].number;
 		return;
 	}
 	setting_refuse(context, &setting->key, value, due);
+}
+
+void job_stop_signal(struct setting_context *context, const struct syntax_setting *setting)
+{
+	setting_signal(context, setting, "the name of a signal: TERM, INT, QUIT, HUP, USR1, USR2, WINCH or KILL",
+	               &context->definition->job->stop_signal);
 }
 
 void job_stop_grace(struct setting_context *context, const struct syntax_setting *setting)

@@ -163,6 +163,14 @@ void job_avoid_old_nodes(const struct setting_context *context, struct job_setti
 void job_avoid_nodes_before_0_3(const struct setting_context *context);
 void job_avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag);
 
+void setting_signal(const struct setting_context *context, const struct syntax_setting *setting, const char *due,
+                    int *ret_signal);
+
+/* job_templates.c, job_targets.c; after `env`, `files`, `secrets`, `ports` and the settings of isolation */
+void job_templates(struct setting_context *context, const struct syntax_setting *setting);
+void job_on_change(struct setting_context *context, const struct syntax_setting *setting);
+void job_target(struct setting_context *context, const struct syntax_setting *setting);
+
 /* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
 void job_volumes(struct setting_context *context, const struct syntax_setting *setting);
 

@@ -49,6 +49,29 @@ bool setting_word_fits(struct checker *checker, const struct type *type, bool sp
 	return false;
 }
 
+static const struct definition *compile_word(struct checker *checker, const struct definition *owner,
+                                             struct variable *const *params, const struct core *core, struct span span)
+{
+	struct definition *word = arena_alloc(&checker->unit->arena, sizeof *word);
+	word->kind = DEFINITION_WORKFLOW;
+	word->name = owner->name;
+	word->params = owner->params;
+	word->param_count = owner->param_count;
+	word->result = core->type;
+	word->program = compile_program(checker, word, params, core, span);
+	return word->program != NULL ? word : NULL;
+}
+
+const struct definition *check_pure_expression(struct checker *checker, const struct definition *owner,
+                                               const struct syntax_expr *expr)
+{
+	struct variable **params = arena_alloc(&checker->arena, (owner->param_count + 1) * sizeof *params);
+	struct core *core = check_over_params(checker, owner, expr, params);
+	if (core == NULL || checker->diagnostics->error_count > 0)
+		return NULL;
+	return compile_word(checker, owner, params, core, expr->span);
+}
+
 bool setting_expression(const struct setting_context *context, const struct syntax_value *value,
                         struct command_word *ret_word)
 {
@@ -65,15 +88,9 @@ bool setting_expression(const struct setting_context *context, const struct synt
 	if (core == NULL || !setting_word_fits(checker, core->type, spreads, value->span) ||
 	    checker->diagnostics->error_count > 0)
 		return false;
-	struct definition *word = arena_alloc(&checker->unit->arena, sizeof *word);
-	word->kind = DEFINITION_WORKFLOW;
-	word->name = owner->name;
-	word->params = owner->params;
-	word->param_count = owner->param_count;
-	word->result = core->type;
-	word->program = compile_program(checker, word, params, core, value->span);
+	const struct definition *word = compile_word(checker, owner, params, core, value->span);
 	*ret_word = (struct command_word){.literal = value->text, .param = COMMAND_WORD_EXPRESSION, .expression = word};
-	return word->program != NULL;
+	return word != NULL;
 }
 
 /* --- with --- */

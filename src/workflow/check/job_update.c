@@ -76,6 +76,7 @@ void job_hash_tasks(const struct setting_context *context)
 		const struct syntax_setting *setting = context->found[i];
 		/* Each task of a group is given the addresses of all others, so its count matters. */
 		if (setting == NULL || slice_is(setting->key.text, "update") || slice_is(setting->key.text, "needs") ||
+		    slice_is(setting->key.text, "route") || slice_is(setting->key.text, "metrics") ||
 		    (slice_is(setting->key.text, "count") && !job->group))
 			continue;
 		buffer_format(&text, "\n%s=", context->rules[i].name);
@@ -83,6 +84,8 @@ void job_hash_tasks(const struct setting_context *context)
 	}
 	for (uint32_t i = 0; i < job->file_count; i++)
 		buffer_append_slice(&text, job->files[i].hash);
+	for (uint32_t i = 0; i < job->templates.count; i++)
+		buffer_append_slice(&text, job->templates.all[i].hash);
 	job->task_hash = XXH3_64bits(text.data, text.size);
 	buffer_finish(&text);
 }

@@ -138,10 +138,10 @@ static void values_are_checked_and_written_in_one_form(void **state)
 static void a_directory_stands_for_its_files(void **state)
 {
 	const struct attachment attachments[] = {
-		{SLICE("lib/a"), SLICE("0123456789abcdef0123456789abcdef")},
-		{SLICE("lib/x/b"), SLICE(HASH ":5")},
-		{SLICE("lib/../c"), SLICE(HASH ":5")},
-		{SLICE("library"), SLICE(HASH ":5")},
+		{SLICE("lib/a"), SLICE("0123456789abcdef0123456789abcdef"), {0}},
+		{SLICE("lib/x/b"), SLICE(HASH ":5"), {0}},
+		{SLICE("lib/../c"), SLICE(HASH ":5"), {0}},
+		{SLICE("library"), SLICE(HASH ":5"), {0}},
 	};
 	const struct source_file file = {SLICE("a.flow"),
 	                                 SLICE("process P() -> Text { exec = [\"a\"] files = [\"lib\"] }")};

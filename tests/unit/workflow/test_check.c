@@ -430,7 +430,7 @@ static void settings_are_checked(void **state)
 static void settings_that_do_nothing_are_told(void **state)
 {
 	(void)state;
-	static const struct attachment script = {{"sub/a.sh", 8}, {"0123456789abcdef0123456789abcdef", 32}};
+	static const struct attachment script = {{"sub/a.sh", 8}, {"0123456789abcdef0123456789abcdef", 32}, {0}};
 	fixture.attachments = &script;
 	fixture.attachment_count = 1;
 	assert_diagnosed("process P(x: X) -> Text { pool = [\"a\"]  stdout = text }",

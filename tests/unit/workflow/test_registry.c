@@ -146,8 +146,8 @@ static void content_of_attachments_makes_a_version(void **state)
 {
 	(void)state;
 	const char *const source = "process P(x: X) -> Y { files = [\"a.sh\"] }\nprocess Q = P { retries = 1 }";
-	const struct attachment a[] = {{SLICE("b.sh"), HASH_B}, {SLICE("a.sh"), HASH_A}};
-	const struct attachment b[] = {{SLICE("a.sh"), HASH_B}};
+	const struct attachment a[] = {{SLICE("b.sh"), HASH_B, {0}}, {SLICE("a.sh"), HASH_A, {0}}};
+	const struct attachment b[] = {{SLICE("a.sh"), HASH_B, {0}}};
 	fixture.attachments = a;
 	fixture.attachment_count = 2;
 	assert_string_equal(versions(source), "P@1 new, Q@1 new");

@@ -125,7 +125,21 @@ int run_secret_delete(struct context *context, const struct arguments *arguments
 	body.name = (char *)(uintptr_t)arguments->values[0];
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DELETE_SECRET;
 	request.delete_secret = &body;
-	return ask_simple(context, &request, SLICE(""));
+	struct reply reply;
+	struct slice warning;
+	struct buffer text = BUFFER_EMPTY;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return report(context);
+	if (reply.payload.size != 0 && json_member(reply.payload, SLICE("warning"), &warning)) {
+		json_unquote(&text, warning);
+		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&text));
+	}
+	buffer_finish(&text);
+	reply_finish(&reply);
+	return EXIT_DONE;
 }
 
 /* Prints the list like the result of a query, with readable times. */

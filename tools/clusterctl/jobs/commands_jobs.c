@@ -96,7 +96,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "job logs",
 		.usage = "NAME|ID",
-		.summary = "print the output of one of a job's tasks",
+		.summary = "print the output of one of a job's tasks, or of all",
 		.example = "clusterctl job logs 12 --task 3 --follow",
 		.values_min = 1,
 		.values_max = 1,
@@ -106,6 +106,7 @@ static const struct command_line commands[] = {
 				{"--stderr", NULL, NULL, "print stderr instead of stdout"},
 				{"--follow", "-f", NULL, "print new output until the task exits"},
 				{"--tail", NULL, "N", "start with the last N lines"},
+				{"--all", NULL, NULL, "merge all tasks; --follow then lasts as long as the job"},
 			},
 		.run = run_job_logs,
 	},

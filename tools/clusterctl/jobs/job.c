@@ -344,6 +344,8 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	if (code == EXIT_DONE)
 		code = print_workflow_runs(context, parameters);
 	if (code == EXIT_DONE)
+		print_usage(context, &job);
+	if (code == EXIT_DONE)
 		code = print_tasks(context, parameters);
 	return code != EXIT_DONE ? code : print_events(context, parameters);
 }

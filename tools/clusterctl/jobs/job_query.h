@@ -28,6 +28,8 @@ int print_part(struct context *context, const char *title, const char *sql, cons
 int print_volumes(struct context *context, const struct job_ref *job);
 /* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */
 int print_schedule(struct context *context, const struct job_ref *job);
+/* job_usage.c: prints what the running tasks use for `job status`. */
+void print_usage(struct context *context, const struct job_ref *job);
 /* job_rollout.c: prints the rollout for `job status`, if the job has one. */
 void print_rollout_summary(struct context *context, const struct job_ref *job);
 

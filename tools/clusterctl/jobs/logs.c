@@ -1,5 +1,4 @@
-#include "command.h"
-#include "job_query.h"
+#include "logs.h"
 
 #include "base/json.h"
 
@@ -9,18 +8,10 @@
 
 /* What a task has written, from whichever node has it: piece by piece, each asked for when the one before it is printed. */
 
-#define PIECE_SIZE (256u << 10)
 #define LOOK_MS 100     /* for more, when there was none; longer and longer, up to */
 #define LOOK_MAX_MS 500
 
-struct source {
-	struct context *context;
-	uint64_t allocation;
-	uint64_t node;
-	bool standard_error;
-};
-
-static int read_piece(const struct source *source, int64_t offset, uint32_t size, struct reply *ret_reply)
+int read_piece(const struct source *source, int64_t offset, uint32_t size, struct reply *ret_reply)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ReadOutput body = CLUSTERD__WIRE__READ_OUTPUT__INIT;
@@ -57,7 +48,7 @@ static bool find_line(struct slice text, bool last, uint64_t *lines, size_t *ret
 }
 
 /* Where the last lines begin, looked for from the end on. */
-static int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset)
+int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset)
 {
 	struct reply reply;
 	int64_t offset = -1;
@@ -85,7 +76,7 @@ static int find_tail(const struct source *source, uint64_t lines, int64_t *ret_o
 	return code;
 }
 
-static void tell_gap(int64_t from, uint64_t begin)
+void tell_gap(int64_t from, uint64_t begin)
 {
 	if (begin > (uint64_t)from)
 		fprintf(stderr, "clusterctl: %" PRIu64 " bytes of output are missing here: they are no longer retained\n",
@@ -208,7 +199,14 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	struct job_ref job;
 	if (task != NULL && !parse_number(task, "--task", &number))
 		return EXIT_USAGE;
+	bool all = flag_value(arguments, "--all") != NULL;
+	if (all && task != NULL) {
+		fprintf(stderr, "clusterctl: --all and --task cannot be combined\n");
+		return EXIT_USAGE;
+	}
 	int code = find_job(context, arguments->values[0], &job);
+	if (code == 0 && all)
+		return print_all_logs(&source, &job, arguments->flags[2] != NULL, arguments->flags[3]);
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");
 	return code != 0 ? code : print_output(&source, arguments->flags[2], arguments->flags[3]);

@@ -1,0 +1,56 @@
+/* See services.h. */
+#include "catalog/tables/services.h"
+
+#include "catalog/statement.h"
+
+int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
+                            struct slice value)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_JOB_SETTING_PUT, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, name);
+	bind_number(statement, 2, version);
+	bind_name(statement, 3, slice_of(setting));
+	bind_name(statement, 4, value);
+	return statement_run(catalog, statement);
+}
+
+int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_LAST_RUNS, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, job);
+	result = statement_row(catalog, statement);
+	if (result == 1) {
+		*ret_failed = column_number(statement, 0) != 0;
+		*ret_success_ms = (msec)column_number(statement, 1);
+	}
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
+int catalog_endpoints(struct catalog *catalog, struct slice job, struct slice port,
+                      void (*each)(void *context, const struct catalog_endpoint *endpoint), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_ENDPOINTS, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, job);
+	bind_name(statement, 2, port);
+	while ((result = statement_row(catalog, statement)) == 1) {
+		const struct catalog_endpoint endpoint = {
+			.address = column_text(statement, 0),
+			.port = (uint16_t)column_number(statement, 1),
+			.node = column_text(statement, 2),
+			.task = (uint32_t)column_number(statement, 3),
+		};
+		each(context, &endpoint);
+	}
+	statement_end(statement);
+	return result;
+}

@@ -1,0 +1,39 @@
+/* The settings of jobs that are read with SQL, and the endpoints that templates read. */
+#ifndef CLUSTERD_CATALOG_SERVICES_H
+#define CLUSTERD_CATALOG_SERVICES_H
+
+#include "base/slice.h"
+#include "base/time.h"
+
+#include <stdint.h>
+
+/* clang-format off */
+#define SERVICE_STATEMENTS(X) \
+	X(STATEMENT_JOB_SETTING_PUT, "INSERT OR REPLACE INTO job_setting VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_LAST_RUNS, "SELECT (SELECT state = 'failed' FROM job WHERE parent = ?1" \
+	  " AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1)," \
+	  " (SELECT finished_ms FROM job WHERE parent = ?1 AND state = 'completed' ORDER BY id DESC LIMIT 1)") \
+	X(STATEMENT_ENDPOINTS, "SELECT address, port, node, task FROM endpoint WHERE job = ?1 AND port_name = ?2" \
+	  " ORDER BY address, port, node, task")
+/* clang-format on */
+
+struct catalog;
+
+int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
+                            struct slice value);
+
+/* Of the retained runs of a periodic job. `ret_success_ms` is 0 if none has completed. */
+int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms);
+
+struct catalog_endpoint {
+	struct slice address;
+	uint16_t port;
+	struct slice node;
+	uint32_t task;
+};
+
+/* Sorted by address and port. */
+int catalog_endpoints(struct catalog *catalog, struct slice job, struct slice port,
+                      void (*each)(void *context, const struct catalog_endpoint *endpoint), void *context);
+
+#endif

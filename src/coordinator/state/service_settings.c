@@ -1,0 +1,57 @@
+/* See service_settings.h. */
+#include "coordinator/state/service_settings.h"
+
+#include "base/json_writer.h"
+#include "catalog/tables/services.h"
+#include "workflow/job.h"
+
+static void print_volumes(const struct job_settings *job, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	if (job->volume_count == 0)
+		return;
+	json_begin_object(&json, NULL);
+	for (uint32_t i = 0; i < job->volume_count; i++) {
+		json_write_key(&json, job->volumes[i].name);
+		json_write_slice(&json, NULL, job->volumes[i].path);
+	}
+	json_end_object(&json);
+}
+
+int service_settings_store(struct catalog *catalog, const struct definition *definition)
+{
+	const struct job_settings *job = definition->job;
+	if (definition->kind != DEFINITION_JOB)
+		return 0;
+	struct buffer volumes = BUFFER_EMPTY;
+	print_volumes(job, &volumes);
+	const struct {
+		const char *name;
+		struct slice value;
+	} rows[] = {
+		{"route.port", job->route.port},     {"route.host", job->route.host},
+		{"route.path", job->route.path},     {"metrics.port", job->metrics.port},
+		{"metrics.path", job->metrics.path}, {"image", job->isolation.image.name},
+		{"volumes", buffer_slice(&volumes)},
+	};
+	int code = 0;
+	for (size_t i = 0; i < sizeof rows / sizeof *rows && code == 0; i++) {
+		if (rows[i].value.size != 0)
+			code = catalog_job_setting_put(catalog, definition->name, definition->version, rows[i].name,
+			                               rows[i].value);
+	}
+	buffer_finish(&volumes);
+	return code;
+}
+
+bool registration_has_template(const struct registration *registration, struct slice path)
+{
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		for (uint32_t k = 0; definition->kind == DEFINITION_JOB && k < definition->job->templates.count; k++) {
+			if (slice_equal(definition->job->templates.all[k].source, path))
+				return true;
+		}
+	}
+	return false;
+}

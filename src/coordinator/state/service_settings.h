@@ -1,0 +1,14 @@
+/* What registering a job stores besides its source. */
+#ifndef CLUSTERD_COORDINATOR_STATE_SERVICE_SETTINGS_H
+#define CLUSTERD_COORDINATOR_STATE_SERVICE_SETTINGS_H
+
+#include "workflow/registry.h"
+
+struct catalog;
+
+/* Writes the rows of job_setting. Only jobs with settings of release 0.3 have any. */
+int service_settings_store(struct catalog *catalog, const struct definition *definition);
+/* Whether an attachment is a template, whose text is needed to compile the unit again. */
+bool registration_has_template(const struct registration *registration, struct slice path);
+
+#endif

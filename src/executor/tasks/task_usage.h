@@ -1,0 +1,14 @@
+/* Measures the CPU and memory of running tasks, on request. */
+#ifndef CLUSTERD_EXECUTOR_TASKS_TASK_USAGE_H
+#define CLUSTERD_EXECUTOR_TASKS_TASK_USAGE_H
+
+#include "base/buffer.h"
+
+struct allocations;
+
+/* Appends what task_usage_measure needs to know of this node's tasks of a job. */
+void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks);
+/* Replaces that by the JSON of ReadOutput.usage_of_job. It blocks for a quarter of a second, on any thread. */
+void task_usage_measure(struct buffer *tasks);
+
+#endif

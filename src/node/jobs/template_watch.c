@@ -1,0 +1,185 @@
+/* Keeps the rendered files of running tasks up to date. Shortly after the log has advanced, the leader hashes the inputs
+ * of each job that has templates, which coalesces bursts. If they have changed, it sends the orders of the job's tasks
+ * again, as it does after an election or a reconnection.
+ *
+ * A node compares the files with those that it has. It reports a task that needs a restart as outdated for as long as
+ * the task runs, so a new leader needs no record of what its predecessor sent. */
+#include "node/jobs/templates.h"
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "node/jobs/placing_internal.h"
+
+#define COALESCE_MS 200
+#define SETTLE_MS 1000 /* from the first outdated task to the restart */
+
+struct templated {
+	uint64_t job;
+	uint64_t sent;    /* the hash of the inputs with which all tasks were ordered */
+	bool mixed;       /* some were ordered with other inputs since */
+	uint64_t current; /* the hash at the log index `current_index` */
+	uint64_t current_index;
+	uint64_t outdated; /* the newest allocation that was reported as such; 0: none */
+	msec restart_at;
+	uint64_t awaited;        /* the stamp of the last restart that was proposed */
+	uint64_t restarted_with; /* `sent` at that time */
+	bool failing;
+	UT_hash_handle hh;
+};
+
+static struct templated *find(const struct placing *placing, uint64_t id)
+{
+	struct templated *entry;
+	HASH_FIND(hh, placing->templated, &id, sizeof id, entry);
+	return entry;
+}
+
+static uint64_t current_inputs(const struct node *node, struct templated *entry, const struct job *job)
+{
+	uint64_t index = machine_applied_index(node->machine);
+	const struct definition *last = job_placed_definition(job);
+	if (entry->current_index == index)
+		return entry->current;
+	entry->current_index = index;
+	entry->current = templates_hash_inputs(node, last) + job->count;
+	struct ids seen = {0};
+	ids_add(&seen, last->version);
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		size_t at = 0;
+		while (at < seen.count && seen.list[at] != one->definition->version)
+			at++;
+		if (at < seen.count)
+			continue;
+		ids_add(&seen, one->definition->version);
+		entry->current += templates_hash_inputs(node, one->definition);
+	}
+	ids_finish(&seen);
+	return entry->current;
+}
+
+static struct templated *find_or_add(struct placing *placing, uint64_t id)
+{
+	struct templated *entry = find(placing, id);
+	if (entry != NULL)
+		return entry;
+	entry = mem_zero(sizeof *entry);
+	entry->job = id;
+	HASH_ADD(hh, placing->templated, job, sizeof entry->job, entry);
+	return entry;
+}
+
+void templates_watch(struct node *node, const struct job *job)
+{
+	if (job_placed_definition(job)->job->templates.count > 0)
+		find_or_add(node->placing, job->id);
+}
+
+void templates_ordered(struct node *node, const struct job *job)
+{
+	struct templated *entry = find_or_add(node->placing, job->id);
+	entry->mixed = entry->mixed || current_inputs(node, entry, job) != entry->sent;
+}
+
+void templates_outdated(struct node *node, const struct allocation *allocation)
+{
+	struct placing *placing = node->placing;
+	if (allocation->definition->job->templates.on_change == TEMPLATE_CHANGE_NONE ||
+	    job_kind(allocation->job) == JOB_BATCH)
+		return;
+	struct templated *entry = find_or_add(placing, allocation->job->id);
+	if (entry->outdated == 0)
+		entry->restart_at = node->host->clock.now(node->context) + SETTLE_MS;
+	if (allocation->id > entry->outdated)
+		entry->outdated = allocation->id;
+	placing->templates_at = msec_earlier(placing->templates_at, entry->restart_at);
+}
+
+static void send_again(struct node *node, struct templated *entry, const struct job *job)
+{
+	struct buffer why = BUFFER_EMPTY;
+	bool failing = templates_fail(node, job, &why);
+	if (failing && !entry->failing)
+		log_write(LOG_WARNING, "jobs", "job %.*s: %s", SLICE_ARGS(job->definition->name), buffer_string(&why));
+	buffer_finish(&why);
+	entry->failing = failing;
+	entry->sent = entry->current;
+	entry->mixed = false;
+	job_review_hold(node, job);
+	updates_wake(node->placing, job->id);
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (one->definition->job->templates.count > 0 && group_is_placed(job) && !allocation_is_unwanted(one))
+			ids_add(&tenant_of(node->placing, one->node)->orders, one->id);
+	}
+}
+
+/* A restart would disturb a rollout in progress, and would try a failed update again. A failed restart is repeated only
+ * with new inputs. */
+static bool may_restart(const struct templated *entry, const struct job *job)
+{
+	const struct rollout *rollout = &job->rollout;
+	if (rollout->state != ROLLOUT_FAILED)
+		return rollout->state == ROLLOUT_COMPLETED || rollout->state == ROLLOUT_REVERTED;
+	return job_placed_definition(job) == job->definition && entry->restarted_with != entry->sent;
+}
+
+static void restart_if_due(struct node *node, struct templated *entry, const struct job *job, msec now)
+{
+	struct command command = {.kind = COMMAND_ROLLOUT};
+	if (entry->outdated == 0 || machine_last_stamp(node->machine) < entry->awaited || !may_restart(entry, job))
+		return;
+	if (now < entry->restart_at) {
+		node->placing->templates_at = msec_earlier(node->placing->templates_at, entry->restart_at);
+		return;
+	}
+	const struct allocation *allocation = machine_allocation(node->machine, entry->outdated);
+	entry->outdated = 0;
+	if (allocation == NULL || allocation_is_unwanted(allocation)) {
+		send_again(node, entry, job); /* older tasks report again if they are still outdated */
+		return;
+	}
+	command.rollout.job = job->id;
+	command.rollout.action = ROLLOUT_RESTART;
+	node_propose(node, &command, true);
+	entry->awaited = command.stamp;
+	entry->restarted_with = entry->sent;
+}
+
+static void forget(struct placing *placing, struct templated *entry)
+{
+	HASH_DELETE(hh, placing->templated, entry);
+	mem_free(entry);
+}
+
+void templates_turn(struct node *node)
+{
+	struct placing *placing = node->placing;
+	struct templated *next;
+	if (placing->templated == NULL)
+		return;
+	msec now = node->host->clock.now(node->context);
+	if (placing->templates_index != machine_applied_index(node->machine))
+		placing->templates_at = msec_earlier(placing->templates_at, now + COALESCE_MS);
+	if (now < placing->templates_at)
+		return;
+	placing->templates_at = MSEC_NEVER;
+	placing->templates_index = machine_applied_index(node->machine);
+	for (struct templated *entry = placing->templated; entry != NULL; entry = next) {
+		const struct job *job = machine_job(node->machine, entry->job);
+		next = entry->hh.next;
+		if (job == NULL || job->state == JOB_STOPPING) {
+			forget(placing, entry);
+			continue;
+		}
+		if (current_inputs(node, entry, job) != entry->sent || entry->mixed)
+			send_again(node, entry, job);
+		restart_if_due(node, entry, job, now);
+	}
+}
+
+void templates_clear(struct placing *placing)
+{
+	while (placing->templated != NULL)
+		forget(placing, placing->templated);
+	placing->templates_at = MSEC_NEVER;
+	placing->templates_index = 0;
+}

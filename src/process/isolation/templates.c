@@ -1,0 +1,145 @@
+/* Makes the rendered templates of a task visible in its sandbox. A mounted file would not follow a rename, so their
+ * directory is mounted, and each absolute path becomes a link into it. In an image the links are an additional layer.
+ * In a directory of the host, mounts.c covers the directory and mounts its other entries again. */
+#include "process/isolation/internal.h"
+
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int open_directory(int root, const char *path)
+{
+	struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
+	int directory;
+	while ((directory = (int)syscall(SYS_openat2, root, path, &how, sizeof how)) < 0 && errno == EAGAIN)
+		continue;
+	return directory;
+}
+
+/* The length of the name that an open directory really has, which is "" for the root. */
+static size_t real_name(const struct isolated *isolated, int directory, char *ret_name)
+{
+	char link[32];
+	snprintf(link, sizeof link, "/proc/self/fd/%d", directory);
+	ssize_t size = readlink(link, ret_name, PATH_MAX - 1);
+	if (size <= 0)
+		isolated_fail(isolated, errno, "cannot find the directory of a template");
+	ret_name[size == 1 ? 0 : size] = '\0';
+	return strlen(ret_name);
+}
+
+/* Resolves the links in the directories of `path` that exist below `root`. `ret_existing` is their length. */
+static char *resolve(const struct isolated *isolated, int root, const char *path, size_t *ret_existing)
+{
+	char name[PATH_MAX];
+	char *parent = mem_string(path);
+	int directory = -1;
+	size_t skipped = real_name(isolated, root, name);
+	while (directory < 0 && parent[0] != '\0') {
+		*strrchr(parent, '/') = '\0';
+		directory = open_directory(root, parent[0] != '\0' ? parent : "/");
+	}
+	*ret_existing = real_name(isolated, directory, name) - skipped;
+	close(directory);
+	char *resolved = mem_format("%s%s", name + skipped, path + strlen(parent));
+	mem_free(parent);
+	return resolved;
+}
+
+const char *template_on_host(struct isolated *isolated, const char *path, const char **ret_replaced)
+{
+	size_t existing;
+	int root = open("/", O_PATH | O_CLOEXEC);
+	char *resolved = resolve(isolated, root, path, &existing);
+	close(root);
+	const char *kept = arena_string(&isolated->arena, slice_of(resolved));
+	*ret_replaced = arena_string(&isolated->arena,
+	                             (struct slice){kept, existing + 1 + strcspn(kept + existing + 1, "/")});
+	mem_free(resolved);
+	return kept;
+}
+
+void template_describe_link(size_t index, const char *path, struct words *words)
+{
+	char target[64];
+	char *parent = mem_string(path);
+	snprintf(target, sizeof target, ISOLATION_TEMPLATES "/%zu", index);
+	*strrchr(parent, '/') = '\0';
+	if (parent[0] != '\0')
+		words_add(words, "--dir", parent, NULL);
+	words_add(words, "--symlink", target, path, NULL);
+	mem_free(parent);
+}
+
+void templates_describe_directory(const struct isolated *isolated, struct words *words)
+{
+	if (isolated->request.templates.size == 0)
+		return;
+	char *files = mem_format("%s/files", isolated->request.templates.data);
+	words_add(words, "--ro-bind", files, ISOLATION_TEMPLATES, NULL);
+	mem_free(files);
+}
+
+/* The directories of an upper layer determine the owner and mode that the task sees. */
+static void add_to_layer(const struct isolated *isolated, int root, int layer, size_t index)
+{
+	const char *path = isolated->request.template_paths.all[index].data;
+	char target[64];
+	size_t existing;
+	char *resolved = resolve(isolated, root, path, &existing);
+	char *relative = resolved + 1;
+	bool done = true;
+	for (char *slash = strchr(relative, '/'); done && slash != NULL; slash = strchr(slash + 1, '/')) {
+		struct stat status = {.st_mode = 0755, .st_uid = geteuid(), .st_gid = getegid()};
+		*slash = '\0';
+		done = ((size_t)(slash - resolved) > existing || fstatat(root, relative, &status, 0) == 0) &&
+		       (mkdirat(layer, relative, 0700) == 0 || errno == EEXIST) &&
+		       (geteuid() != 0 || fchownat(layer, relative, status.st_uid, status.st_gid, 0) == 0) &&
+		       fchmodat(layer, relative, (status.st_mode & 07777) | S_IRWXU, 0) == 0;
+		*slash = '/';
+	}
+	snprintf(target, sizeof target, ISOLATION_TEMPLATES "/%zu", index);
+	if (!done || symlinkat(target, layer, relative) != 0)
+		isolated_fail(isolated, errno, "cannot add the template %s to the image", path);
+	mem_free(resolved);
+}
+
+void templates_describe_layer(const struct isolated *isolated, const char *rootfs, struct words *words)
+{
+	const struct isolation_request *request = &isolated->request;
+	if (request->templates.size == 0)
+		return;
+	char *path = mem_format("%s/layer", request->templates.data);
+	int root = open(rootfs, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int layer = mkdir(path, 0755) == 0 ? open(path, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+	if (root < 0 || layer < 0)
+		isolated_fail(isolated, errno, "cannot create %s", path);
+	for (size_t i = 0; i < request->template_paths.count; i++) {
+		if (request->template_paths.all[i].data[0] == '/')
+			add_to_layer(isolated, root, layer, i);
+	}
+	words_add(words, "--overlay-src", path, NULL);
+	mem_free(path);
+}
+
+char *const *templates_hide_secrets(struct isolated *isolated)
+{
+	size_t count = 0;
+	while (isolated->env[count] != NULL)
+		count++;
+	char **env = arena_alloc(&isolated->arena, (count + 1) * sizeof *env);
+	char **next = env;
+	for (size_t i = 0; i < count; i++) {
+		if (strncmp(isolated->env[i], ISOLATION_TEMPLATE_SECRET, strlen(ISOLATION_TEMPLATE_SECRET)) != 0)
+			*next++ = isolated->env[i];
+	}
+	return env;
+}

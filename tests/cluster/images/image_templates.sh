@@ -1,0 +1,25 @@
+#!/bin/bash
+# Templates in an image, under a daemon that is not root: they replace its files, also behind links, and follow changes.
+# shellcheck disable=SC2016,SC2034 # commands for the task; variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2 mode=unprivileged
+# shellcheck source=tests/cluster/images/images_lib.sh
+. "$(dirname "$0")/images_lib.sh"
+
+mkdir -p app/etc app/run app/var
+echo packaged >app/etc/app.conf
+echo neighbour >app/run/other
+ln -s /run app/var/run
+make_image app.tar '{"Cmd": ["sleep", "300"]}' base app
+echo '{{ key("mode") }} {{ env("CLUSTERD_PORT_HTTP") }}' >app.in
+start_node
+ctl kv put mode a >/dev/null
+service app 'image = "oci-archive:app.tar" ports = {http: {to: 80}} on_change = none update = {drain: 0s} stop_grace = 1s
+	templates = {"/etc/app.conf": "app.in", "/var/run/app.conf": "app.in", "/tmp/new/app.conf": "app.in"}' >/dev/null
+until_true "the task runs" is_running app
+shows() { [ "$(beside app 'echo $(cat /etc/app.conf /run/app.conf /tmp/new/app.conf /var/run/other)')" = "$1" ]; }
+until_true "the files are in the image" shows "a 80 a 80 a 80 neighbour"
+same "its directories keep their modes" "$(beside app 'stat -c %a /tmp')" 1777
+ctl kv put mode b >/dev/null
+until_true "a change is visible" shows "b 80 b 80 b 80 neighbour"
+stop_job app
+finish

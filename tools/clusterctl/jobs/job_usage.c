@@ -1,0 +1,76 @@
+/* The part of `job status` that shows what the running tasks use. */
+#include "job_query.h"
+
+#include "base/json.h"
+#include "wire/task_listing.h"
+
+static void ask_node(struct context *context, uint64_t node, uint64_t job, struct buffer *usage)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ReadOutput body = CLUSTERD__WIRE__READ_OUTPUT__INIT;
+	struct reply reply;
+	struct error error;
+	body.node = node;
+	body.usage_of_job = job;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT;
+	request.read_output = &body;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &error) != 0)
+		return;
+	task_listing_add_usage(usage, reply.payload);
+	reply_finish(&reply);
+}
+
+/* Columns that end in _ms are printed as points in time. */
+static void leave_out_total(struct slice tasks, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	struct json_iterator items;
+	struct json_iterator members;
+	struct slice key;
+	struct slice value;
+	json_begin_array(&json, NULL);
+	for (json_iterate(&items, tasks); json_next(&items, &key, &value);) {
+		json_begin_object(&json, NULL);
+		for (json_iterate(&members, value); json_next(&members, &key, &value);) {
+			if (slice_is(key, "cpu_ms"))
+				continue;
+			json_write_key(&json, key);
+			json_write_raw(&json, NULL, value);
+		}
+		json_end_object(&json);
+	}
+	json_end_array(&json);
+}
+
+void print_usage(struct context *context, const struct job_ref *job)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Query query = CLUSTERD__WIRE__QUERY__INIT;
+	char sql[] = TASK_LISTING " ORDER BY a.job DESC, a.task LIMIT 40";
+	char *parameter = (char *)(uintptr_t)job->text;
+	struct buffer usage = BUFFER_EMPTY;
+	struct buffer tasks = BUFFER_EMPTY;
+	struct reply reply;
+	struct error error;
+	query.sql = sql;
+	query.parameters = &parameter;
+	query.n_parameters = 1;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
+	request.query = &query;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &error) != 0)
+		return; /* a server of release 0.2 */
+	client_set_timeout(context->client, msec_earlier(context->timeout, TASK_USAGE_WAIT_MS));
+	for (uint64_t node = 0, run = 0; task_listing_next(reply.payload, &node, &run);)
+		ask_node(context, node, run, &usage);
+	client_set_timeout(context->client, context->timeout);
+	task_listing_write(&(struct json_writer){.out = &tasks}, NULL, reply.payload, buffer_slice(&usage));
+	buffer_clear(&usage);
+	leave_out_total(buffer_slice(&tasks), &usage);
+	if (json_count(reply.payload) > 0) {
+		printf("\nRunning tasks\n");
+		output_objects_report(context->form, buffer_slice(&usage), stdout);
+	}
+	reply_finish(&reply);
+	buffer_finish(&usage);
+	buffer_finish(&tasks);
+}

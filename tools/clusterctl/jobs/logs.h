@@ -1,0 +1,25 @@
+/* What logs.c and logs_all.c share. */
+#ifndef CLUSTERCTL_LOGS_H
+#define CLUSTERCTL_LOGS_H
+
+#include "job_query.h"
+
+#define PIECE_SIZE (256u << 10)
+
+/* One output stream of an allocation. */
+struct source {
+	struct context *context;
+	uint64_t allocation;
+	uint64_t node;
+	bool standard_error;
+};
+
+/* These two return an ERR_ code with the message in the context. */
+int read_piece(const struct source *source, int64_t offset, uint32_t size, struct reply *ret_reply);
+int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset);
+void tell_gap(int64_t from, uint64_t begin);
+
+/* `tail` may be NULL. Returns an exit code. */
+int print_all_logs(const struct source *like, const struct job_ref *job, bool follow, const char *tail);
+
+#endif
