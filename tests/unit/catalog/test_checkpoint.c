@@ -231,10 +231,11 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO file VALUES ('a', 0, x'00')",
 		"INSERT INTO file VALUES ('b', 0, x'')",
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
-		"INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0)",
+		"INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, NULL, NULL, NULL)",
+		"UPDATE pi_instance SET queue = 'q'",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
-		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, 0, NULL, NULL, 0)",
+		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, 0, NULL, NULL, 0, 0)",
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
@@ -265,6 +266,16 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO topic VALUES (1, 't', 'stream', '', 0, 1, 1)",
 		"INSERT INTO publication VALUES (1, 1, 0, 1, 'a:1', NULL, NULL, 1)",
 		"INSERT INTO subscription VALUES (1, 1, NULL, 1, 1)",
+		"INSERT INTO instance_parent VALUES (2, 1, 1, 1, 0)",
+		"INSERT INTO published VALUES (1, 'n', 1, '1')",
+		"INSERT INTO queue_entry VALUES (1, 'q', 1)",
+		"INSERT INTO rate_value_window VALUES ('p', 1, 1, 1)",
+		"INSERT INTO node_restart VALUES (1, 1)",
+		"INSERT INTO schedule VALUES (1, 0, NULL, NULL)",
+		"INSERT INTO schedule_queue VALUES (1, 0, 1)",
+		"INSERT INTO schedule_skip VALUES (1, 1, 1, 1, 1, 'paused', NULL)",
+		"INSERT INTO volume VALUES ('j', 'data', 0, 'n', 1)",
+		"INSERT INTO job_setting VALUES ('j', 1, 'image', 'i')",
 	};
 	struct fixture *fixture = *state;
 	uint64_t hash = hash_of(fixture);
@@ -278,7 +289,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 30);
+	assert_int_equal(outside_number(fixture, tables), 40);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)
