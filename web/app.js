@@ -19,6 +19,7 @@ import { queuesPage } from "./pages/queues.js";
 import { schedulesPage } from "./pages/schedules.js";
 import { sqlPage } from "./pages/sql.js";
 import { startPage } from "./pages/start.js";
+import { volumesPage } from "./pages/volumes.js";
 import { workersPage } from "./pages/workers.js";
 
 /** @typedef {(view: View, id: string) => import("./lib/dom.js").Content} Page */
@@ -37,6 +38,7 @@ const PAGES = new Map([
   ["jobs", jobsPage],
   ["jobs/*", jobPage],
   ["schedules", schedulesPage],
+  ["volumes", volumesPage],
   ["keys", keysPage],
   ["sql", sqlPage],
 ]);

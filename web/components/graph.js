@@ -29,12 +29,23 @@ export const loadGraph = (name, version) =>
 /** @param {{kind: string}} node */
 export const isStep = ({ kind }) => STEP_ICONS.has(kind);
 
+const ruler = h("canvas").getContext("2d");
+
+/** @param {string} text @param {string} font A weight and a size, as in diagrams.css. */
+function textWidth(text, font) {
+  if (!ruler) return 9 * text.length;
+  ruler.font = `${font} ${getComputedStyle(document.body).fontFamily}`;
+  return Math.ceil(ruler.measureText(text).width);
+}
+
 /** @param {GraphNode} node @param {Decoration} decoration @param {string | undefined} group The label of its group. */
 function shape({ kind, label }, { tone, dashed, detail, address }, group) {
   const text = shorten(label || kind, 32);
   const name = STEP_ICONS.get(kind);
   const second = detail ?? kind;
-  const width = name ? Math.max(8.2 * text.length, 6.4 * second.length) + 48 : 7.4 * text.length + 24;
+  const width = name
+    ? Math.max(textWidth(text, "550 13px"), textWidth(second, "11px")) + 48
+    : textWidth(text, "500 12px") + 24;
   const height = name ? 48 : 26;
   const parts = [
     svg("title", {}, isStep({ kind }) || kind === "input" ? `${kind} ${label}` : label, group && `, in ${group}`),
@@ -106,7 +117,7 @@ export function drawGraph(graph, decorate) {
   const arrange = (/** @type {boolean} */ wide) => {
     /** @param {number} width @param {number} height */
     const size = (width, height) => (wide ? { length: width, breadth: height } : { length: height, breadth: width });
-    const labels = texts.map((text) => (text ? size(7 * text.length + 4, 14) : null));
+    const labels = texts.map((text) => (text ? size(textWidth(text, "11px") + 6, 14) : null));
     return layOut(
       shapes.map(({ width, height }) => size(width, height)),
       pairs,

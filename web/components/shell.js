@@ -18,6 +18,7 @@ const SECTIONS = [
   { path: "workers", label: "Workers", icon: "worker", key: "r" },
   { path: "jobs", label: "Jobs", icon: "job", key: "j" },
   { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
+  { path: "volumes", label: "Volumes", icon: "volume", key: "v" },
   { path: "definitions", label: "Definitions", icon: "code", key: "d" },
   { path: "keys", label: "Keys", icon: "key", key: "k" },
   { path: "sql", label: "SQL", icon: "database", key: "q" },
@@ -125,6 +126,11 @@ export function shell(view) {
       h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
     );
     patch(navigation, links);
+    // On a phone the links are one row that scrolls.
+    requestAnimationFrame(() => {
+      const link = /** @type {HTMLElement | null} */ (navigation.querySelector("[aria-current]"));
+      if (link) navigation.scrollLeft = link.offsetLeft - navigation.clientWidth / 2;
+    });
   };
   addEventListener("hashchange", markSection, { signal: view.signal });
   markSection();

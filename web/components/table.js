@@ -9,7 +9,8 @@ import { linkButton, muted } from "./widgets.js";
 /** @typedef {import("../lib/view.js").View} View */
 /**
  * A heading, the cell for a row, and CSS classes: "number" aligns right, "fill" takes the remaining width and is cut
- * off, and "optional" is hidden where space is short.
+ * off ("wide" keeps more of it), "narrow" cuts long names sooner, "optional" is hidden where space is short, and "roomy"
+ * only on a phone.
  * @typedef {[heading: Content, cell: (row: Row) => Content, classes?: string]} Column
  */
 

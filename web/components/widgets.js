@@ -11,8 +11,22 @@ import { icon } from "./icons.js";
 
 /** @type {[Tone, string[]][]} */
 const TONES = [
-  ["good", ["completed", "done", "alive", "healthy", "result", "return"]],
-  ["bad", ["failed", "stuck", "lost", "dead", "unhealthy", "call_failed", "attempt_failed", "runaway", "overflow"]],
+  ["good", ["completed", "done", "alive", "healthy", "in_use", "result", "return"]],
+  [
+    "bad",
+    [
+      "failed",
+      "stuck",
+      "lost",
+      "dead",
+      "node_away",
+      "unhealthy",
+      "call_failed",
+      "attempt_failed",
+      "runaway",
+      "overflow",
+    ],
+  ],
   ["active", ["running", "start", "call"]],
   ["waiting", ["ready", "backoff", "pending", "placed", "stopping", "paused", "suspect", "draining", "waiting"]],
   ["waiting", ["reverting", "reverted", "attempt_lost", "queued", "delayed", "cancelling", "blocked"]],

@@ -216,6 +216,7 @@ function history(view, id) {
       "Call",
       ({ ref, process }) =>
         ref !== null && ui.link(view.link({ call: ref }), ui.clip(process ?? ""), ui.muted(` ${ref}`)),
+      "narrow",
     ],
     [
       "Detail",

@@ -217,7 +217,11 @@ export function jobPage(view, id) {
         ),
         addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["after", "task"])),
         dependent(view, ["tab"], (child) => tab(child, job)),
-        dependent(view, ["task"], (child) => child.number("task") > 0 && taskPanel(child, child.number("task"))),
+        dependent(
+          view,
+          ["task"],
+          (child) => child.number("task") > 0 && taskPanel(child, job.id, child.number("task")),
+        ),
       ];
     },
   );

@@ -1,7 +1,8 @@
 // The tasks of a job, and the panel that follows the output of one of them.
 import { consistency, getAll, getPage, getRow } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { elapsed, shorten } from "../lib/format.js";
+import { bytes, elapsed, shorten } from "../lib/format.js";
+import { href } from "../lib/view.js";
 import { addressed, dependent, live } from "../components/live.js";
 import { taskLog } from "../components/logs.js";
 import { cursorPager, table } from "../components/table.js";
@@ -36,8 +37,52 @@ function outcome({ error, exit_code, exit_signal }) {
       : "";
 }
 
-/** @param {View} view @param {number} job */
-async function load(view, job) {
+const USAGE_INTERVAL_MS = 2000;
+
+/**
+ * Returns a function that gives running allocations their latest known `usage`. It asks for a newer one without waiting,
+ * because a node that does not respond delays the answer.
+ * @param {number} job @returns {(rows: Row[]) => void}
+ */
+function usageReader(job) {
+  /** @type {Map<number, Row>} */
+  let usage = new Map();
+  let nextRead = 0;
+  return (rows) => {
+    const running = rows.filter(({ state }) => state === "running");
+    for (const row of running) row.usage = usage.get(row.id);
+    if (running.length === 0 || performance.now() < nextRead) return;
+    nextRead = Infinity;
+    const ids = running.map(({ id }) => id);
+    const query = { after: Math.min(...ids) - 1, limit: Math.min(1000, Math.max(...ids) - Math.min(...ids) + 1) };
+    getPage(`jobs/${job}/tasks`, query)
+      .then(
+        ({ items }) => items,
+        () => [],
+      )
+      .then((items) => {
+        usage = new Map(items.map((item) => [item.allocation, item]));
+        nextRead = performance.now() + USAGE_INTERVAL_MS;
+      });
+  };
+}
+
+/** @param {Row} allocation */
+const cpu = ({ usage }) => (typeof usage?.cpu === "number" ? `${Math.round(100 * usage.cpu)}%` : null);
+
+/** @param {Row} allocation */
+const memory = ({ usage }) => (typeof usage?.memory === "number" ? bytes(usage.memory) : null);
+
+/** @param {Row} allocation */
+function volumes({ name: job, usage }) {
+  const links = Object.entries(usage?.volumes ?? {}).map(([name, path]) =>
+    h("div", {}, ui.link(href(["volumes"], { job }), name), ui.muted(` at ${path}`)),
+  );
+  return links.length > 0 && links;
+}
+
+/** @param {View} view @param {number} job @param {ReturnType<typeof usageReader>} addUsage */
+async function load(view, job, addUsage) {
   const filters = FILTERS.get(view.get("show")) ?? FILTERS.get("");
   const [{ items: rows, next }, endpoints] = await Promise.all([
     getPage("allocations", { job, ...filters, after: view.get("after"), limit: PAGE_SIZE }),
@@ -45,6 +90,7 @@ async function load(view, job) {
   ]);
   for (const row of rows)
     row.endpoints = endpoints.filter(({ allocation, port }) => allocation === row.id && port !== null);
+  addUsage(rows);
   return { rows, next };
 }
 
@@ -58,7 +104,7 @@ const endpoint = ({ address, port, port_name }) => [
 const COLUMNS = [
   ["Task", ({ task }) => `Task ${task}`],
   ["State", (row) => ui.badge(stateOf(row))],
-  ["Node", ({ node_name, node }) => ui.clip(node_name ?? String(node))],
+  ["Node", ({ node_name, node }) => ui.clip(node_name ?? String(node)), "narrow"],
   ["Version", ({ version }) => version, "number optional"],
   ["Attempt", ({ attempt }) => attempt, "number optional"],
   [
@@ -66,6 +112,8 @@ const COLUMNS = [
     (row) => (row.endpoints.length > 0 ? row.endpoints.map(endpoint) : ui.muted(outcome(row))),
     "fill optional",
   ],
+  ["CPU", (row) => cpu(row) ?? "–", "number optional"],
+  ["Memory", (row) => memory(row) ?? "–", "number optional"],
   [
     "Duration",
     ({ started_ms, finished_ms }) => (started_ms === null ? "–" : elapsed(started_ms, finished_ms)),
@@ -87,9 +135,10 @@ export function tasks(view, job) {
     address: (/** @type {Row} */ { id }) => view.link({ task: id }),
     selected: (/** @type {Row} */ { id }) => id === view.number("task"),
   };
+  const addUsage = usageReader(job);
   return live(
     view,
-    () => load(view, job),
+    () => load(view, job, addUsage),
     ({ rows, next }) => [
       h(
         "div",
@@ -103,8 +152,14 @@ export function tasks(view, job) {
   );
 }
 
-/** @param {View} view @param {number} id An allocation. */
-export function taskPanel(view, id) {
+/** @param {View} view @param {number} job @param {number} id An allocation. */
+export function taskPanel(view, job, id) {
+  const addUsage = usageReader(job);
+  const loadTask = async () => {
+    const row = await getRow(`There is no allocation ${id}.`, `allocations/${id}`);
+    addUsage([row]);
+    return row;
+  };
   const render = (/** @type {Row} */ row) => [
     h(
       "header",
@@ -119,13 +174,17 @@ export function taskPanel(view, id) {
       ["Version", row.version],
       ["Attempt", row.attempt],
       ["Started", ui.time(row.started_ms)],
+      ["CPU", cpu(row)],
+      ["Memory", memory(row)],
+      ["Image", row.usage?.image ? h("code", {}, row.usage.image) : null],
+      ["Volumes", volumes(row)],
       ["Outcome", outcome(row) || null],
     ]),
   ];
   return ui.panel(
     view,
     "task",
-    live(view, () => getRow(`There is no allocation ${id}.`, `allocations/${id}`), render),
+    live(view, loadTask, render, 1000),
     addressed(view, () =>
       ui.choiceLinks(view, "segments", "stream", [
         ["", "stdout"],

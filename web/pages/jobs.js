@@ -45,7 +45,7 @@ export const jobsTable = (jobs) =>
       ["Job", ({ id, name }) => [ui.clip(name), ui.muted(` #${id}`)]],
       ["State", ({ state }) => ui.badge(state)],
       ["Type", ({ type, version }) => [h("span", { class: "chip" }, type), ui.muted(` v${version}`)], "optional"],
-      ["Tasks", taskProgress],
+      ["Tasks", taskProgress, "roomy"],
       ["Note", ({ rollout, error }) => rolloutNote(rollout) ?? ui.muted(shorten(error ?? "", 300)), "fill optional"],
       ["Submitted", ({ submitted_ms }) => ui.time(submitted_ms), "number optional"],
       [

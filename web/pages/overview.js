@@ -52,7 +52,13 @@ async function loadCluster() {
 
 /** @param {string} label @param {string} value @param {string} detail @param {string} [address] */
 const tile = (label, value, detail, address) =>
-  h(address ? "a" : "div", { class: "tile", href: address }, h("span", {}, label), h("b", {}, value), muted(detail));
+  h(
+    address ? "a" : "div",
+    { class: "tile", href: address },
+    h("span", {}, label),
+    h("b", { title: value }, value),
+    muted(detail),
+  );
 
 /** @param {Awaited<ReturnType<typeof loadCluster>>} cluster */
 function tiles({ status, members, calls, totals }) {
@@ -94,19 +100,19 @@ const membersTable = (members) =>
   table(
     members,
     [
-      ["Name", memberRole],
+      ["Name", memberRole, "narrow"],
       ["State", ({ state }) => badge(state)],
       ["Version", ({ version }) => version || "–", "optional"],
       ["Address", ({ address }) => h("code", {}, address), "optional"],
-      ["Datacenter", ({ datacenter }) => datacenter, "optional"],
+      ["Datacenter", ({ datacenter }) => clip(datacenter), "optional narrow"],
       [
         "Tags",
         ({ tags }) => Object.entries(tags).map(([k, v]) => h("span", { class: "chip" }, v ? `${k}=${v}` : k)),
         "fill optional",
       ],
-      ["Cores", ({ cpu }) => (cpu ? count(cpu / 1000) : "–"), "number"],
+      ["Cores", ({ cpu }) => (cpu ? count(cpu / 1000) : "–"), "number roomy"],
       ["Memory", ({ memory }) => (memory ? bytes(memory) : "–"), "number optional"],
-      ["Steps", ({ steps }) => count(steps), "number"],
+      ["Steps", ({ steps }) => count(steps), "number roomy"],
       ["Tasks", ({ tasks }) => count(tasks ?? 0), "number"],
     ],
     { key: ({ id }) => id },

@@ -100,6 +100,7 @@ const schedulesTable = (view, jobs) =>
       [
         ui.unseen("Actions"),
         (job) => h("div", { class: "actions" }, scheduleButtons(view, job, job.schedule, "small")),
+        "roomy",
       ],
     ],
     { key: ({ id }) => id, address: ({ id }) => href(["jobs", id]) },

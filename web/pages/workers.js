@@ -24,9 +24,9 @@ const served = ({ processes }) =>
 
 /** @type {import("../components/table.js").Column[]} */
 const COLUMNS = [
-  ["Worker", ({ id, host, pid }) => [ui.clip(host ?? id), pid !== null && ui.muted(` pid ${pid}`)]],
+  ["Worker", ({ id, host, pid }) => [ui.clip(host ?? id), pid !== null && ui.muted(` pid ${pid}`)], "narrow"],
   ["Node", ({ node }) => ui.clip(node ?? "–"), "optional"],
-  ["Serves", served, "fill"],
+  ["Serves", served, "fill narrow"],
   ["Steps", ({ running, concurrency }) => `${count(running)} of ${count(concurrency)}`, "number"],
   ["Activations", ({ activations }) => count(activations), "number optional"],
 ];
