@@ -276,7 +276,8 @@ class Api(NodeTest):
         def items(path: str, member: str) -> list[object]:
             return [item[member] for item in self.node.get(path)["items"]]
 
-        self.node.post("/v1/definitions", "workflow Naps(note: Text) -> Text { note after sleep(0ms) after sleep(1ms) }")
+        source = "workflow Naps(note: Text) -> Text { note after sleep(0ms) after sleep(1ms) }"
+        self.node.post("/v1/definitions", source)
         short, long = (
             self.node.post(f"/v1/workflows/Naps/start?wait=30s&key=nap/{len(note)}", {"note": note})["id"]
             for note in ("needle", "x" * 3000)

@@ -1,3 +1,7 @@
 # The web UI in headless Chromium, against three real nodes.
 add_test(NAME cluster/web COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
 set_tests_properties(cluster/web PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 3)
+# Its other pages, and accessibility, against one node.
+add_test(NAME cluster/web_pages
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> pages)
+set_tests_properties(cluster/web_pages PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
