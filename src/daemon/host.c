@@ -238,13 +238,15 @@ static enum ending live(struct daemon_state *state, struct error *error)
 static int check_still_there(struct daemon_state *state, struct error *error)
 {
 	char *path = mem_format("%s/catalog.db", state->config->data_dir);
+	char *log = mem_format("%s/log", state->config->data_dir); /* with it, a start repairs a lost catalog */
 	int code = 0;
-	if (access(path, F_OK) == 0)
+	if (access(log, F_OK) == 0 || access(path, F_OK) == 0)
 		state->has_catalog = true;
 	else if (state->has_catalog)
 		code = error_set(error, ERR_NOT_FOUND,
 		                 "%s: %s; restart clusterd when its data directory is available again", path,
 		                 strerror(errno));
+	mem_free(log);
 	mem_free(path);
 	return code;
 }

@@ -1,5 +1,7 @@
 #include "daemon/host_internal.h"
 
+#include "daemon/storage/patrol.h"
+#include "daemon/storage/servers.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -350,6 +352,17 @@ void host_fail(void *context, const struct error *error)
 	loop_stop(host->loop);
 }
 
+/* The catalog is replaced if that is possible, and only once: the replacement may have the same damage. */
+static void host_catalog_damaged(void *context, const struct error *error)
+{
+	static bool replaced;
+	struct host *host = context;
+	if (replaced || (disk_log_first(host->disk) > 1 && servers_only_one(host->catalog_path)))
+		return;
+	replaced = true;
+	patrol_condemn(host->upkeep.patrol, error);
+}
+
 const struct node_host host_wishes = {
 	.clock.now = host_now,
 	.clock.wall = host_wall,
@@ -361,6 +374,7 @@ const struct node_host host_wishes = {
 	.log.save_vote = host_save_vote,
 	.catalog.commit = host_commit,
 	.catalog.wait = host_commit_wait,
+	.catalog.damaged = host_catalog_damaged,
 	.snapshots.make = host_snapshot_make,
 	.snapshots.release = host_snapshot_release,
 	.snapshots.read = host_snapshot_read,

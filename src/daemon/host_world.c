@@ -1,7 +1,5 @@
 #include "daemon/host_internal.h"
 
-#include "daemon/storage/patrol.h"
-#include "daemon/storage/servers.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -142,17 +140,9 @@ static void call_heartbeat(void *context, struct executor_key key)
 	node_call_heartbeat(((struct host *)context)->node, call_of(key));
 }
 
-/* A damaged attachment is repaired by replacing the catalog, but only once: the replacement may have the same damage. */
 static int call_fetch(void *context, struct slice hash, struct buffer *ret_content, struct error *error)
 {
-	static bool replaced;
-	struct host *host = context;
-	int code = node_file(host->node, hash, ret_content, error);
-	if (code == ERR_CORRUPT && !replaced && (disk_log_first(host->disk) <= 1 || !servers_only_one(host->catalog_path))) {
-		replaced = true;
-		patrol_condemn(host->upkeep.patrol, error);
-	}
-	return code;
+	return node_file(((struct host *)context)->node, hash, ret_content, error);
 }
 
 const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch, call_renew};

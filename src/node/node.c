@@ -328,8 +328,11 @@ int node_file(struct node *node, struct slice hash, struct buffer *ret_content, 
 		return error_set(error, code, "the catalog has no file with hash %.*s", SLICE_ARGS(hash));
 	char found[CONTENT_HASH_SIZE];
 	content_hash(buffer_slice(ret_content), found);
-	if (!slice_is(hash, found))
-		return error_set(error, ERR_CORRUPT, "the file with hash %.*s is damaged in the catalog of node %s",
-		                 SLICE_ARGS(hash), node->name);
-	return 0;
+	if (slice_is(hash, found))
+		return 0;
+	error_set(error, ERR_CORRUPT, "the file with hash %.*s is damaged in the catalog of node %s", SLICE_ARGS(hash),
+	          node->name);
+	if (node->host->catalog.damaged != NULL)
+		node->host->catalog.damaged(node->context, error);
+	return ERR_CORRUPT;
 }

@@ -97,6 +97,8 @@ struct node_host {
 	struct {
 		void (*commit)(void *context); /* call catalog_commit_run on another thread, then node_committed */
 		void (*wait)(void *context);   /* block until that catalog_commit_run has returned */
+		/* An attachment does not match its hash. The host may stop the node to repair the catalog. May be NULL. */
+		void (*damaged)(void *context, const struct error *error);
 	} catalog;
 
 	/* Copies of the catalog, of which there is one at a time to give and one to take. */

@@ -1,7 +1,7 @@
 /* Records and verifies the sums of the catalog's pages; see page_sums.h.
  *
- * The file has the salt, a 32-bit sum for each page, and a 64-bit sum of all that, in the machine's byte order. The
- * layout of the WAL is that of SQLite's documented file format. */
+ * The file has a key (the salt or the modification time), a 32-bit sum for each page (0: unknown), and a 64-bit sum of
+ * all that, in the machine's byte order. The layout of the WAL is that of SQLite's documented file format. */
 #include "catalog/file/page_sums.h"
 
 #include "base/buffer.h"
@@ -37,6 +37,7 @@ struct page_pass {
 	uint32_t page_size;
 	struct buffer recorded; /* the sums in the file; empty if they do not apply */
 	struct buffer found;
+	bool saved; /* the file has sums for this salt */
 	bool complete;
 };
 
@@ -50,17 +51,23 @@ static int open_beside(const char *path, const char *suffix, int flags)
 
 /* --- the WAL ------------------------------------------------------------------------------------------------------- */
 
-static struct wal_header read_header(const char *path)
+static struct wal_header header_of(int wal)
 {
 	struct wal_header header = {0};
-	int wal = open_beside(path, "-wal", O_RDONLY);
-	if (wal < 0)
-		return header;
 	bool whole = pread(wal, &header, sizeof header, 0) == sizeof header;
-	close(wal);
 	header.page_size = be32toh(header.page_size);
 	bool valid = whole && header.page_size >= 512 && STEP_BYTES % header.page_size == 0;
 	return valid ? header : (struct wal_header){0};
+}
+
+static struct wal_header read_header(const char *path)
+{
+	int wal = open_beside(path, "-wal", O_RDONLY);
+	if (wal < 0)
+		return (struct wal_header){0};
+	struct wal_header header = header_of(wal);
+	close(wal);
+	return header;
 }
 
 uint64_t page_sums_salt(const char *path)
@@ -68,26 +75,23 @@ uint64_t page_sums_salt(const char *path)
 	return read_header(path).salt;
 }
 
-/* Makes the sums agree for the pages that a checkpoint may have written. Returns how many of the first `count` pages
- * can be compared: a checkpoint also cuts the file to the size of a commit. */
-static size_t excuse_written_pages(struct page_pass *pass, size_t count)
+/* Forgets the sums of the pages that a checkpoint may have written, and of those that it may have cut off. */
+static void forget_written_pages(struct page_pass *pass, int wal)
 {
+	struct buffer *sums = &pass->recorded;
 	struct wal_frame frame;
 	off_t at = sizeof(struct wal_header);
-	int wal = open_beside(pass->path, "-wal", O_RDONLY);
-	if (wal < 0)
-		return 0;
 	ssize_t got;
 	while ((got = pread(wal, &frame, sizeof frame, at)) == sizeof frame && frame.salt == pass->salt) {
 		size_t index = (size_t)be32toh(frame.page) - 1;
-		if (index < count)
-			memcpy(pass->found.data + 4 * index, pass->recorded.data + 4 * index, 4);
-		if (frame.page_count != 0 && be32toh(frame.page_count) < count)
-			count = be32toh(frame.page_count);
+		if (index < sums->size / 4)
+			memset(sums->data + 4 * index, 0, 4);
+		if (frame.page_count != 0 && be32toh(frame.page_count) < sums->size / 4)
+			sums->size = 4 * (size_t)be32toh(frame.page_count);
 		at += (off_t)(sizeof frame + pass->page_size);
 	}
-	close(wal);
-	return got >= 0 && at > (off_t)sizeof(struct wal_header) ? count : 0;
+	if (got < 0 || at == (off_t)sizeof(struct wal_header))
+		sums->size = 0;
 }
 
 /* --- the file ------------------------------------------------------------------------------------------------------ */
@@ -116,27 +120,50 @@ static bool write_file(const char *path, struct slice content, bool sync)
 	return written;
 }
 
-static void load_sums(struct page_pass *pass)
+static uint64_t modification_time(int file)
+{
+	struct stat status;
+	if (fstat(file, &status) != 0)
+		return 0;
+	return (uint64_t)status.st_mtim.tv_sec * 1000000000 + (uint64_t)status.st_mtim.tv_nsec;
+}
+
+/* Returns whether the file has sums for this key. */
+static bool load_sums(const char *path, uint64_t key, struct buffer *ret_sums)
 {
 	struct buffer content = BUFFER_EMPTY;
-	read_file(pass->path, &content);
-	if (content.size > 16 && memcmp(content.data, &pass->salt, 8) == 0) {
+	read_file(path, &content);
+	if (content.size > 16 && memcmp(content.data, &key, 8) == 0) {
 		uint64_t sum = XXH3_64bits(content.data, content.size - 8);
 		if (memcmp(content.data + content.size - 8, &sum, 8) == 0)
-			buffer_append(&pass->recorded, content.data + 8, content.size - 16);
+			buffer_append(ret_sums, content.data + 8, content.size - 16);
 	}
+	buffer_finish(&content);
+	return ret_sums->size > 0;
+}
+
+static void save_sums(const char *path, uint64_t key, const struct buffer *sums)
+{
+	struct buffer content = BUFFER_EMPTY;
+	buffer_append(&content, &key, 8);
+	buffer_append_slice(&content, buffer_slice(sums));
+	uint64_t sum = XXH3_64bits(content.data, content.size);
+	buffer_append(&content, &sum, 8);
+	write_file(path, buffer_slice(&content), false);
 	buffer_finish(&content);
 }
 
-static void save_sums(const struct page_pass *pass)
+void page_sums_keep(const char *path, int catalog, int wal)
 {
-	struct buffer content = BUFFER_EMPTY;
-	buffer_append(&content, &pass->salt, 8);
-	buffer_append_slice(&content, buffer_slice(&pass->found));
-	uint64_t sum = XXH3_64bits(content.data, content.size);
-	buffer_append(&content, &sum, 8);
-	write_file(pass->path, buffer_slice(&content), false);
-	buffer_finish(&content);
+	struct stat status;
+	struct wal_header header = header_of(wal);
+	struct page_pass pass = {.salt = header.salt, .page_size = header.page_size};
+	if (header.salt != 0 && fstat(wal, &status) == 0 && status.st_nlink == 0 &&
+	    load_sums(path, header.salt, &pass.recorded)) {
+		forget_written_pages(&pass, wal);
+		save_sums(path, modification_time(catalog), &pass.recorded);
+	}
+	buffer_finish(&pass.recorded);
 }
 
 void page_sums_condemn(const char *path)
@@ -156,7 +183,9 @@ struct page_pass *page_pass_begin(const char *path, int catalog)
 	pass->catalog = catalog;
 	pass->salt = header.salt;
 	pass->page_size = header.page_size;
-	load_sums(pass);
+	pass->saved = load_sums(path, pass->salt, &pass->recorded);
+	if (!pass->saved)
+		load_sums(path, modification_time(catalog), &pass->recorded);
 	return pass;
 }
 
@@ -176,25 +205,35 @@ bool page_pass_step(struct page_pass *pass)
 	return got == (ssize_t)pass->page_size && page_sums_salt(pass->path) == pass->salt;
 }
 
+/* The number of the first page that differs from a known sum; 0 if there is none. */
+static size_t find_changed_page(const struct page_pass *pass)
+{
+	static const char unknown[4];
+	for (size_t at = 0; at < pass->found.size && at < pass->recorded.size; at += 4) {
+		const char *sum = pass->recorded.data + at;
+		if (memcmp(sum, unknown, 4) != 0 && memcmp(sum, pass->found.data + at, 4) != 0)
+			return at / 4 + 1;
+	}
+	return 0;
+}
+
 /* The WAL is read after the pages, and its salt last, so that no checkpoint that ran meanwhile is missed. */
 int page_pass_conclude(struct page_pass *pass, struct error *error)
 {
-	if (pass->recorded.size == 0) {
-		if (pass->complete && page_sums_salt(pass->path) == pass->salt)
-			save_sums(pass);
-		return 0;
+	if (find_changed_page(pass) != 0) {
+		int wal = open_beside(pass->path, "-wal", O_RDONLY);
+		if (wal < 0)
+			return 0;
+		forget_written_pages(pass, wal);
+		close(wal);
 	}
-	size_t count = (pass->found.size < pass->recorded.size ? pass->found.size : pass->recorded.size) / 4;
-	if (count == 0 || memcmp(pass->found.data, pass->recorded.data, 4 * count) == 0)
-		return 0;
-	count = excuse_written_pages(pass, count);
 	if (page_sums_salt(pass->path) != pass->salt)
 		return 0;
-	for (size_t i = 0; i < count; i++) {
-		if (memcmp(pass->found.data + 4 * i, pass->recorded.data + 4 * i, 4) != 0)
-			return error_set(error, ERR_CORRUPT, "page %zu of catalog.db does not match its checksum",
-			                 i + 1);
-	}
+	size_t page = find_changed_page(pass);
+	if (page != 0)
+		return error_set(error, ERR_CORRUPT, "page %zu of catalog.db does not match its checksum", page);
+	if (pass->complete && !pass->saved)
+		save_sums(pass->path, pass->salt, &pass->found);
 	return 0;
 }
 

@@ -3,7 +3,9 @@
  * Any program may checkpoint the catalog, so the sums cannot be updated together with the pages. But a checkpoint only
  * writes pages that the WAL holds, and the WAL gets a new salt whenever it is reused. The file therefore records a salt:
  * as long as the WAL has that salt, every page that is not in the WAL must match its sum. Under another salt, or if the
- * file is missing or damaged, it proves nothing and is written again. */
+ * file is missing or damaged, it proves nothing and is written again.
+ *
+ * A clean stop removes the WAL. The sums then hold for as long as catalog.db keeps its modification time. */
 #ifndef CLUSTERD_CATALOG_FILE_PAGE_SUMS_H
 #define CLUSTERD_CATALOG_FILE_PAGE_SUMS_H
 
@@ -26,6 +28,8 @@ bool page_pass_step(struct page_pass *pass);
 int page_pass_conclude(struct page_pass *pass, struct error *error);
 void page_pass_destroy(struct page_pass *pass);
 
+/* After the catalog was closed. `wal` was opened before that. */
+void page_sums_keep(const char *path, int catalog, int wal);
 /* Records that the catalog is damaged, until it is replaced. Closing the catalog removes the WAL, and the evidence. */
 void page_sums_condemn(const char *path);
 /* While the catalog is closed. ERR_CORRUPT if it was condemned or, with `read_pages`, if a page has changed. */

@@ -29,6 +29,7 @@ struct patrol {
 	char *directory;
 	char *catalog_path;
 	int catalog;
+	int wal;
 	bool condemned;
 
 	/* The thread has these while the job runs. */
@@ -127,6 +128,9 @@ struct patrol *patrol_create(struct loop *loop, struct disk *disk, const char *d
 	patrol->directory = mem_string(directory);
 	patrol->catalog_path = mem_format("%s/catalog.db", directory);
 	patrol->catalog = open(patrol->catalog_path, O_RDONLY | O_CLOEXEC);
+	char *wal = mem_format("%s-wal", patrol->catalog_path);
+	patrol->wal = open(wal, O_RDONLY | O_CLOEXEC);
+	mem_free(wal);
 	patrol->timer = loop_timer_create(loop, look_due, patrol);
 	loop_timer_set(patrol->timer, loop_now(loop) + FIRST_LOOK_MS);
 	/* Now, so that a full disk later does not keep the file from being made. */
@@ -144,6 +148,10 @@ void patrol_destroy(struct patrol *patrol)
 		return;
 	if (patrol->condemned) /* only now: a pass could have overwritten it */
 		page_sums_condemn(patrol->catalog_path);
+	else if (patrol->catalog >= 0 && patrol->wal >= 0)
+		page_sums_keep(patrol->catalog_path, patrol->catalog, patrol->wal);
+	if (patrol->wal >= 0)
+		close(patrol->wal);
 	loop_timer_destroy(patrol->timer);
 	page_pass_destroy(patrol->pass);
 	if (patrol->catalog >= 0)

@@ -42,6 +42,9 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 	bool executable = false;
 	int code = fetch->hash[0] != '\0' ? catalog_file_read(node->catalog, slice_of(fetch->hash), &executable, &content)
 	                                  : read_unit(node, fetch->unit, &content);
+	struct error error;
+	if (code == 0 && fetch->hash[0] != '\0' && fetch->offset == 0)
+		code = node_file(node, slice_of(fetch->hash), &content, &error); /* verifies it */
 	message.unit = fetch->unit;
 	message.hash = fetch->hash;
 	message.offset = fetch->offset;

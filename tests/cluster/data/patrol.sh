@@ -33,6 +33,8 @@ process Cat(f: File) -> Text { exec = ["cat", f]  stdout = text  retries = 0 }
 process Note() -> Text { exec = ["cat", "note"]  files = ["note"]  stdout = text }
 workflow Read(f: File) -> Text { Cat(f) }
 workflow Noted() -> Text { Note() }
+process FarNote() -> Text { exec = ["cat", "note"]  files = ["note"]  stdout = text  on = "far" }
+workflow FarNoted() -> Text { FarNote() }
 END
 echo 'job once { exec = ["echo", "output"] }' >once.flow
 start_node
@@ -56,6 +58,20 @@ same "and repairs it" "$(ctl kv get invoice)" "pay 1000"
 stop_node
 
 start_with_sums
+stop_node
+touch -r "$data/catalog.db" stamp
+flip "pay 1000"
+touch -r stamp "$data/catalog.db"
+rm "$data/witness" # it has no hash of a large catalog either
+start_node
+until_true "the sums outlast a clean stop" restarted_after "does not match its checksum"
+same "and lead to a repair" "$(ctl kv get invoice)" "pay 1000"
+rm "$data"/catalog.db*
+until_true "a removed catalog is noticed" restarted_after "catalog.db was removed"
+same "and rebuilt" "$(ctl kv get invoice)" "pay 1000"
+stop_node
+
+start_with_sums
 ctl kv put other "$(seq 20000)" >/dev/null
 sql "SELECT 1" >/dev/null
 sqlite3 "$data/catalog.db" "PRAGMA wal_checkpoint" >/dev/null
@@ -70,6 +86,20 @@ start_node
 id=$(ctl workflow start Noted)
 until_true "a damaged attachment is noticed" restarted_after "is damaged in the catalog"
 same "and repaired" "$(ctl workflow wait "$id")" '"attached text"'
+
+stop_node
+rm "$data/witness"
+flip "attached text"
+: >node.log
+address=$(head -n 1 "$data/endpoint")
+start_node --listen "$address"
+"$CLUSTERD" --data-dir agent --listen 127.0.0.1:0 --role agent --name agent --tag far=1 --join "$address" 2>agent.log &
+agent=$!
+id=$(ctl workflow start FarNoted)
+until_true "so is one that an agent asks for" restarted_after "is damaged in the catalog"
+same "which then gets it intact" "$(ctl workflow wait "$id")" '"attached text"'
+kill "$agent"
+wait "$agent"
 
 echo "# removed files"
 : >node.log
