@@ -19,4 +19,5 @@ scrape_configs:
       - url: http://127.0.0.1:9181/v1/discovery/prometheus
         refresh_interval: 10s
         authorization:
+          type: Bearer # Prometheus 2.42 has no default here
           credentials_file: token

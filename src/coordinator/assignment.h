@@ -62,7 +62,8 @@ struct allocation_order {
 	const struct process_file *files;
 	uint32_t file_count;
 	struct job_program program;
-	const struct allocation_templates *templates; /* NULL: none */
+	/* NULL if it has none. */
+	const struct allocation_templates *templates;
 	const struct slice *hosts; /* HOST:PORT of each task of a group, in order of their indices */
 	uint32_t host_count;
 	const struct job_port *ports; /* with their numbers */

@@ -67,9 +67,8 @@ struct route_group {
 
 extern const struct route_group route_groups[]; /* a row without a name ends them */
 extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],
-	discovery_routes[],
-	job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[], openapi_routes[],
-	secret_routes[], ui_routes[], access_routes[], code_routes[], worker_query_routes[];
+	discovery_routes[], job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[],
+	openapi_routes[], secret_routes[], ui_routes[], access_routes[], code_routes[], worker_query_routes[];
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARAMETERS(...) ((const struct parameter[]){__VA_ARGS__, {.name = NULL}})

@@ -4,29 +4,24 @@
 
 #define ROWS_MAX 100000
 
+/* clang-format off */
 #define SETTING(name) \
 	"(SELECT value FROM job_setting WHERE name = e.job AND version = e.version AND setting = '" name "')"
 #define HOST_PORT "printf(iif(instr(e.address, ':'), '[%s]:%d', '%s:%d'), e.address, e.port)"
 
-/* A job has several rules while a rollout changes its route. The others get the number of a version as a suffix. */
-#define ROUTES                                                                                                        \
-	"SELECT job || iif(max(version) OVER same = max(version) OVER (PARTITION BY job), '',"                        \
-	"  '--' || max(version) OVER same) AS router, rule, url FROM (SELECT e.job, e.version, trim("                 \
-	"  coalesce('Host(`' || " SETTING(                                                                            \
-		"route.host") " || '`)', '') ||"                                                                      \
-			      "  coalesce(' && PathPrefix(`' || " SETTING(                                            \
-				      "route.path") " || '`)', ''), ' &') AS rule,"                                   \
-						    "  'http://' || " HOST_PORT                                       \
-						    " AS url FROM endpoint AS e WHERE e.port_name = " SETTING(        \
-							    "route.port") ")"                                         \
-									  " WINDOW same AS (PARTITION BY job, rule) " \
-	                                                                  "ORDER BY router, url"
+/* A job has several rules while a rollout changes its route. The older ones get their version as a suffix. */
+#define ROUTES \
+	"SELECT job || iif(max(version) OVER same = max(version) OVER (PARTITION BY job), ''," \
+	"  '--' || max(version) OVER same) AS router, rule, url FROM (SELECT e.job, e.version, trim(" \
+	"  coalesce('Host(`' || " SETTING("route.host") " || '`)', '') ||" \
+	"  coalesce(' && PathPrefix(`' || " SETTING("route.path") " || '`)', ''), ' &') AS rule," \
+	"  'http://' || " HOST_PORT " AS url FROM endpoint AS e WHERE e.port_name = " SETTING("route.port") ")" \
+	" WINDOW same AS (PARTITION BY job, rule) ORDER BY router, url"
 
-#define TARGETS                                                                                    \
-	"SELECT " HOST_PORT                                                                        \
-	", coalesce(" SETTING("metrics.path") ", '/metrics'), e.job, CAST(e.task AS TEXT), e.node" \
-					      " FROM endpoint AS e WHERE e.port_name = " SETTING(  \
-						      "metrics.port") " ORDER BY e.job, e.task, e.allocation"
+#define TARGETS \
+	"SELECT " HOST_PORT ", coalesce(" SETTING("metrics.path") ", '/metrics'), e.job, CAST(e.task AS TEXT), e.node" \
+	" FROM endpoint AS e WHERE e.port_name = " SETTING("metrics.port") " ORDER BY e.job, e.task, e.allocation"
+/* clang-format on */
 
 static void split_row(struct slice row, struct slice *cells, size_t count)
 {

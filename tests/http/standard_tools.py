@@ -83,7 +83,8 @@ class StandardTools(NodeTest):
         self.nodes[0].post("/v1/jobs", f"""
             job shop {{
               type = service  count = 3  ports = ["http"]  exec = ["sh", "-c", "{serve}"]  update = {{drain: 0s}}
-              health = {{tcp: "http", interval: 200ms, restart: false}}  metrics = {{port: "http", path: "/metrics.txt"}}
+              health = {{tcp: "http", interval: 200ms, restart: false}}
+              metrics = {{port: "http", path: "/metrics.txt"}}
             }}
             job backup {{ type = periodic  schedule = "@every 2s"  retries = 0  exec = ["false"] }}""")
 

@@ -15,6 +15,7 @@
 #include "executor/tasks/allocations_internal.h"
 #include "wire/crypto/envelope.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -199,6 +200,7 @@ int task_templates_install(struct task *task, struct error *error)
 		return error_set(error, ERR_INVALID, "%s", templates->wanted.failure.data);
 	task_templates_remove(task); /* of an attempt that the machine refused */
 	int code = make_directory(task, error);
+	assert(templates->directory != NULL);
 	if (code == 0 && templates->wanted.secrets.size != 0)
 		code = task_write_file(templates->directory, "secrets", templates->wanted.secrets, error);
 	if (code != 0)

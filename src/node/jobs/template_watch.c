@@ -6,7 +6,6 @@
  * the task runs, so a new leader needs no record of what its predecessor sent. */
 #include "node/jobs/templates.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "node/jobs/placing_internal.h"
 
@@ -23,7 +22,6 @@ struct templated {
 	msec restart_at;
 	uint64_t awaited;        /* the stamp of the last restart that was proposed */
 	uint64_t restarted_with; /* `sent` at that time */
-	bool failing;
 	UT_hash_handle hh;
 };
 
@@ -96,12 +94,6 @@ void templates_outdated(struct node *node, const struct allocation *allocation)
 
 static void send_again(struct node *node, struct templated *entry, const struct job *job)
 {
-	struct buffer why = BUFFER_EMPTY;
-	bool failing = templates_fail(node, job, &why);
-	if (failing && !entry->failing)
-		log_write(LOG_WARNING, "jobs", "job %.*s: %s", SLICE_ARGS(job->definition->name), buffer_string(&why));
-	buffer_finish(&why);
-	entry->failing = failing;
 	entry->sent = entry->current;
 	entry->mixed = false;
 	job_review_hold(node, job);

@@ -25,6 +25,9 @@ refused() { # TEMPLATE MESSAGE [SETTINGS]
 }
 refused $'one\ntwo {{ 1 + "a" }}' "x.in:2:"
 refused 'a {{ 1 } b' "is not closed"
+for broken in '{{}}' '{{' '{{ key( }}' '{{ key("a"}}' '{{ "a }}' '{{ f"{key(1)}" }}' '{{ 1 2 }}'; do
+	refused "$broken" "x.in:1:"
+done
 refused '{{ nobody }}' "nobody"
 refused '{{ secret("a" + "b") }}' "error"
 refused '{{ key() }}' "takes one name"
@@ -39,6 +42,12 @@ refused "$(head -c 300000 /dev/zero | tr '\0' a)" "larger than 256 KiB" >/dev/nu
 refused 'a' "takes restart, none, or a signal" 'on_change = "reload"'
 path=../x refused 'a' "this path"
 path=/srv/x refused 'a' "writable" 'writable = ["/srv"]'
+template x "$(printf '{{ key("k%d") }}' {1..129})"
+has "too many inputs" "$(run x 'job x { exec = ["true"] templates = {c: "x.in"} }')" "128 different inputs"
+template x "$(printf '{{ key("k") ?? "" }}%.0s' {1..2000})end"
+: >"$work/jobs/empty.in"
+run many 'job many { exec = ["cat", "c", "e"] templates = {c: "x.in", e: "empty.in"} }' >/dev/null
+until_true "many expressions, and an empty template" prints many end
 template x '{{ endpoints("y", "p") }}'
 template y '{{ endpoints("x", "p") }}'
 has "two jobs may not restart each other" "$(run x '
@@ -95,7 +104,10 @@ of a kv put mode three >/dev/null
 until_true "files follow their inputs after restarts of all daemons" prints proxy "reloaded three: $(backends)"
 same "no task was restarted needlessly" "$(attempts proxy) $(attempts app) $(attempts still)" "1 2 1"
 
-template app 'new {{ key("n") }}'
+template app 'new {{ key("later") }}'
 has "a changed template is a new version" "$(of a job run "$work/jobs/app.flow")" "app@2"
-until_true "and is rolled out" prints app "started new 2"
+until_true "its rollout waits for a key" status_has app 'key "later" does not exist'
+same "and stops nothing" "$(value_of a "SELECT version FROM endpoint WHERE job = 'app'")" 1
+of a kv put later 2 >/dev/null
+until_true "then it is rolled out" prints app "started new 2"
 finish
