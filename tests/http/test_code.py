@@ -127,6 +127,33 @@ class OneNode(CodeTest):
         cls.node = cls.start("n")
         cls.node.await_ready()
 
+    def test_runs_that_end_within_an_answer_are_in_the_metrics(self) -> None:
+        def counts() -> list[float]:
+            lines = self.node.request("GET", "/metrics").body.decode().splitlines()
+            prefixes = ("clusterd_call_attempts_total{", "clusterd_call_duration_seconds_count")
+            return [float(line.split()[-1]) for line in lines if line.startswith(prefixes)]
+
+        worker, path = self.begin()
+        before = counts()
+        worker.turn(
+            op("run", 1, "a", output=1),
+            op("run", 2, "b", output=2),
+            op("run", 3, "c", error="no", retry=False),
+            op("run", 4, "d", error="slow", timed_out=True, retry=False),
+            op("run", 5, "e", output="x" * (2 << 20)),
+            op("return"),
+        )
+        self.end(path)
+        self.assertEqual([now - then for now, then in zip(counts(), before)], [2, 1, 1, 1, 5])
+
+    def test_show_prints_a_traceback_on_its_own_lines(self) -> None:
+        worker, path = self.begin()
+        worker.turn(op("fail", error="no", type="Oops", traceback="first\n  second\x1b\n"))
+        self.end(path)
+        shown = self.node.ctl("workflow", "show", str(self.instance)).stdout
+        self.assertRegex(shown, r"\nerror +Oops: no\n")
+        self.assertIn("\n\n  first\n    second\ufffd\n\n", shown)
+
     def test_declaring(self) -> None:
         order = {"record": [{"name": "id", "type": "text"}, {"name": "n", "type": "number", "default": 1}]}
         first = {"name": "Charge", "parameters": [{"name": "in", "type": order}], "settings": {"rate": "9/s"}}
@@ -228,7 +255,7 @@ class OneNode(CodeTest):
         self.node.post(f"{path}/signals/s", "2")
         worker.answer(call)
         self.assertEqual(worker.turn(op("fail", error="x", compensated=True)), [(3, 3), (2, 2)])
-        self.assertIn("may have been undone", self.node.request("POST", f"{path}/retry").json["detail"])
+        self.assertIn("may have undone its work", self.node.request("POST", f"{path}/retry").json["detail"])
 
     def test_calls_of_steps(self) -> None:
         old = {"name": "Mail", "parameters": [{"name": "to", "type": "text"}], "result": "text"}
@@ -505,6 +532,24 @@ class Recovery(CodeTest):
         self.assertEqual(worker.turn(op("return")), [(5, 5), (4, 4)])
         tables = ["pi_instance", "pi_call", "pi_checkpoint", "instance_parent", "published"]
         until(lambda: not any(self.node.sql(f"SELECT 1 FROM {table}") for table in tables), 60)
+
+    def test_a_checkpoint_lists_few_of_many_open_calls_and_a_restart_finds_all(self) -> None:
+        self.node = self.start("wide")
+        self.node.await_ready()
+        worker, path = self.begin()
+        worker.turn(*(op("signal", ref, f"s{ref}") for ref in range(1, 1501)), op("cancel", 1200))
+        listed = "SELECT json_array_length(open_refs) AS n FROM pi_checkpoint"
+        self.assertIn("1000", str(until(lambda: self.node.sql(listed))))
+        self.node.process.terminate()
+        self.node.process.wait()
+        (self.node.directory / "http-endpoint").unlink()
+        self.node = self.start("wide")
+        self.node.await_ready()
+        refs = [1, 1000, 1001, 1002, 1500]
+        for ref in 1200, *refs:
+            self.node.post(f"{path}/signals/s{ref}", str(ref))
+        worker = self.worker(self.name)
+        self.assertEqual(worker.turn() + worker.turn(op("return")), [(ref, ref) for ref in refs])
 
     def test_the_leader_dies(self) -> None:
         nodes = self.start_three()

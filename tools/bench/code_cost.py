@@ -1,4 +1,4 @@
-"""Measures what workflows as Python functions cost in storage, time and worker memory.
+"""Measures what workflows as Python functions cost in storage, time, server CPU and worker memory.
 
     PYTHONPATH=sdk/python python3 tools/bench/code_cost.py build/release/src/daemon/clusterd
 
@@ -6,6 +6,7 @@ Each measurement starts its own node and worker. The exit code is 1 if a figure 
 """
 
 import argparse
+import asyncio
 import concurrent.futures
 import contextlib
 import os
@@ -43,6 +44,16 @@ async def waiting(ctx, n: int):
     return await ctx.signal("go")
 
 
+@worker.workflow
+async def child(ctx, n: int):
+    return await ctx.run("step", lambda: n)
+
+
+@worker.workflow
+async def parent(ctx, count: int):
+    return sum(await asyncio.gather(*(ctx.start(child, n) for n in range(count))))
+
+
 @contextlib.contextmanager
 def cluster(program):
     with Node(program=program) as node:
@@ -57,6 +68,11 @@ def cluster(program):
                 yield node.client, process.pid
             finally:
                 process.terminate()
+
+
+def node_pid():
+    """The node is the first child of this program."""
+    return Path(f"/proc/self/task/{os.getpid()}/children").read_text().split()[0]
 
 
 def catalog_bytes(client):
@@ -83,6 +99,17 @@ def length(program, count):
     return f"time of {count} steps ({long:.2f} s) / time of {count // 10} ({short:.2f} s)", long / short, 12
 
 
+def fan_out(program, count):
+    def seconds(children):
+        with cluster(program) as (client, _):
+            client.run(parent, children)
+            stat = Path(f"/proc/{node_pid()}/stat").read_text()
+        return sum(map(int, stat.rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+
+    few, many = statistics.median(seconds(count // 10) for _ in range(3)), seconds(count)
+    return f"server CPU for {count} children ({many:.2f} s) / for {count // 10} ({few:.2f} s)", many / few, 12
+
+
 def memory(program, count):
     with cluster(program) as (client, pid):
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
@@ -99,11 +126,12 @@ def memory(program, count):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("clusterd", help="the daemon")
-    for name, default in ("turns", 500), ("steps", 10_000), ("waiting", 100_000):
+    for name, default in ("turns", 500), ("steps", 10_000), ("children", 10_000), ("waiting", 100_000):
         parser.add_argument(f"--{name}", type=int, default=default, help=f"default {default}; 0 skips it")
     options = parser.parse_args()
     over = False
-    for measure, size in (storage, options.turns), (length, options.steps), (memory, options.waiting):
+    sizes = {storage: options.turns, length: options.steps, fan_out: options.children, memory: options.waiting}
+    for measure, size in sizes.items():
         if size > 0:
             what, figure, limit = measure(options.clusterd, size)
             print(f"{what}: {figure:.2f} (limit {limit})", flush=True)

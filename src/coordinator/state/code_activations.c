@@ -11,7 +11,6 @@
 
 #include <assert.h>
 
-#define IDLE_CALLS_MAX 1000
 #define DELAY_FIRST_MS 100
 #define DELAY_MAX_MS 60000
 #define SUSPECT_LOSSES 2 /* after which a worker gets such activations one at a time */
@@ -79,7 +78,7 @@ static bool has_active_run(const struct running *running)
 static void note_idle(struct machine *machine, struct running *running)
 {
 	const struct call *call = running->calls;
-	for (int i = 0; i < IDLE_CALLS_MAX && call != NULL; i++)
+	for (int i = 0; i < MANY_CALLS && call != NULL; i++)
 		call = call->next;
 	if (call == NULL)
 		running_note_idle(machine, running);
@@ -288,6 +287,8 @@ static int fail(struct machine *machine, struct running *running, const struct c
 	running->code->is.compensated = command->compensated;
 	buffer_clear(text);
 	code_error_print(command->error, text);
+	running->code->is.type_size = command->error.type.size;
+	running->code->is.summary_size = text->size;
 	if (command->error.traceback.size != 0)
 		buffer_append_char(text, '\n');
 	buffer_append_slice(text, command->error.traceback);

@@ -278,6 +278,28 @@ int code_finishing(struct machine *machine, struct running *running, const struc
 	return code != 0 ? code : code_save_finished(machine, running->code, strcmp(finished->state, "failed") == 0);
 }
 
+/* The parent gets the type, the message and the traceback of a child's exception apart, like those of a step. */
+static int child_failed(struct machine *machine, struct call *call, const struct code_news *news)
+{
+	struct code_numbers child = {0};
+	struct buffer metadata = BUFFER_EMPTY;
+	struct slice summary = text_slice(news->error);
+	int found = news->cancelled ? 0 : code_read_numbers(machine, news->link.child, &child);
+	if (found < 0)
+		return found;
+	if (child.summary_size != 0 && child.summary_size <= summary.size) {
+		size_t skip = child.summary_size + (child.summary_size < summary.size);
+		const struct code_error parts = {.type = {summary.data, child.type_size},
+		                                 .traceback = {summary.data + skip, summary.size - skip}};
+		code_error_write(parts, &(struct json_writer){.out = &metadata});
+		summary.size = child.summary_size;
+	}
+	int code = code_call_failed(machine, call, news->cancelled ? "cancelled" : "error", summary,
+	                            buffer_slice(&metadata));
+	buffer_finish(&metadata);
+	return code;
+}
+
 static int settle_ended(struct machine *machine, const struct code_news *news, struct error *error)
 {
 	struct running *parent;
@@ -292,8 +314,7 @@ static int settle_ended(struct machine *machine, const struct code_news *news, s
 	if (news->result != NULL)
 		code = code_call_returned(machine, call, text_hold(news->result), SLICE(""));
 	else
-		code = code_call_failed(machine, call, news->cancelled ? "cancelled" : "error", text_slice(news->error),
-		                        SLICE(""));
+		code = child_failed(machine, call, news);
 	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, parent), error);
 }
 

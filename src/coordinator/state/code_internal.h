@@ -22,6 +22,7 @@
 #define JOURNAL_OPERATIONS_MAX 100000
 #define JOURNAL_OPERATIONS_WARNING 80000
 #define PUBLISHED_NAMES_MAX 1000
+#define MANY_CALLS 1000   /* an instance with more open calls stays in memory */
 #define FIRST_START_SEQ 1 /* the position of the first journal's start: before every event but the first */
 
 enum cancel_state { CANCEL_NONE, CANCEL_PENDING, CANCEL_RAISED };
@@ -42,6 +43,8 @@ struct code_numbers {
 	uint64_t settled, compensated; /* of a failed instance; see the command `fail` */
 	/* The open activation, as of the checkpoint. */
 	uint64_t is_open, attempt, due_ms;
+	/* If an exception has failed the instance, its error is "TYPE: MESSAGE\nTRACEBACK". These tell the parts. */
+	uint64_t type_size, summary_size;
 };
 
 struct code_state {
@@ -69,7 +72,7 @@ static inline int code_catalog_error(const struct machine *machine, int code, st
 /* code_state.c */
 struct code_state *code_create(struct running *running);
 void code_dirty(struct machine *machine, struct code_state *state);
-/* Returns 1, 0 if the instance has no checkpoint, or an ERR_. */
+/* From memory or the checkpoint. Returns 1, 0 if the instance has neither, or an ERR_. */
 int code_read_numbers(struct machine *machine, uint64_t id, struct code_numbers *ret_numbers);
 /* Writes or deletes the checkpoint of an instance that finishes. */
 int code_save_finished(struct machine *machine, struct code_state *state, bool failed);

@@ -215,7 +215,7 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 static int find_journal(struct machine *machine, struct page *page, struct catalog_instance *ret_row,
                         struct error *error)
 {
-	int found = machine_flush(machine);
+	int found = machine_flush_calls(machine);
 	if (found == 0)
 		found = code_read_numbers(machine, page->id, &page->numbers);
 	int code = found < 0 ? found : catalog_instance_read(machine->catalog, page->id, ret_row);

@@ -27,8 +27,8 @@ int code_prepare_retry(struct machine *machine, uint64_t id, struct answer *ret_
 	if (found == 0 || numbers.compensated)
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "workflow %" PRIu64
-		                           " cannot be retried: its function has run further steps to "
-		                           "handle the failure, so the work may have been undone; start a new one",
+		                           " cannot be retried: its function began further operations after "
+		                           "the failure, which may have undone its work; start a new one",
 		                           id);
 	return 0;
 }
@@ -101,6 +101,7 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	uint64_t settled = state->is.settled > state->is.start_seq ? state->is.settled : state->is.start_seq;
 	state->token[0] = '\0';
 	state->inbox_whole = false;
+	state->is.type_size = state->is.summary_size = 0;
 	code_dirty(machine, state);
 	code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled, &refs);
 	if (code == 0)

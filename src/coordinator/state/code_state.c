@@ -65,22 +65,37 @@ static void print_state(struct code_state *state, struct buffer *out)
 	json_end_array(&json);
 }
 
+/* Lists the first open calls, and returns the reference after which loading must read every call. A whole list in each
+ * commit would make a large fan-out quadratic. The open calls are in the order of their references. */
+static uint32_t print_open_refs(const struct code_state *state, bool finished, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	uint32_t last_ref = (uint32_t)state->is.next_ref - 1;
+	uint32_t count = 0;
+	json_begin_array(&json, NULL);
+	for (const struct call *call = state->owner->calls; call != NULL && !finished; call = call->next) {
+		if (call->state >= CALL_DONE || call == state->activation)
+			continue;
+		if (count++ == MANY_CALLS) {
+			last_ref = call->ref - 1;
+			break;
+		}
+		json_write_uint(&json, NULL, call->ref);
+	}
+	json_end_array(&json);
+	return last_ref;
+}
+
 static int save(struct machine *machine, struct code_state *state, bool finished)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct json_writer json = {.out = &text};
-	json_begin_array(&json, NULL);
-	for (const struct call *call = state->owner->calls; call != NULL && !finished; call = call->next) {
-		if (call->state < CALL_DONE && call != state->activation)
-			json_write_uint(&json, NULL, call->ref);
-	}
-	json_end_array(&json);
+	uint32_t last_ref = print_open_refs(state, finished, &text);
 	size_t refs_size = text.size;
 	print_state(state, &text);
 	const struct catalog_saved_state row = {
 		.instance = state->owner->id,
 		.step = state->owner->step,
-		.last_ref = (uint32_t)state->is.next_ref - 1,
+		.last_ref = last_ref,
 		.open_refs = {text.data, refs_size},
 		.seq = state->is.start_seq - 1,
 		.state = {text.data + refs_size, text.size - refs_size},
@@ -158,8 +173,13 @@ static int read_state(struct machine *machine, uint64_t id, struct code_state *s
 
 int code_read_numbers(struct machine *machine, uint64_t id, struct code_numbers *ret_numbers)
 {
+	const struct running *running = machine_find(machine, id);
 	struct code_state state = {0};
 	uint32_t step;
+	if (running != NULL && !running->finished && running->code != NULL) {
+		*ret_numbers = running->code->is;
+		return 1;
+	}
 	int found = read_state(machine, id, &state, &step);
 	text_release(state.obstacle);
 	if (found == 1)

@@ -161,6 +161,7 @@ int running_flush(struct machine *machine, const struct running *running);
 void running_note_idle(struct machine *machine, struct running *running);
 void running_leave_idle(struct machine *machine, struct running *running);
 int machine_flush(struct machine *machine); /* dirty calls and instances into the catalog */
+int machine_flush_calls(struct machine *machine); /* the same without checkpoints, which memory can stand in for */
 int machine_flush_closed(struct machine *machine); /* those that are over; other calls stay dirty */
 /* The limits that an instance starts with, and as text in its row, with whether it was renewed. */
 struct instance_limits machine_limits(const struct machine *machine);

@@ -308,6 +308,12 @@ int machine_flush_closed(struct machine *machine)
 	return code != 0 ? code : catalog_limit_rows(machine->catalog);
 }
 
+int machine_flush_calls(struct machine *machine)
+{
+	int code = machine_flush_closed(machine);
+	return code != 0 ? code : flush_kept_calls(machine);
+}
+
 int machine_flush(struct machine *machine)
 {
 	int code = machine_flush_closed(machine);
@@ -424,10 +430,7 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 	*ret_running = machine_find(machine, id);
 	if (*ret_running != NULL)
 		return 0;
-	/* Not code_flush: that concerns only instances in memory, and costs as much as they have open calls. */
-	int code = machine_flush_closed(machine);
-	if (code == 0)
-		code = flush_kept_calls(machine);
+	int code = machine_flush_calls(machine);
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	code = running_read(machine, id, ret_running, error);

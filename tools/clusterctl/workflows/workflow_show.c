@@ -3,6 +3,7 @@
 #include "timeline.h"
 
 #include "base/json.h"
+#include "base/terminal.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -169,6 +170,29 @@ static void print_json(struct timeline *timeline, struct slice signals, const st
 	buffer_finish(&text);
 }
 
+/* Ends the error after its first line, and returns the others, or NULL. */
+static const char *split_error(struct timeline *timeline, struct buffer *first_line)
+{
+	const char *end = timeline->error != NULL ? strchr(timeline->error, '\n') : NULL;
+	if (end == NULL)
+		return NULL;
+	buffer_append_slice(first_line, (struct slice){timeline->error, (size_t)(end - timeline->error)});
+	timeline->error = buffer_string(first_line);
+	return end[1] != '\0' ? end + 1 : NULL;
+}
+
+static void print_indented(struct slice text)
+{
+	for (bool at_start = true; text.size > 0;) {
+		bool ends = text.data[0] == '\n';
+		struct slice shown = terminal_next(&text);
+		printf("%s%.*s", at_start && !ends ? "  " : "", ends ? 0 : (int)shown.size, shown.data);
+		if (ends || text.size == 0)
+			putchar('\n');
+		at_start = ends;
+	}
+}
+
 static void print_instance(const struct timeline *timeline, uint64_t parent)
 {
 	enum { COUNT = sizeof instance_columns / sizeof instance_columns[0] };
@@ -270,11 +294,18 @@ int show_instance(struct context *context, uint64_t id)
 	if (context->form != OUTPUT_TABLE) {
 		print_json(&timeline, signals.payload, &details, context->form);
 	} else {
+		struct buffer first_line = BUFFER_EMPTY;
+		const char *traceback = split_error(&timeline, &first_line);
 		print_instance(&timeline, details.parent);
 		putchar('\n');
+		if (traceback != NULL) {
+			print_indented(slice_of(traceback));
+			putchar('\n');
+		}
 		print_calls(&timeline);
 		print_signals(&timeline, signals.payload);
 		code_details_print(&details);
+		buffer_finish(&first_line);
 	}
 	code_details_finish(&details);
 	reply_finish(&signals);
