@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { createServer as createHttpServer, request } from "node:http";
 import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { after, before, describe, mock, test } from "node:test";
@@ -269,6 +270,31 @@ function deployments() {
     await serving(worker, () => until(() => wasPrinted(/declaring failed, retrying/)));
   });
 
+  test("a worker serves processes during an upgrade, and workflows after it", async (t) => {
+    const refusals = [404, 501];
+    let upgraded = false;
+    const proxy = createHttpServer((incoming, outgoing) => {
+      const { url, method, headers } = incoming;
+      if (url === "/v1/declarations" && !upgraded) return outgoing.writeHead(refusals.shift() ?? 501).end("{}");
+      const passed = request(new URL(url, client.transport.node.url), { method, headers }, (response) =>
+        response.pipe(outgoing.writeHead(response.statusCode, response.headers)),
+      );
+      incoming.pipe(passed.on("error", () => outgoing.destroy()));
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    t.after(() => proxy.close().closeAllConnections());
+    await client.register("process Classic() -> Text  workflow UseClassic() -> Text { Classic() }");
+    const worker = new Worker({
+      client: new Client({ urls: `127.0.0.1:${proxy.address().port}`, dataDir: node.dataDir }),
+    });
+    worker.process("Classic", () => "old").workflow("Modern", async () => "new");
+    await serving(worker, async () => {
+      assert.equal(await client.run("UseClassic"), "old");
+      upgraded = await until(() => refusals.length === 0 && wasPrinted(/until all servers are upgraded/));
+      assert.equal(await until(() => client.run("Modern").catch(() => {})), "new");
+    });
+  });
+
   test("a stopping worker finishes the run that it has started", async () => {
     let ran = 0;
     const Stopping = (ctx) => ctx.run("slow", () => (ran++, worker.stop(), sleep(200, "done")));
@@ -287,6 +313,9 @@ function badInput() {
       LargeResult: [async () => "x".repeat(2 << 20), /value_max/],
       LargeStep: [(ctx) => ctx.run("large", () => "x".repeat(2 << 20)), /value_max/],
       HugeStep: [(ctx) => ctx.run("huge", () => "x".repeat(20 << 20)), /value_max/],
+      Retries: [(ctx) => ctx.run("endless", () => 1, { retries: 1e9 }), /retries must be a whole number from 0/],
+      Priority: [(ctx) => ctx.start("Good", {}, { priority: 5000 }), /priority must be a whole number from -1000/],
+      NumericKey: [(ctx) => ctx.start("Good", {}, { key: 17 }), /key must be a string, but is 17/],
       Thrower: [async () => Promise.reject({ text: "\0\ud800" }), /text:/],
       Endless: [
         async (ctx) => {
@@ -312,6 +341,22 @@ function badInput() {
     await serving(await workerOf({ Long }), () =>
       assert.rejects(client.run("Long"), { state: "failed", message: /100,?000/ }),
     );
+  });
+
+  test("a run that crashes its worker uses up its retries", async () => {
+    const program = `
+      import { Worker } from "clusterd";
+      const worker = new Worker();
+      worker.workflow("Crashes", (ctx) => ctx.run("crash", () => process.exit(9), { retries: 0 }));
+      await worker.run();`;
+    const survivor = await workerOf({ Crashes: (ctx) => ctx.run("crash", () => "ran again", { retries: 0 }) });
+    const id = await client.start("Crashes");
+    const env = { ...process.env, CLUSTERD_DATA_DIR: node.dataDir };
+    for (let n = 0; n < 2; n++) {
+      const crashing = spawn(process.execPath, ["--input-type=module", "-e", program], { env, stdio: "ignore" });
+      assert.equal((await once(crashing, "exit"))[0], 9);
+    }
+    await serving(survivor, () => assert.rejects(client.wait(id), /crash failed: .*lost/));
   });
 
   test("a function that never yields ends its worker, and other instances move on", async (t) => {

@@ -129,6 +129,16 @@ test("children are signalled, cancelled and queued", async () => {
   assert.deepEqual(await start(body, {}, worker).result(), [1, 2]);
 });
 
+test("drawing one more random value does not change those after the next outcome", async () => {
+  const draw = (more) => start(async (ctx) => (more && ctx.random(), await ctx.sleep(1), ctx.uuid())).result();
+  assert.equal(await draw(true), await draw(false));
+});
+
+test("an AggregateError without a message shows those of its errors", async () => {
+  const refused = () => Promise.reject(new AggregateError([new Error("refused"), new Error("unreachable")]));
+  await assert.rejects(start((ctx) => ctx.run("connect", refused)).result(), /AggregateError: refused; unreachable/);
+});
+
 test("a restart keeps signals, and uses no ref or random value again", async () => {
   const instance = start(async (ctx, { seen = [] }) => {
     if (seen.length === 9) return seen;

@@ -3,6 +3,7 @@
 import asyncio
 from dataclasses import dataclass
 from datetime import timedelta
+from typing import Literal, Optional
 
 import clusterd
 from clusterd.testing import Simulation
@@ -34,6 +35,8 @@ async def count() -> int:
 async def checkout(ctx: clusterd.Context, order: Order) -> str:
     cents: int = await ctx.run("price", lambda: order.cents) + await ctx.run("count", count)
     approved: bool = await ctx.signal("approve", bool, timeout=timedelta(days=1))
+    note: Optional[str] = await ctx.signal("note", Optional[str]) or await ctx.signal("size", Literal["s", "l"])
+    ctx.publish("note", note)
     receipt, grams = await asyncio.gather(ctx.call(charge, order), ctx.call(weigh, order, grams=cents))
     grams += await asyncio.wait_for(asyncio.create_task(ctx.call(weigh, order)), 5)
     child = ctx.start(checkout, order, key="again")

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import dataclasses
+import http.server
 import json
 import logging
 import os
@@ -10,6 +11,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.request
 import uuid
 
 import clusterd
@@ -246,7 +248,96 @@ def test_a_worker_gets_only_calls_that_it_accepts_and_names_what_is_wrong(client
             assert client.wait(instance, 60) == "new"
 
 
+class OldNode(http.server.BaseHTTPRequestHandler):
+    """Refuses what release 0.2 refuses, and passes on the rest. The first poll after its upgrade fails."""
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        server, is_poll = self.server, self.path.endswith("/poll")
+        if not server.upgraded and self.path == "/v1/declarations":
+            status, text = 404, b'{"detail": "there is no route"}'
+        elif not server.upgraded and b'"host"' in body:
+            status, text = 400, json.dumps({"detail": 'unknown member "host"'}).encode()
+        elif server.upgraded and is_poll and not server.restarted:
+            status, text, server.restarted = 502, b"{}", True
+        else:
+            request = urllib.request.Request(server.target + self.path, body or None, dict(self.headers))
+            with urllib.request.urlopen(request) as response:
+                status, text = response.status, response.read()
+        with contextlib.suppress(OSError):
+            self.send_response(status)
+            self.send_header("Content-Length", str(len(text)))
+            self.end_headers()
+            self.wfile.write(text)
+
+    do_GET = do_POST
+
+
+def test_a_worker_serves_processes_during_an_upgrade_and_workflows_after_it(node, client, caplog):
+    async def modern(ctx):
+        return await ctx.run("a", lambda: "new")
+
+    client.register("process Classic() -> Text  workflow UseClassic() -> Text { Classic() }")
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), OldNode) as proxy:
+        proxy.target, proxy.upgraded, proxy.restarted = client.transport.node.url, False, False
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        proxied = clusterd.Client(f"http://127.0.0.1:{proxy.server_port}", data_dir=node.directory)
+        worker = worker_of(proxied, None, modern)
+        worker.process("Classic")(lambda: "old")
+        with serving(worker, register=False):
+            until(lambda: "until all servers are upgraded" in caplog.text, 20)
+            assert client.run("UseClassic", timeout=60) == "old"
+            proxy.upgraded = True
+            until(lambda: "Modern" in str(list(client.transport.request("GET", "/v1/definitions").values())))
+            assert client.run("Modern", timeout=60) == "new"
+        proxy.shutdown()
+
+
 # Failures
+
+
+def test_a_run_that_crashes_its_worker_uses_up_its_retries(node, client, tmp_path):
+    program = PROGRAM.replace("broken", "crashes").replace("lambda: 1 / 0", "lambda: os._exit(9), retries=0")
+    (tmp_path / "app.py").write_text("import os\n" + program)
+    with command(node, "-m", "clusterd", "register", tmp_path / "app.py") as register:
+        register.stdout.read()
+    instance = client.start("Crashes")
+    for _ in range(2):
+        with command(node, tmp_path / "app.py") as worker:
+            assert worker.wait(60) == 9
+    until(lambda: [(call["process"], call["state"]) for call in client.calls(instance)] == [("renamed", "failed")], 30)
+    client.terminate(instance)
+
+
+def test_a_failed_child_has_the_type_of_its_exception(client):
+    async def raises(ctx):
+        raise ValueError("two\nlines")
+
+    async def catches(ctx):
+        found = []
+        for _ in "started", "found by its key":
+            try:
+                await ctx.start(raises, key="raises")
+            except clusterd.StepError as error:
+                found.append([error.type, error.message, error.traceback.split()[0]])
+        return found
+
+    with serving(worker_of(client, None, raises, catches)):
+        assert client.run(catches, timeout=60) == [["ValueError", "two\nlines", "Traceback"]] * 2
+
+
+def test_quick_runs_wait_for_a_slot_instead_of_becoming_calls(client, monkeypatch):
+    async def quick(ctx):
+        return await ctx.run("a", lambda: True)
+
+    monkeypatch.setattr(clusterd.calls, "SLOT_WAIT_SECONDS", 10)
+    monkeypatch.setattr(clusterd.activations, "INLINE_SECONDS", 10)
+    worker = worker_of(client, None, quick, concurrency=1)
+    worker.register()
+    instances = [client.start(quick) for _ in range(20)]
+    with serving(worker):
+        assert all(client.wait(instance, 60) for instance in instances)
+    assert [call["node"] for instance in instances for call in client.calls(instance)] == [None] * 20
 
 
 def test_logs_and_tracebacks_reach_the_cluster(client):
@@ -453,6 +544,14 @@ async def misbehave(ctx, how: str):
         await ctx.call("Missing")
     elif how == "large":
         await ctx.run("large", lambda: "x" * 2_000_000)
+    elif how == "retries":
+        await ctx.run("endless", int, retries=10 ** 9)
+    elif how == "priority":
+        await ctx.start("Misbehave", {"how": "fine"}, priority=5000)
+    elif how == "sleep":
+        await asyncio.sleep(1e300)
+    elif how == "key":
+        await ctx.send(clusterd.Key("other"), "go")
     elif how == "journal":
         for n in range(100_001):
             ctx.changed(str(n)) if n % 2000 else await ctx.sleep(0)
@@ -470,6 +569,10 @@ async def misbehave(ctx, how: str):
     ("result", "lock has no JSON form"),
     ("unknown", "Missing"),
     ("large", "value_max|limit"),
+    ("retries", "retries must be a whole number from 0 to 1000000"),
+    ("priority", "priority must be a whole number from -1000 to 1000"),
+    ("sleep", "ms must be a whole number"),
+    ("key", "needs the id of an instance"),
     ("journal", "100,?000"),
     ("object", "the result of Misbehave cannot be stored: a value of type object"),
     ("nan", "nan is not a JSON number"),

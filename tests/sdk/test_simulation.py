@@ -1,6 +1,7 @@
 """Workflow functions in clusterd.testing, which needs no node: the context, asyncio, types and replay."""
 
 import asyncio
+import collections
 import dataclasses
 import datetime
 import decimal
@@ -9,6 +10,7 @@ import gc
 import random
 import sys
 import uuid
+import zoneinfo
 from typing import Dict, Generic, List, Literal, NamedTuple, Optional, Set, Tuple, TypedDict, TypeVar, Union
 
 import clusterd
@@ -298,6 +300,39 @@ def drive(function, journal, after):
         return b" ".join(command.text for command in execution.commands).decode()
     finally:
         execution.drop()
+
+
+def test_a_run_keeps_time_zones_and_kinds_of_dictionary():
+    before_summer = datetime.datetime(2024, 3, 30, 9, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin"))
+    repeated_hour = before_summer.replace(month=10, day=27, hour=2, fold=1)
+    values = [before_summer, repeated_hour, collections.Counter("aab"), collections.OrderedDict(b=1, a=2),
+              collections.defaultdict(list, {1: [2]})]
+
+    async def keeps(ctx):
+        with pytest.raises(clusterd.StepError, match="factory"):
+            await ctx.run("closure", lambda: collections.defaultdict(lambda: 1))
+        return repr(await ctx.run("values", lambda: values))
+
+    assert Simulation().run(clusterd.Worker().workflow(keeps)) == repr(values)
+
+
+def test_random_values_do_not_depend_on_the_positions_of_outcomes():
+    """A restored cluster records the same outcomes at other positions."""
+    async def draws(ctx):
+        await ctx.sleep(1)
+        return ctx.uuid()
+
+    def result(seq):
+        start = {"type": "start", "seq": 1, "time_ms": 1, "args": {}, "first_ref": 1, "seed": "s"}
+        entries = [start, {"type": "result", "ref": 1, "seq": seq, "time_ms": seq}]
+        execution, outcomes = replay(definition_of(draws, "workflow"), 1, entries, 0)
+        for outcome in outcomes:
+            execution.deliver(outcome)
+        execution.drop()
+        return execution.commands[-1].text
+
+    clusterd.Worker().workflow(draws)
+    assert result(5) == result(1 << 40) and b'"return"' in result(5)
 
 
 def test_changed_and_its_removal():

@@ -110,7 +110,7 @@ class Workflows:
             execution.log = output
             await _deliver(execution, [each for each in outcomes if each["seq"] <= activation["until"]])
             execution.conclude()
-            answer = await self._answer(execution, assignment["call"])
+            answer = await self._answer(execution, assignment["call"], may_start=assignment["attempt"] == 1)
             if execution.commands or not execution.ended:
                 self._keep(execution)
                 execution = None
@@ -122,9 +122,10 @@ class Workflows:
     async def _journal(self, assignment: Mapping[str, Any], after: int) -> tuple[list[Entry], int]:
         return await in_thread(functools.partial(self._read_journal, assignment, after))
 
-    async def _answer(self, execution: Execution, call_id: str) -> bytes:
+    async def _answer(self, execution: Execution, call_id: str, may_start: bool) -> bytes:
+        """A run may have crashed the worker of an earlier attempt. Recording it first lets its retries limit that."""
         commands = execution.commands[:ANSWER_COMMANDS]
-        started = []
+        started: list[asyncio.Task[Any]] = []
         for command in commands:
             key = execution.instance, command.ref
             if command.op == "cancel":
@@ -133,8 +134,10 @@ class Workflows:
                 operation = execution.open[command.ref]
                 if key in self.unclaimed and self.unclaimed[key].name != operation.name:
                     self._give_up(key)
-                if key not in self.unclaimed and await self._runner.take_free_slot():
-                    started.append(self._start(execution, operation))
+                if key not in self.unclaimed and may_start:
+                    may_start = await self._runner.take_slot(patient=not started)
+                    if may_start:
+                        started.append(self._start(execution, operation))
         if started:
             await asyncio.wait(started, timeout=INLINE_SECONDS)
         texts: list[bytes] = []

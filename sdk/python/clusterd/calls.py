@@ -22,6 +22,9 @@ from .threads import in_thread
 from .transport import VALUE_BYTES, encode
 from .values import to_json
 
+SLOT_WAIT_SECONDS = 0.1
+SLOT_WAITS = 10
+
 Result = Union[bytes, "dict[str, Any]"]  # The output as JSON, or the members that describe a failure.
 
 _current: contextvars.ContextVar[Call] = contextvars.ContextVar("clusterd_call")
@@ -140,6 +143,8 @@ class Runner:
         self.outbox = Outbox() if client else None
         self._definitions = definitions
         self._slots = asyncio.Semaphore(concurrency)
+        self._concurrency = concurrency
+        self._releases = 0
         self._client = client
         self._finished = finished
 
@@ -185,8 +190,27 @@ class Runner:
             del result["type"]  # A .flow workflow sees the message as it was given.
         return result
 
-    async def take_free_slot(self) -> bool:
-        return not self._slots.locked() and await self._slots.acquire()
+    async def take_slot(self, patient: bool) -> bool:
+        """Takes a free slot. If `patient`, it also waits for one while the slots change hands quickly.
+
+        A run without a slot costs two more round trips, and two replays if its function leaves the cache meanwhile.
+        """
+        if not self._slots.locked():
+            return await self._slots.acquire()
+        if not patient:
+            return False
+        taking = asyncio.ensure_future(self._slots.acquire())
+        try:
+            for _ in range(SLOT_WAITS):
+                enough = self._releases + self._concurrency
+                await asyncio.wait([taking], timeout=SLOT_WAIT_SECONDS)
+                if taking.done() or self._releases < enough:
+                    break
+        except BaseException:
+            if not taking.cancel():
+                self._slots.release()
+            raise
+        return not taking.cancel()
 
     def attempt(
         self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], timeout: float | None = None,
@@ -239,6 +263,7 @@ class Runner:
                 thread.add_done_callback(clean_up)
                 return
             if has_slot:
+                self._releases += 1
                 self._slots.release()
             call.close()
 

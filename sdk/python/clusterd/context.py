@@ -39,7 +39,7 @@ class Context:
     time, and leave clocks, random numbers, files and the network to this class and to steps.
 
     An operation begins when its method is called, and can be awaited and cancelled. A method raises TypeError or
-    ValueError at once if an argument has no JSON form.
+    ValueError at once if an argument has no JSON form or is out of range.
     """
 
     def __init__(self, execution: Execution) -> None:
@@ -96,8 +96,6 @@ class Context:
         """
         if not callable(function):
             raise TypeError(f"ctx.run({name!r}, ...) needs a function, not its result; put `lambda:` before the call")
-        if retries is not None and not (isinstance(retries, int) and retries >= 0):
-            raise ValueError(f"retries must be a whole number that is not negative, but is {retries!r}")
         seconds = milliseconds(timeout) / 1000
         operation = self._issue(
             "run", name, type, retries=retries, backoff_ms=optional_ms(backoff), backoff_max_ms=optional_ms(backoff_max)
@@ -190,7 +188,7 @@ class Context:
             raise TypeError("the key and the queue of a child must be text")
         return self._invoke(
             "start", target_of(workflow, "workflow", (args, *more), named), key=key, queue=queue,
-            delay_ms=optional_ms(delay), priority=priority, detached=detached or None,
+            delay_ms=optional_ms(delay), priority=priority, detached=bool(detached) or None,
         )
 
     def sleep(self, length: Seconds) -> Pending[None]:
@@ -208,8 +206,12 @@ class Context:
         ...
 
     @overload
-    def signal(self, name: str, *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
-        ...
+    def signal(self, name: str, type: Type[Any], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[object]:
+        ...  # Keeps a class whose value is misused from matching the next overload.
+
+    @overload
+    def signal(self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
+        ...  # A type checker does not take Optional[int], int | None or Literal["a"] for a Type[T].
 
     def signal(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
         """Waits for the next signal. A wait that is cancelled or times out consumes none.
@@ -226,12 +228,14 @@ class Context:
         return self._issue("signal", name, type, key=to_json(key), timeout_ms=optional_ms(timeout))
 
     def send(self, instance: int, name: str, value: Any = None, *, key: Any = None) -> Pending[None]:
-        """Sends a signal to another instance, exactly once. The arguments are as for Client.signal.
+        """Sends a signal to the instance with this id, exactly once. The other arguments are as for Client.signal.
 
         Returns:
             An operation that ends when the signal is stored, or raises StepError if the instance has finished.
         """
-        sent: Pending[None] = self._issue("send", name, instance=int(instance), value=to_json(value), key=to_json(key))
+        if not isinstance(instance, int):
+            raise TypeError(f"ctx.send needs the id of an instance, not {instance!r:.100}; look it up in ctx.run")
+        sent: Pending[None] = self._issue("send", name, instance=instance, value=to_json(value), key=to_json(key))
         return sent
 
     def now(self) -> datetime.datetime:

@@ -28,6 +28,11 @@ from .watchdog import TICK_SECONDS, TICKS, Interrupted, Watch
 Entry = Mapping[str, Any]
 
 FAILED_AT = "_clusterd_failed_at"
+# The cluster refuses a whole answer for a number beyond these, which would leave the instance waiting.
+RANGES = {
+    "retries": (0, 1_000_000), "priority": (-1000, 1000), "instance": (1, 2 ** 63 - 1),
+    **dict.fromkeys(["ms", "until_ms", "timeout_ms", "delay_ms", "backoff_ms", "backoff_max_ms"], (0, 2 ** 53)),
+}
 
 
 class Command(NamedTuple):
@@ -73,7 +78,7 @@ class Execution:
         self.ended = False
         self._recorded = {entry["ref"]: entry for entry in journal if entry["type"] == "operation"}
         self._first_ref = self._next_ref = self._started_ms = self._settled = self._draws = self._users = 0
-        self._seed = ""
+        self._seed = self._source = ""
         self._changes: dict[str, bool] = {}
         self._main: asyncio.Task[None] | None = None
         self._blocked: Blocked | None = None
@@ -87,6 +92,7 @@ class Execution:
         if outcome["seq"] <= self.seq or self.ended:
             return
         self.seq, self.time_ms, self._draws = outcome["seq"], max(outcome["time_ms"], self.time_ms), 0
+        self._source = str(outcome.get("ref", outcome["type"]))
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
         if outcome["type"] == "start":
@@ -254,6 +260,10 @@ class Execution:
             self.check_caller()
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
             raise ValueError(f"the name of a {op} must be text of 1 to 256 bytes, but is {name!r:.300}")
+        for member, (low, high) in RANGES.items():
+            if member in members and not (type(members[member]) is int and low <= members[member] <= high):
+                found = f"{members[member]!r:.100}"
+                raise ValueError(f"{member} must be a whole number from {low} to {high}, but is {found}")
         named = {"op": op} if name == op and op in ("sleep", "stop", "identify") else {"op": op, "name": name}
         text = encode_value({**named, **members})
         operation = kind(self, op, name)
@@ -321,9 +331,12 @@ class Execution:
         return self._changes[name]
 
     def draw(self) -> bytes:
-        """Counting from each outcome keeps later values the same when new code draws one more."""
+        """Counting from each outcome keeps later values the same when new code draws one more.
+
+        The outcome is named by its ref, because its position is another when it is recorded again after a restore.
+        """
         self._draws += 1
-        return hashlib.sha256(f"{self._seed} {self.seq} {self._draws}".encode()).digest()
+        return hashlib.sha256(f"{self._seed} {self._source} {self._draws}".encode()).digest()
 
     # Messages
 

@@ -260,6 +260,7 @@ class Poller:
             self._transport.fail_over(node)
             self._forget_polls()
             self._node, self._target, self._preparation = self._transport.node, None, None
+            self._old_node = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()
         await asyncio.sleep(backoff(self._failures))

@@ -21,6 +21,7 @@ import sys
 import types
 import typing
 import uuid
+import zoneinfo
 from typing import Any, Callable, Mapping
 
 TAG = "$python"
@@ -30,6 +31,8 @@ UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 SEQUENCES = (list, collections.abc.Sequence, collections.abc.Iterable, collections.abc.Collection)
 MAPPINGS = (dict, collections.abc.Mapping, collections.abc.MutableMapping)
 COLLECTIONS: dict[str, Any] = {"tuple": tuple, "set": set, "frozenset": frozenset}
+DICTIONARIES: dict[str, Any] = {"dict": dict, "OrderedDict": collections.OrderedDict, "Counter": collections.Counter}
+FACTORIES: dict[str, Any] = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # Of a defaultdict.
 
 
 def _parse_time(kind: Any) -> Callable[[str], Any]:
@@ -130,6 +133,9 @@ def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
     if dataclasses.is_dataclass(kind) or (tagged and _is_named_tuple(kind)):
         names = getattr(kind, "_fields", None) or [field.name for field in dataclasses.fields(kind)]
         return _class_name(kind, tagged), {name: to_json(getattr(value, name), tagged) for name in names}
+    if tagged and isinstance(value, datetime.datetime) and isinstance(value.tzinfo, zoneinfo.ZoneInfo):
+        if value.tzinfo.key:  # An offset alone would be wrong after adding days across a change of daylight saving.
+            return "zoned", [value.isoformat(), value.tzinfo.key, value.fold]
     for base, (write, _) in TEXTS.items():
         if isinstance(value, base):
             return base.__name__, write(value)
@@ -138,7 +144,7 @@ def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
         return "timedelta", value / MILLISECOND if rest else whole
     if isinstance(value, collections.abc.Mapping):
         if tagged:
-            return "dict", [[to_json(key, True), to_json(item, True)] for key, item in value.items()]
+            return _convert_dictionary(value)
         members = {_key(key): to_json(item) for key, item in value.items()}
         if len(members) < len(value):
             raise ValueError("two keys of a dictionary have the same JSON form")
@@ -151,6 +157,15 @@ def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
     if isinstance(value, (str, int, float)):
         return "", json.loads(json.dumps(value, allow_nan=False))
     raise TypeError(f"a value of type {kind.__qualname__} has no JSON form; use a dataclass or plain data")
+
+
+def _convert_dictionary(value: Mapping[Any, Any]) -> tuple[str, Any]:
+    pairs = [[to_json(key, True), to_json(item, True)] for key, item in value.items()]
+    if isinstance(value, collections.defaultdict) and value.default_factory is not None:
+        if value.default_factory not in FACTORIES.values():
+            raise TypeError("a replay cannot rebuild the factory of this defaultdict; return dict(...) of it")
+        return "defaultdict", [value.default_factory.__name__, pairs]
+    return type(value).__name__ if type(value) in DICTIONARIES.values() else "dict", pairs
 
 
 def _key(key: Any) -> str:
@@ -187,8 +202,13 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
     if TAG not in data:
         return {key: from_tagged(item, scope) for key, item in data.items()}
     name, content = data[TAG], data["value"]
-    if name == "dict":
-        return dict(from_tagged(content, scope))
+    if name in DICTIONARIES:
+        return DICTIONARIES[name](dict(from_tagged(content, scope)))
+    if name == "defaultdict":
+        return collections.defaultdict(FACTORIES[content[0]], from_tagged(content[1], scope))
+    if name == "zoned":
+        time, zone, fold = content
+        return datetime.datetime.fromisoformat(time).replace(tzinfo=zoneinfo.ZoneInfo(zone), fold=fold)
     if name in COLLECTIONS:
         return COLLECTIONS[name](from_tagged(content, scope))
     for base in (*TEXTS, datetime.timedelta):

@@ -24,6 +24,8 @@ from .transport import Seconds, encode
 Function = TypeVar("Function", bound=Callable[..., Any])
 Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
 
+UPGRADE_CHECK_SECONDS = 2.0
+
 
 class Mismatch(NamedTuple):
     """An unfinished instance that this code could not continue."""
@@ -199,8 +201,9 @@ class Worker:
     def run(self) -> None:
         """Declares the workflows and steps, and serves until `stop` or, on the main thread, SIGTERM or SIGINT.
 
-        It outlasts any unavailability of the cluster. It returns at once in a child process that multiprocessing has
-        spawned and that is only importing the main module.
+        It outlasts any unavailability of the cluster, and serves only processes until all servers are new enough for
+        the rest. It returns at once in a child process that multiprocessing has spawned and that is only importing the
+        main module.
 
         Raises:
             APIError: The token is invalid or may not work, or a declaration was refused.
@@ -224,18 +227,31 @@ class Worker:
                 raise Error("a pool program cannot run workflow functions; start it as a worker of its own")
             await PoolServer(self.definitions, self._concurrency).serve()
             return
-        await self._declare()
+        declared = await self._declare(warn=True)
         poller = Poller(self.definitions, self._concurrency, self._cache, self._connect())
         loop = asyncio.get_running_loop()
         self._stop = lambda: loop.call_soon_threadsafe(poller.stop)
+        declaring = asyncio.ensure_future(self._declare_after_upgrade(declared, poller))
         try:
             if not self._stopped:
                 with logs.collecting():
                     await poller.serve()
         finally:
             self._stop = None
+            if not declaring.cancel():
+                declaring.result()
 
-    async def _declare(self) -> None:
+    async def _declare_after_upgrade(self, declared: bool, poller: Poller) -> None:
+        try:
+            while not declared:
+                await asyncio.sleep(UPGRADE_CHECK_SECONDS)
+                declared = await self._declare(warn=False)
+        except Exception:
+            poller.stop()
+            raise
+
+    async def _declare(self, warn: bool) -> bool:
+        """Waits for a node. Returns False if the cluster is too old for declarations."""
         while not self._stopped:
             declaring = in_thread(self.register)
             while not declaring.done() and not self._stopped:
@@ -243,13 +259,18 @@ class Worker:
             try:
                 if not declaring.cancel():
                     declaring.result()
-                return
+                break
             except UnavailableError as error:
                 logs.log.warning("cannot declare the worker's functions, retrying: %s", error)
             except APIError as error:
                 if error.status == 403:  # The cluster warns about any function that nobody else has declared.
-                    return
-                raise
+                    break
+                if error.status not in (404, 501):
+                    raise
+                if warn:
+                    logs.log.warning("workflows and steps wait until all servers are upgraded: %s", error)
+                return False
+        return True
 
     def stop(self) -> None:
         """Stops accepting calls and lets the running ones finish. A second call abandons them. Safe from any thread."""

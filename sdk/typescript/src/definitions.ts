@@ -1,4 +1,5 @@
 // Steps and workflows that are declared in code, and the types that connect their callers to their functions.
+import { inspect } from "node:util";
 import type { Call } from "./calls.js";
 import type { Context } from "./code/context.js";
 
@@ -84,7 +85,19 @@ export function checkOptions(what: string, options: object, known: readonly stri
 export function wholeNumber(name: string, value: number | undefined): number | undefined {
   if (value === undefined) return undefined;
   if (typeof value === "number" && value >= 0 && value <= Number.MAX_SAFE_INTEGER) return Math.ceil(value);
-  throw new RangeError(`${name} must be a finite number that is not negative, but is ${String(value)}`);
+  throw new RangeError(`${name} must be a finite number that is not negative, but is ${inspect(value)}`);
+}
+
+/** Checks an option that the cluster takes only within a range. */
+export function integerIn(name: string, value: number | undefined, low: number, high: number): number | undefined {
+  if (value === undefined || (Number.isInteger(value) && value >= low && value <= high)) return value;
+  throw new RangeError(`${name} must be a whole number from ${low} to ${high}, but is ${inspect(value)}`);
+}
+
+/** Checks the type of an option, for callers without a type checker. */
+export function ofType<T>(name: string, value: T, type: "string" | "boolean"): T {
+  if (value === undefined || value === null || typeof value === type) return value;
+  throw new TypeError(`${name} must be a ${type}, but is ${inspect(value)}`);
 }
 
 function describeIssue({ message, path = [] }: Issue): string {

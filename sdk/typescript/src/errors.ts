@@ -110,11 +110,17 @@ function isError(thrown: unknown): thrown is Error {
   return thrown instanceof Error || types.isNativeError(thrown);
 }
 
+/** The AggregateError of a refused connection has no message of its own. */
+function messageOf(error: Error): unknown {
+  if (error.message !== "" || !(error instanceof AggregateError)) return error.message;
+  return error.errors.map((one) => (isError(one) ? one.message : inspect(one))).join("; ");
+}
+
 /** Describes an error with its stack, properties and causes, and any other value with its content. */
 export function describe(thrown: unknown): Description {
   try {
     const traceback = isError(thrown) ? sendableText(inspect(thrown, { depth: 6 }), TRACEBACK_CHARACTERS) : "";
-    const message = isError(thrown) ? thrown.message : thrown;
+    const message = isError(thrown) ? messageOf(thrown) : thrown;
     const text = typeof message === "string" ? message : inspect(message, { depth: 4, breakLength: Infinity });
     // A subclass that sets no name inherits "Error".
     const type = isError(thrown) && (thrown.name === "Error" ? thrown.constructor.name : thrown.name);

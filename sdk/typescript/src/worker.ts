@@ -14,6 +14,7 @@ import type { Definition } from "./records.js";
 import { backoff, readJson } from "./transport.js";
 import { encode } from "./values.js";
 
+const UPGRADE_CHECK_MS = 2000;
 const STEP_SETTINGS = {
   retries: "retries",
   backoffMs: "backoff_ms",
@@ -207,7 +208,8 @@ export class Worker {
   }
 
   /**
-   * Serves calls until `stop` is called, or until SIGTERM or SIGINT. It waits for as long as no node is available.
+   * Serves calls until `stop` is called, or until SIGTERM or SIGINT. It waits for as long as no node is available,
+   * and serves only processes until all servers are new enough for the rest.
    * @throws ApiError if the cluster refuses the token or a declaration.
    */
   async run(): Promise<void> {
@@ -233,17 +235,28 @@ export class Worker {
     this.#serving = true;
     try {
       if (isPool) return await servePool(handlers, this.#concurrency);
-      if (workflows.size + this.functions.settings.size === 0 || (await this.#prepare())) await this.#poll();
+      const { signal } = (this.#starting = new AbortController());
+      if (workflows.size > 0) await watch(workflows.keys());
+      const declared = workflows.size + this.functions.settings.size === 0 || (await this.#tryToDeclare(signal, true));
+      if (signal.aborted) return;
+      let refusal: unknown;
+      if (!declared) this.#declareAfterUpgrade(signal).catch((error) => ((refusal = error), this.#poller?.stop()));
+      await this.#poll();
+      if (refusal) throw refusal;
     } finally {
+      this.#starting?.abort();
       this.#serving = false;
       this.#poller = undefined;
     }
   }
 
-  /** Declares, however long that takes. Returns false if the worker was stopped meanwhile. */
-  async #prepare(): Promise<boolean> {
-    const { signal } = (this.#starting = new AbortController());
-    if (this.functions.workflows.size > 0) await watch(this.functions.workflows.keys());
+  async #declareAfterUpgrade(signal: AbortSignal): Promise<void> {
+    do await sleep(UPGRADE_CHECK_MS, undefined, { signal }).catch(() => {});
+    while (!(await this.#tryToDeclare(signal, false)));
+  }
+
+  /** Waits for a node, or until the worker is stopped. Returns false if the cluster is too old for declarations. */
+  async #tryToDeclare(signal: AbortSignal, warn: boolean): Promise<boolean> {
     while (!signal.aborted) {
       try {
         await this.#declare(signal);
@@ -251,12 +264,16 @@ export class Worker {
       } catch (error) {
         // With the role work, it serves what others have declared.
         if (signal.aborted || (error instanceof ApiError && error.status === 403)) break;
+        if (error instanceof ApiError && [404, 501].includes(error.status)) {
+          if (warn) console.error(`warning: workflows and steps wait until all servers are upgraded: ${error.message}`);
+          return false;
+        }
         if (!(error instanceof UnavailableError)) throw error;
         console.error(`declaring failed, retrying: ${error.message}`);
         await sleep(backoff(5));
       }
     }
-    return !signal.aborted;
+    return true;
   }
 
   async #poll(): Promise<void> {

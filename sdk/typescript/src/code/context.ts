@@ -1,13 +1,15 @@
 // The `ctx` of a workflow function. It checks arguments, encodes them, and passes the operations to the execution.
 import { scopes, type Scope } from "../ambient.js";
 import { logLine, type Call } from "../calls.js";
-import { checkOptions, nameOf, validate, wholeNumber } from "../definitions.js";
+import { checkOptions, integerIn, nameOf, ofType, validate, wholeNumber } from "../definitions.js";
 import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definitions.js";
 import { NonRetryableError } from "../errors.js";
 import { checkSize, encode, restoreExact, type Json } from "../values.js";
 import type { Execution, Run } from "./execution.js";
 
 const NAME_BYTES = 256;
+const RETRIES_MAX = 1_000_000;
+const PRIORITY_MAX = 1000;
 const RUN_TIMEOUT_MS = 3_600_000;
 const RUN_OPTIONS = ["retries", "backoffMs", "backoffMaxMs", "timeoutMs"];
 const CHILD_OPTIONS = ["key", "queue", "delayMs", "priority", "detached"];
@@ -138,7 +140,7 @@ export class Context<Args = object> {
     if (options) {
       checkOptions("ctx.run()", options, RUN_OPTIONS);
       members +=
-        member("retries", wholeNumber("retries", options.retries)) +
+        member("retries", integerIn("retries", wholeNumber("retries", options.retries), 0, RETRIES_MAX)) +
         member("backoff_ms", wholeNumber("backoffMs", options.backoffMs)) +
         member("backoff_max_ms", wholeNumber("backoffMaxMs", options.backoffMaxMs));
     }
@@ -171,11 +173,11 @@ export class Context<Args = object> {
     const name = nameOf(workflow);
     const members =
       `,"name":${encodeName(name)},"args":${encodeArguments(args)}` +
-      member("key", options.key) +
-      member("queue", options.queue) +
+      member("key", ofType("key", options.key, "string")) +
+      member("queue", ofType("queue", options.queue, "string")) +
       member("delay_ms", wholeNumber("delayMs", options.delayMs)) +
-      member("priority", options.priority) +
-      member("detached", options.detached);
+      member("priority", integerIn("priority", options.priority ?? undefined, -PRIORITY_MAX, PRIORITY_MAX)) +
+      member("detached", ofType("detached", options.detached, "boolean"));
     const operation = this.#issue("start", name, members);
     const child = member("child", operation[REF]);
     return Object.assign(operation, {

@@ -87,6 +87,7 @@ export class Execution {
   #firstRef = 0;
   #nextRef = 0;
   #seed = "";
+  #source = ""; // Names the last outcome.
   #draws = 0;
   #cancelled = false;
   #issued = 1; // Counts operations, to tell whether one followed an error.
@@ -153,6 +154,8 @@ export class Execution {
   #receive(outcome: Outcome): void {
     this.position = outcome.seq;
     this.timeMs = outcome.time_ms;
+    this.#source = "ref" in outcome ? String(outcome.ref) : outcome.type;
+    this.#draws = 0;
     errorClock.now = this.#issued;
     if (outcome.type === "start") {
       this.#firstRef = this.#nextRef = outcome.first_ref;
@@ -308,9 +311,9 @@ export class Execution {
     this.#end(`{"op":"restart","args":${args}}`, "restarts");
   }
 
-  /** 32 bytes that depend only on the instance's seed and on the number of earlier draws. */
+  /** 32 bytes. Counting from each outcome keeps later values the same when new code draws one more. */
   draw(): Buffer {
     this.#isAlive();
-    return createHash("sha256").update(`${this.#seed}/${this.#draws++}`).digest();
+    return createHash("sha256").update(`${this.#seed}/${this.#source}/${this.#draws++}`).digest();
   }
 }

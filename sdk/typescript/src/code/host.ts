@@ -143,7 +143,8 @@ export class Host {
     execution.logged = "";
     for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
     if (execution.over) this.#abandonAll(instance);
-    const begun = execution.over ? [] : this.#startRuns(execution);
+    // A run may have crashed the worker of an earlier attempt. Recording it first lets its retries limit that.
+    const begun = execution.over ? [] : this.#startRuns(execution, assignment.attempt === 1);
     for (const { early } of begun) call.started.push(early.attempt.ref);
     if (begun.some(({ early }) => early.ended === undefined)) await quickly(begun.map(({ early }) => early.result));
     for (const { command, early } of begun) this.#report(assignment, command, early);
@@ -154,13 +155,13 @@ export class Host {
   }
 
   /** Starts the new runs for which there is a slot. */
-  #startRuns(execution: Execution): { command: Command; early: Early }[] {
+  #startRuns(execution: Execution, mayBegin: boolean): { command: Command; early: Early }[] {
     const { instance } = execution;
     const begun = [];
     for (const command of execution.commands.slice(0, ANSWER_COMMANDS)) {
       if (!command.run || !execution.openRun(command.run.ref)) continue;
       // It has begun already if an earlier answer was not recorded.
-      const early = this.#early.get(instance)?.get(command.run.ref) ?? this.#begin(instance, command.run);
+      const early = this.#early.get(instance)?.get(command.run.ref) ?? (mayBegin && this.#begin(instance, command.run));
       if (!early) continue;
       clearTimeout(early.expiry);
       begun.push({ command, early });
