@@ -133,6 +133,14 @@ static void lane_offer(struct dispatch *dispatch, struct lane *lane)
 	dispatch_queue_enter(dispatch, lane->queue, QUEUE_RUNNABLE);
 }
 
+/* The first activations of a workflow function share one turn for each priority, so instances that have begun go on
+ * first. Otherwise a burst of starts would push every function out of the workers' caches before its second activation. */
+static uint64_t turn_owner(const struct work *work)
+{
+	bool begins = work->queue->process->duty == DUTY_ACTIVATION && (work->key.ref & INT32_MAX) == 1;
+	return begins ? UINT64_C(1) << 63 | (uint32_t)work->options.priority : work->key.instance;
+}
+
 void lane_add(struct dispatch *dispatch, struct work *work)
 {
 	struct waiting *queue = work->queue;
@@ -150,7 +158,7 @@ void lane_add(struct dispatch *dispatch, struct work *work)
 	if (queue->count++ == 0)
 		queue->turn = ++dispatch->turns;
 	work->lane = lane;
-	fair_queue_add(&lane->works, &work->entry, work->key.instance, work->options.priority);
+	fair_queue_add(&lane->works, &work->entry, turn_owner(work), work->options.priority);
 	if (!lane->throttled)
 		lane_offer(dispatch, lane);
 }

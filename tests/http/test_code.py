@@ -154,6 +154,16 @@ class OneNode(CodeTest):
         self.assertRegex(shown, r"\nerror +Oops: no\n")
         self.assertIn("\n\n  first\n    second\ufffd\n\n", shown)
 
+    def test_an_instance_that_has_begun_does_not_wait_for_a_burst_of_starts(self) -> None:
+        worker, path = self.begin()
+        worker.turn(op("signal", 1, "go"))
+        worker.leave()
+        for _ in range(10):
+            self.node.post(f"/v1/workflows/{self.name}/start", {})
+        self.node.post(f"{path}/signals/go", "1")
+        worker = self.worker(self.name)
+        self.assertIn(self.instance, [worker.next()["instance"] for _ in range(2)])
+
     def test_declaring(self) -> None:
         order = {"record": [{"name": "id", "type": "text"}, {"name": "n", "type": "number", "default": 1}]}
         first = {"name": "Charge", "parameters": [{"name": "in", "type": order}], "settings": {"rate": "9/s"}}
