@@ -49,6 +49,7 @@ struct syntax_value {
 	enum syntax_value_kind kind;
 	struct span span;
 	struct slice text; /* as it stands in the source */
+	bool optional;     /* a question mark follows it; only for a type in `parameters` */
 	union {
 		int64_t duration_ms; /* 0 … DURATION_MAX_MS */
 		struct syntax_expr *expr;

@@ -5,7 +5,7 @@
 #include "lang/literal.h"
 #include "lang/parser.h"
 
-enum flavour { FLAVOUR_CONST, FLAVOUR_SETTING };
+enum flavour { FLAVOUR_CONST, FLAVOUR_SETTING, FLAVOUR_PARAMETERS /* a setting whose values may be types */ };
 
 static struct syntax_value *parse_value(struct parser *p, enum flavour flavour);
 
@@ -83,7 +83,7 @@ static struct syntax_value *parse_list(struct parser *p, enum flavour flavour)
 /* In settings, a key may begin with a capital letter: env = {PATH: "/bin"}. */
 static bool parse_entry_key(struct parser *p, enum flavour flavour, struct syntax_name *ret_key)
 {
-	if (flavour != FLAVOUR_SETTING || parse_kind(p, 0) != TOKEN_UPPER)
+	if (flavour == FLAVOUR_CONST || parse_kind(p, 0) != TOKEN_UPPER)
 		return parse_key(p, "a key", ret_key);
 	*ret_key = (struct syntax_name){parse_token_text(p, p->at), parse_token_span(p, p->at)};
 	p->new_spelling = ret_key->span;
@@ -160,9 +160,9 @@ static struct syntax_value *parse_word_expr(struct parser *p)
 	return value;
 }
 
-static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
+static struct syntax_value *parse_plain_value(struct parser *p, enum flavour flavour)
 {
-	struct syntax_value *value = flavour == FLAVOUR_SETTING ? parse_size(p) : NULL;
+	struct syntax_value *value = flavour != FLAVOUR_CONST ? parse_size(p) : NULL;
 	if (value == NULL)
 		value = parse_literal(p);
 	enum token_kind kind = parse_kind(p, 0);
@@ -172,13 +172,13 @@ static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 		return parse_list(p, flavour);
 	if (kind == TOKEN_BRACE_OPEN)
 		return parse_object(p, flavour);
-	if (flavour == FLAVOUR_SETTING && starts_word_expr(p))
+	if (flavour != FLAVOUR_CONST && starts_word_expr(p))
 		return parse_word_expr(p);
-	if (flavour == FLAVOUR_SETTING && (kind == TOKEN_LOWER || kind == TOKEN_UPPER)) {
+	if (flavour != FLAVOUR_CONST && (kind == TOKEN_LOWER || kind == TOKEN_UPPER)) {
 		p->at++;
 		return value_make(p, kind == TOKEN_LOWER ? SYNTAX_VALUE_LOWER : SYNTAX_VALUE_UPPER, p->at - 1);
 	}
-	if (flavour == FLAVOUR_SETTING && kind == TOKEN_FAIL) { /* on_lost = fail */
+	if (flavour != FLAVOUR_CONST && kind == TOKEN_FAIL) { /* on_lost = fail */
 		p->at++;
 		return value_make(p, SYNTAX_VALUE_LOWER, p->at - 1);
 	}
@@ -186,6 +186,20 @@ static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
 	if (flavour == FLAVOUR_CONST && kind == TOKEN_LOWER)
 		diagnostics_hint(p->diagnostics, diagnostic, "a default must be a constant; write text in double quotes");
 	return NULL;
+}
+
+static struct syntax_value *parse_value(struct parser *p, enum flavour flavour)
+{
+	uint32_t first = p->at;
+	struct syntax_value *value = parse_plain_value(p, flavour);
+	if (value == NULL || flavour != FLAVOUR_PARAMETERS)
+		return value;
+	bool is_type = value->kind == SYNTAX_VALUE_UPPER || value->kind == SYNTAX_VALUE_LIST || value->kind == SYNTAX_VALUE_OBJECT;
+	if (is_type && parse_accept(p, TOKEN_QUESTION)) {
+		value->optional = true;
+		value->span = p->new_spelling = parse_span(p, first);
+	}
+	return value;
 }
 
 struct syntax_value *parse_const(struct parser *p)
@@ -204,7 +218,7 @@ static bool parse_setting(struct parser *p, struct syntax_setting *ret_setting)
 	if (!parse_key(p, "a setting's name", &ret_setting->key) ||
 	    !parse_expect_sign(p, TOKEN_EQUAL, "\"=\"", "a setting is written name = value"))
 		return false;
-	ret_setting->value = parse_value(p, FLAVOUR_SETTING);
+	ret_setting->value = parse_value(p, slice_is(ret_setting->key.text, "parameters") ? FLAVOUR_PARAMETERS : FLAVOUR_SETTING);
 	if (ret_setting->value == NULL)
 		return false;
 	ret_setting->span = parse_span(p, first);

@@ -67,7 +67,7 @@ static bool as_type(struct setting_context *context, const struct syntax_value *
 		[SYNTAX_VALUE_STRING] = "Text",       [SYNTAX_VALUE_NUMBER] = "Number", [SYNTAX_VALUE_TRUE] = "Bool",
 		[SYNTAX_VALUE_DURATION] = "Duration", [SYNTAX_VALUE_FALSE] = "Bool",
 	};
-	*type = (struct syntax_type){.kind = SYNTAX_TYPE_NAME, .span = value->span};
+	*type = (struct syntax_type){.kind = SYNTAX_TYPE_NAME, .optional = value->optional, .span = value->span};
 	switch (value->kind) {
 	case SYNTAX_VALUE_UPPER:
 		type->name = value->text;
@@ -113,7 +113,7 @@ static void apply_parameters(struct setting_context *context, const struct synta
 	const struct syntax_value *value = setting->value;
 	bool fine = true;
 	context->params_broken = true;
-	if (value->kind != SYNTAX_VALUE_OBJECT) {
+	if (value->kind != SYNTAX_VALUE_OBJECT || value->optional) {
 		setting_refuse(context, &setting->key, value, "{name: Type, …}");
 		return;
 	}
