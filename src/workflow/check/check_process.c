@@ -294,6 +294,22 @@ static void warn(const struct setting_context *context, const char *name, const 
 		                 "%s", why);
 }
 
+void process_check_heartbeat(const struct setting_context *context)
+{
+	const struct process_settings *settings = settings_of(context);
+	const struct syntax_setting *setting = settings_get(context, "heartbeat");
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	if (setting == NULL)
+		setting = settings_get(context, "exec"); /* a variant can inherit the heartbeat */
+	if (setting == NULL || settings->heartbeat == 0 || settings->exec_count == 0 ||
+	    context->checker->version < FEATURE_SETTING_WARNINGS)
+		return;
+	diagnostics_hint(diagnostics,
+	                 diagnostics_warning(diagnostics, setting->key.span,
+	                                     "an `exec` program cannot send heartbeats, so `heartbeat` ends it like a timeout"),
+	                 "use `timeout`, or run the program as a `pool` or a worker");
+}
+
 static void warn_of_idle(const struct setting_context *context)
 {
 	static const char *const names[] = {"files", "env", "stdout"};
@@ -304,6 +320,8 @@ static void warn_of_idle(const struct setting_context *context)
 		warn(context, "rate", "a job starts as soon as a node has the resources for it");
 		warn(context, "limit_by", "a job starts as soon as a node has the resources for it");
 	}
+	if (settings->job == NULL && settings->concurrency == 0 && settings->rate_count == 0)
+		warn(context, "limit_by", "it divides the limits `concurrency` and `rate`, and neither is set");
 	if (settings->exec_count > 0 || settings->job != NULL)
 		return;
 	warn(context, "fatal_exit_codes", "a pool child or worker prevents retries by responding with \"retry\": false");
@@ -353,6 +371,7 @@ static void give_warnings(const struct setting_context *context)
 	if (context->checker->diagnostics->error_count > 0)
 		return;
 	warn_of_idle(context);
+	process_check_heartbeat(context);
 	if (exec != NULL)
 		warn_of_missing(context, exec, settings->exec);
 	if (pool != NULL)

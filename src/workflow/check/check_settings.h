@@ -109,7 +109,9 @@ void job_check_image(const struct setting_context *context);     /* after job_ha
 
 /* check_secrets.c */
 void process_secrets(struct setting_context *context, const struct syntax_setting *setting);
-void process_check_secrets(const struct setting_context *context); /* after all settings */
+void process_check_secrets(const struct setting_context *context);
+/* Warns of a `heartbeat` that the program cannot send. */
+void process_check_heartbeat(const struct setting_context *context); /* after all settings */
 void job_secrets(struct setting_context *context, const struct syntax_setting *setting); /* after `env` and `on` */
 
 /* check_word.c */

@@ -135,6 +135,7 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 		settings_order_backoff(&context, changed.settings.backoff, &changed.settings.backoff_max);
 	settings_check_pool_env(&context);
 	process_check_secrets(&context);
+	process_check_heartbeat(&context);
 	overrides->process = process->name;
 	overrides->key = unit_keep(checker->unit,
 	                           slice_of(check_format(checker, "%.*s%.*s", SLICE_ARGS(process->signature),
