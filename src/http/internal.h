@@ -76,6 +76,7 @@ struct exchange {
 	msec wait_until;         /* the end of the `wait` parameter */
 	uint64_t id;             /* for the handler: the instance, job or cursor that it works on */
 	void *state;             /* for the handler */
+	const char *warning;     /* of a start, for its response; NULL: none */
 	exchange_step *cleanup;  /* optional; releases `state` */
 	exchange_step *next;     /* what to run when it is taken from the queue */
 	exchange_step *drained;

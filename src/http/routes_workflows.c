@@ -56,6 +56,8 @@ void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, st
 		json_write_raw(&exchange->json, "result", result);
 	if (error[0] != '\0')
 		json_write_string(&exchange->json, "error", error);
+	if (exchange->warning != NULL)
+		json_write_string(&exchange->json, "warning", exchange->warning);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
 }
@@ -68,8 +70,10 @@ void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *r
 
 void reply_state(struct exchange *exchange, const char *table)
 {
-	struct query query = query_begin("SELECT id, state FROM ");
-	buffer_append_string(&query.sql, table);
+	struct query query = query_begin("SELECT id, state");
+	if (exchange->warning != NULL)
+		query_add_text(exchange, &query, ", ? AS warning", exchange->warning);
+	buffer_format(&query.sql, " FROM %s", table);
 	query_add_number(exchange, &query, "WHERE id = ?", (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "record any more of the earlier start of", parameter_text(exchange, "name"));
 }
@@ -113,6 +117,8 @@ static void started(struct exchange *exchange, const Clusterd__Wire__Response *r
 		return;
 	}
 	exchange->id = response->started->instance;
+	if (response->started->warning[0] != '\0')
+		exchange->warning = arena_string(&exchange->arena, slice_of(response->started->warning));
 	if (exchange->wait_until > loop_now(exchange->http->loop))
 		await_instance(exchange, reply_finished, reply_running);
 	else if (response->started->existed)
@@ -144,7 +150,10 @@ static void start(struct exchange *exchange)
 	Clusterd__Wire__Start *body = native_bind(exchange);
 	msec split_at = msec_earlier(exchange->wait_until, loop_now(exchange->http->loop) + COMBINED_START_MS);
 	body->key = start_key(exchange);
-	body->wait = parameter_number(exchange, "wait") > 0;
+	/* The response to a start that waits has no room for a warning about these options. */
+	bool may_warn = body->key[0] != '\0' && (body->priority != 0 || parameter_find(exchange, "at") != NULL ||
+	                                         parameter_find(exchange, "delay") != NULL);
+	body->wait = parameter_number(exchange, "wait") > 0 && !may_warn;
 	start_attach(&exchange->native.message, body);
 	if (body->wait)
 		native_wait(&exchange->native, exchange->body, started, split_at, split_start);
@@ -360,7 +369,7 @@ static void control(struct exchange *exchange)
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
 	 .request = BODY(START), .body = "object",
-	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,error?:string}",
+	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,error?:string,warning?:string}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT, START_OPTIONS,
 		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"),

@@ -178,6 +178,10 @@ class Api(NodeTest):
             self.refused(404, "not_found", "GET", f"/v1/instances/999999{suffix}")
         self.refused(404, "not_found", "POST", "/v1/workflows/Nope/start")
         self.refused(409, "idempotency_conflict", "POST", "/v1/workflows/Hello/start?key=a+b", {"name": "Grace"})
+        for option in ("priority=5", "priority=5&wait=10s", "delay=1h"):
+            repeated = self.node.post(f"/v1/workflows/Hello/start?key=a+b&{option}", {"name": "Ada"})
+            self.assertEqual((repeated["id"], repeated["state"]), (started["id"], "completed"))
+            self.assertIn(f"a different {option.split('=')[0]}", repeated["warning"])
         self.refused(400, "type_mismatch", "POST", "/v1/workflows/Hello/start", {"name": 1})
 
     def test_values_are_embedded_byte_for_byte(self) -> None:

@@ -9,6 +9,7 @@
 #include "catalog/tables/control.h"
 #include "coordinator/state/call_limits.h"
 #include "coordinator/limit_value.h"
+#include "coordinator/state/start_warning.h"
 #include "workflow/operation.h"
 
 #include <inttypes.h>
@@ -118,6 +119,25 @@ static void warn_of_other_queue(struct machine *machine, const struct command *c
 	answer->text = text_create(buffer_slice(&machine->scratch));
 }
 
+/* An option that the repeated start leaves out asks for nothing. */
+static const char *other_option(const struct command *command, const struct catalog_instance *row)
+{
+	if (command->start.priority != 0 && command->start.priority != row->priority)
+		return "priority";
+	if (command->start.delay != 0)
+		return row->due_ms != row->started_ms + command->start.delay ? "delay" : NULL;
+	return command->start.at != 0 && command->start.at != row->due_ms ? "start time" : NULL;
+}
+
+static void warn_of_other_option(struct machine *machine, struct slice key, const char *option, struct answer *answer)
+{
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              START_OPTION_IGNORED "the key \"%.*s\" already started workflow %" PRIu64 " with a different %s",
+	              SLICE_ARGS(key), answer->number, option);
+	answer->text = text_create(buffer_slice(&machine->scratch));
+}
+
 int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
 {
 	struct catalog_instance row;
@@ -128,6 +148,8 @@ int start_compare_arguments(struct machine *machine, const struct command *comma
 		warn_of_other_arguments(machine, command->start.key, "workflow", answer);
 	else if (code == 0 && command->start.queue.size != 0 && !slice_equal(row.queue, command->start.queue))
 		warn_of_other_queue(machine, command, answer);
+	else if (code == 0 && machine->version >= FEATURE_QUEUES && other_option(command, &row) != NULL)
+		warn_of_other_option(machine, command->start.key, other_option(command, &row), answer);
 	return code;
 }
 

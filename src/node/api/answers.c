@@ -1,5 +1,6 @@
 #include "node/api/access.h"
 
+#include "coordinator/state/start_warning.h"
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
 #include "wire/message.h"
@@ -174,7 +175,7 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		respond_opened(node, waiter->connection, waiter->stream, answer->number);
 		return;
 	}
-	started.other_arguments = answer->existed && answer->text != NULL; /* the text of a start is a warning */
+	started.other_arguments = answer->existed && answer->text != NULL && start_warning_is_conflict(answer->text->data);
 	if (answer->number != 0 && waiter->more == ANSWER_AWAITED) {
 		request_await(&request, answer->number, started.other_arguments ? AWAITED_OTHER_ARGUMENTS : AWAITED_ANSWER);
 		return;

@@ -152,6 +152,17 @@ done
 refused "a word for a Number key" "must be a Number" workflow start ByNumber --key n --signal paid --signal-key '"x"'
 refused "a needless key" "omit the key" workflow signal k go --key 1
 
+first=$(start Now --key options --priority 3 --delay 1h --queue a)
+same "a repeat with the same options is silent" "$(start Now --key options --priority 3 --delay 1h --queue a 2>&1)" "$first"
+has "another priority warns" "$(start Now --key options --priority 4 2>&1)" "a different priority"
+has "another delay warns" "$(start Now --key options --delay 2h 2>&1)" "a different delay"
+has "another time warns" "$(start Now --key options --at 2020-01-01 2>&1)" "a different start time"
+has "another queue warns" "$(start Now --key options --queue b 2>&1)" "not in the queue"
+ctl workflow cancel "$first"
+start Now --key past --at 2020-01-01 --wait >/dev/null
+same "a repeat with the same time is silent" "$(start Now --key past --at 2020-01-01 --wait 2>&1)" 1
+has "a start that waits warns too" "$(start Now --key past --priority 1 --wait 2>&1)" "a different priority"
+
 greeted=$(start Greet ann --key event)
 for parameter in 'lang: Text = "en"' 'lang: Text'; do
 	echo "workflow Greet(user: Text, $parameter) -> Text { user + lang }" >greet.flow
