@@ -88,6 +88,18 @@ until_true "times pass while a replaced run is undone" skips "$stage" overlap
 touch "$work/go"
 until_true "the next run starts" holds "(SELECT count(*) FROM job WHERE parent = $stage) > 1"
 of a job stop stage
+
+held=$(run held "process Book() -> () { exec = [\"true\"] }
+process Refund() -> () { exec = [\"touch\", \"$work/refunded\"] }
+workflow Trip() -> () { booked = Book() undo Refund()  sleep(1h) after booked }
+job held { type = periodic schedule = \"0 2 29 2 *\" workflow = Trip }")
+of a job dispatch held >/dev/null
+trip=$(value_of a "SELECT instance FROM job WHERE parent = $held")
+until_true "the run has something to undo" holds "EXISTS (SELECT 1 FROM pi_call WHERE instance = $trip AND state = 'done')"
+of a workflow pause "$trip" || fail "a run cannot be paused"
+of a job stop "$held"
+until_true "stopping a paused run cancels it" is a cancelled "SELECT state FROM pi_instance WHERE id = $trip"
+[ -e "$work/refunded" ] || fail "the undo of a paused run did not run"
 until_true "all jobs stop" is a 0 "SELECT count(*) AS n FROM job WHERE finished_ms IS NULL"
 same "no two runs of a job overlapped" "$(value_of a "$overlaps")" 0
 holds "NOT EXISTS (SELECT job FROM schedule UNION SELECT job FROM schedule_queue UNION SELECT job FROM schedule_skip)" ||
