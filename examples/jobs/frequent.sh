@@ -5,8 +5,7 @@ printf '%s' "$1" | tr '{' '\n' | awk -v least="$2" '
 		if (!match($0, "\"" name "\":[0-9]+")) return 0
 		return substr($0, RSTART + length(name) + 3, RLENGTH - length(name) - 3) + 0
 	}
-	/"file":/ { files++ }
-	{ words += number("words") }
+	/"file":/ { files++; words += number("words") }
 	/"word":/ {
 		match($0, "\"word\":\"[^\"]*\"")
 		count[substr($0, RSTART + 8, RLENGTH - 9)] += number("count")

@@ -8,8 +8,8 @@
 
 #define WORD_VALUE_SIZE_MAX (8u << 20) /* the largest value_max: a node does not know the setting */
 
-/* A Text as its characters, a File as its path, all else as JSON in its normal form. */
-static const char *word_of(const struct type *type, struct slice value, struct arena *arena)
+/* A Text as its characters, a File as its path, all else as JSON. */
+static const char *word_of(const struct type *type, struct slice value, enum word_form form, struct arena *arena)
 {
 	struct buffer paths = BUFFER_EMPTY;
 	struct buffer characters = BUFFER_EMPTY;
@@ -18,18 +18,20 @@ static const char *word_of(const struct type *type, struct slice value, struct a
 		value = buffer_slice(&paths);
 	if ((type->kind == TYPE_TEXT || type_is_stored(type)) && json_kind(value) == JSON_STRING)
 		json_unquote(&characters, value);
+	else if (form == WORDS_AS_WRITTEN)
+		buffer_append_slice(&characters, value);
 	else
-		normal_text_append(value, &characters);
+		normal_text_append(type, value, &characters);
 	const char *word = arena_string(arena, buffer_slice(&characters));
 	buffer_finish(&paths);
 	buffer_finish(&characters);
 	return word;
 }
 
-static int evaluate(const struct command_word *word, struct slice args, struct arena *arena, struct slice *ret_value,
-                    struct error *error)
+static int evaluate(const struct command_word *word, struct slice args, enum word_form form, struct arena *arena,
+                    struct slice *ret_value, struct error *error)
 {
-	const struct instance_limits limits = {.value_size = WORD_VALUE_SIZE_MAX};
+	const struct instance_limits limits = {.value_size = WORD_VALUE_SIZE_MAX, .text_keeps_layout = form == WORDS_AS_WRITTEN};
 	struct buffer reason = BUFFER_EMPTY;
 	struct instance *instance;
 	struct instance_step step;
@@ -52,13 +54,13 @@ static int evaluate(const struct command_word *word, struct slice args, struct a
 
 /* `args` is arranged. */
 static int one_word(const struct definition *definition, const struct command_word *word, struct slice args,
-                    struct arena *arena, const char **ret_word, struct error *error)
+                    enum word_form form, struct arena *arena, const char **ret_word, struct error *error)
 {
 	struct slice value;
 	if (word->param == COMMAND_WORD_EXPRESSION) {
-		int result = evaluate(word, args, arena, &value, error);
+		int result = evaluate(word, args, form, arena, &value, error);
 		if (result == 0)
-			*ret_word = word_of(word->expression->result, value, arena);
+			*ret_word = word_of(word->expression->result, value, form, arena);
 		return result;
 	}
 	if (word->param < 0) {
@@ -68,14 +70,15 @@ static int one_word(const struct definition *definition, const struct command_wo
 	const struct param *param = &definition->params[word->param];
 	if (!json_member(args, param->name, &value))
 		return error_set(error, ERR_INVALID, "the parameter %.*s has no value", SLICE_ARGS(param->name));
-	*ret_word = word_of(param->type, value, arena);
+	*ret_word = word_of(param->type, value, form, arena);
 	return 0;
 }
 
 int command_word(const struct definition *definition, const struct command_word *word, struct slice args,
-                 struct arena *arena, const char **ret_word, struct error *error)
+                 enum word_form form, struct arena *arena, const char **ret_word, struct error *error)
 {
-	return one_word(definition, word, file_inputs_arrange(definition->argument_files, args, arena), arena, ret_word, error);
+	args = file_inputs_arrange(definition->argument_files, args, arena);
+	return one_word(definition, word, args, form, arena, ret_word, error);
 }
 
 static void add_word(struct buffer *words, const char *word)
@@ -84,7 +87,8 @@ static void add_word(struct buffer *words, const char *word)
 }
 
 /* Null gives no word, as the value or as an item. */
-static void spread(const struct type *type, struct slice value, struct arena *arena, struct buffer *words)
+static void spread(const struct type *type, struct slice value, enum word_form form, struct arena *arena,
+                   struct buffer *words)
 {
 	struct json_iterator items;
 	struct slice key;
@@ -93,16 +97,16 @@ static void spread(const struct type *type, struct slice value, struct arena *ar
 		return;
 	type = type_required(type);
 	if (type->kind != TYPE_LIST) {
-		add_word(words, word_of(type, value, arena));
+		add_word(words, word_of(type, value, form, arena));
 		return;
 	}
 	for (json_iterate(&items, value); json_next(&items, &key, &item);)
 		if (json_kind(item) != JSON_NULL)
-			add_word(words, word_of(type->parts[0], item, arena));
+			add_word(words, word_of(type->parts[0], item, form, arena));
 }
 
 int command_words(const struct definition *definition, const struct command_word *exec, uint32_t count, struct slice args,
-                       struct arena *arena, const char *const **ret_words, struct error *error)
+                  enum word_form form, struct arena *arena, const char *const **ret_words, struct error *error)
 {
 	struct buffer words = BUFFER_EMPTY;
 	int result = 0;
@@ -111,10 +115,10 @@ int command_words(const struct definition *definition, const struct command_word
 		const char *word = NULL;
 		struct slice list;
 		bool spreads = command_word_spreads(&exec[i]);
-		if (!spreads && (result = one_word(definition, &exec[i], args, arena, &word, error)) == 0)
+		if (!spreads && (result = one_word(definition, &exec[i], args, form, arena, &word, error)) == 0)
 			add_word(&words, word);
-		else if (spreads && (result = evaluate(&exec[i], args, arena, &list, error)) == 0)
-			spread(exec[i].expression->result, list, arena, &words);
+		else if (spreads && (result = evaluate(&exec[i], args, form, arena, &list, error)) == 0)
+			spread(exec[i].expression->result, list, form, arena, &words);
 	}
 	if (result == 0 && count > 0 && words.size == 0)
 		result = error_set(error, ERR_INVALID, "the command has no words, because its lists are empty");
@@ -130,12 +134,13 @@ int command_words(const struct definition *definition, const struct command_word
 }
 
 int command_variables(const struct definition *definition, const struct process_variable *env, uint32_t count,
-                      struct slice args, struct arena *arena, const struct process_variable **ret_env, struct error *error)
+                      struct slice args, enum word_form form, struct arena *arena,
+                      const struct process_variable **ret_env, struct error *error)
 {
 	struct process_variable *variables = arena_alloc(arena, (count + 1) * sizeof *variables);
 	for (uint32_t i = 0; i < count; i++) {
 		const char *value = NULL;
-		int result = env[i].word != NULL ? command_word(definition, env[i].word, args, arena, &value, error) : 0;
+		int result = env[i].word != NULL ? command_word(definition, env[i].word, args, form, arena, &value, error) : 0;
 		if (result != 0)
 			return result;
 		variables[i].name = env[i].name;

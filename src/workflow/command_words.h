@@ -11,14 +11,15 @@
 /* Evaluates one word for the arguments `args`, a JSON object with all parameters in their order. The result is in the
  * arena. ERR_INVALID: a parameter has no value, or an expression fails. */
 int command_word(const struct definition *definition, const struct command_word *word, struct slice args,
-                 struct arena *arena, const char **ret_word, struct error *error);
+                 enum word_form form, struct arena *arena, const char **ret_word, struct error *error);
 /* The same for the values of an `env`. */
 int command_variables(const struct definition *definition, const struct process_variable *env, uint32_t count,
-                      struct slice args, struct arena *arena, const struct process_variable **ret_env, struct error *error);
+                      struct slice args, enum word_form form, struct arena *arena,
+                      const struct process_variable **ret_env, struct error *error);
 /* Words of an `exec` of the definition with the values of parameters from `args`, a JSON object; NULL at the end; in the arena.
  * A word that spreads gives any number of them, so there may be more or fewer than `count`, but there is at least one.
  * ERR_INVALID: as for command_word. */
 int command_words(const struct definition *definition, const struct command_word *exec, uint32_t count, struct slice args,
-                  struct arena *arena, const char *const **ret_words, struct error *error);
+                  enum word_form form, struct arena *arena, const char *const **ret_words, struct error *error);
 
 #endif

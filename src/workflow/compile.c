@@ -266,6 +266,18 @@ static void lower_scopes(struct compiler *compiler, struct block_draft *block, c
 	draft_bind(block, core->scopes.outcome, value);
 }
 
+/* Replacing Files by their paths keeps the records around them. */
+static void note_operand_types(struct block_draft *block, const struct core *format)
+{
+	const struct type **types = arena_alloc(block->draft->arena, (format->operation.count + 1) * sizeof *types);
+	for (uint32_t i = 0; i < format->operation.count; i++) {
+		const struct core *operand = format->operation.operands[i];
+		bool paths = operand->kind == CORE_OPERATION && operand->operation.kind == OPERATION_PATHS;
+		types[i] = paths ? operand->operation.operands[0]->type : operand->type;
+	}
+	draft_operand_types(block, types, format->operation.count);
+}
+
 static void lower_operation(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)
 {
 	struct slice source = span_text(core->span);
@@ -281,6 +293,8 @@ static void lower_operation(struct compiler *compiler, struct block_draft *block
 	lower_items(compiler, block, TERM_OPERATION,
 	            term_operation_index(core->operation.kind, draft_name(block->draft, shown)), core->operation.operands,
 	            core->operation.count, out);
+	if (core->operation.kind == OPERATION_FORMAT)
+		note_operand_types(block, core);
 }
 
 static void lower_call(struct compiler *compiler, struct block_draft *block, const struct core *core, uint32_t out)

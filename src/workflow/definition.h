@@ -30,6 +30,9 @@ static inline bool command_word_spreads(const struct command_word *word)
 	return word->param == COMMAND_WORD_EXPRESSION && word->literal.data[0] == '.';
 }
 
+/* How words show values other than texts. Instances and jobs from before FEATURE_NORMAL_TEXT keep WORDS_AS_WRITTEN. */
+enum word_form { WORDS_NORMAL, WORDS_AS_WRITTEN };
+
 struct process_file {
 	struct slice path; /* relative, plain, no ".."; its content is the attachment of that path */
 	struct slice hash; /* of the content, 32 lower-case hex digits (XXH128); from the attachments */

@@ -86,6 +86,7 @@ struct term {
 	uint32_t index;
 	uint32_t first; /* operands[first … first + count) */
 	uint32_t count;
+	uint32_t types; /* OPERATION_FORMAT: types[types … types + count) are those of the operands */
 };
 
 /* terms[first … first + count) */
@@ -148,7 +149,7 @@ struct program {
 	bool is_timer;              /* an arm of a race that is only a sleep */
 	bool is_cleanup;            /* what follows `finally`, unless that is a constant, which need not run */
 	bool reads_only_params;     /* a body that captures nothing but parameters of its workflow */
-	const struct type **types;  /* that OPERATION_CONVERT checks */
+	const struct type **types;  /* that OPERATION_CONVERT checks, and that OPERATION_FORMAT follows */
 	struct slice *channel_names; /* what the source calls channel i; empty where it has no name; may be NULL */
 };
 

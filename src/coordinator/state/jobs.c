@@ -42,6 +42,23 @@ static struct slice or_none(struct slice text)
 	return text.size != 0 ? text : (struct slice){0};
 }
 
+enum word_form machine_job_word_form(const struct machine *machine, const struct job *job)
+{
+	struct catalog_instance row;
+	struct instance_limits limits;
+	bool renewed;
+	if (machine->version < FEATURE_NORMAL_TEXT || job->id <= machine->last_old_job)
+		return WORDS_AS_WRITTEN;
+	if (job->call.of.ref == 0)
+		return WORDS_NORMAL;
+	const struct running *owner = machine_find(machine, job->call.of.instance);
+	if (owner != NULL)
+		return running_word_form(owner);
+	bool old = catalog_instance_read(machine->catalog, job->call.of.instance, &row) == 0 &&
+	           limits_parse(row.limits, &limits, &renewed) && limits.text_keeps_layout;
+	return old ? WORDS_AS_WRITTEN : WORDS_NORMAL;
+}
+
 int job_create(struct machine *machine, const struct definition *definition, const struct job_origin *origin,
                struct job **ret_job)
 {

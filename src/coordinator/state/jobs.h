@@ -166,6 +166,9 @@ struct job {
 	UT_hash_handle by_call; /* those of calls that have not been told to end */
 };
 
+/* The form that was in use when the job began, or the instance whose step it runs. */
+enum word_form machine_job_word_form(const struct machine *machine, const struct job *job);
+
 #define NODE_OF_BACKUP "?" /* the name of a node that only the allocations in a restored backup refer to */
 
 /* A node as it is written down, and what is taken of it. */

@@ -127,6 +127,11 @@ struct running {
 	UT_hash_handle hh;
 };
 
+static inline enum word_form running_word_form(const struct running *running)
+{
+	return running->limits.text_keeps_layout ? WORDS_AS_WRITTEN : WORDS_NORMAL;
+}
+
 static inline bool running_waits(const struct running *running)
 {
 	return running->phase == PHASE_DELAYED || running->phase == PHASE_QUEUED;

@@ -15,6 +15,7 @@
 struct exec_call {
 	struct call call;
 	enum stdout_form stdout_form; /* STDOUT_NONE: stdout is not the result */
+	enum word_form words;
 	struct piped *child; /* NULL: waits */
 	bool placed;         /* its stored files are in its directory */
 	struct buffer printed;
@@ -179,7 +180,8 @@ static int execute(struct exec_call *call, struct error *error)
 	int result = attachments_place(executor->attachments, settings->files, settings->file_count, call->call.directory,
 	                               error);
 	if (result == 0)
-		result = command_words(call->call.process, settings->exec, settings->exec_count, args, &arena, &options.argv, error);
+		result = command_words(call->call.process, settings->exec, settings->exec_count, args, call->words, &arena,
+		                       &options.argv, error);
 	bool has_files = settings->file_count != 0 || settings->result_path.size != 0 ||
 	                 call->call.process->argument_files.size != 0 || call->call.process->result_files.size != 0;
 	if (result == 0)
@@ -187,7 +189,8 @@ static int execute(struct exec_call *call, struct error *error)
 		                             &arena, error);
 	const struct process_variable *env = NULL;
 	if (result == 0)
-		result = command_variables(call->call.process, settings->env, settings->env_count, args, &arena, &env, error);
+		result = command_variables(call->call.process, settings->env, settings->env_count, args, call->words, &arena,
+		                           &env, error);
 	if (result == 0) {
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, env, settings->env_count,
@@ -270,11 +273,12 @@ void exec_placed(struct call *call)
 }
 
 void exec_submit(struct executor *executor, struct executor_key key, const struct definition *process,
-                 struct text *args, struct secret_values *take_secrets)
+                 struct text *args, enum word_form words, struct secret_values *take_secrets)
 {
 	struct exec_call *call = mem_zero(sizeof *call);
 	call->call.secrets = take_secrets;
 	call->call.process = process;
+	call->words = words;
 	call->stdout_form = process->settings.result_path.size == 0 ? process_output_form(process) : STDOUT_NONE;
 	call_init(&call->call, executor, CALL_EXEC, key, args);
 	TAILQ_INSERT_TAIL(&executor->exec_waiting, &call->call, waiting);

@@ -33,6 +33,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	message.version = order->version;
 	message.timeout_ms = order->timeout_ms;
 	message.heartbeat_ms = order->heartbeat_ms;
+	message.normal_words = order->words == WORDS_NORMAL;
 	message.secrets = (ProtobufCBinaryData){order->secrets.size, (uint8_t *)(uintptr_t)order->secrets.data};
 	buffer_clear(&node->scratch);
 	buffer_append_slice(&node->scratch, order->process);
@@ -249,6 +250,7 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.timeout_ms = message->timeout_ms,
 		.heartbeat_ms = message->heartbeat_ms,
 		.args = args,
+		.words = message->normal_words ? WORDS_NORMAL : WORDS_AS_WRITTEN,
 		.secrets = {(const char *)message->secrets.data, message->secrets.len},
 	});
 	text_release(args);

@@ -18,6 +18,7 @@ struct call_order {
 	uint64_t heartbeat_ms;
 	const struct definition *definition; /* NULL: to be found by name and version */
 	struct text *args;
+	enum word_form words;
 	struct slice secrets;    /* a bundle of wire/crypto/user_secret.h; empty: none */
 };
 

@@ -300,6 +300,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.heartbeat_ms = (uint64_t)process->settings.heartbeat,
 		.definition = process,
 		.args = code_call_input(call),
+		.words = running_word_form(call->owner),
 	};
 	struct buffer secrets = BUFFER_EMPTY;
 	if (process->settings.secrets.count > 0) {

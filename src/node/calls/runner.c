@@ -309,7 +309,7 @@ static void begin_here(struct node *node, const struct call_order *order, const 
 		return;
 	}
 	run_create(&node->calls->runner, order->call, NULL);
-	node->host->calls.start(node->context, order->call, definition, order->args, order->secrets);
+	node->host->calls.start(node->context, order->call, definition, order->args, order->words, order->secrets);
 	if (node->host->calls.limit != NULL)
 		node->host->calls.limit(node->context, order->call, (msec)order->timeout_ms, (msec)order->heartbeat_ms);
 }
@@ -325,6 +325,7 @@ static void wait_for_definition(struct node *node, const struct call_order *orde
 	run->timeout_ms = order->timeout_ms;
 	run->heartbeat_ms = order->heartbeat_ms;
 	run->args = text_hold(order->args);
+	run->words = order->words;
 	run->secrets = order->secrets.size != 0 ? text_create(order->secrets) : NULL;
 	run->until = node->host->clock.now(node->context) + (node->agent ? SUPPLY_WAIT_MS : DEFINITION_WAIT_MS);
 	TAILQ_INSERT_TAIL(&runner->waiting, run, link);
@@ -456,6 +457,7 @@ static void look_at_waiting(struct node *node, msec now)
 		                           .secrets = secrets != NULL ? text_slice(secrets) : SLICE(""),
 		                           .timeout_ms = run->timeout_ms,
 		                           .heartbeat_ms = run->heartbeat_ms,
+		                           .words = run->words,
 		                           .args = text_hold(run->args)};
 		const struct definition *definition = definition_of(node, slice_of(run->process), run->version);
 		bool late = run->until <= now;

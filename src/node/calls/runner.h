@@ -49,6 +49,7 @@ struct run {
 	char *process;
 	uint32_t version;
 	struct text *args;
+	enum word_form words;
 	struct text *secrets; /* NULL: none */
 	uint64_t timeout_ms;
 	uint64_t heartbeat_ms;

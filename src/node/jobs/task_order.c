@@ -27,7 +27,8 @@ static void pack_words(const struct command_word *words, uint32_t count, size_t 
 
 /* Evaluates `exec` and `env` for the arguments of the job. If an expression in them fails, so must the task: it then runs a
  * command that only reports the error. */
-static void pack_command(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+static void pack_command(const struct allocation *allocation, enum word_form form, Clusterd__Wire__TaskOrder *order,
+                         struct arena *arena)
 {
 	const struct definition *definition = allocation->definition;
 	const struct job_settings *settings = definition->job;
@@ -36,8 +37,8 @@ static void pack_command(const struct allocation *allocation, Clusterd__Wire__Ta
 	const char *const report[] = {"sh", "-c", "printf '%s\\n' \"$0\" >&2; exit 1", error->text, NULL};
 	const char *const *words = report;
 	const struct process_variable *env = settings->env;
-	if (command_variables(definition, settings->env, settings->env_count, args, arena, &env, error) == 0)
-		command_words(definition, settings->exec, settings->exec_count, args, arena, &words, error);
+	if (command_variables(definition, settings->env, settings->env_count, args, form, arena, &env, error) == 0)
+		command_words(definition, settings->exec, settings->exec_count, args, form, arena, &words, error);
 	size_t word_count = 0;
 	while (words[word_count] != NULL)
 		word_count++;
@@ -184,7 +185,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->count = allocation->job->count;
 	order->attempt = allocation->attempt;
 	order->begun = allocation->phase == ALLOCATION_RUNS;
-	pack_command(allocation, order, arena);
+	pack_command(allocation, machine_job_word_form(machine, allocation->job), order, arena);
 	pack_lists(allocation, order, arena);
 	pack_check(&settings->check, order, arena);
 	pack_volumes(allocation, machine, order, arena);

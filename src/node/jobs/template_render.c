@@ -96,7 +96,8 @@ static int read_variable(struct rendering *rendering, struct slice name, struct 
 		const struct process_variable *variable;
 		if (!slice_equal(settings->env[i].name, name))
 			continue;
-		int code = command_variables(definition, &settings->env[i], 1, rendering->args, rendering->arena,
+		enum word_form form = machine_job_word_form(rendering->node->machine, allocation->job);
+		int code = command_variables(definition, &settings->env[i], 1, rendering->args, form, rendering->arena,
 		                             &variable, &rendering->error);
 		if (code == 0)
 			buffer_append_slice(value, variable->value);

@@ -277,6 +277,12 @@ static struct core *check_hole(struct checker *checker, const struct syntax_expr
 {
 	struct core *core = check_expression(checker, expr, EXPECTED_NONE);
 	struct buffer shape = BUFFER_EMPTY;
+	if (core != NULL && checker->in_word && core->type->kind == TYPE_OPTIONAL) {
+		diagnostics_hint(checker->diagnostics,
+		                 diagnostics_error(checker->diagnostics, expr->span, "this part of a word may be null"),
+		                 "give it a default with `??`, or use `text(…)` if the word is to contain \"null\"");
+		return NULL;
+	}
 	if (core != NULL && checker->in_word)
 		file_shape_of(core->type, &shape);
 	if (shape.size > 0) {

@@ -116,6 +116,15 @@ uint32_t draft_type(struct draft *draft, const struct type *type)
 	return (uint32_t)draft->type_count++;
 }
 
+void draft_operand_types(struct block_draft *block, const struct type *const *types, uint32_t count)
+{
+	if (block->terms.count == 0) /* the program is too large, and is discarded */
+		return;
+	block->terms.list[block->terms.count - 1].term.types = (uint32_t)block->draft->type_count;
+	for (uint32_t i = 0; i < count; i++)
+		draft_type(block->draft, types[i]);
+}
+
 uint32_t draft_body(struct draft *draft, struct program *body)
 {
 	mem_grow(draft->bodies, draft->body_capacity, draft->body_count + 1);
@@ -146,7 +155,7 @@ static void set_term(struct draft *draft, struct draft_term *to, enum term_kind 
                      size_t first)
 {
 	to->hollow = false;
-	to->term = (struct term){kind, subject, index, (uint32_t)first, (uint32_t)(draft->operand_count - first)};
+	to->term = (struct term){kind, subject, index, (uint32_t)first, (uint32_t)(draft->operand_count - first), 0};
 }
 
 void draft_term(struct block_draft *block, enum term_kind kind, uint32_t subject, uint32_t index, size_t first)

@@ -88,6 +88,8 @@ uint32_t draft_name(struct draft *draft, struct slice name);
 uint32_t draft_callee(struct draft *draft, const struct definition *definition, const struct call_options *options);
 uint32_t draft_constant(struct draft *draft, struct text *text);
 uint32_t draft_type(struct draft *draft, const struct type *type);
+/* Records the types of the operands of the term that was last added to the block. */
+void draft_operand_types(struct block_draft *block, const struct type *const *types, uint32_t count);
 uint32_t draft_body(struct draft *draft, struct program *body);
 
 /* Adds a term to a block. Its operands were added with draft_operand just before; the first of them is `first`. */

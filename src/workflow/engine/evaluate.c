@@ -35,7 +35,8 @@ static int convert(struct instance *instance, const struct task *task, const str
 }
 
 /* Stops when the operands so far are too large for a result. */
-static void normalize(const struct instance *instance, struct slice *operands, uint32_t count, struct arena *arena)
+static void normalize(const struct instance *instance, const struct task *task, struct slice *operands, uint32_t count,
+                      struct arena *arena)
 {
 	struct buffer normal = BUFFER_EMPTY;
 	size_t size = 0;
@@ -43,7 +44,7 @@ static void normalize(const struct instance *instance, struct slice *operands, u
 		if (json_kind(operands[i]) == JSON_STRING)
 			continue;
 		buffer_clear(&normal);
-		normal_text_append(operands[i], &normal);
+		normal_text_append(task->frame->program->types[task->term->types + i], operands[i], &normal);
 		operands[i] = (struct slice){arena_string(arena, buffer_slice(&normal)), normal.size};
 		size += normal.size;
 	}
@@ -71,7 +72,7 @@ static int compute(struct instance *instance, const struct task *task, const str
 			size += operands[i].size;
 		}
 		if (operation == OPERATION_FORMAT && !instance->limits.text_keeps_layout)
-			normalize(instance, operands, count, &arena);
+			normalize(instance, task, operands, count, &arena);
 		code = operation_apply(operation, operands, count, instance->limits.value_size, &result, error);
 		reduce_weigh(instance, OPERATION_WEIGHT * (size + result.size));
 		mem_free(operands);

@@ -1,4 +1,5 @@
 /* Log entries of an older state machine version must write exactly the rows that the older release wrote. */
+#include "coordinator/state/jobs.h"
 #include "machine_fixture.h"
 
 #include <setjmp.h>
@@ -39,11 +40,42 @@ static void version_3_stores_the_current_wording(void **state)
 	assert_non_null(strstr(responses, "has already started another workflow, not B (id 1)"));
 }
 
+static void dispatches(struct machine_fixture *fixture, const char *job)
+{
+	struct command command = {.kind = COMMAND_DISPATCH_JOB};
+	command.dispatch_job.name = slice_of(job);
+	command.dispatch_job.args = SLICE("{}");
+	command.dispatch_job.key = SLICE("");
+	machine_fixture_apply(fixture, &command);
+}
+
+static void jobs_from_before_version_4_keep_their_words(void **state)
+{
+	/* A job, and the job of a step, from before the upgrade; then the same from after it. */
+	static const enum word_form expected[] = {WORDS_AS_WRITTEN, WORDS_AS_WRITTEN, WORDS_NORMAL, WORDS_NORMAL};
+	struct machine_fixture *fixture = *state;
+	fixture->version = 3;
+	registers(fixture, "job j { exec = [\"true\"] }  process J() -> () { job = j }\n"
+	                   "workflow W() -> () { J() after sleep(1s) }");
+	dispatches(fixture, "j");
+	starts(fixture, "W", "{}");
+	fixture->version = 4;
+	passes(fixture, 1000);
+	dispatches(fixture, "j");
+	starts(fixture, "W", "{}");
+	passes(fixture, 1000);
+	machine_fixture_reload(fixture);
+	for (uint64_t id = 1; id <= 4; id++)
+		assert_int_equal(machine_job_word_form(fixture->machine, machine_job(fixture->machine, id)),
+		                 expected[id - 1]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(version_2_stores_the_released_wording),
 		MACHINE_TEST(version_3_stores_the_current_wording),
+		MACHINE_TEST(jobs_from_before_version_4_keep_their_words),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -107,7 +107,8 @@ static void files_are_found_anywhere_in_a_type(void **state)
 	assert_true(
 		slice_is(file_values_as_attachments(process->argument_files, args, &arena, &count)->hash, HASH ":3"));
 	assert_int_equal(count, 1);
-	assert_int_equal(command_words(process, process->settings.exec, 3, args, &arena, &words, NULL), 0);
+	assert_int_equal(command_words(process, process->settings.exec, 3, args, WORDS_NORMAL, &arena, &words, NULL),
+	                 0);
 	assert_string_equal(words[1], PATH);
 	assert_non_null(strstr(words[2], "[\"v\",\"" PATH "\"]"));
 	arena_finish(&arena);

@@ -175,7 +175,8 @@ static void a_failure_has_an_exit_code(void **state)
 
 static void equal_values_have_equal_texts(void **state)
 {
-	static const char body[] = "[text({b: [1.0, 1e2, 1.50], a: \"\\u0061\"}), f\"{-0.0} {18446744073709551615}\"]";
+	static const char body[] =
+		"[text({b: [1.0, 1e2, 1.50], a: \"\\u0061\"} as Json), f\"{-0.0} {18446744073709551615}\"]";
 	const struct instance_limits earlier = {.text_keeps_layout = true};
 	(void)state;
 	assert_string_equal(run(body, NULL),
@@ -269,21 +270,72 @@ static void an_older_cluster_refuses_them_and_gets_no_new_warning(void **state)
 }
 
 /* Joined by "|". */
-static const char *words_of(const char *whole, const char *args)
+static const char *words_in_form(const char *whole, const char *args, enum word_form form)
 {
 	const struct definition *process = registered(whole, "Q");
 	const char *const *words;
 	struct arena arena = {0};
 	struct error error;
 	buffer_clear(&text);
-	if (command_words(process, process->settings.exec, process->settings.exec_count, slice_of(args), &arena, &words,
-	                  &error) != 0)
+	if (command_words(process, process->settings.exec, process->settings.exec_count, slice_of(args), form, &arena,
+	                  &words, &error) != 0)
 		buffer_append_string(&text, error.text);
 	else
 		for (size_t i = 0; words[i] != NULL; i++)
 			buffer_format(&text, "%s%s", i > 0 ? "|" : "", words[i]);
 	arena_finish(&arena);
 	return buffer_string(&text);
+}
+
+static const char *words_of(const char *whole, const char *args)
+{
+	return words_in_form(whole, args, WORDS_NORMAL);
+}
+
+static void records_are_written_in_their_declared_order(void **state)
+{
+	static const struct example examples[] = {
+		{"text({b: 1, a: 2})", "\"{\\\"b\\\":1,\\\"a\\\":2}\""},
+		{"text({age: 1, name: \"n\"} as User) == text({name: \"n\", home: null, age: 1.0} as User)", "true"},
+		{"u = {age: 1, name: \"n\"} as User  each i in [1] { f\"{i}{[u]}\"[:9] }", "[\"1[{\\\"name\\\"\"]"},
+	};
+	static const char nested[] = "type R = {z: Number, a: Json}  type C = none | one(R)\n"
+				     "process Q(x: R? * (Text + R) * [C]) -> () { exec = [x, f\"{x}\"] }";
+#define GIVEN "{\"a\":{\"y\":1,\"b\":2},\"z\":1.50}"
+#define NORMAL "{\"z\":1.5,\"a\":{\"b\":2,\"y\":1}}"
+#define AROUND(record) "[" record ",[{\"right\":" record "},[\"none\",{\"one\":" record "}]]]"
+	(void)state;
+	assert_values(examples, COUNT(examples));
+	assert_string_equal(words_of(nested, "{\"x\":" AROUND(GIVEN) "}"), AROUND(NORMAL) "|" AROUND(NORMAL));
+	assert_string_equal(words_in_form(nested, "{\"x\":" AROUND(GIVEN) "}", WORDS_AS_WRITTEN),
+	                    AROUND(GIVEN) "|" AROUND(GIVEN));
+	assert_string_equal(words_of("import File  process Q(r: {z: File, a: Number}) -> () { exec = [r, f\"{r}\"] }",
+	                             "{\"r\":{\"a\":1,\"z\":" FILE_OF("x", "1") "}}"),
+	                    "{\"z\":\".inputs/x\",\"a\":1}|{\"z\":\".inputs/x\",\"a\":1}");
+}
+
+static void parameters_of_a_job_can_be_optional(void **state)
+{
+	static const char job[] =
+		"job j { parameters = {a: Text?, b: [Number?]?, c: {x: Text?}?}  exec = [\"e\", ...a] }";
+	(void)state;
+	assert_true(slice_is(registered(job, "j")->signature, "(a: Text?, b: [Number?]?, c: {x: Text?}?)"));
+	assert_said("job k { parameters = {a: 3?}  exec = [\"e\"] }", "found \"?\"");
+	assert_said("job k { parameters = {a: Text}?  exec = [\"e\"] }", "{name: Type, …}");
+	assert_said("job k { exec = [\"e\"]? }", "found \"?\"");
+}
+
+static void settings_that_cannot_work_warn(void **state)
+{
+	static const char silent[] = "cannot send heartbeats";
+	(void)state;
+	assert_said("process Q() -> () { exec = [\"e\"]  heartbeat = 1s }", silent);
+	assert_said("process Q() -> () { exec = [\"e\"] }  process R = Q { heartbeat = 1s }", silent);
+	assert_said("process Q() -> () { heartbeat = 1s }  process R = Q { exec = [\"e\"] }", silent);
+	assert_said("process Q() -> () { exec = [\"e\"] }  workflow W() -> () { Q() with { heartbeat = 1s } }", silent);
+	assert_said("process Q() -> () { pool = [\"e\"]  heartbeat = 1s }", "");
+	assert_said("process Q(x: Text) -> () { limit_by = x }", "`limit_by` does nothing here");
+	assert_said("process Q(x: Text) -> () { limit_by = x  rate = \"1/s\" }", "");
 }
 
 static void lists_spread_into_words(void **state)
@@ -297,6 +349,7 @@ static void lists_spread_into_words(void **state)
 	assert_non_null(strstr(words_of("process Q(xs: [Text]) -> () { exec = [...xs] }", "{\"xs\":[]}"), "no words"));
 	assert_said("process Q(x: Text) -> () { exec = [...x] }", "`...` takes a list or an optional value");
 	assert_said("process Q(x: Text?) -> () { exec = [x] }", "this word may be null");
+	assert_said("process Q(x: Text?) -> () { exec = [f\"-x={x}\"] }", "this part of a word may be null");
 	assert_said("process Q(x: [Text]) -> () { exec = [\"a\"]  env = {A: ...x} }", "cannot be used in `env`");
 	assert_said("process Q() -> () { exec = [(now())] }", "cannot contain `now`");
 }
@@ -326,6 +379,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(optional_values_are_null_or_the_value, setup, teardown),
+		cmocka_unit_test_setup_teardown(records_are_written_in_their_declared_order, setup, teardown),
+		cmocka_unit_test_setup_teardown(parameters_of_a_job_can_be_optional, setup, teardown),
+		cmocka_unit_test_setup_teardown(settings_that_cannot_work_warn, setup, teardown),
 		cmocka_unit_test_setup_teardown(optional_parameters_may_be_missing, setup, teardown),
 		cmocka_unit_test_setup_teardown(json_is_checked_when_it_is_converted, setup, teardown),
 		cmocka_unit_test_setup_teardown(texts_become_numbers_and_are_sliced, setup, teardown),

@@ -286,15 +286,20 @@ static void a_word_is_exactly_one_argument(void **state)
 	struct arena arena = {0};
 	struct error error;
 	(void)state;
-	assert_int_equal(command_words(process, settings->exec, settings->exec_count, args, &arena, &words, &error), 0);
+	assert_int_equal(command_words(process, settings->exec, settings->exec_count, args, WORDS_NORMAL, &arena,
+	                               &words, &error),
+	                 0);
 	for (size_t i = 0; i < COUNT(expected); i++)
 		assert_string_equal(words[i], expected[i]);
 	assert_null(words[COUNT(expected)]);
-	assert_int_equal(command_variables(process, settings->env, settings->env_count, args, &arena, &env, &error), 0);
+	assert_int_equal(command_variables(process, settings->env, settings->env_count, args, WORDS_NORMAL, &arena,
+	                                   &env, &error),
+	                 0);
 	assert_true(slice_is(env[0].value, "1") && slice_is(env[1].value, "<a b; $(c)>") &&
 	            slice_is(env[2].value, "c"));
 	args = SLICE("{\"r\":{\"name\":\"\",\"ids\":[]},\"n\":1}");
-	assert_int_equal(command_words(process, settings->exec, settings->exec_count, args, &arena, &words, &error),
+	assert_int_equal(command_words(process, settings->exec, settings->exec_count, args, WORDS_NORMAL, &arena,
+	                               &words, &error),
 	                 ERR_INVALID);
 	assert_non_null(strstr(error.text, "index 1 is out of range"));
 	arena_finish(&arena);
@@ -309,7 +314,7 @@ static void a_file_in_a_word_is_its_path(void **state)
 	struct arena arena = {0};
 	const char *word;
 	(void)state;
-	assert_int_equal(command_word(process, process->settings.exec, args, &arena, &word, NULL), 0);
+	assert_int_equal(command_word(process, process->settings.exec, args, WORDS_NORMAL, &arena, &word, NULL), 0);
 	assert_string_equal(word, "--in=.inputs/a.png 3");
 	arena_finish(&arena);
 }

@@ -125,7 +125,7 @@ static void prints_every_term(void **state)
 	struct definition callee = {.name = SLICE("P"), .version = 3};
 	const struct definition *callees[] = {&callee};
 	uint32_t body_operands[] = {2};
-	struct term body_terms[] = {{TERM_ID, 0, 0, 0, 1}, {TERM_DISCARD, 1, 0, 0, 0}};
+	struct term body_terms[] = {{TERM_ID, 0, 0, 0, 1, 0}, {TERM_DISCARD, 1, 0, 0, 0, 0}};
 	struct term_block body_blocks[] = {{0, 2}};
 	struct program body = {.name = SLICE("W/each1"), .param_count = 2, .channel_count = 3, .terms = body_terms,
 	                       .term_count = 2, .operands = body_operands, .operand_count = 1, .blocks = body_blocks,
@@ -134,10 +134,10 @@ static void prints_every_term(void **state)
 	struct slice names[] = {SLICE("k"), SLICE("go \"on\"")};
 	uint32_t operands[] = {4, 5, 0, 6, 3, 7, 1, 8, 9, 0, 9, 0, 10, 10, 2, 11, 11, 5, 12};
 	struct term terms[] = {
-		{TERM_CALL, 4, 0, 0, 0},       {TERM_CALL, 5, 0, 0, 1},          {TERM_MEMBER, 0, 0, 3, 1},
-		{TERM_EACH, 6, 0, 12, 3},      {TERM_SIGNAL, 7, 1, 0, 0},        {TERM_SIGNAL, 8, 1, 5, 1},
-		{TERM_SLEEP, 9, 0, 7, 1},      {TERM_AFTER, 9, 0, 6, 1},         {TERM_RECORD_OUT, 11, 0, 9, 0},
-		{TERM_LIST_OUT, 12, 0, 15, 1}, {TERM_PAIR_OUT, 3, 0, 17, 2},
+		{TERM_CALL, 4, 0, 0, 0, 0},       {TERM_CALL, 5, 0, 0, 1, 0},          {TERM_MEMBER, 0, 0, 3, 1, 0},
+		{TERM_EACH, 6, 0, 12, 3, 0},      {TERM_SIGNAL, 7, 1, 0, 0, 0},        {TERM_SIGNAL, 8, 1, 5, 1, 0},
+		{TERM_SLEEP, 9, 0, 7, 1, 0},      {TERM_AFTER, 9, 0, 6, 1, 0},         {TERM_RECORD_OUT, 11, 0, 9, 0, 0},
+		{TERM_LIST_OUT, 12, 0, 15, 1, 0}, {TERM_PAIR_OUT, 3, 0, 17, 2, 0},
 	};
 	struct term_block blocks[] = {{0, 10}, {10, 1}};
 	struct program program = {.name = SLICE("W"), .param_count = 3, .channel_count = 13, .terms = terms,
