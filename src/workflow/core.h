@@ -18,6 +18,7 @@ struct variable {
 	const struct type *type; /* NULL: not known after an error */
 	bool used;
 	bool param;
+	bool of_line; /* bound by a line of a block, which other lines could wait for */
 	/* The compiler's: */
 	struct block_draft *block; /* that the channel is written in */
 	uint32_t channel;

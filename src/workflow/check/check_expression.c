@@ -234,6 +234,16 @@ static bool check_binding(struct checker *checker, bool sequential, const struct
 	return fine && binding->value != NULL && binding->pattern != NULL;
 }
 
+static void mark_as_line(const struct core_pattern *pattern)
+{
+	if (pattern == NULL)
+		return;
+	if (pattern->variable != NULL)
+		pattern->variable->of_line = true;
+	mark_as_line(pattern->parts[0]);
+	mark_as_line(pattern->parts[1]);
+}
+
 struct core *check_block(struct checker *checker, const struct syntax_block *block, const struct expected *expected)
 {
 	size_t mark = check_scope_enter(checker);
@@ -247,6 +257,7 @@ struct core *check_block(struct checker *checker, const struct syntax_block *blo
 	for (uint32_t i = 0; i < block->binding_count; i++) {
 		struct line_start start = check_line_start(checker);
 		fine = check_binding(checker, block->sequential, &block->bindings[i], &core->block.bindings[i]) && fine;
+		mark_as_line(core->block.bindings[i].pattern);
 		check_line_end(checker, block, &block->bindings[i], start);
 		if (block->sequential && fine)
 			check_line_finishes(checker, &core->block.bindings[i], start);

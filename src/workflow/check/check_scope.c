@@ -53,7 +53,7 @@ void check_unused(struct checker *checker, bool give)
 		struct diagnostic *diagnostic = diagnostics_warning(
 			checker->diagnostics, variable->span, WORDING(checker->version, "`%.*s` is used nowhere",
 			        "`%.*s` is never used"), SLICE_ARGS(variable->name));
-		if (!variable->param && checker->version >= FEATURE_SEQUENCES)
+		if (variable->of_line && checker->version >= FEATURE_SEQUENCES)
 			diagnostics_hint(checker->diagnostics, diagnostic,
 			                 "to make other lines wait for it, use `do { … }` or `after %.*s`; otherwise write `_`",
 			                 SLICE_ARGS(variable->name));

@@ -225,6 +225,7 @@ static void what_has_no_effect_is_warned_about(void **state)
 		{"_ = P(1)  _ = P(2) after sleep(1s)  P(3)", ""},
 		{"_ = Approve()  1", ""},
 		{"ok = Approve()  P(1)", "use `do { … }` or `after ok`"},
+		{"each i in [1] { P(1) }", "write `_` instead if this is intended"},
 		{"xs = each x in [1] { P(x) } undo P(len(xs))  xs", "only when the whole `each` has finished"},
 		{"each x in [1] { r = P(x) undo P(r)  r }", ""},
 	};
