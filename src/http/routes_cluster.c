@@ -1,6 +1,7 @@
 /* The routes for the cluster itself: health, members, settings, SQL and backups. */
 #include "coordinator/state/setting_text.h"
 #include "http/internal.h"
+#include "wire/backup_line.h"
 #include "wire/listings.h"
 
 #include <errno.h>
@@ -208,18 +209,30 @@ static void run_sql(struct exchange *exchange)
 static void close_snapshot(struct exchange *exchange)
 {
 	close(exchange->native.descriptor);
+	digest_destroy(exchange->state);
+}
+
+static void send_checksum(struct exchange *exchange)
+{
+	char hash[DIGEST_SIZE];
+	char line[BACKUP_LINE_SIZE + 1];
+	digest_end(exchange->state, hash);
+	backup_line_format(hash, line);
+	reply_stream_write(exchange, (struct slice){line, BACKUP_LINE_SIZE}, reply_stream_end);
 }
 
 static void send_chunk(struct exchange *exchange)
 {
 	char *chunk = buffer_reserve(&exchange->out, SNAPSHOT_CHUNK);
 	ssize_t size = read(exchange->native.descriptor, chunk, SNAPSHOT_CHUNK);
-	if (size > 0)
+	if (size > 0) {
+		digest_add(exchange->state, (struct slice){chunk, (size_t)size});
 		reply_stream_write(exchange, (struct slice){chunk, (size_t)size}, send_chunk);
-	else if (size == 0)
-		reply_stream_end(exchange);
-	else
+	} else if (size == 0) {
+		send_checksum(exchange);
+	} else {
 		reply_error(exchange, ERR_IO, strerror(errno));
+	}
 }
 
 static void send_snapshot(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -230,11 +243,12 @@ static void send_snapshot(struct exchange *exchange, const Clusterd__Wire__Respo
 		reply_error(exchange, ERR_IO, "cannot open the snapshot");
 		return;
 	}
+	exchange->state = digest_create();
 	exchange->cleanup = close_snapshot;
 	struct stat status;
 	if (fstat(exchange->native.descriptor, &status) != 0)
 		reply_error(exchange, ERR_IO, strerror(errno));
-	else if (reply_stream_begin(exchange, "application/vnd.sqlite3", status.st_size))
+	else if (reply_stream_begin(exchange, "application/vnd.sqlite3", status.st_size + (off_t)BACKUP_LINE_SIZE))
 		send_chunk(exchange);
 }
 

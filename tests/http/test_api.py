@@ -422,6 +422,8 @@ class Api(NodeTest):
         self.refused(400, "invalid", "POST", "/v1/sql", {"sql": "DELETE FROM kv"})
         self.node.ok("PUT", "/v1/kv/saved", b"x" * 600_000)
         (self.root / "backup").write_bytes(self.node.request("GET", "/v1/snapshot").body)
+        inspected = self.node.ctl("snapshot", "inspect", str(self.root / "backup"), "-o", "json")
+        self.assertIn('"checksum":"verified"', inspected.stdout, inspected.stderr)
         database = sqlite3.connect(self.root / "backup")
         self.assertEqual(database.execute("SELECT length(value) FROM kv WHERE key = 'saved'").fetchall(), [(600_000,)])
         database.close()

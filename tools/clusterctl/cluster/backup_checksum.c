@@ -1,9 +1,8 @@
-/* The checksum of a backup is a line of text after the last page of the database, with the SHA-256 of all pages. SQLite
- * reads only as many pages as the file's header counts, so the backup remains an ordinary database, and the line can be
- * added to one that is written to a pipe. A file that ends at a page boundary has no checksum. */
+/* Adds and verifies the checksum of a backup. wire/backup_line.h describes it. */
 #include "backup.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
+#include "wire/backup_line.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,15 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LINE_START "\nclusterd backup sha256 "
-#define LINE_SIZE (sizeof LINE_START - 1 + DIGEST_SIZE)
 #define SMALLEST_PAGE 512
 #define READ_SIZE (1U << 20)
-
-static void format_line(const char *hash, char ret_line[LINE_SIZE + 1])
-{
-	snprintf(ret_line, LINE_SIZE + 1, LINE_START "%.64s\n", hash);
-}
 
 int backup_digest(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE])
 {
@@ -39,20 +31,20 @@ int backup_digest(int descriptor, uint64_t size, char ret_hash[DIGEST_SIZE])
 size_t backup_checksum_write(FILE *file, struct digest *digest)
 {
 	char hash[DIGEST_SIZE];
-	char line[LINE_SIZE + 1];
+	char line[BACKUP_LINE_SIZE + 1];
 	digest_end(digest, hash);
-	format_line(hash, line);
-	return fwrite(line, 1, LINE_SIZE, file);
+	backup_line_format(hash, line);
+	return fwrite(line, 1, BACKUP_LINE_SIZE, file);
 }
 
 int backup_checksum_append(const char *path, struct error *error)
 {
 	char hash[DIGEST_SIZE] = "";
-	char line[LINE_SIZE + 1];
+	char line[BACKUP_LINE_SIZE + 1];
 	int descriptor = open(path, O_RDWR | O_CLOEXEC);
 	bool hashed = descriptor >= 0 && backup_digest(descriptor, UINT64_MAX, hash) == 0;
 	int code = 0;
-	format_line(hash, line);
+	backup_line_format(hash, line);
 	if (!hashed || file_write_all(descriptor, slice_of(line)) != 0 || fsync(descriptor) != 0)
 		code = error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
 	if (descriptor >= 0)
@@ -63,7 +55,7 @@ int backup_checksum_append(const char *path, struct error *error)
 static int verify(int descriptor, const char *path, bool *ret_present, struct error *error)
 {
 	char hash[DIGEST_SIZE];
-	char expected[LINE_SIZE + 1];
+	char expected[BACKUP_LINE_SIZE + 1];
 	char found[SMALLEST_PAGE];
 	struct stat status;
 	if (descriptor < 0 || fstat(descriptor, &status) != 0)
@@ -75,8 +67,8 @@ static int verify(int descriptor, const char *path, bool *ret_present, struct er
 	if (backup_digest(descriptor, (uint64_t)status.st_size - rest, hash) != 0 ||
 	    file_read_all(descriptor, found, rest) != (ssize_t)rest)
 		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	format_line(hash, expected);
-	if (rest == LINE_SIZE && memcmp(found, expected, LINE_SIZE) == 0)
+	backup_line_format(hash, expected);
+	if (rest == BACKUP_LINE_SIZE && memcmp(found, expected, BACKUP_LINE_SIZE) == 0)
 		return 0;
 	return error_set(error, ERR_CORRUPT,
 	                 "%s is damaged: it does not match its checksum, so it has changed since it was saved; use "

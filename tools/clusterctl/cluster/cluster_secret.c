@@ -28,7 +28,7 @@ static int ask_state(struct context *context, struct cluster_state *ret_state)
 	request.list_secret_keys = &body;
 	if (client_ask(context->client, &request, SLICE(""), &ret_state->members, &context->error) != 0)
 		return report(context);
-	/* A server of the first release has no such view, and a cluster that has such a server stores no values. */
+	/* A server of release 0.1 has no such view, and a cluster that has such a server stores no values. */
 	bool upgraded = strstr(ret_state->members.payload.data, "\"upgraded\":false") == NULL;
 	const char *sql = upgraded ? "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
 	                           : "SELECT '', 0 WHERE 0";
