@@ -5,7 +5,6 @@
 #include "catalog/schema5/instances.h"
 #include "catalog/schema5/jobs.h"
 #include "catalog/schema5/services.h"
-#include "catalog/schema5/storage.h"
 
 #include <assert.h>
 
@@ -414,7 +413,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"CREATE INDEX pi_checkpoint_oldest ON pi_checkpoint (oldest_ms);",
 
 	/* 5. As with 4, nothing new is written until the cluster uses state machine version 4. */
-	SCHEMA_5_INSTANCES SCHEMA_5_CODE SCHEMA_5_JOBS SCHEMA_5_SERVICES SCHEMA_5_STORAGE,
+	SCHEMA_5_INSTANCES SCHEMA_5_CODE SCHEMA_5_JOBS SCHEMA_5_SERVICES,
 };
 
 const char *schema_migration(int version)

@@ -129,7 +129,7 @@ struct node_host {
 		void (*send)(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
 		             const struct slice *payload, size_t payload_count);
 		void (*send_datagram)(void *context, const char *address, struct slice bytes);
-		/* Whether the member at this address runs the first release, which cannot decrypt datagrams. May be NULL. */
+		/* Whether the member at this address runs release 0.1, which cannot decrypt datagrams. May be NULL. */
 		void (*released)(void *context, uint64_t member, const char *address, bool released, bool forgotten);
 		/* A piece of a gossip exchange to whoever listens at the address (FRAME_EXCHANGE): its answers come as node_exchange. */
 		void (*send_exchange)(void *context, const char *address, struct slice bytes);

@@ -5,7 +5,7 @@
  * They are not views in the catalog, because a client or an agent may be newer than the server that runs its query. For
  * the same reason, a statement uses only tables and columns that are as old as the feature that it shows.
  *
- * Parameters are bound as text. A statement that ends in a condition can be continued with " AND …". */
+ * An older server binds all parameters as text. A statement that ends in a condition can be continued with " AND …". */
 #ifndef CLUSTERD_WIRE_LISTINGS_H
 #define CLUSTERD_WIRE_LISTINGS_H
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# An agent of the first release gets the steps that it can compile, and no others. tools/checks/upgrade.sh runs this.
+# An agent of release 0.1 gets the steps that it can compile, and no others. tools/checks/upgrade.sh runs this.
 #   older_agent.sh BUILD RELEASED_BUILD
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
 CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl

@@ -1,5 +1,5 @@
 #!/bin/bash
-# RPC never reaches a node of the first release, which would close the connection. tools/checks/upgrade.sh runs this.
+# RPC never reaches a node of release 0.1, which would close the connection. tools/checks/upgrade.sh runs this.
 #   older_node.sh CLUSTERD CLUSTERCTL DIRECTORY_OF_TEST_EXTENSIONS RELEASED_CLUSTERD
 # shellcheck disable=SC2154 # variables of the sourced files
 . "$(dirname "$0")/probe_lib.sh"

@@ -166,6 +166,7 @@ class NodeTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.root = Path(tempfile.mkdtemp(prefix="clusterd-http."))
         cls.addClassCleanup(shutil.rmtree, cls.root, ignore_errors=True)
+        cls.addClassCleanup(end_tasks, cls.root)
         (cls.root / "secret").touch(0o600)
         (cls.root / "secret").write_text(os.urandom(24).hex())
 
@@ -182,6 +183,16 @@ class NodeTest(unittest.TestCase):
         for node in nodes:
             node.await_ready()
         return nodes
+
+
+def end_tasks(root: Path) -> None:
+    """Tasks outlive their node, but not their supervisor."""
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        try:
+            if f"\0--supervise-1\0{root}/".encode() in path.read_bytes():
+                os.kill(int(path.parent.name), 9)
+        except OSError:
+            pass  # it has exited
 
 
 def stop(node: Node) -> None:

@@ -1,4 +1,4 @@
-/* Generated programs must keep the versions, references, results and state sizes that the first release gave them, because
+/* Generated programs must keep the versions, references, results and state sizes that release 0.1 gave them, because
  * running instances are rebuilt from their source. released.txt has one line for each seed: the digest of its trial, as
  * this program prints it when it is linked with the libraries of that release.
  *

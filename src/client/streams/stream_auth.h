@@ -2,7 +2,7 @@
  *
  *   - TLS with a ticket from a node (wire/crypto/ticket.h), if the topic is listed in the cluster.
  *   - TLS with a key derived from the publisher's own token. This needs no node.
- *   - The plain protocol of the first release, with a proof of that token, until the setting require_tls.
+ *   - The plain protocol of release 0.1, with a proof of that token, until the setting require_tls.
  *
  * If the publisher has no token, the last two authenticate nobody. They are then open only on a loopback address, and
  * only until require_tls.

@@ -99,7 +99,7 @@ static void end_unauthenticated(struct visit *visit)
 	end(visit, &error);
 }
 
-/* A publisher of the first release answers with a short refusal, whose length has a second byte of 0. Another program
+/* A publisher of release 0.1 answers with a short refusal, whose length has a second byte of 0. Another program
  * that has taken over the port is no reason to give up. */
 static bool is_released_publisher(const struct visit *visit)
 {

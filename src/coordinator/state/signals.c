@@ -80,9 +80,9 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
 		return error_set(error, ERR_NOT_FOUND, "workflow %.*s does not accept a signal named \"%.*s\"",
 		                 SLICE_ARGS(workflow->name), SLICE_ARGS(name));
 	value = value.size != 0 ? value : SLICE("null");
-	int code = accept_key(signal->keys, key.size != 0 ? key : SLICE("null"), out_key, error);
+	int code = need_json("the value", value, error);
 	if (code == 0)
-		code = need_json("the value", value, error);
+		code = accept_key(signal->keys, key.size != 0 ? key : SLICE("null"), out_key, error);
 	if (code == 0)
 		code = type_accept(signal->type, value, TYPE_ARGUMENT, out_value, error);
 	if (code == 0 && out_value->size > limit)

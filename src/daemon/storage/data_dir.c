@@ -335,7 +335,7 @@ static int forget_stop(struct witness *witness, struct error *error)
 	return witness_save(witness, hashed, error);
 }
 
-static int open_mended_catalog(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+static int open_repaired_catalog(const struct config *config, struct data_dir *data, const char *path, struct error *error)
 {
 	struct witness *witness = disk_witness(data->disk);
 	int code = damage_check_catalog(witness, path, error);
@@ -374,8 +374,8 @@ static int open_disk(const struct disk_options *options, struct data_dir *data, 
 	return disk_witness(data->disk)->suspect ? damage_check_log(data, error) : 0;
 }
 
-/* Once the vote is mended, the log may turn out to be damaged too. */
-static int open_mended_disk(const struct config *config, struct data_dir *data, const char *path, struct error *error)
+/* Once the vote is repaired, the log may turn out to be damaged too. */
+static int open_repaired_disk(const struct config *config, struct data_dir *data, const char *path, struct error *error)
 {
 	enum store_loss loss = LOSS_NONE;
 	struct disk_options options = {
@@ -399,7 +399,7 @@ int data_dir_open(const struct config *config, struct data_dir *data, struct err
 	int code = lock_take_directory(config->data_dir, &data->lock, error);
 	data->locked = code == 0;
 	if (code == 0)
-		code = open_mended_disk(config, data, path, error);
+		code = open_repaired_disk(config, data, path, error);
 	if (code == 0)
 		code = need_identity(config, &data->vote, error);
 	if (code == 0) {
@@ -407,7 +407,7 @@ int data_dir_open(const struct config *config, struct data_dir *data, struct err
 		code = disk_keep(data->disk, &data->vote, error);
 	}
 	if (code == 0)
-		code = open_mended_catalog(config, data, path, error);
+		code = open_repaired_catalog(config, data, path, error);
 	if (code == 0)
 		code = fit_role(config, data, path, error);
 	if (code == 0)

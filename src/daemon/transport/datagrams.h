@@ -1,5 +1,5 @@
 /* Chooses how each gossip datagram is protected. It is encrypted (wire/crypto/sealer.h), except during an upgrade: a member
- * of the first release understands only an authenticated plain datagram (wire/crypto/seal.h). */
+ * of release 0.1 understands only an authenticated plain datagram (wire/crypto/seal.h). */
 #ifndef CLUSTERD_DAEMON_TRANSPORT_DATAGRAMS_H
 #define CLUSTERD_DAEMON_TRANSPORT_DATAGRAMS_H
 
@@ -11,7 +11,7 @@ struct datagrams;
 struct datagrams *datagrams_create(const struct secret *secret, uint64_t sender, const char *address);
 void datagrams_destroy(struct datagrams *datagrams); /* NULL is fine */
 
-/* Gossip says whether the member at this address runs the first release. `member` 0: no such member is there. */
+/* Gossip says whether the member at this address runs release 0.1. `member` 0: no such member is there. */
 void datagrams_set_released(struct datagrams *datagrams, const char *address, uint64_t member);
 void datagrams_forget(struct datagrams *datagrams, const char *address, uint64_t member);
 

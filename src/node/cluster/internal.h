@@ -121,7 +121,7 @@ void roster_destroy(struct node *node);
 
 /* secret_keys.c */
 void secret_keys_turn(struct node *node);
-bool cluster_is_released(const struct gossip_member *member); /* it runs the first release */
+bool cluster_is_released(const struct gossip_member *member); /* it runs release 0.1 */
 
 /* tags.c */
 /* Of a JSON object, up to `room`, as gossip has them; in the arena. */

@@ -1,4 +1,4 @@
-/* The datagrams of the first release, which are authenticated but not encrypted. They are used only during an upgrade; sealer.h has the
+/* The datagrams of release 0.1, which are authenticated but not encrypted. They are used only during an upgrade; sealer.h has the
  * current format.
  *
  *   offset  size

@@ -140,7 +140,7 @@ static void step(struct instance *instance, struct instance_step *ret_step)
 	if (instance->state == INSTANCE_RUNAWAY || instance->state == INSTANCE_OVERFLOW)
 		calls_forget(instance);
 	if (instance->queue.count == 0 && instance->queue.capacity > QUEUE_KEPT) {
-		/* As in the first release, the queue stays in `size`; only a checkpoint removes it. Counted twice, it
+		/* As in release 0.1, the queue stays in `size`; only a checkpoint removes it. Counted twice, it
 		 * brings that checkpoint nearer instead of putting it off. */
 		instance->replay_cost += 2 * instance->queue.capacity * sizeof *instance->queue.entries;
 		mem_free(instance->queue.entries);

@@ -59,7 +59,7 @@ ok "so do the others"
 says "a noun needs a verb" 2 "job scale NAME|ID COUNT" job
 says "a verb that is misspelt is named" 2 'did you mean "job list"?' job lst
 says "and a noun" 2 'did you mean "job"?' jobs
-says "what is like nothing gets no advice that is wrong" 2 "see clusterctl --help" help
+says "what is like nothing gets no advice that is wrong" 2 "see clusterctl --help" xyzzy
 says "an option that is misspelt is named" 2 'did you mean --state?' workflow list --stat running
 says "and one of all commands" 2 'did you mean --timeout?' workflow list --tiemout 3s
 says "an address that is none" 2 "neither HOST:PORT nor a path" kv list --address nowhere

@@ -82,7 +82,7 @@ for mode in alter repeat; do
 	of c kv put after $mode >/dev/null || fail "the cluster does not recover"
 done
 
-# These two are in no cluster yet, so they would talk to a node of the first release.
+# These two are in no cluster yet, so they would talk to a node of release 0.1.
 set_mode d downgrade
 start_relayed d --expect 2
 start_relayed e --expect 2 --join "$(relay_of d)"

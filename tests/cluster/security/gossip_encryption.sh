@@ -1,6 +1,6 @@
 #!/bin/bash
 # A relay in front of one node finds nothing readable in its datagrams, and the copies that it delivers are refused. With
-# CLUSTERD_RELEASED_BUILD, a node of the first release takes part until it is upgraded.
+# CLUSTERD_RELEASED_BUILD, a node of release 0.1 takes part until it is upgraded.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"

@@ -143,7 +143,7 @@ static void misbehave(struct conversation *with, const char *what)
 	converse(with);
 }
 
-/* "plain" connects like the first release, and "token" with a client's key. Without a secret there is no key. */
+/* "plain" connects like release 0.1, and "token" with a client's key. Without a secret there is no key. */
 static struct tls *start_tls(const char *what, const struct secret *secret)
 {
 	char token[SECRET_TOKEN_SIZE];

@@ -14,7 +14,7 @@ secret=$plain start b --expect 2 --join "$(address_of a)"
 until_true "the nodes form a cluster" agree a b
 has "the mark is reported" "$(cat "$work/a.log")" "starts with a byte order mark"
 
-# Nodes and clients of the first release count the mark as part of the key.
+# Nodes and clients of release 0.1 count the mark as part of the key.
 same "the token of the marked file has not changed" "$(cat "$work/a/token")" \
 	25b2dd30bbde6f814afe86857de060a46f77ef38ff07c25a3cb576cc0745db5f
 for pair in "a b" "b a"; do

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Streams and services between clients with different tokens, through a relay that must find no payload, and
-# their end when a token ends. With CLUSTERD_RELEASED_BUILD, also with the clusterctl of the first release on either side.
+# their end when a token ends. With CLUSTERD_RELEASED_BUILD, also with the clusterctl of release 0.1 on either side.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"

@@ -112,7 +112,7 @@ for api in "${!retriable[@]}"; do until_true "request $api met all its errors" a
 until_true "its offset is committed" committed
 same "without help from the watchdog" "$(metric stalls)" 0
 
-# A batch is refused for good. The start and the result are too large to share one.
+# A batch is refused permanently. The start and the result are too large to share one.
 
 { printf '{"text":"' && head -c 600000 /dev/zero | tr '\0' x && printf '"}'; } >"$work/large.json"
 for passing in 0 1; do

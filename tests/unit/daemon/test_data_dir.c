@@ -38,6 +38,8 @@ static int setup(void **state)
 
 static void close_data(void)
 {
+	if (data.locked)
+		close(data.lock);
 	disk_close(data.disk);
 	catalog_close(data.catalog);
 	log_facts_finish(&data.facts);

@@ -68,7 +68,7 @@ static uint16_t port_of(const struct instance *instance)
 	return (uint16_t)atoi(strrchr(instance->address, ':') + 1);
 }
 
-/* The other end of a connection, spoken by the test. Like the first release, it does not support TLS. */
+/* The other end of a connection, spoken by the test. Like release 0.1, it does not support TLS. */
 struct rogue {
 	struct connection_node node;
 	struct connection_config config;
