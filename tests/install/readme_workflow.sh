@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the README's first workflow in an empty directory, with the programs of an installation.
+# Runs the README's first .flow workflow in an empty directory, with the programs of an installation.
 #   readme_workflow.sh BIN_DIRECTORY
 set -euo pipefail
 root=$(dirname "$0")/../..
@@ -7,7 +7,13 @@ page=$(mktemp)
 trap 'rm -f "$page"' EXIT
 
 [ -x "$1/clusterd" ] && [ -x "$1/clusterctl" ] || exit 1
-echo '<!-- starts in an empty directory -->' >"$page"
+cat >"$page" <<'END'
+<!-- starts in an empty directory -->
+```console
+$ clusterd &
+$ clusterctl status --wait >/dev/null
+```
+END
 # The first two fenced blocks from the first .flow file on: that file, and the commands that run it.
 awk '/^```.* file=.*\.flow$/ { found = 1 } found && /^```/ { if (++fences <= 4) print; next } fences == 1 || fences == 3' \
 	"$root/README.md" >>"$page"
