@@ -13,7 +13,8 @@ SAMPLE = (ROOT / "tests/editors/words.flow").read_text() + NAMES
 
 
 def parser_words():
-    source = "".join(path.read_text() for path in sorted((ROOT / "src/lang").glob("*.c")))
+    paths = sorted((ROOT / "src/lang").glob("*.c"))
+    source = "".join(path.read_text() for path in paths if path.name != "parse_template.c")  # not for .flow files
     tables = re.findall(r"static const char \*const (?:words|names)\[\] = \{(.*?)\};", source, re.S)
     tables += re.findall(r"\} keywords\[\] = \{(.*?)\n\};", source, re.S)
     return set(re.findall(r'"([a-z]+)"', "".join(tables)) + re.findall(r'parse_is_word\(p, \d, "(\w+)"\)', source))
