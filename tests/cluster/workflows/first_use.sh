@@ -65,11 +65,17 @@ wrong "one that there is not is named" 1 'Say has no version 7' process show Say
 
 cat >ask.flow <<'F'
 workflow Ask() -> Text { signal("answer", "k") }
+workflow AskNumber() -> Text { signal("answer", 1) }
 F
 ctl process register ask.flow >/dev/null || fail "a file is refused"
 id=$(ctl workflow start Ask)
 wrong "a signal's value that is not JSON" 1 'the value is not valid JSON (strings need "quotes")' workflow signal "$id" answer yes
-wrong "a key that is not" 1 'the key is not valid JSON' workflow signal "$id" answer '"yes"' --key k
+other=$(ctl workflow start AskNumber)
+wrong "a key that is not" 1 'the key is not valid JSON' workflow signal "$other" answer '"yes"' --key k
+ctl workflow cancel "$other"
+other=$(ctl workflow start Ask)
+ctl workflow signal "$other" answer '"yes"' --key k || fail "a key of type Text needs quotes"
+same "a key of type Text needs no quotes" "$(ctl workflow wait "$other")" '"yes"'
 ctl workflow cancel "$id"
 wrong "a cancelled workflow is said to be so" 1 "workflow $id is cancelled" workflow wait "$id"
 has "once" "$(head -n 1 said)|" "cancelled|"
