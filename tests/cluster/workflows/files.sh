@@ -69,7 +69,7 @@ finish_into many Many '["grüße 1.txt", "b.txt", "empty"]' >/dev/null
 same "files with one name are all downloaded" "$(cat many/out.txt many/out-2.txt many/out-3.txt | xargs)" "HELLO WORLD"
 same "a File may be anywhere in a type" \
 	"$(ctl workflow start --wait Nested '{"title":"b.txt","parts":["b.txt","b.txt"],"extra":{"some":"empty"}}')" \
-	"{\"extra\":{\"some\":$(value_of empty)},\"parts\":[$(value_of b.txt),$(value_of b.txt)],\"title\":\"b.txt\"}"
+	"{\"title\":\"b.txt\",\"parts\":[$(value_of b.txt),$(value_of b.txt)],\"extra\":{\"some\":$(value_of empty)}}"
 same "its members can be read" "$(ctl workflow start --wait Name ./b.txt)" '"b.txt"'
 has "an input is read-only" "$(finish_into spoiled Spoiled b.txt)" '["444",'
 same "and changing it anyway harms no other step" "$(cat spoiled/out.txt)" WORLD
