@@ -37,6 +37,7 @@ static struct {
 	struct loop *loop;
 	struct programs *stores[STORES];
 	struct answer answer;
+	bool uploading;
 	bool wanted;     /* a job refers to it; who does not have it knows that only … */
 	bool everywhere; /* … then */
 	bool lies;      /* what store 0 reads for others is altered */
@@ -132,7 +133,7 @@ static struct job_program program(void)
 static void review(void *context)
 {
 	struct job_program kept = program();
-	if (fixture.wanted && (fixture.everywhere || files_in(index_of(context), fixture.hash) > 0))
+	if (fixture.wanted && !fixture.uploading && (fixture.everywhere || files_in(index_of(context), fixture.hash) > 0))
 		programs_keep(fixture.stores[index_of(context)], &kept);
 }
 
@@ -239,12 +240,15 @@ static uint64_t begin(void)
 	return fixture.answer.upload;
 }
 
+/* The file appears before the store knows of it. A review in between would start to fetch it. */
 static void upload_all(void)
 {
+	fixture.uploading = true;
 	uint64_t upload = begin();
 	for (uint64_t at = 0; at < SIZE; at += 1000000)
 		assert_int_equal(send_from(upload, at), 0);
 	assert_true(fixture.answer.stored);
+	fixture.uploading = false;
 }
 
 static void want(size_t store)
