@@ -8,7 +8,6 @@
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
-#include "wire/content.h"
 
 #include <assert.h>
 
@@ -318,21 +317,4 @@ bool node_quiet(const struct node *node)
 		return !replica_disk_busy(node) && runner_quiet(node);
 	return node->draining && !replica_disk_busy(node) && calls_all_proposed(node) &&
 	       raft_last_index(node->raft) == machine_applied_index(node->machine) && runner_quiet(node);
-}
-
-int node_file(struct node *node, struct slice hash, struct buffer *ret_content, struct error *error)
-{
-	bool executable;
-	int code = catalog_file_read(node->catalog, hash, &executable, ret_content);
-	if (code != 0)
-		return error_set(error, code, "the catalog has no file with hash %.*s", SLICE_ARGS(hash));
-	char found[CONTENT_HASH_SIZE];
-	content_hash(buffer_slice(ret_content), found);
-	if (slice_is(hash, found))
-		return 0;
-	error_set(error, ERR_CORRUPT, "the file with hash %.*s is damaged in the catalog of node %s", SLICE_ARGS(hash),
-	          node->name);
-	if (node->host->catalog.damaged != NULL)
-		node->host->catalog.damaged(node->context, error);
-	return ERR_CORRUPT;
 }

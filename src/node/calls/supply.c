@@ -34,6 +34,23 @@ static int read_unit(struct node *node, uint64_t unit, struct buffer *out)
 	return code;
 }
 
+int node_file(struct node *node, struct slice hash, struct buffer *ret_content, struct error *error)
+{
+	bool executable;
+	int code = catalog_file_read(node->catalog, hash, &executable, ret_content);
+	if (code != 0)
+		return error_set(error, code, "the catalog has no file with hash %.*s", SLICE_ARGS(hash));
+	char found[CONTENT_HASH_SIZE];
+	content_hash(buffer_slice(ret_content), found);
+	if (slice_is(hash, found))
+		return 0;
+	error_set(error, ERR_CORRUPT, "the file with hash %.*s is damaged in the catalog of node %s", SLICE_ARGS(hash),
+	          node->name);
+	if (node->host->catalog.damaged != NULL)
+		node->host->catalog.damaged(node->context, error);
+	return ERR_CORRUPT;
+}
+
 void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetch *fetch)
 {
 	Clusterd__Wire__Fetched message = CLUSTERD__WIRE__FETCHED__INIT;
