@@ -11,8 +11,8 @@ void allocations_set_options(struct allocations *allocations, const struct alloc
 	own->node_name = allocations->strings[0] = mem_string(options->node_name != NULL ? options->node_name : "");
 	own->address = allocations->strings[1] = mem_string(options->address != NULL ? options->address : "");
 	own->socket = allocations->strings[2] = mem_string(options->socket != NULL ? options->socket : "");
-	own->volume_directory = allocations->strings[3] =
-		mem_string(options->volume_directory != NULL ? options->volume_directory : "");
+	own->volume_directory = allocations->strings[3] = mem_string(
+		options->volume_directory != NULL ? options->volume_directory : "");
 	if (own->log_size == 0)
 		own->log_size = LOG_SIZE;
 	if (own->log_files == 0)

@@ -26,7 +26,8 @@ static struct slice audit_text(struct slice text)
 static const char *action_of(const Clusterd__Wire__Request *message)
 {
 	static const char *const rollouts[] = {"job promote", "job revert", "job restart"};
-	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel", "job run now"};
+	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel",
+	                                        "job run now"};
 	static const char *const volumes[] = {"volume measure", "volume export", "volume import", "volume delete"};
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
@@ -40,8 +41,9 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 		               ? schedules[message->control_schedule->action - JOB_ACTION_PAUSE]
 		               : action;
 	case BODY(BEGIN_VOLUME):
-		return message->begin_volume->action < sizeof volumes / sizeof *volumes ? volumes[message->begin_volume->action]
-		                                                                        : action;
+		return message->begin_volume->action < sizeof volumes / sizeof *volumes
+		               ? volumes[message->begin_volume->action]
+		               : action;
 	case BODY(CHANGE_VOLUME):
 		return message->change_volume->move_to[0] != '\0' ? "volume move" : action;
 	case BODY(DRAIN_NODE):

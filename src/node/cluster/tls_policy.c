@@ -67,8 +67,7 @@ static bool all_support_tls(struct node *node, msec now)
 	struct tls_state *tls = &node->cluster->tls;
 	struct row_check check = {.node = node, .all_known = true};
 	struct gossip_member member;
-	if (versions_current(node) < FEATURE_ENCRYPTION || now < tls->check_at ||
-	    catalog_committing(node->catalog))
+	if (versions_current(node) < FEATURE_ENCRYPTION || now < tls->check_at || catalog_committing(node->catalog))
 		return false;
 	tls->check_at = now + CHECK_MS;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {

@@ -20,7 +20,8 @@ uint64_t node_applied_index(const struct node *node)
 msec node_time(const struct node *node)
 {
 	msec offset = machine_clock_offset(node->machine); /* of timestamps */
-	return clock_time(&node->replica->clock, node_wall(node) + offset, node->host->clock.now(node->context)) - offset;
+	return clock_time(&node->replica->clock, node_wall(node) + offset, node->host->clock.now(node->context)) -
+	       offset;
 }
 
 void replica_clock_turn(struct node *node, msec now)
