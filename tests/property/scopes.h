@@ -18,7 +18,7 @@ enum node_kind {
 	NODE_CONSTANT,
 	NODE_VARIABLE,
 	NODE_CALL,       /* P(key, a) */
-	NODE_SLEEP,      /* a after sleep(…) */
+	NODE_SLEEP,      /* a after sleep(…), sometimes with now() or a call of W@latest in between */
 	NODE_ARITHMETIC, /* (a sign b) % VALUE_MODULUS */
 	NODE_TEXT,       /* the length of a text that is made of a and b */
 	NODE_IF,         /* if a % 2 == 0 sign b < 500 { c } else { d }, where the sign is && or || */

@@ -79,7 +79,7 @@ static struct node *generate(struct generator *generator, struct context context
 	return node;
 }
 
-/* In a template, @a to @d are the parts, @k is the key, @n the number, @i the id and @s the sign. */
+/* In a template, @a to @d are the parts, @k is the key, @n the number, @i the id, @s the sign and @@ an @. */
 static const char *template_of(const struct node *node, bool retryable)
 {
 	static const char *const templates[NODE_KIND_COUNT] = {
@@ -109,6 +109,10 @@ static const char *template_of(const struct node *node, bool retryable)
 		return "({ v@n = P(@k, @a)  @b })";
 	if (retryable && node->kind == NODE_FINALLY)
 		return "({ v@n = P(@k, @a)  @b finally do { U(@i, 0)  U(@i, 1) } })";
+	if (!retryable && node->kind == NODE_SLEEP && node->sign == '-')
+		return "(@a after (now() after sleep(1ms * (@k))))";
+	if (!retryable && node->kind == NODE_SLEEP && node->sign == '*')
+		return "({ s@i = Same@@latest(@i) after sleep(1ms * (@k))  if s@i == @i { @a } else { -1 } })";
 	if (node->kind == NODE_TRY && node->b == NULL)
 		return "(try @a else f -> fail f)";
 	if (node->kind == NODE_RACE && node->d == NULL)
@@ -120,9 +124,9 @@ static void print(const struct node *node, bool in_each, bool retryable, struct 
 {
 	const struct node *parts[] = {node->a, node->b, node->c, node->d};
 	for (const char *at = template_of(node, retryable); *at != '\0'; at++) {
-		if (*at != '@')
+		if (*at != '@' || *++at == '@')
 			buffer_append_char(out, *at);
-		else if (*++at <= 'd')
+		else if (*at <= 'd')
 			print(parts[*at - 'a'], in_each || node->kind >= NODE_EACH, retryable, out);
 		else if (*at == 's')
 			buffer_append_char(out, node->sign);
@@ -140,6 +144,7 @@ static struct node *generate_workflow(struct random *random, struct arena *arena
 	                             retryable ? NODE_FINALLY : NODE_UNDO);
 	buffer_append_string(source, "process P(key: Number, x: Number) -> Number\n"
 	                             "process U(key: Number, x: Number) -> ()\n"
+	                             "workflow Same(x: Number) -> Number { x }\n"
 	                             "workflow Main() -> Number { ");
 	print(root, false, retryable, source);
 	buffer_append_string(source, " }\n");

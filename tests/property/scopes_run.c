@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "scopes.h"
 #include "workflow/engine/instance.h"
+#include "workflow/engine/timers.h"
 #include "workflow/registry.h"
 
 #include <assert.h>
@@ -49,6 +50,12 @@ static int64_t member_of(struct slice object, const char *name)
 	return number_of(value);
 }
 
+/* now() and W@latest each wait for a timer of no length, which the direct evaluation does not have. */
+static bool is_instant(const struct open_call *call)
+{
+	return call->callee == CALLEE_SLEEP && call->key == 0;
+}
+
 static void open_call(struct run *run, const struct instance_call *call)
 {
 	struct slice args = text_slice(call->args);
@@ -58,7 +65,8 @@ static void open_call(struct run *run, const struct instance_call *call)
 		open.argument = member_of(args, "x");
 	}
 	open.key = open.callee == CALLEE_SLEEP ? number_of(args) : member_of(args, "key");
-	open.behaviour = behaviour_of(open.callee, open.key, open.argument);
+	if (!is_instant(&open))
+		open.behaviour = behaviour_of(open.callee, open.key, open.argument);
 	run->undos += open.callee == CALLEE_UNDO;
 	mem_grow(run->open, run->open_capacity, run->open_count + 1);
 	run->open[run->open_count++] = open;
@@ -67,7 +75,8 @@ static void open_call(struct run *run, const struct instance_call *call)
 static struct open_call close_call(struct run *run, size_t index)
 {
 	struct open_call call = run->open[index];
-	run->outcome.calls += call_digest(call.callee, call.key, call.argument, call.start, run->outcome.time);
+	if (!is_instant(&call))
+		run->outcome.calls += call_digest(call.callee, call.key, call.argument, call.start, run->outcome.time);
 	run->open[index] = run->open[--run->open_count];
 	return call;
 }
@@ -98,7 +107,9 @@ static void post(struct run *run, struct open_call call)
 	buffer_append_decimal(&run->text, call.behaviour.fails ? call.key : call.behaviour.value);
 	struct slice number = buffer_slice(&run->text);
 	struct text *text = call.behaviour.fails ? instance_failure(SLICE("P"), "error", number)
-	                                         : text_create(call.callee == CALLEE_PROCESS ? number : SLICE("null"));
+	                    : call.callee == CALLEE_SLEEP
+	                            ? instance_timer_result(run->instance, call.ref, call.start)
+	                            : text_create(call.callee == CALLEE_PROCESS ? number : SLICE("null"));
 	int code = call.behaviour.fails ? instance_fail(run->instance, call.ref, text)
 	                                : instance_post(run->instance, call.ref, text);
 	assert(code == 0);
