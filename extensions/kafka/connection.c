@@ -5,9 +5,9 @@
  * Only one node runs the bridge, so a consumer assigns itself all partitions and uses its group only to store offsets.
  * A takeover therefore does not wait for the broker to expire the previous consumer.
  *
- * The history has a connection of its own, whose producer stops at the first batch that is refused. The broker rejects
- * the batches that are already on their way, because of the gap in their sequence numbers. It cannot see a gap before a
- * producer's first batch for a partition, so the first message for each partition is sent alone. */
+ * The history has a connection of its own, whose producer sends one batch at a time and stops at the first that is
+ * refused. If librdkafka has already queued the next, the broker rejects it for the gap in the sequence numbers. It
+ * cannot see a gap before a producer's first batch, so the first message for each partition is sent alone. */
 #include "bridge.h"
 #include "partitions.h"
 
@@ -239,6 +239,7 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 	if (for_history) {
 		memcpy(producer->topic, bridge->options.topics[TOPIC_RESULTS], TOPIC_NAME_SIZE);
 		rd_kafka_conf_set(producer->configuration, "enable.gapless.guarantee", "true", NULL, 0);
+		rd_kafka_conf_set(producer->configuration, "max.in.flight", "1", NULL, 0);
 	}
 	for (size_t i = 0; i < INPUT_TOPICS && !for_history; i++) {
 		memcpy(connection->clients[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
