@@ -272,8 +272,9 @@ int wal_cut_after(struct wal *wal, uint64_t last, struct error *error)
 	if (result < 0)
 		return result;
 	assert(last + 1 >= wal_first_index(wal));
-	if (last >= wal->last)
-		return wal_sync(wal, error);
+	result = wal_sync(wal, error); /* first, because a sync raises the witness */
+	if (result < 0 || last >= wal->last)
+		return result;
 	result = witness_lower(wal->options.witness, last, error);
 	if (result < 0)
 		return result;
@@ -284,7 +285,7 @@ int wal_cut_after(struct wal *wal, uint64_t last, struct error *error)
 int wal_reset(struct wal *wal, uint64_t next, struct error *error)
 {
 	assert(next > 0 && next <= SEGMENT_INDEX_MAX);
-	int result = wal_usable(wal, error);
+	int result = wal_sync(wal, error); /* first, because a sync raises the witness */
 	if (result == 0)
 		result = witness_lower(wal->options.witness, next - 1, error);
 	if (result == 0)

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "store/witness.h"
 #include "wal_helper.h"
 
 #include <errno.h>
@@ -66,6 +67,28 @@ static void entries_are_read_back_after_reopening(void **state)
 	assert_int_equal(recovery.torn_bytes, 0);
 	assert_int_equal(wal_synced_index(wal), 10);
 	helper_expect_range(wal, 1, 10, 3, 33);
+}
+
+static void cut_of_unsynced_entries_leaves_the_witness_at_the_cut(void **state)
+{
+	(void)state;
+	struct fs *directory = faulty_fs_create(8);
+	struct witness witness;
+	struct wal_options options = small;
+	options.witness = &witness;
+	witness_load(&witness, directory);
+	CHECK(witness_save(&witness, true, &error));
+	wal_close(wal);
+	CHECK(wal_open(fs, &options, &wal, &recovery, &error));
+	CHECK(helper_append(wal, 10, 33, 3, &error));
+	CHECK(wal_cut_after(wal, 7, &error));
+	assert_int_equal(witness.log_end, 7);
+	CHECK(helper_append(wal, 10, 33, 3, &error));
+	CHECK(wal_reset(wal, 12, &error));
+	assert_int_equal(witness.log_end, 11);
+	reopen();
+	witness_close(&witness);
+	directory->operations->destroy(directory);
 }
 
 static void empty_bodies_are_kept(void **state)
@@ -634,6 +657,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_empty_log_begins_at_one),
 		TEST(entries_are_read_back_after_reopening),
+		TEST(cut_of_unsynced_entries_leaves_the_witness_at_the_cut),
 		TEST(empty_bodies_are_kept),
 		TEST(a_batch_is_one_write),
 		TEST(what_fits_is_appended_with_one_write_and_what_does_not_is_known_before),
