@@ -214,6 +214,7 @@ static void request_answered(struct sim *sim, struct sim_client *client, uint64_
 	check_again(sim, request, response, payload);
 	if (!request->answered) {
 		request->answered = true;
+		request->code = response->error != NULL ? response->error->code : 0;
 		take_answer(sim, client, request, response, payload);
 	}
 }

@@ -493,6 +493,12 @@ static bool desert(struct sim *sim, struct sim_client *client)
 	return true;
 }
 
+/* The leader refuses a signal to a failed workflow without a log entry, so a repeat after a retry is a new signal. */
+static bool may_repeat(const struct client_request *request)
+{
+	return request->kind != REQUEST_SIGNAL || request->run->flow != FLOW_FUNCTION || request->code != ERR_CONFLICT;
+}
+
 static void send_all(struct sim *sim, struct sim_client *client)
 {
 	struct client_request *request;
@@ -502,7 +508,8 @@ static void send_all(struct sim *sim, struct sim_client *client)
 		next = TAILQ_NEXT(request, link);
 		if (!request->answered && !request->sent)
 			send_request(sim, client, request);
-		else if (again && request->sequence >= client->answered_below && sim_chance(sim, 5)) /* the answer must be the same */
+		else if (again && request->sequence >= client->answered_below && sim_chance(sim, 5) &&
+		         may_repeat(request)) /* the answer must be the same */
 			send_request(sim, client, request);
 		if (request->answered && request->sequence < client->answered_below &&
 		    request->answer_pending == 0)
