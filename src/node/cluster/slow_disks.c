@@ -52,6 +52,9 @@ void slow_disks_turn(struct node *node, msec now)
 {
 	struct slow_disk *own = &node->cluster->slow_disk;
 	announce(node, now);
+	/* A voter that has just started looks fast until it has synced the entries of a new leader. */
+	if (!node->leader)
+		own->hand_over_at = now + SETTLE_MS + 2 * own->announced;
 	if (own->announced == 0 || !node->leader || now < own->hand_over_at || raft_transferee(node->raft) != 0)
 		return;
 	uint64_t successor = faster_voter(node);
