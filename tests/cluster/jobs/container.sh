@@ -6,8 +6,8 @@ isolated=(unshare --pid --fork --kill-child --mount-proc)
 [ "$(id -u)" -eq 0 ] || isolated+=(--user --map-root-user)
 "${isolated[@]}" true 2>/dev/null || { echo "skipped: no right to create namespaces" && exit 77; }
 . "$(dirname "$0")/../lib/node.sh"
-. "$here/nodes.sh"
-. "$here/job_words.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/job_words.sh"
 
 children() { cat "/proc/$1"/task/*/children; }
 launch() { exec "${isolated[@]}" "${@:2}"; }

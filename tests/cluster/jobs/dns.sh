@@ -3,8 +3,8 @@
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
-. "$here/nodes.sh"
-. "$here/job_words.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/job_words.sh"
 
 ask() { # NODE ARGUMENT...
 	local endpoint

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
-. "$here/nodes.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
 released=${CLUSTERD_RELEASED_BUILD:-}
 
 at_least() { [ "$(status_field "$1" "$2")" -ge "$3" ]; }

@@ -4,8 +4,8 @@
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
-. "$here/nodes.sh"
-. "$here/relay_lib.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/relay_lib.sh"
 
 tcp() { "$CLUSTERCTL" --address "$(address_of "$1")" --token-file "$work/a/token" "${@:2}" 2>&1; }
 is_up() { [ -n "$(status_field "$1" state)" ]; }

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
-. "$here/nodes.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
 
 plain=$secret marked=$work/marked
 text=0123456789abcdef0123456789abcdef

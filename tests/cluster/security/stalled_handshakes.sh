@@ -5,8 +5,8 @@
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
-. "$here/nodes.sh"
-. "$here/relay_lib.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/relay_lib.sh"
 
 start a --expect 3
 start b --expect 3 --join "$(address_of a)"
