@@ -159,14 +159,26 @@ test("schemas validate arguments and signals", async () => {
   const step = worker.step("Year", ({ at, n }) => at.getUTCFullYear() + n, { schema });
   const body = async (ctx, args) => {
     await assert.rejects(ctx.call(step, { at: 0, n: "x" }), { message: /invalid arguments: n: / });
-    await assert.rejects(ctx.signal("flag", { schema: z.boolean() }), /invalid signal flag/);
+    assert.equal(await ctx.signal("flag", { schema: z.boolean() }), true);
+    const started = ctx.now();
+    const late = ctx.signal("late", { schema: z.boolean(), timeoutMs: 5000 });
+    await assert.rejects(late, /did not arrive/);
+    assert.equal(ctx.now() - started, 5000);
+    assert.equal(await ctx.race([ctx.signal("lost", { schema: z.boolean() }), ctx.sleep(1)]), undefined);
+    assert.equal(await ctx.signal("lost"), "kept");
     return ctx.call(step, args);
   };
   worker.workflow("Main", body, { schema });
   const cluster = new TestCluster(worker);
   const instance = cluster.start("Main", { at: new Date(0) });
   instance.signal("flag", "yes");
+  instance.signal("flag", true);
+  await cluster.advance(2000);
+  instance.signal("late", "no");
+  await cluster.advance(4000);
+  instance.signal("lost", "kept");
   assert.equal(await instance.result(), 1972);
+  assert.match(instance.log, /ignored a signal: invalid signal flag/);
   assert.deepEqual(cluster.attempts, ["Year", "Year"]);
   await assert.rejects(cluster.run("Main", { at: "never" }), /TypeError: invalid arguments: at: /);
 });

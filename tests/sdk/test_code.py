@@ -118,6 +118,19 @@ class Larger:
     note: str = "none"
 
 
+def test_a_signal_of_the_wrong_type_is_logged_and_ignored(client):
+    async def approval(ctx):
+        return await ctx.signal("go", bool, timeout=3600)
+
+    with serving(worker_of(client, "Typed", approval)):
+        instance = park(client, approval)
+        client.signal(instance, "go", "yes")
+        until(lambda: 'ignored a signal: the signal go must be bool, but is "yes"' in logs(client, instance))
+    with serving(worker_of(client, "Typed", approval)):
+        client.signal(instance, "go", True)
+        assert client.wait(instance, 60) is True
+
+
 def test_a_compatible_change(client):
     ran = []
 

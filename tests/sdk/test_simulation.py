@@ -163,9 +163,14 @@ def test_scripted_signals_replaced_steps_and_virtual_time():
     with pytest.raises(clusterd.WorkflowError, match="approve did not arrive"):
         test.run(checkout)
     assert test.published == {"released": "hold"} and test.elapsed > DAY
-    test.signal("approve", "yes")
-    with pytest.raises(clusterd.WorkflowError, match='the signal approve must be bool, but is "yes"'):
+
+
+def test_a_signal_of_the_wrong_type_does_not_extend_the_timeout():
+    test = Simulation()
+    test.signal("approve", "yes", after=3600)
+    with pytest.raises(clusterd.WorkflowError, match="approve did not arrive"):
         test.run(checkout)
+    assert test.elapsed == DAY
 
 
 def test_a_running_step_delivers_its_result_before_the_cancellation():

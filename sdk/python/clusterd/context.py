@@ -218,12 +218,13 @@ class Context:
 
         Args:
             name: The name of the signal.
-            type: The type to convert its value to. Default: plain JSON.
+            type: The type to convert its value to. Default: plain JSON. A signal that does not fit is dropped with a
+                line in the log, and the wait continues.
             key: Take only a signal that was sent with this key.
             timeout: In seconds or as a timedelta. Default: no limit.
 
         Returns:
-            An operation that gives the value. It raises TimeoutError, or TypeError if the value does not fit `type`.
+            An operation that gives the value. It raises TimeoutError after `timeout`.
         """
         return self._issue("signal", name, type, key=to_json(key), timeout_ms=optional_ms(timeout))
 

@@ -38,7 +38,7 @@ RANGES = {
 class Command(NamedTuple):
     op: str
     ref: int
-    seq: int  # Of the outcome during which it was issued.
+    seq: int  # The outcome during which it was issued.
     text: bytes
 
 
@@ -235,7 +235,9 @@ class Execution:
             except Exception as mistake:
                 if operation.op != "signal":
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
-                error = mistake
+                self.write(f"ignored a signal: {mistake}")
+                self._wait_again(operation)
+                return
         else:
             failure = outcome["error"]
             if operation.op == "signal" and failure["cause"] == "timeout":
@@ -245,6 +247,14 @@ class Execution:
                 error = StepError(operation.name, kind, failure["message"], failure.get("traceback"), failure["cause"])
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
+
+    def _wait_again(self, wait: Operation[Any]) -> None:
+        """Continues a wait for a signal as a new operation, for the rest of its time."""
+        command = {"op": wait.op, "name": wait.name, **wait.members}
+        if "timeout_ms" in command:
+            command["timeout_ms"] = max(1, wait.issued_ms + command["timeout_ms"] - self.time_ms)
+        wait.recorded = {}
+        self._open(wait, encode_value(command))
 
     # For the context
 
@@ -267,9 +277,16 @@ class Execution:
         named = {"op": op} if name == op and op in ("sleep", "stop", "identify") else {"op": op, "name": name}
         text = encode_value({**named, **members})
         operation = kind(self, op, name)
-        if self.ended:
-            return operation
-        while op != "changed" and self._recorded.get(self._next_ref, named)["op"] == "changed":
+        if op == "signal":
+            operation.members, operation.issued_ms = members, self.time_ms
+        if not self.ended:
+            self._open(operation, text)
+        return operation
+
+    def _open(self, operation: Operation[Any], text: bytes) -> None:
+        """Gives an operation the next ref, and sends its command unless the journal has it."""
+        op, name = operation.op, operation.name
+        while op != "changed" and self._recorded.get(self._next_ref, {"op": op})["op"] == "changed":
             del self._recorded[self._next_ref]
             self._next_ref += 1
         operation.ref = ref = self._next_ref
@@ -285,7 +302,6 @@ class Execution:
         if op != "changed":
             note_handling()
             self.open[ref] = operation
-        return operation
 
     def cancel(self, operation: Operation[Any]) -> None:
         if self.ended or self.open.pop(operation.ref, None) is None:

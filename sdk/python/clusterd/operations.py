@@ -22,9 +22,13 @@ class Operation(Future[T]):
 
     recorded: Mapping[str, Any] = types.MappingProxyType({})
     ref = 0
-    function: Callable[[], Any]  # Of a run, like the next two.
+    # Only a run has these:
+    function: Callable[[], Any]
     timeout: float
     tagged: bool
+    # Only a wait for a signal has these, so that it can be repeated:
+    members: Mapping[str, Any]
+    issued_ms: int
 
     def __init__(self, execution: Execution, op: str, name: str) -> None:
         super().__init__(execution.loop)

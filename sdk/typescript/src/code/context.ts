@@ -3,7 +3,7 @@ import { scopes, type Scope } from "../ambient.js";
 import { logLine, type Call } from "../calls.js";
 import { checkOptions, integerIn, nameOf, ofType, validate, wholeNumber } from "../definitions.js";
 import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definitions.js";
-import { NonRetryableError } from "../errors.js";
+import { describe, NonRetryableError } from "../errors.js";
 import { checkSize, encode, restoreExact, type Json } from "../values.js";
 import type { Execution, Run } from "./execution.js";
 
@@ -48,7 +48,7 @@ export interface SignalWaitOptions<T> {
   key?: unknown;
   /** Throw TimeoutError after this time. */
   timeoutMs?: number;
-  /** Validates the value. An invalid signal is consumed, and the wait throws TypeError. */
+  /** Validates the value. An invalid signal is dropped with a line in the log, and the wait continues. */
   schema?: Schema<unknown, T>;
 }
 
@@ -203,13 +203,29 @@ export class Context<Args = object> {
   /**
    * Waits for the next signal with this name. One that was sent earlier counts. A cancelled wait consumes none.
    * @returns The value of the signal.
-   * @throws TimeoutError after `timeoutMs`, and TypeError if `schema` refuses the value.
+   * @throws TimeoutError after `timeoutMs`.
    */
   signal<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
     checkOptions("ctx.signal()", options, ["key", "timeoutMs", "schema"]);
     const { key, timeoutMs, schema } = options;
-    const members = `,"name":${encodeName(name)}${member("key", key)}${member("timeout_ms", wholeNumber("timeoutMs", timeoutMs))}`;
-    return this.#issue("signal", name, members, schema && ((value) => validate(schema, value, `signal ${name}`)));
+    const members = `,"name":${encodeName(name)}${member("key", key)}`;
+    const issue = (ms: number | undefined) => this.#issue<T>("signal", name, members + member("timeout_ms", ms));
+    const limitMs = wholeNumber("timeoutMs", timeoutMs);
+    let wait = issue(limitMs);
+    if (!schema) return wait;
+    const startedMs = this.#execution.timeMs;
+    const firstValid = async (): Promise<T> => {
+      for (;;) {
+        const value = await wait;
+        try {
+          return await validate(schema, value, `signal ${name}`);
+        } catch (error) {
+          this.log(`ignored a signal: ${describe(error).message}`);
+        }
+        wait = issue(limitMs && Math.max(1, startedMs + limitMs - this.#execution.timeMs));
+      }
+    };
+    return Object.assign(firstValid(), { cancel: () => wait.cancel(), [REF]: -1 });
   }
 
   /**
