@@ -11,7 +11,7 @@
 /* clang-format off */
 #define TASK_SETTING(name) \
 	"(SELECT value FROM job_setting AS s WHERE s.name = j.name AND s.version = a.version AND setting = '" name "')"
-/* Of the job with the id ?1, or of its runs. It can be continued with " AND …". */
+/* The tasks of the job with the id ?1, or of its runs. It can be continued with " AND …". */
 #define TASK_LISTING \
 	"SELECT a.id, iif(n.state = 'alive', a.node, NULL), a.job, a.task, n.name, " TASK_SETTING("image") ", " \
 	TASK_SETTING("volumes") " FROM allocation AS a JOIN job AS j ON j.id = a.job LEFT JOIN node AS n ON n.id = a.node" \

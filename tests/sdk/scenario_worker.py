@@ -81,7 +81,7 @@ async def approval(ctx):
 
 @worker.workflow
 async def saga(ctx):
-    """A step fails for good, and the function compensates."""
+    """A step fails permanently, and the function compensates."""
 
     def decline():
         raise clusterd.NonRetryableError(effect("charge", "declined"))

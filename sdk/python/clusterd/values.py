@@ -32,7 +32,7 @@ SEQUENCES = (list, collections.abc.Sequence, collections.abc.Iterable, collectio
 MAPPINGS = (dict, collections.abc.Mapping, collections.abc.MutableMapping)
 COLLECTIONS: dict[str, Any] = {"tuple": tuple, "set": set, "frozenset": frozenset}
 DICTIONARIES: dict[str, Any] = {"dict": dict, "OrderedDict": collections.OrderedDict, "Counter": collections.Counter}
-FACTORIES: dict[str, Any] = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # Of a defaultdict.
+FACTORIES: dict[str, Any] = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # For defaultdict.
 
 
 def _parse_time(kind: Any) -> Callable[[str], Any]:

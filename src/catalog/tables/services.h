@@ -22,7 +22,7 @@ struct catalog;
 int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
                             struct slice value);
 
-/* Of the retained runs of a periodic job. `ret_success_ms` is 0 if none has completed. */
+/* Summarizes the retained runs of a periodic job. `ret_success_ms` is 0 if none has completed. */
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms);
 
 struct catalog_endpoint {
