@@ -52,9 +52,22 @@ static int own_group(char *ret_path, size_t size)
 	return -1;
 }
 
+static char remembered_base[CGROUP_PATH_SIZE];
+
+void cgroup_remember_base(void)
+{
+	char base[CGROUP_PATH_SIZE] = "";
+	if (cgroup_base(base) == 0)
+		memcpy(remembered_base, base, sizeof base);
+}
+
 int cgroup_base(char ret_path[CGROUP_PATH_SIZE])
 {
 	char group[512];
+	if (remembered_base[0] != '\0') {
+		memcpy(ret_path, remembered_base, CGROUP_PATH_SIZE);
+		return 0;
+	}
 	const char *top = hierarchy();
 	if (top == NULL || own_group(group, sizeof group) != 0)
 		return -1;
@@ -159,7 +172,7 @@ bool cgroup_was_out_of_memory(const char *path)
 
 int cgroup_entrance(const char *path)
 {
-	return open_file(path, "cgroup.procs");
+	return open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 }
 
 void cgroup_kill(const char *path)

@@ -1,4 +1,4 @@
-/* A control group (version 2) of its own for each child, below the daemon's, where that is allowed: ending a group
+/* A control group (version 2) of its own for each shim and task, below the daemon's, where that is allowed: ending a group
  * is one write, and nothing that forks can outrun it. Without it, everything works by the process tree alone. */
 #ifndef CLUSTERD_PROCESS_CGROUP_H
 #define CLUSTERD_PROCESS_CGROUP_H
@@ -24,6 +24,8 @@ struct cgroup_limits {
 int cgroup_enable_limits(struct error *error);
 /* The directory in which cgroups are created: the cgroup of this process, or its parent if that is CGROUP_LEAF. Returns 0 or −1. */
 int cgroup_base(char ret_path[CGROUP_PATH_SIZE]);
+/* Saves this process and its forks from looking that up again. Only for a process that has one thread and stays in its cgroup. */
+void cgroup_remember_base(void);
 /* Read and write the file `name` of a cgroup. They return false on failure, and cgroup_read also for an empty file. */
 bool cgroup_read(const char *path, const char *name, char *ret_text, size_t size);
 bool cgroup_write(const char *path, const char *name, const char *text);
@@ -38,7 +40,7 @@ int cgroup_create_named(const char *name, char ret_path[CGROUP_PATH_SIZE]);
 /* Sets the limits whose controllers are enabled. Returns true if the kernel now enforces a memory limit. */
 bool cgroup_limit(const char *path, const struct cgroup_limits *limits);
 bool cgroup_was_out_of_memory(const char *path);   /* the kernel has killed something in it for that */
-/* A descriptor (close on exec): who writes "0" to it joins the group. −1: not allowed. */
+/* A descriptor (close on exec) of its directory, for `struct launch`; −1 on failure. */
 int cgroup_entrance(const char *path);
 void cgroup_kill(const char *path);   /* SIGKILL to all in it; "" is fine */
 int cgroup_remove(const char *path);  /* it must be empty; 0 or −1 (errno); "" is fine */

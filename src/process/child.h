@@ -1,6 +1,7 @@
 /* Child processes under a shim (INVARIANTS, 21). The shim is this very program, started again: it is a subreaper, leads a
  * process group, starts the command, passes signals on, and when the command has ended, or the daemon has gone (its control
- * pipe says so, even after SIGKILL), kills whatever is left below it, processes that made sessions of their own included. */
+ * pipe says so, even after SIGKILL), kills whatever is left below it, processes that made sessions of their own included.
+ * One shim runs many commands, one after the other. */
 #ifndef CLUSTERD_PROCESS_CHILD_H
 #define CLUSTERD_PROCESS_CHILD_H
 
@@ -12,8 +13,8 @@
 /* First in main(): when this process is to be a shim, does not return. */
 void child_shim_main(int argc, char **argv);
 
-/* Those of one loop, with the thread that starts them: starting a program holds up who does it until the system has got round to
- * it, which takes a busy machine some tenths of a second. */
+/* Those of one loop, with their idle shims and the thread that starts shims: starting a program holds up who does it until the
+ * system has got round to it, which takes a busy machine some tenths of a second. */
 struct children;
 struct child;
 
@@ -45,7 +46,7 @@ typedef void child_exited(void *context, const struct child_exit *how);
 
 /* ERR_IO: the system gives no thread. */
 int children_create(struct loop *loop, struct children **ret_children, struct error *error);
-/* All that were started have been destroyed. Waits for starts that are under way. NULL is fine. */
+/* All that were started have been destroyed. Waits for starts that are under way, and briefly for the shims to exit. NULL is fine. */
 void children_destroy(struct children *children);
 
 /* Starts it soon. The three descriptors are the daemon's ends of pipes to stdin, stdout, stderr: the caller's to close.

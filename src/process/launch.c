@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define KERNEL_SIGSET_SIZE (size_t)8
@@ -55,6 +56,17 @@ void launch_limit_files(pid_t pid, uint64_t files)
 	prlimit(pid, RLIMIT_NOFILE, &limit, NULL);
 }
 
+static void join_cgroup(int entrance)
+{
+	int file = openat(entrance, "cgroup.procs", O_WRONLY | O_CLOEXEC);
+	if (file < 0)
+		return;
+	if (write(file, "0", 1) != 1) {
+		/* then the tree of processes alone must do */
+	}
+	close(file);
+}
+
 /* In the new process, which shares the caller's memory until it executes: system calls only. */
 int launch_prepare(const struct launch *launch, pid_t parent)
 {
@@ -65,9 +77,8 @@ int launch_prepare(const struct launch *launch, pid_t parent)
 	setsid();
 	if (launch->directory != NULL && chdir(launch->directory) != 0)
 		return errno;
-	if (launch->cgroup_entrance >= 0 && write(launch->cgroup_entrance, "0", 1) != 1) {
-		/* then the tree of processes alone must do */
-	}
+	if (launch->cgroup_entrance >= 0)
+		join_cgroup(launch->cgroup_entrance);
 	for (int i = 0; i < 3; i++) {
 		if (launch->standard[i] >= 0 && dup2(launch->standard[i], i) < 0)
 			return errno;
@@ -86,6 +97,35 @@ static int become_command(const struct launch *launch, pid_t parent)
 	return failure != 0 ? failure : launch_execute(launch->argv, launch->env);
 }
 
+struct cloned {
+	struct launch launch;
+	pid_t parent;
+	bool began; /* this and `failure` are written by the new process */
+	int failure;
+};
+
+static void run_cloned(void *context)
+{
+	struct cloned *cloned = context;
+	cloned->began = true;
+	cloned->failure = become_command(&cloned->launch, cloned->parent);
+	_exit(127);
+}
+
+/* −1: nothing was executed, and the process has to join its cgroup by itself. */
+static pid_t start_in_cgroup(const struct launch *launch, pid_t parent, int *ret_failure)
+{
+	struct cloned cloned = {.launch = *launch, .parent = parent};
+	cloned.launch.cgroup_entrance = -1;
+	pid_t pid = launch_clone(launch->cgroup_entrance, run_cloned, &cloned);
+	if (pid > 0 && !cloned.began) { /* killed at birth */
+		waitpid(pid, NULL, 0);
+		return -1;
+	}
+	*ret_failure = cloned.failure;
+	return pid;
+}
+
 /* vfork: `failure` is written in shared memory. */
 __attribute__((noinline)) pid_t launch_start(const struct launch *launch, int *ret_failure)
 {
@@ -93,7 +133,10 @@ __attribute__((noinline)) pid_t launch_start(const struct launch *launch, int *r
 	if (isolation_is_requested(launch->argv[0]))
 		return isolation_start(launch, ret_failure);
 	pid_t parent = getpid();
-	pid_t pid = vfork();
+	pid_t pid = launch->cgroup_entrance >= 0 ? start_in_cgroup(launch, parent, ret_failure) : -1;
+	if (pid > 0)
+		return pid;
+	pid = vfork();
 	if (pid == 0) {
 		failure = become_command(launch, parent);
 		_exit(127);

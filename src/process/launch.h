@@ -37,6 +37,9 @@ int launch_open_signals(void);
 /* Starts the command in a session of its own; it dies with the caller. The caller stands still until it executes. The pid, or −1;
  * `ret_failure` is errno's value when there is no process, or the one that there is (to be collected) could not execute; else 0. */
 pid_t launch_start(const struct launch *launch, int *ret_failure);
+/* As vfork, but the new process is born in the cgroup with this descriptor, and calls `run`, which must not return. −1: that is not
+ * possible here, for whatever reason (launch_clone.c). */
+pid_t launch_clone(int cgroup, void (*run)(void *context), void *context);
 /* The two halves of what the new process does. They return errno's value; launch_execute returns only on failure. */
 int launch_prepare(const struct launch *launch, pid_t parent);
 int launch_execute(char *const *argv, char *const *env);

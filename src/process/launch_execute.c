@@ -122,6 +122,12 @@ void launch_describe_execution(char *ret_text, size_t size, const char *program,
 		snprintf(ret_text, size,
 		         "could not be executed: exec format error: %.150s is not a binary and has no #! line",
 		         program);
+	} else if (failure == E2BIG) {
+		snprintf(
+			ret_text, size,
+			"could not be executed: %.80s: %s: arguments and environment are larger than the system allows "
+			"(128 KiB each, about 2 MiB together)",
+			program, strerror(failure));
 	} else if (failure == ENOENT && is_there) {
 		find_interpreter(place, program, interpreter, sizeof interpreter, &fault);
 		if (interpreter[0] != '\0')

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define RIGHTS_MAX 2 /* descriptors of one message */
+#define RIGHTS_MAX 4 /* descriptors of one message */
 
 /* `text`: not empty. 0, or an errno's value; never blocks. */
 int rights_send(int socket, const char *text, const int *descriptors, size_t count);

@@ -1,9 +1,14 @@
+/* The shim: the parent of one command at a time. Executing the daemon's binary costs several times as much as a small
+ * command does, so a shim stays for the next command, and keeps its cgroup. It does so only if the command ended
+ * unasked, left no process behind and had no secrets. Nothing else of a command is ever in the shim: the directory, the
+ * limits and the pipes are applied in the new process, and the order is unmapped as soon as that has started. */
 #include "process/shim.h"
 
 #include "process/cgroup.h"
-#include "process/child.h"
 #include "process/descendants.h"
 #include "process/launch.h"
+#include "process/order_file.h"
+#include "process/rights.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,25 +24,21 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-extern char **environ;
-
 struct shim {
-	char **command;
-	const char *directory;
-	struct child_limits limits;
-	bool without_group;
+	bool tried_cgroup;
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
 	int cgroup_entrance;           /* −1: none */
 	int signals;                   /* signalfd */
-	pid_t self;
-	pid_t pid; /* of the command; 0: not started, or collected */
-	struct child_exit exit;
+	pid_t pid;                     /* of the command; 0: not started, or collected */
+	struct shim_report report;
 };
 
 static void not_started(struct shim *shim, const char *what, int failure)
 {
-	shim->exit = (struct child_exit){.code = -1, .not_started = true, .refused = launch_error(failure) == ERR_BUSY};
-	launch_describe(shim->exit.text, sizeof shim->exit.text, what, NULL, failure);
+	struct child_exit *exit = &shim->report.exit;
+	*exit = (struct child_exit){.code = -1, .not_started = true, .refused = launch_error(failure) == ERR_BUSY};
+	launch_describe(exit->text, sizeof exit->text, what, NULL, failure);
+	shim->report.reusable = false;
 }
 
 static void note_end(void *context, pid_t pid, int status)
@@ -46,19 +47,22 @@ static void note_end(void *context, pid_t pid, int status)
 	if (pid != shim->pid)
 		return;
 	shim->pid = 0;
-	shim->exit.code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-	shim->exit.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+	shim->report.exit.code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+	shim->report.exit.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
 }
 
 static void end_all(struct shim *shim)
 {
+	struct child_exit *exit = &shim->report.exit;
+	shim->report.reusable = false;
 	cgroup_kill(shim->cgroup);
 	if (!descendants_end(note_end, shim))
-		snprintf(shim->exit.text, sizeof shim->exit.text, "processes that it left behind could not be killed");
+		snprintf(exit->text, sizeof exit->text, "processes that it left behind could not be killed");
 }
 
-static void terminate(const struct shim *shim)
+static void terminate(struct shim *shim)
 {
+	shim->report.reusable = false;
 	if (shim->pid > 0)
 		kill(-shim->pid, SIGTERM);
 }
@@ -77,87 +81,135 @@ static bool take_order(struct shim *shim)
 	return size == 1;
 }
 
-static void take_signals(struct shim *shim)
+/* Takes all pending signals. Returns true if one of them asks the command to end. */
+static bool take_signals(const struct shim *shim)
 {
-	struct signalfd_siginfo info;
-	if (read(shim->signals, &info, sizeof info) == (ssize_t)sizeof info && info.ssi_signo != SIGCHLD)
-		terminate(shim);
-	descendants_reap(note_end, shim);
+	struct signalfd_siginfo all[4]; /* as many as launch_open_signals blocks */
+	ssize_t size = read(shim->signals, all, sizeof all);
+	for (ssize_t i = 0; i < size / (ssize_t)sizeof *all; i++) {
+		if (all[i].ssi_signo != SIGCHLD)
+			return true;
+	}
+	return false;
 }
 
-/* Until the command has ended or the daemon has gone. */
+/* Until the command has ended or the daemon has gone, and nothing is left below the shim. */
 static void watch_over(struct shim *shim)
 {
 	struct pollfd ready[2] = {{.fd = SHIM_CONTROL, .events = POLLIN}, {.fd = shim->signals, .events = POLLIN}};
+	bool alone = false;
 	while (shim->pid > 0) {
 		if (poll(ready, 2, -1) < 0)
 			continue;
-		if (ready[1].revents != 0)
-			take_signals(shim);
+		if (ready[1].revents != 0) {
+			if (take_signals(shim))
+				terminate(shim);
+			alone = descendants_reap(note_end, shim);
+		}
 		if (ready[0].revents != 0 && !take_order(shim))
 			break;
 	}
-	end_all(shim);
+	if (!alone)
+		end_all(shim);
 }
 
-static void run(struct shim *shim)
+static int open_cgroup(struct shim *shim)
 {
-	int failure = 0;
-	if (shim->directory[0] != '\0' && chdir(shim->directory) != 0) {
-		not_started(shim, shim->directory, errno);
-		return;
-	}
-	shim->cgroup_entrance = -1;
-	if (!shim->without_group && cgroup_create(shim->self, shim->cgroup) == 0)
+	if (!shim->tried_cgroup && cgroup_create(getpid(), shim->cgroup) == 0)
 		shim->cgroup_entrance = cgroup_entrance(shim->cgroup);
+	shim->tried_cgroup = true;
+	return shim->cgroup_entrance;
+}
+
+static void start(struct shim *shim, const struct order_file *order, const int descriptors[SHIM_DESCRIPTORS])
+{
+	const struct shim_settings *settings = order->settings;
 	const struct launch launch = {
-		.argv = shim->command,
-		.env = environ,
-		.cgroup_entrance = shim->cgroup_entrance,
-		.standard = {-1, -1, -1},
-		.address_space = shim->limits.address_space,
-		.open_files = shim->limits.open_files,
-		.processes = shim->limits.processes,
+		.argv = order->argv,
+		.env = order->env,
+		.directory = order->directory[0] != '\0' ? order->directory : NULL,
+		.cgroup_entrance = settings->without_group ? -1 : open_cgroup(shim),
+		.standard = {descriptors[SHIM_STDIN], descriptors[SHIM_STDOUT], descriptors[SHIM_STDERR]},
+		.address_space = settings->limits.address_space,
+		.open_files = settings->limits.open_files,
+		.processes = settings->limits.processes,
 	};
+	int failure = 0;
+	if (settings->no_core_dumps) {
+		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+		shim->report.reusable = false;
+	}
 	shim->pid = launch_start(&launch, &failure);
-	close_range(0, 2, 0); /* the pipes are the command's alone: they end when it and what it started have ended */
-	if (shim->cgroup_entrance >= 0)
-		close(shim->cgroup_entrance);
-	if (failure != 0)
-		not_started(shim, shim->pid < 0 ? "a new process" : shim->command[0], failure);
+	if (failure == 0)
+		return;
+	if (shim->pid < 0)
+		not_started(shim, "a new process", failure);
+	else if (launch.directory != NULL && chdir(launch.directory) != 0)
+		not_started(shim, launch.directory, errno);
 	else
+		not_started(shim, launch.argv[0], failure);
+	if (shim->pid > 0)
+		waitpid(shim->pid, NULL, 0);
+	shim->pid = 0;
+}
+
+static void run(struct shim *shim, const int descriptors[SHIM_DESCRIPTORS])
+{
+	struct order_file order = {0};
+	shim->report = (struct shim_report){.exit.code = -1, .reusable = true};
+	take_signals(shim); /* those that came while it was idle are not meant for this command */
+	if (descriptors[SHIM_ORDER] < 0 || shim->signals < 0)
+		not_started(shim, "a new descriptor", EMFILE);
+	else if (!order_file_open(descriptors[SHIM_ORDER], &order))
+		not_started(shim, "a new process", ENOMEM);
+	else
+		start(shim, &order, descriptors);
+	order_file_close(&order);
+	/* The pipes are the command's alone: they end when it and what it started have ended. */
+	for (int i = SHIM_STDIN; i <= SHIM_STDERR; i++)
+		close(descriptors[i]);
+	if (shim->pid > 0)
 		watch_over(shim);
-	descendants_reap(note_end, shim);
-	cgroup_remove_patiently(shim->cgroup);
+}
+
+/* False: the daemon has closed the socket. */
+static bool wait_for_command(int ret_descriptors[SHIM_DESCRIPTORS])
+{
+	char order = 0;
+	while (order != SHIM_RUN[0]) {
+		ssize_t size = rights_receive(SHIM_CONTROL, &order, 1, ret_descriptors, SHIM_DESCRIPTORS);
+		if (size == 0 || (size < 0 && errno != EINTR))
+			return false;
+	}
+	return true;
+}
+
+static void send_report(const struct shim *shim)
+{
+	send(SHIM_CONTROL, &shim->report, sizeof shim->report, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 void child_shim_main(int argc, char **argv)
 {
-	if (argc <= SHIM_COMMAND || strcmp(argv[0], SHIM_NAME) != 0 || strcmp(argv[1], SHIM_MARK) != 0)
+	if (argc != 3 || strcmp(argv[0], SHIM_NAME) != 0 || strcmp(argv[1], SHIM_MARK) != 0)
 		return;
-	struct shim shim = {.command = argv + SHIM_COMMAND, .directory = argv[SHIM_DIRECTORY], .self = getpid()};
-	char *limits = argv[SHIM_LIMITS];
+	struct shim shim = {.cgroup_entrance = -1, .report.reusable = true};
+	int descriptors[SHIM_DESCRIPTORS];
 	close_range(SHIM_CONTROL + 1, ~0u, 0);
 	fcntl(SHIM_CONTROL, F_SETFD, FD_CLOEXEC);
 	setsid();
 	prctl(PR_SET_NAME, SHIM_NAME);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	shim.limits.address_space = strtoull(limits, &limits, 10);
-	shim.limits.open_files = strtoull(limits + 1, &limits, 10);
-	shim.limits.processes = strtoull(limits + 1, &limits, 10);
-	shim.without_group = strtoul(limits + 1, &limits, 10) != 0;
-	launch_limit_files(0, strtoull(limits + 1, &limits, 10));
-	if (*limits == ',' && strtoul(limits + 1, &limits, 10) != 0)
-		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-	for (char **entry = environ; *entry != NULL; entry++)
-		*entry += **entry == SHIM_VARIABLE_PREFIX;
+	launch_limit_files(0, strtoull(argv[2], NULL, 10));
 	launch_reset_signals();
 	shim.signals = launch_open_signals();
-	shim.exit.code = -1;
-	if (shim.signals < 0)
-		not_started(&shim, "a signal descriptor", errno);
-	else
-		run(&shim);
-	send(SHIM_CONTROL, &shim.exit, sizeof shim.exit, MSG_NOSIGNAL | MSG_DONTWAIT);
+	while (shim.report.reusable && wait_for_command(descriptors)) {
+		run(&shim, descriptors);
+		if (shim.report.reusable)
+			send_report(&shim);
+	}
+	cgroup_remove_patiently(shim.cgroup);
+	if (!shim.report.reusable)
+		send_report(&shim);
 	_exit(0);
 }

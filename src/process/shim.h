@@ -2,22 +2,34 @@
 #ifndef CLUSTERD_PROCESS_SHIM_H
 #define CLUSTERD_PROCESS_SHIM_H
 
-/* The shim's command line: SHIM_NAME, SHIM_MARK, "address_space,open_files,processes,without_group,files of launch_files()",
- * working directory ("": as it is), then the command's own. */
+#include "process/child.h"
+
+/* The shim's command line is SHIM_NAME, SHIM_MARK and the value of launch_files(). Its environment is empty, so LD_PRELOAD
+ * and its like act only on the command. */
 #define SHIM_NAME "clusterd-shim"
-#define SHIM_MARK "--child-1"
-#define SHIM_LIMITS 2
-#define SHIM_DIRECTORY 3
-#define SHIM_COMMAND 4
+#define SHIM_MARK "--child-2"
 
-/* The command's environment is the shim's with this before every variable: so LD_PRELOAD and its like act on the
- * command, not on the shim, and values stay where only the owner can read them. */
-#define SHIM_VARIABLE_PREFIX '@'
-
-/* Descriptors 0, 1, 2 are the command's; this one is the shim's end of a socket pair that keeps message boundaries.
- * The daemon sends orders of one byte; the shim sends one `struct child_exit` when all is over. */
+/* The shim's end of a socket pair that keeps message boundaries. When the daemon's end closes, the shim kills all that
+ * is below it and exits. The daemon sends messages of one byte. The shim answers each SHIM_RUN with one `struct shim_report`,
+ * and ignores the other two while it has no command. */
 #define SHIM_CONTROL 3
+#define SHIM_RUN "R"
 #define SHIM_TERMINATE 'T'
 #define SHIM_KILL 'K'
+
+/* The descriptors that come with SHIM_RUN. The last is an order file with a `struct shim_settings`. An empty directory
+ * stands for that of the daemon. */
+enum { SHIM_STDIN, SHIM_STDOUT, SHIM_STDERR, SHIM_ORDER, SHIM_DESCRIPTORS };
+
+struct shim_settings {
+	struct child_limits limits;
+	bool no_core_dumps;
+	bool without_group;
+};
+
+struct shim_report {
+	struct child_exit exit;
+	bool reusable; /* it waits for another command; otherwise it exits */
+};
 
 #endif

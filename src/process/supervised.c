@@ -2,11 +2,11 @@
  * what to think of it: how it ended, or that the supervisor can be reached again, or that it is lost. */
 #include "process/supervisor.h"
 
-#include "base/buffer.h"
 #include "base/memory.h"
 #include "process/cgroup.h"
 #include "net/jobs.h"
 #include "process/launch.h"
+#include "process/order_file.h"
 #include "process/rights.h"
 #include "process/strays.h"
 #include "process/supervisor_internal.h"
@@ -20,7 +20,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -469,28 +468,11 @@ static void pump(struct supervisors *supervisors)
 
 /* ---- Starting ---- */
 
-static size_t strings_size(const char *const *strings, uint32_t *ret_count)
-{
-	size_t size = 0;
-	uint32_t count = 0;
-	for (; strings[count] != NULL; count++)
-		size += strlen(strings[count]) + 1;
-	*ret_count = count;
-	return size;
-}
-
-static void append_strings(struct buffer *buffer, const char *const *strings)
-{
-	for (; *strings != NULL; strings++)
-		buffer_append(buffer, *strings, strlen(*strings) + 1);
-}
-
 /* A file in memory. −1 with errno. */
 static int write_order(const struct supervised_options *options)
 {
-	struct buffer buffer = BUFFER_EMPTY;
 	char *mark = strays_mark(options->directory);
-	struct supervisor_order head = {
+	const struct supervisor_order settings = {
 		.stop_signal = options->stop_signal,
 		.secret_count = options->secret_count,
 		.stop_grace = options->stop_grace,
@@ -499,28 +481,15 @@ static int write_order(const struct supervised_options *options)
 		.log_size = options->log_size,
 		.log_files = options->log_files,
 	};
-	size_t size = strings_size(options->argv, &head.argc) + strings_size(options->env, &head.envc) +
-	              strlen(options->directory) + 1 + strlen(mark) + 1;
-	head.envc++;
-	size_t pointers = ((size_t)head.argc + head.envc + 2) * sizeof(char *);
-	head.size = sizeof head + pointers + size;
-	buffer_append(&buffer, &head, sizeof head);
-	memset(buffer_reserve(&buffer, pointers), 0, pointers);
-	buffer.size += pointers;
-	buffer_append(&buffer, options->directory, strlen(options->directory) + 1);
-	append_strings(&buffer, options->argv);
-	buffer_append(&buffer, mark, strlen(mark) + 1); /* in front, where it is found however much follows */
-	append_strings(&buffer, options->env);
+	int file = order_file_write(&(struct order_contents){
+		.settings = &settings,
+		.settings_size = sizeof settings,
+		.directory = options->directory,
+		.argv = options->argv,
+		.first_variable = mark, /* in front, where it is found however much follows */
+		.env = options->env,
+	});
 	mem_free(mark);
-	assert(buffer.size == head.size);
-	int file = memfd_create("order", MFD_CLOEXEC);
-	if (file >= 0 && write(file, buffer.data, buffer.size) != (ssize_t)buffer.size) {
-		int failure = errno;
-		close(file);
-		file = -1;
-		errno = failure;
-	}
-	buffer_finish(&buffer);
 	return file;
 }
 

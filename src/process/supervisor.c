@@ -3,6 +3,7 @@
 #include "process/cgroup.h"
 #include "process/descendants.h"
 #include "process/launch.h"
+#include "process/order_file.h"
 #include "process/rights.h"
 #include "process/supervisor_internal.h"
 
@@ -14,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -33,7 +33,8 @@
 enum { OUT, COMPLAINTS, OUTPUTS };
 
 struct supervisor {
-	struct supervisor_order *order; /* NULL: the command has started, nothing of it is needed any more */
+	struct order_file command;            /* closed when the command has started */
+	const struct supervisor_order *order; /* its settings; NULL from then on */
 	int stop_signal;
 	msec stop_grace;
 	int listener;
@@ -305,17 +306,6 @@ static int take_control(struct supervisor *supervisor)
 	return failure;
 }
 
-static void unpack(struct supervisor_order *order)
-{
-	char *at = (char *)(order->pointers + order->argc + order->envc + 2);
-	at += strlen(at) + 1; /* the directory */
-	for (uint32_t i = 0; i < order->argc + order->envc + 2; i++) {
-		bool is_end = i == order->argc || i == order->argc + order->envc + 1;
-		order->pointers[i] = is_end ? NULL : at;
-		at += is_end ? 0 : strlen(at) + 1;
-	}
-}
-
 /* Both ends of a pipe for one output; the command's end is the result, −1: there is none. */
 static int open_output(struct output *output, const char *name, const struct supervisor_order *order)
 {
@@ -348,9 +338,9 @@ static void not_started(struct supervisor *supervisor, int failure, const char *
 
 static void start_command(struct supervisor *supervisor)
 {
-	struct supervisor_order *order = supervisor->order;
-	struct launch launch = {.argv = order->pointers,
-	                        .env = order->pointers + order->argc + 1,
+	const struct supervisor_order *order = supervisor->order;
+	struct launch launch = {.argv = supervisor->command.argv,
+	                        .env = supervisor->command.env,
 	                        .directory = "work",
 	                        .cgroup_entrance = -1};
 	char text[sizeof supervisor->exit.text];
@@ -366,7 +356,8 @@ static void start_command(struct supervisor *supervisor)
 	}
 	if (order->secret_count > 0) {
 		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-		outputs_mask(supervisor->outputs, OUTPUTS, launch.env + order->envc - order->secret_count, order->secret_count);
+		outputs_mask(supervisor->outputs, OUTPUTS, launch.env + supervisor->command.envc - order->secret_count,
+		             order->secret_count);
 	}
 	set_limits(supervisor, &launch);
 	supervisor->exit.started_ms = clock_ms(CLOCK_REALTIME);
@@ -408,7 +399,7 @@ static void run(struct supervisor *supervisor)
 		return;
 	}
 	start_command(supervisor);
-	munmap(supervisor->order, supervisor->order->size);
+	order_file_close(&supervisor->command);
 	supervisor->order = NULL;
 	if (supervisor->exit.not_started)
 		return;
@@ -474,17 +465,6 @@ static bool begin(struct supervisor *supervisor, const char *directory)
 	return false;
 }
 
-/* The order of a file in memory, which is closed. NULL: no memory. */
-static struct supervisor_order *open_order(int file)
-{
-	struct stat status;
-	struct supervisor_order *order = MAP_FAILED;
-	if (fstat(file, &status) == 0)
-		order = mmap(NULL, (size_t)status.st_size, PROT_READ | PROT_WRITE, MAP_PRIVATE, file, 0);
-	close(file);
-	return order != MAP_FAILED ? order : NULL;
-}
-
 static void close_files(struct supervisor *supervisor)
 {
 	close(supervisor->record);
@@ -502,18 +482,17 @@ static void close_files(struct supervisor *supervisor)
 /* One order, from its beginning to its record. False: this process is of no use for another one. */
 static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 {
-	struct supervisor_order *order = open_order(order_file);
-	if (order == NULL) {
+	if (!order_file_open(order_file, &supervisor->command)) {
 		refuse(supervisor, ENOMEM);
 		return false;
 	}
+	const struct supervisor_order *order = supervisor->command.settings;
 	supervisor->order = order;
 	supervisor->has_secrets = order->secret_count > 0;
 	supervisor->stop_signal = order->stop_signal;
 	supervisor->stop_grace = order->stop_grace;
 	supervisor->exit.code = -1;
-	const char *directory = (const char *)(order->pointers + order->argc + order->envc + 2);
-	unpack(order);
+	const char *directory = supervisor->command.directory;
 	show_directory(room, directory);
 	if (!begin(supervisor, directory))
 		return false;
@@ -529,8 +508,7 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 		disconnect(supervisor);
 	close_files(supervisor);
 	is_free = cgroup_remove_patiently(supervisor->cgroup) && is_free;
-	if (supervisor->order != NULL)
-		munmap(supervisor->order, supervisor->order->size);
+	order_file_close(&supervisor->command);
 	return is_free && supervisor->connection >= 0;
 }
 
@@ -621,6 +599,7 @@ void supervisor_main(int argc, char **argv)
 	fcntl(STARTER_SOCKET, F_SETFD, FD_CLOEXEC);
 	setsid();
 	prctl(PR_SET_NAME, "clusterd-start");
+	cgroup_remember_base();
 	launch_reset_signals();
 	signal(SIGCHLD, SIG_IGN); /* supervisors are on their own: nobody waits for them */
 	while ((size = rights_receive(STARTER_SOCKET, &byte, 1, order, 2)) > 0 || (size < 0 && is_passing(errno))) {

@@ -17,12 +17,8 @@
  * (a file in memory) and the supervisor's end of the connection to the daemon. When it is closed the starter exits. */
 #define STARTER_SOCKET 3
 
-/* The order: this, then room for the pointers, then strings with their NULs: the directory, the arguments, the environment. Made and read
- * by the same program. */
+/* The settings in an order file (order_file.h). */
 struct supervisor_order {
-	uint64_t size; /* of all */
-	uint32_t argc;
-	uint32_t envc;
 	uint32_t secret_count;
 	int stop_signal;
 	uint32_t log_files;
@@ -30,7 +26,6 @@ struct supervisor_order {
 	msec deadline;
 	struct cgroup_limits limits;
 	uint64_t log_size;
-	char *pointers[]; /* argc + 1 + envc + 1 */
 };
 
 /* Between a supervisor and whichever daemon there is, also one of another version: text, a message each.

@@ -10,7 +10,11 @@ steps=${3:-200} runs=${4:-3}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../../tests/cluster/lib/node.sh"
 now_us() { echo $(($(date +%s%N) / 1000)); }
-children_us() { awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($16 + $17) * 1e6 / hz }' "/proc/$node/stat"; }
+no_children() { [ -z "$(cat "/proc/$node"/task/*/children)" ]; }
+children_us() { # A shim's time counts once it has exited.
+	until_true "the shims have exited" no_children >/dev/null
+	awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($16 + $17) * 1e6 / hz }' "/proc/$node/stat"
+}
 
 start_node --exec-slots 1
 settings=('sandbox = false' 'sandbox = true')
@@ -19,7 +23,7 @@ for _ in $(seq "$runs"); do
 	for setting in "${settings[@]}"; do
 		echo "process Step(n: Number) -> () { exec = [\"true\"] retries = 0 $setting }
 			workflow Main() -> [()] { each n in range($steps) { Step(n) } }" >"$work/bench.flow"
-		start=$(now_us) used=$(children_us)
+		used=$(children_us) start=$(now_us)
 		ctl run "$work/bench.flow" >/dev/null || fail "the steps with $setting have failed"
 		echo "$setting:$(($(now_us) - start)):$(($(children_us) - used))" >>"$work/runs"
 	done

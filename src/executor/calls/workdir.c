@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #define SWEEP_STEP 128      /* names removed by one job */
+#define SWEEP_DELAY_MS 20   /* so that one job removes the directories of many short calls */
 #define SWEEPS_LAST 100     /* at the end */
 #define NAMES_TRIED 1000000 /* for a free one in the trash */
 
@@ -24,6 +25,7 @@ struct workdirs {
 	struct job job; /* first: removes some of the trash */
 	struct jobs *jobs;
 	struct loop_watch *jobs_watch;
+	bool due;      /* `sweep` is set for what was thrown away */
 	bool sweeping; /* the job is given */
 	bool again;    /* something has come meanwhile */
 	bool rest;     /* as the job found it: there is more to do */
@@ -169,6 +171,7 @@ static void sweep_done(struct job *job)
 static void on_sweep(void *context)
 {
 	struct workdirs *workdirs = context;
+	workdirs->due = false;
 	workdirs->again = workdirs->sweeping;
 	if (workdirs->sweeping)
 		return;
@@ -303,7 +306,9 @@ void workdirs_remove(struct workdirs *workdirs, char *take_path)
 	    (errno != EACCES || discard_closed(workdirs, AT_FDCWD, take_path) != 0))
 		log_write(LOG_WARNING, "executor", "cannot remove %s: %s", take_path, strerror(errno));
 	mem_free(take_path);
-	loop_timer_set(workdirs->sweep, loop_now(workdirs->loop));
+	if (!workdirs->due)
+		loop_timer_set(workdirs->sweep, loop_now(workdirs->loop) + SWEEP_DELAY_MS);
+	workdirs->due = true;
 }
 
 const char *workdirs_cache(const struct workdirs *workdirs)

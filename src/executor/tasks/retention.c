@@ -126,12 +126,9 @@ void retention_mark_failed(struct retention *retention, uint64_t id)
 
 void retention_add(struct retention *retention, uint64_t id, const char *directory, msec now)
 {
-	char *work = mem_format("%s/work", directory);
 	char *path = path_of(retention, id);
-	if (rmdir(work) != 0 && errno == ENOTEMPTY)
-		workdirs_remove(retention->workdirs, work);
-	else
-		mem_free(work);
+	/* Even an empty one goes to the thread: freeing its block can wait for the disk. */
+	workdirs_remove(retention->workdirs, mem_format("%s/work", directory));
 	if (rename(directory, path) == 0)
 		push(retention, (struct kept){id, now, directory_size(path), false});
 	else

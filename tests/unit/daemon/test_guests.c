@@ -187,11 +187,11 @@ static void start_scribbler(uint32_t variables)
 
 /* ---- Facts ---- */
 
-/* What its shim was started with is what it was given. */
+/* What its shell was started with is what it was given. */
 static void assert_environment_ends(uint32_t variables)
 {
 	start_scribbler(variables);
-	run_shell("tr '\\0' '\\n' </proc/$PPID/environ; exit 3");
+	run_shell("tr '\\0' '\\n' </proc/$$/environ; exit 3");
 	assert_int_equal(fixture.code, 3);
 	assert_non_null(strstr(buffer_string(&fixture.printed), "CLUSTERD_JOB_NAME=Scribble\n"));
 	assert_null(strstr(buffer_string(&fixture.printed), "/bin/sh\n"));

@@ -288,9 +288,9 @@ static void call_begins_when_the_machine_has_what_it_takes(void **state)
 	(void)state;
 	open_executor();
 	init_shell(&process, "cat");
-	start_without_descriptors(1, &process);
+	start_without_processes(1, &process); /* first, while there is no idle shim */
 	wait_for(1);
-	start_without_processes(2, &process);
+	start_without_descriptors(2, &process);
 	wait_for(2);
 	assert_value(1, "{\"text\":\"t\",\"json\":[1]}");
 	assert_value(2, "{\"text\":\"t\",\"json\":[1]}");
@@ -406,7 +406,7 @@ static void abandoned_child_that_ignores_terminate_is_killed(void **state)
 	open_executor();
 	init_shell(&process, "trap '' TERM; sleep 1000; sleep 1000; sleep 1000");
 	start(1, &process);
-	wait_until(two_marked);
+	wait_until(some_marked);
 	executor_abandon(fixture.executor, key_of(1));
 	assert_int_equal(executor_running(fixture.executor), 0);
 	assert_false(slot_is_free()); /* until it is gone */
@@ -443,7 +443,7 @@ static void destroy_leaves_no_process(void **state)
 	init_shell_pool(&pool, "sleep 1000");
 	for (uint32_t i = 0; i < 6; i++)
 		start(i, i % 2 == 0 ? &process : &pool);
-	wait_until(two_marked);
+	wait_until(some_marked);
 	executor_destroy(fixture.executor);
 	fixture.executor = NULL;
 	wait_until_none_marked();
@@ -466,7 +466,7 @@ static void killed_daemon_leaves_no_process(void **state)
 		init_shell_pool(&pool, "sleep 1000");
 		for (uint32_t i = 0; i < 4; i++)
 			start(i, i % 2 == 0 ? &process : &pool);
-		wait_until(two_marked);
+		wait_until(some_marked);
 		_exit(write(ready[1], "r", 1) == 1 ? pause() : 1);
 	}
 	close(ready[1]);

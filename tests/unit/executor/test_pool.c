@@ -278,7 +278,7 @@ static void abandoned_call_is_cancelled_in_its_child(void **state)
 	assert_false(pool_is_free()); /* its place is taken until it answers */
 	wait_until(pool_is_free);
 	assert_false(fixture.outcomes[1].told);
-	assert_int_equal(count_marked(), 2); /* it lives */
+	assert_int_equal(count_marked(), 1); /* it lives */
 }
 
 static void child_that_does_not_let_go_of_an_abandoned_call_is_killed(void **state)
@@ -288,7 +288,7 @@ static void child_that_does_not_let_go_of_an_abandoned_call_is_killed(void **sta
 	open_executor();
 	init_shell_pool(&pool, "sleep 1000");
 	start(1, &pool);
-	wait_until(two_marked);
+	wait_until(some_marked);
 	executor_abandon(fixture.executor, key_of(1));
 	wait_until(none_marked);
 	assert_int_equal(fixture.told_count, 0);
@@ -353,7 +353,7 @@ static void waiting_call_of_a_pool_can_be_abandoned(void **state)
 
 static bool one_child_is_left(void)
 {
-	return count_marked() == 2;
+	return count_marked() == 1;
 }
 
 static void idle_children_are_ended_the_last_one_later(void **state)

@@ -91,7 +91,6 @@ static void note_exit(void *context, const struct child_exit *how)
 	struct run *run = context;
 	run->how = *how;
 	run->told++;
-	/* The shim itself is told of when it is gone. */
 	run->left_when_told = processes_with(run->mark);
 	loop_stop(run->loop);
 }
@@ -214,7 +213,7 @@ static void wait_until_none(const char *mark)
 	fail_msg("%d processes are left", processes_with(mark));
 }
 
-/* Until there are as many as that, the shim among them. */
+/* Until there are as many as that. */
 static void wait_until_many(const char *mark, int count)
 {
 	for (int i = 0; i < DEADLINE_MS / 5; i++) {
@@ -388,7 +387,7 @@ static void terminate_reaches_its_whole_group(void **state)
 	(void)state;
 	struct run run;
 	start_shell(&run, "sleep 1000 & sleep 1000; exit 0");
-	wait_until_many(run.mark, 4);
+	wait_until_many(run.mark, 3);
 	child_terminate(run.child);
 	wait_for_exit(&run);
 	assert_int_equal(run.how.signal, SIGTERM);
@@ -414,7 +413,7 @@ static void destroy_kills_all_and_tells_nothing(void **state)
 	(void)state;
 	struct run run;
 	start_shell(&run, "(setsid sleep 1000 &); sleep 1000");
-	wait_until_many(run.mark, 4);
+	wait_until_many(run.mark, 3);
 	finish(&run);
 	wait_until_none(run.mark);
 	assert_int_equal(run.told, 0);
@@ -524,7 +523,7 @@ static void command_ends_when_its_shim_is_killed(void **state)
 	(void)state;
 	struct run run;
 	start_without_group(&run, (const char *const[]){"sleep", "1000", NULL});
-	wait_until_many(run.mark, 2);
+	wait_until_many(run.mark, 1);
 	wait_until_started(&run);
 	kill(child_pid(run.child), SIGKILL);
 	while (run.told == 0)
@@ -556,10 +555,116 @@ static void nothing_is_left_when_the_daemon_is_killed(void **state)
 		for (;;)
 			pause();
 	}
-	wait_until_many(mark, 10);
+	wait_until_many(mark, 7);
 	kill(daemon, SIGKILL);
 	assert_int_equal(waitpid(daemon, NULL, 0), daemon);
 	wait_until_none(mark);
+}
+
+/* ---- One shim for many commands ---- */
+
+/* Forgets the last child, and keeps the shims. */
+static void start_next(struct run *run, const struct child_options *options)
+{
+	child_destroy(run->child);
+	for (int i = 0; i < 3; i++)
+		close(run->descriptors[i]);
+	run->told = 0;
+	assert_int_equal(child_start(run->children, options, note_exit, run, run->descriptors, &run->child, NULL), 0);
+}
+
+/* Returns the pid of the shim. */
+static int run_next(struct run *run, const char *script, bool no_core_dumps, struct buffer *text)
+{
+	const char *argv[] = {"/bin/sh", "-c", script, NULL};
+	const char *env[] = {run->mark, NULL};
+	start_next(run, &(struct child_options){.argv = argv, .env = env, .no_core_dumps = no_core_dumps});
+	wait_for_exit(run);
+	assert_int_equal(run->how.code, 0);
+	if (text != NULL)
+		read_text(run->descriptors[1], text);
+	return child_pid(run->child);
+}
+
+static void a_reused_shim_passes_nothing_on(void **state)
+{
+	(void)state;
+	static const char look[] = "env; pwd; umask; ulimit -a; ulimit -Ha; ls /proc/$$/fd; cat /proc/$$/cgroup";
+	const char *argv[] = {"/bin/sh", "-c", "umask 0; exit 5", NULL};
+	const char *env[] = {"OTHER=1", NULL};
+	struct buffer before = BUFFER_EMPTY;
+	struct buffer after = BUFFER_EMPTY;
+	struct run run;
+	setup(&run);
+	int shim = run_next(&run, look, false, &before);
+	start_next(&run, &(struct child_options){.argv = argv, .env = env, .directory = "/usr", .limits.open_files = 50});
+	wait_for_exit(&run);
+	assert_int_equal(run.how.code, 5);
+	kill(shim, SIGTERM); /* an idle shim does not keep it for the next command */
+	assert_int_equal(run_next(&run, look, false, &after), shim);
+	assert_string_equal(buffer_string(&after), buffer_string(&before));
+	buffer_finish(&before);
+	buffer_finish(&after);
+	finish(&run);
+}
+
+static void a_shim_is_not_reused_after_secrets_or_leftovers(void **state)
+{
+	(void)state;
+	struct run run;
+	setup(&run);
+	int first = run_next(&run, "[ $(ulimit -Hc) = 0 ]", true, NULL);
+	int second = run_next(&run, "sleep 1000 &", false, NULL);
+	assert_int_not_equal(second, first);
+	assert_int_not_equal(run_next(&run, ":", false, NULL), second);
+	finish(&run);
+}
+
+static void an_order_that_comes_too_late_spares_the_next_command(void **state)
+{
+	(void)state;
+	const char *argv[] = {"/bin/true", NULL};
+	const char *env[] = {NULL};
+	struct run run;
+	char byte;
+	setup(&run);
+	for (int i = 0; i < 5; i++) {
+		run_next(&run, "sleep 0.01", false, NULL);
+		start_next(&run, &(struct child_options){.argv = argv, .env = env});
+		assert_int_equal(read(run.descriptors[1], &byte, 1), 0);
+		usleep(2000); /* makes it likely that the shim is idle; the test holds either way */
+		child_kill(run.child);
+		wait_for_exit(&run);
+	}
+	finish(&run);
+}
+
+static void an_idle_shim_that_was_killed_is_replaced(void **state)
+{
+	(void)state;
+	struct run run;
+	setup(&run);
+	int shim = run_next(&run, ":", false, NULL);
+	kill(shim, SIGKILL);
+	assert_int_equal(waitid(P_PID, (id_t)shim, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
+	assert_int_not_equal(run_next(&run, ":", false, NULL), shim);
+	finish(&run);
+}
+
+static void an_idle_shim_exits_and_is_collected(void **state)
+{
+	(void)state;
+	struct run run;
+	setup(&run);
+	int shim = run_next(&run, ":", false, NULL);
+	struct loop_timer *timer = loop_timer_create(run.loop, give_up, run.loop);
+	for (int i = 0; i < DEADLINE_MS / 20 && kill(shim, 0) == 0; i++) {
+		loop_timer_set(timer, loop_now(run.loop) + 20);
+		loop_run(run.loop);
+	}
+	assert_int_equal(kill(shim, 0), -1);
+	loop_timer_destroy(timer);
+	finish(&run);
 }
 
 static void many_at_once_are_all_told(void **state)
@@ -627,6 +732,11 @@ int main(int argc, char **argv)
 		cmocka_unit_test(child_that_is_killed_before_it_has_started_does_not_run),
 		cmocka_unit_test(command_ends_when_its_shim_is_killed),
 		cmocka_unit_test(nothing_is_left_when_the_daemon_is_killed),
+		cmocka_unit_test(a_reused_shim_passes_nothing_on),
+		cmocka_unit_test(a_shim_is_not_reused_after_secrets_or_leftovers),
+		cmocka_unit_test(an_order_that_comes_too_late_spares_the_next_command),
+		cmocka_unit_test(an_idle_shim_that_was_killed_is_replaced),
+		cmocka_unit_test(an_idle_shim_exits_and_is_collected),
 		cmocka_unit_test(many_at_once_are_all_told),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

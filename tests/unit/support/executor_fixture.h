@@ -406,9 +406,9 @@ static inline bool none_marked(void)
 	return count_marked() == 0;
 }
 
-static inline bool two_marked(void)
+static inline bool some_marked(void)
 {
-	return count_marked() >= 2; /* a shim and its command */
+	return count_marked() >= 1;
 }
 
 static inline void wait_until_none_marked(void)

@@ -1,0 +1,100 @@
+/* The layout of an order: a head, the settings, room for the two lists of pointers, and then the directory, the
+ * arguments and the variables, each with its NUL. The reader fills in the pointers, so it allocates nothing. */
+#include "process/order_file.h"
+
+#include "base/buffer.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct head {
+	uint64_t settings_size; /* rounded up to the alignment of a pointer */
+	uint32_t argc;
+	uint32_t envc;
+};
+
+static uint32_t count_strings(const char *const *strings)
+{
+	uint32_t count = 0;
+	while (strings[count] != NULL)
+		count++;
+	return count;
+}
+
+static void append_string(struct buffer *buffer, const char *string)
+{
+	buffer_append(buffer, string, strlen(string) + 1);
+}
+
+static void append_zeros(struct buffer *buffer, size_t size)
+{
+	memset(buffer_reserve(buffer, size), 0, size);
+	buffer->size += size;
+}
+
+int order_file_write(const struct order_contents *contents)
+{
+	struct buffer buffer = BUFFER_EMPTY;
+	const struct head head = {
+		.settings_size = (contents->settings_size + sizeof(char *) - 1) / sizeof(char *) * sizeof(char *),
+		.argc = count_strings(contents->argv),
+		.envc = count_strings(contents->env) + (contents->first_variable != NULL),
+	};
+	size_t pointers = ((size_t)head.argc + head.envc + 2) * sizeof(char *);
+	buffer_append(&buffer, &head, sizeof head);
+	buffer_append(&buffer, contents->settings, contents->settings_size);
+	append_zeros(&buffer, (size_t)head.settings_size - contents->settings_size + pointers);
+	append_string(&buffer, contents->directory);
+	for (const char *const *word = contents->argv; *word != NULL; word++)
+		append_string(&buffer, *word);
+	if (contents->first_variable != NULL)
+		append_string(&buffer, contents->first_variable);
+	for (const char *const *variable = contents->env; *variable != NULL; variable++)
+		append_string(&buffer, *variable);
+	int file = memfd_create("order", MFD_CLOEXEC);
+	ssize_t written = file >= 0 ? write(file, buffer.data, buffer.size) : -1;
+	int failure = written < 0 ? errno : ENOMEM;
+	bool whole = written == (ssize_t)buffer.size;
+	buffer_finish(&buffer);
+	if (whole)
+		return file;
+	if (file >= 0)
+		close(file);
+	errno = failure;
+	return -1;
+}
+
+/* Returns the address after the last string. */
+static char *point_at_strings(char **ret_pointers, uint32_t count, char *at)
+{
+	for (uint32_t i = 0; i < count; i++, at += strlen(at) + 1)
+		ret_pointers[i] = at;
+	return at;
+}
+
+bool order_file_open(int file, struct order_file *ret_order)
+{
+	struct stat status;
+	struct head *head = MAP_FAILED;
+	if (fstat(file, &status) == 0)
+		head = mmap(NULL, (size_t)status.st_size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_POPULATE, file, 0);
+	close(file);
+	if (head == MAP_FAILED)
+		return false;
+	char **argv = (char **)(head + 1) + head->settings_size / sizeof(char *);
+	char **env = argv + head->argc + 1;
+	char *directory = (char *)(env + head->envc + 1);
+	point_at_strings(env, head->envc, point_at_strings(argv, head->argc, directory + strlen(directory) + 1));
+	*ret_order = (struct order_file){head, (size_t)status.st_size, head + 1, directory, argv, env, head->envc};
+	return true;
+}
+
+void order_file_close(struct order_file *order)
+{
+	if (order->memory != NULL)
+		munmap(order->memory, order->size);
+	*order = (struct order_file){0};
+}

@@ -1,0 +1,37 @@
+/* A command for a shim or a supervisor, as a file in memory whose descriptor is sent over a socket. A file has no size
+ * limit that matters here, so the sender never blocks. The writer and the reader are always the same program. */
+#ifndef CLUSTERD_PROCESS_ORDER_FILE_H
+#define CLUSTERD_PROCESS_ORDER_FILE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct order_contents {
+	const void *settings; /* a structure without pointers */
+	size_t settings_size;
+	const char *directory;
+	const char *const *argv;
+	const char *first_variable; /* goes in front of `env`; may be NULL */
+	const char *const *env;
+};
+
+/* An order as its reader sees it. Everything points into one mapping. */
+struct order_file {
+	void *memory; /* NULL: closed */
+	size_t size;
+	const void *settings;
+	const char *directory;
+	char *const *argv;
+	char *const *env;
+	uint32_t envc;
+};
+
+/* Returns a descriptor that is closed on exec, or -1 with errno set. */
+int order_file_write(const struct order_contents *contents);
+/* Closes `file` in any case. Returns false if there is no memory. */
+bool order_file_open(int file, struct order_file *ret_order);
+/* Removes the command and its environment from this process. It may be called twice. */
+void order_file_close(struct order_file *order);
+
+#endif
