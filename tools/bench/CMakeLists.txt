@@ -30,7 +30,7 @@ target_link_libraries(clusterd-failover PRIVATE clusterd_client clusterd_wire cl
 pkg_check_modules(NGHTTP2 QUIET IMPORTED_TARGET libnghttp2)
 if(NGHTTP2_FOUND)
   add_executable(etcd-puts etcd_puts.c process.c)
-  target_link_libraries(etcd-puts PRIVATE clusterd_base PkgConfig::NGHTTP2)
+  target_link_libraries(etcd-puts PRIVATE clusterd_base PkgConfig::NGHTTP2 PkgConfig::SSL)
 endif()
 
 # For membership.sh.

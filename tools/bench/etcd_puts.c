@@ -1,5 +1,6 @@
 #include "process.h"
 
+#include "base/buffer.h"
 #include "base/memory.h"
 #include "base/random.h"
 
@@ -10,6 +11,8 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
+#include <openssl/ssl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,7 +32,7 @@
 /* gRPC's frame of a message, then PutRequest: key (1) and value (2), both shorter than 16384 bytes. */
 #define BODY_SIZE (5 + 2 + KEY_SIZE + 3 + VALUE_SIZE)
 
-static const char usage[] = "usage: etcd-puts HOST:PORT,… CONNECTIONS WARM-UP-SECONDS SECONDS PID,…\n"
+static const char usage[] = "usage: etcd-puts [--tls CA-FILE] HOST:PORT,… CONNECTIONS WARM-UP-SECONDS SECONDS PID,…\n"
 			    "Prints puts per second; p50, p99 and maximum latency in ms; and CPU µs per put for the "
                             "given processes and for itself.\n";
 
@@ -38,6 +41,7 @@ struct load;
 struct putter {
 	struct load *load;
 	int descriptor;
+	SSL *tls; /* NULL without --tls */
 	nghttp2_session *session;
 	const char *authority;
 	uint8_t body[BODY_SIZE];
@@ -51,6 +55,8 @@ struct load {
 	char *addresses[ADDRESSES_MAX];
 	size_t address_count;
 	unsigned connections;
+	SSL_CTX *tls;
+	struct buffer output;
 	struct random random;
 	bool measuring;
 	float *latencies;
@@ -154,6 +160,26 @@ static int stream_is_closed(nghttp2_session *session, int32_t stream, uint32_t c
 
 /* --- connections --------------------------------------------------------------------------------------------------- */
 
+static SSL_CTX *create_tls(const char *authority_file)
+{
+	SSL_CTX *tls = SSL_CTX_new(TLS_client_method());
+	if (tls == NULL || SSL_CTX_load_verify_locations(tls, authority_file, NULL) != 1 ||
+	    SSL_CTX_set_alpn_protos(tls, (const unsigned char *)"\2h2", 3) != 0) {
+		SSL_CTX_free(tls);
+		return NULL;
+	}
+	SSL_CTX_set_verify(tls, SSL_VERIFY_PEER, NULL);
+	SSL_CTX_set_read_ahead(tls, 1); /* one system call for each response */
+	return tls;
+}
+
+static bool start_tls(struct putter *putter)
+{
+	putter->tls = SSL_new(putter->load->tls);
+	errno = EPROTO;
+	return putter->tls != NULL && SSL_set_fd(putter->tls, putter->descriptor) == 1 && SSL_connect(putter->tls) == 1;
+}
+
 static bool connect_to(struct putter *putter, const char *address)
 {
 	char host[64];
@@ -170,6 +196,8 @@ static bool connect_to(struct putter *putter, const char *address)
 	    connect(putter->descriptor, (const struct sockaddr *)&to, sizeof to) != 0)
 		return false;
 	setsockopt(putter->descriptor, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+	if (putter->load->tls != NULL && !start_tls(putter))
+		return false;
 	return fcntl(putter->descriptor, F_SETFL, O_NONBLOCK) == 0;
 }
 
@@ -183,25 +211,44 @@ static bool open_putter(struct putter *putter, const char *address, const nghttp
 	return true;
 }
 
-/* What is sent is small, and the socket's buffer takes it. */
+/* The frames of a request go out in one write, as clusterd's do. They are small, and the socket's buffer takes them. */
 static void flush(struct putter *putter)
 {
+	struct buffer *output = &putter->load->output;
 	const uint8_t *data;
 	ssize_t size;
-	while ((size = nghttp2_session_mem_send(putter->session, &data)) > 0) {
-		if (send(putter->descriptor, data, (size_t)size, MSG_NOSIGNAL) != size)
-			putter->load->problem = "cannot send a request";
-	}
+	buffer_clear(output);
+	while ((size = nghttp2_session_mem_send(putter->session, &data)) > 0)
+		buffer_append(output, data, (size_t)size);
+	if (output->size == 0)
+		return;
+	size = putter->tls != NULL ? SSL_write(putter->tls, output->data, (int)output->size)
+	                           : send(putter->descriptor, output->data, output->size, 0);
+	if (size != (ssize_t)output->size)
+		putter->load->problem = "cannot send a request";
+}
+
+/* Returns 0 if there is nothing to read, and -1 if the connection is lost. */
+static ssize_t receive(struct putter *putter, uint8_t *input, int room)
+{
+	ssize_t size = putter->tls != NULL ? SSL_read(putter->tls, input, room)
+	                                   : recv(putter->descriptor, input, (size_t)room, 0);
+	if (size > 0)
+		return size;
+	if (putter->tls != NULL)
+		return SSL_get_error(putter->tls, (int)size) == SSL_ERROR_WANT_READ ? 0 : -1;
+	return size < 0 && errno == EAGAIN ? 0 : -1;
 }
 
 static void take_input(struct putter *putter)
 {
 	uint8_t input[16384];
-	ssize_t size = recv(putter->descriptor, input, sizeof input, 0);
-	if (size < 0 && errno == EAGAIN)
-		return;
-	if (size <= 0 || nghttp2_session_mem_recv(putter->session, input, (size_t)size) < 0)
-		putter->load->problem = "a connection was lost";
+	ssize_t size;
+	do {
+		size = receive(putter, input, sizeof input);
+		if (size < 0 || nghttp2_session_mem_recv(putter->session, input, (size_t)size) < 0)
+			putter->load->problem = "a connection was lost";
+	} while (size > 0 && putter->tls != NULL && SSL_has_pending(putter->tls));
 	flush(putter);
 }
 
@@ -290,6 +337,15 @@ static int measure(struct load *load, double warm_up, double seconds, const char
 int main(int count, char **words)
 {
 	static struct load load;
+	if (count > 2 && strcmp(words[1], "--tls") == 0) {
+		if ((load.tls = create_tls(words[2])) == NULL) {
+			fprintf(stderr, "etcd-puts: cannot read a PEM certificate from %s\n", words[2]);
+			return 2;
+		}
+		count -= 2;
+		words += 2;
+	}
+	signal(SIGPIPE, SIG_IGN);
 	char *rest = count == 6 ? words[1] : NULL;
 	char *address;
 	while ((address = strsep(&rest, ",")) != NULL && load.address_count < ADDRESSES_MAX)
@@ -301,8 +357,12 @@ int main(int count, char **words)
 	}
 	load.random = (struct random){(uint64_t)getpid() << 32 | (uint64_t)clock_us()};
 	int code = measure(&load, atof(words[3]), atof(words[4]), words[5]);
-	for (unsigned i = 0; i < load.connections; i++)
+	for (unsigned i = 0; i < load.connections; i++) {
 		nghttp2_session_del(load.putters[i].session);
+		SSL_free(load.putters[i].tls);
+	}
+	SSL_CTX_free(load.tls);
+	buffer_finish(&load.output);
 	mem_free(load.latencies);
 	return code;
 }

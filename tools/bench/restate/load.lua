@@ -18,6 +18,6 @@ end
 function done(summary, latency)
   local errors = summary.errors.connect + summary.errors.read + summary.errors.write + summary.errors.timeout
   for _, thread in ipairs(threads) do errors = errors + thread:get("wrong") end
-  print(string.format("RESULT %f %f %f %d", summary.requests / summary.duration * 1e6,
-    latency:percentile(50) / 1000, latency:percentile(99) / 1000, errors))
+  print(string.format("RESULT %f %f %d %d", summary.requests / summary.duration * 1e6,
+    latency:percentile(50) / 1000, summary.requests, errors))
 end

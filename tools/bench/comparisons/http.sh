@@ -1,0 +1,101 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
+# Three-step workflows that are started over HTTP and served by a TypeScript worker, against Restate and DBOS.
+
+post() { curl -sSf -m 5 -H "Authorization: Bearer $TOKEN" -H 'Content-Type: application/json' -d "$2" "$1" 2>&1; }
+gives_result() { [[ $(post "$1" '{"n":1}') == *'{"n":4}'* ]]; }
+restate_accepts() { post http://127.0.0.1:9070/deployments '{"uri":"http://127.0.0.1:9080"}' >/dev/null; }
+
+http_load() { # URL CONNECTIONS SECONDS: prints the rate, the p50 and the number of requests
+	local rate p50 requests errors
+	read -r rate p50 requests errors < <(wrk -t 1 -c "$2" -d "$3s" --timeout 30s -s "$programs/load.lua" "$1" | sed -n 's/^RESULT //p')
+	[ "${errors:-}" = 0 ] || fail "wrk reports ${errors:-no} errors"
+	echo "$rate $p50 $requests"
+}
+
+# PostgreSQL refuses to run as root, so it gets another user id. Its settings are the defaults, which sync each commit.
+start_postgres() {
+	local as_user=(unshare --user --map-user=65534 --map-group=65534)
+	"${as_user[@]}" "$postgres_bin/initdb" --no-sync --auth trust --username bench "$data" >>node.log 2>&1 ||
+		fail "initdb fails"
+	"${as_user[@]}" "$postgres_bin/postgres" -D "$data" -h 127.0.0.1 -k '' >>node.log 2>&1 &
+	wait_for "PostgreSQL accepts connections" "$postgres_bin/pg_isready" -h 127.0.0.1 -U bench -d postgres
+}
+
+start_http() { # restate|dbos|flow|function: sets url. The worker is the last process that it starts.
+	local worker=clusterd-function.mjs
+	export TOKEN=none
+	url=http://127.0.0.1:8080/Three/run
+	case $1 in
+	restate)
+		RESTATE_DISABLE_TELEMETRY=true DO_NOT_TRACK=1 "$restate_server" >>node.log 2>&1 &
+		RESTATE_LOGGING=WARN node "$programs/restate-service.mjs" >>node.log 2>&1 &
+		wait_for "Restate accepts the service" restate_accepts
+		;;
+	dbos)
+		start_postgres
+		node "$programs/dbos-service.mjs" >>node.log 2>&1 &
+		;;
+	*)
+		use_build build
+		start_node
+		if [ "$1" = flow ]; then
+			ctl process register "$programs/three.flow" >/dev/null || fail "cannot register the workflow"
+			worker=clusterd-worker.mjs
+		fi
+		CLUSTERD_DATA_DIR=$data node "$programs/$worker" >>node.log 2>&1 &
+		TOKEN=$(cat "$data/token") url="$(head -n 1 "$data/http-endpoint")/v1/workflows/Three/start?wait=30s"
+		;;
+	esac
+}
+
+# The rate and the CPU times are those with 64 in flight, and the latency is that with one.
+measure_http() { # restate|dbos|flow|function
+	local url all worker loaded single
+	start_http "$1"
+	local worker_pid=$!
+	wait_for "the workflow returns the right result" gives_result "$url"
+	http_load "$url" 64 3 >/dev/null
+	wait_for "the warm-up has drained" gives_result "$url"
+	all=$(servers_cpu_us) worker=$(cpu_us "$worker_pid")
+	loaded=$(http_load "$url" 64 "$seconds") || exit
+	all=$(($(servers_cpu_us) - all)) worker=$(($(cpu_us "$worker_pid") - worker))
+	wait_for "the load has drained" gives_result "$url"
+	single=$(http_load "$url" 1 $(((seconds + 2) / 3))) || exit
+	echo "$loaded $single" | awk -v all=$all -v worker=$worker '$3 > 0 { print $1, $5, (all - worker) / $3, worker / $3 }'
+}
+
+# Copies the programs of the HTTP measurements next to their packages, and builds the TypeScript SDK there.
+prepare_programs() { # COMPARISON
+	modules=$(realpath -m "${RESTATE_MODULES:-$root/node_modules}") programs=$results/programs
+	needs "$1" "run tools/bootstrap --bench --node and tools/npm-install" wrk curl node "$root/node_modules/.bin/tsc" || return
+	(($(node -p 'parseInt(process.versions.node)') >= 22)) || { echo "Skipping $1: it needs Node.js 22" && return 1; }
+	[ ! -d "$programs" ] || return 0
+	mkdir -p "$programs/node_modules/clusterd"
+	cp "$root"/tools/bench/restate/* "$programs"
+	ln -s "$modules/@restatedev" "$modules/@dbos-inc" "$programs/node_modules/"
+	cp "$root/sdk/typescript/package.json" "$programs/node_modules/clusterd/"
+	"$root/node_modules/.bin/tsc" --project "$root/sdk/typescript" --outDir "$programs/node_modules/clusterd/dist" ||
+		fail "cannot build the TypeScript SDK"
+}
+
+http_ratios() { # TITLE OURS THEIRS
+	ratio "$1 workflows/s, 64 in flight" rate "http $2" "http $3"
+	ratio "$1 p50 ms, 1 in flight" latency "http $2" "http $3"
+	ratio "$1 worker's CPU, microseconds" worker "http $2" "http $3"
+}
+
+has_restate() {
+	local servers=("$modules"/@restatedev/restate-server-linux-*/bin/restate-server)
+	restate_server=${servers[0]}
+	needs Restate "set RESTATE_MODULES" "$restate_server"
+}
+
+has_dbos() {
+	[ -d "$modules/@dbos-inc/dbos-sdk" ] || { echo "Skipping DBOS: its SDK is missing; set RESTATE_MODULES" && return 1; }
+	postgres_bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
+	needs DBOS "install postgresql" "$postgres_bin/postgres"
+}
+
+plan_restate() { prepare_programs restate && has_restate && http_ratios "Restate, .flow:" flow restate; }
+plan_functions() { prepare_programs functions && has_restate && http_ratios "Restate, function:" function restate; }
+plan_dbos() { prepare_programs dbos && has_dbos && http_ratios "DBOS, function:" function dbos; }
