@@ -75,6 +75,8 @@ typedef bool dispatch_secrets_check(void *context, const struct place *place, co
 void dispatch_check_secrets(struct dispatch *dispatch, dispatch_secrets_check *check, void *context);
 void dispatch_review_secrets(struct dispatch *dispatch);
 /* Whether the node can compile the process, and has every tag that it requires and none that it excludes ("!old"). */
+bool dispatch_site_matches(const struct place_site *site, const struct definition *process);
+/* Whether it matches, and can run the process's sandbox or image. */
 bool dispatch_site_suits(const struct place_site *site, const struct definition *process);
 /* Replaces what a worker offers; the slices are copied. */
 void dispatch_place_offer(struct dispatch *dispatch, struct place *place, const struct offer *offers, size_t count,

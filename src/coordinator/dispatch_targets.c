@@ -15,7 +15,7 @@ static bool site_has(const struct place_site *site, struct slice tag)
 	return false;
 }
 
-bool dispatch_site_suits(const struct place_site *site, const struct definition *process)
+bool dispatch_site_matches(const struct place_site *site, const struct definition *process)
 {
 	if (site != NULL && site->machine_version < process->since)
 		return false;
@@ -26,6 +26,15 @@ bool dispatch_site_suits(const struct place_site *site, const struct definition 
 			return false;
 	}
 	return true;
+}
+
+bool dispatch_site_suits(const struct place_site *site, const struct definition *process)
+{
+	const struct isolation_settings *isolation = &process->settings.isolation;
+	if (isolation_asks_for_sandbox(isolation) &&
+	    site_has(site, isolation->image.name.size != 0 ? SLICE(TAG_NO_IMAGES) : SLICE(TAG_NO_SANDBOX)))
+		return false;
+	return dispatch_site_matches(site, process);
 }
 
 bool place_serves(const struct place *place, const struct definition *process)

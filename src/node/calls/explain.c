@@ -10,6 +10,25 @@
 
 #define EXPLAINED_MAX 10000 /* calls in one response */
 
+/* Returns false unless a node would take the process if it had no sandbox or image. */
+static bool explain_isolation(const struct node *node, const struct definition *process, struct buffer *message)
+{
+	bool image = process->settings.isolation.image.name.size != 0;
+	const struct site *site;
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
+		if (!site->reported || !dispatch_site_matches(&site->on, process) ||
+		    dispatch_site_suits(&site->on, process))
+			continue;
+		buffer_format(message,
+		              "no %snode can run %s: install %s and send the daemon SIGHUP; the log of %s has details",
+		              process->settings.on_count > 0 ? "matching " : "", image ? "images" : "sandboxes",
+		              image ? "skopeo, umoci and bubblewrap 0.11" : "bubblewrap",
+		              site->name != NULL ? site->name : "each node");
+		return true;
+	}
+	return false;
+}
+
 static const char *explain_no_place(const struct node *node, const struct call *call, struct buffer *message)
 {
 	const struct definition *process = call->process;
@@ -21,6 +40,8 @@ static const char *explain_no_place(const struct node *node, const struct call *
 		buffer_format(message, "no worker serves %.*s", SLICE_ARGS(process->name));
 		return "no_worker";
 	}
+	if (explain_isolation(node, process, message))
+		return "no_sandbox";
 	if (settings->on_count == 0)
 		buffer_append_string(message, "no node is available");
 	else

@@ -166,6 +166,27 @@ static void tag_with_an_exclamation_mark_keeps_calls_from_nodes_that_have_it(voi
 	assert_int_equal(next(fixture, 0), 1);
 }
 
+static void sandboxes_and_images_avoid_nodes_that_cannot_run_them(void **state)
+{
+	struct fixture *fixture = *state;
+	const struct slice tags[] = {SLICE(TAG_NO_IMAGES), SLICE(TAG_NO_SANDBOX)};
+	fixture->one.tags = fixture->other.tags = tags;
+	fixture->one.tag_count = 2;
+	fixture->other.tag_count = 1;
+	fixture->alpha.settings.isolation.sandbox = fixture->beta.settings.isolation.sandbox = SANDBOX_ON;
+	fixture->alpha.settings.isolation.image.name = SLICE("app:1");
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 2, NULL, NULL, &fixture->one);
+	ready(fixture, 0, 1, &fixture->alpha);
+	ready(fixture, 0, 2, &fixture->beta);
+	assert_int_equal(next(fixture, 0), 0);
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 2, NULL, NULL, &fixture->other);
+	assert_int_equal(next(fixture, 0), 2);
+	assert_int_equal(next(fixture, 0), 0);
+	static struct place_site able;
+	dispatch_place_add(fixture->dispatch, PLACE_EXEC, 2, NULL, NULL, &able);
+	assert_int_equal(next(fixture, 0), 1);
+}
+
 static void worker_serves_by_name_and_by_signature_where_it_gives_one(void **state)
 {
 	struct fixture *fixture = *state;
@@ -647,6 +668,7 @@ int main(void)
 		TEST(place_with_the_most_room_is_chosen),
 		TEST(pool_serves_its_own_definition_only),
 		TEST(tag_with_an_exclamation_mark_keeps_calls_from_nodes_that_have_it),
+		TEST(sandboxes_and_images_avoid_nodes_that_cannot_run_them),
 		TEST(worker_serves_by_name_and_by_signature_where_it_gives_one),
 		TEST(worker_gets_no_calls_that_nodes_have_a_command_for),
 		TEST(new_offer_replaces_the_old_one),

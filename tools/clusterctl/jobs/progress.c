@@ -17,6 +17,8 @@
 #define BAR_WIDTH 24
 #define BAR_FROM 6 /* calls of one process: fewer get a line each */
 #define LINES_MAX 15
+#define FIRST_CHECK_MS 2000 /* for calls that no node can run; the interval then doubles */
+#define LAST_CHECK_MS 64000
 
 static const char calls_sql[] =
 	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running'), sum(state = 'backoff'), "
@@ -110,10 +112,61 @@ static int ask_end(struct context *context, uint64_t id, msec timeout, struct re
 	return code;
 }
 
+/* Only an operator can end such a wait, so it must not look like a slow step. Returns whether it has warned. */
+static bool warn_of_no_sandbox(struct context *context, struct screen *screen, uint64_t id)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ExplainInstance body = CLUSTERD__WIRE__EXPLAIN_INSTANCE__INIT;
+	struct buffer message = BUFFER_EMPTY;
+	struct json_iterator calls;
+	struct slice key;
+	struct slice call;
+	struct slice value = SLICE("[]");
+	struct reply reply;
+	body.instance = id;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_INSTANCE;
+	request.explain_instance = &body;
+	client_set_timeout(context->client, FIRST_CHECK_MS);
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &(struct error){0});
+	client_set_timeout(context->client, context->timeout);
+	if (code != 0)
+		return false;
+	json_member(reply.payload, SLICE("calls"), &value);
+	for (json_iterate(&calls, value); message.size == 0 && json_next(&calls, &key, &call);) {
+		if (json_member(call, SLICE("reason"), &value) && slice_is(value, "\"no_sandbox\"") &&
+		    json_member(call, SLICE("message"), &value))
+			json_unquote(&message, value);
+	}
+	bool found = message.size != 0;
+	if (found) {
+		screen_clear(screen);
+		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 " is waiting: %s\n", id, buffer_string(&message));
+	}
+	buffer_finish(&message);
+	reply_finish(&reply);
+	return found;
+}
+
+static int wait_quietly(struct context *context, uint64_t id, msec deadline, struct reply *ret_reply)
+{
+	for (msec interval = FIRST_CHECK_MS; deadline - client_clock(context->client) > interval + 2 * FIRST_CHECK_MS;
+	     interval = msec_earlier(2 * interval, LAST_CHECK_MS)) {
+		int code = ask_end(context, id, interval, ret_reply);
+		if (code != ERR_TIMEOUT && code != ERR_BUSY && code != ERR_CLOSED && code != ERR_NOT_LEADER)
+			return code;
+		client_leave(context->client);
+		if (code != ERR_TIMEOUT || warn_of_no_sandbox(context, &(struct screen){0}, id))
+			break;
+	}
+	msec left = deadline - client_clock(context->client);
+	return ask_end(context, id, deadline == MSEC_NEVER ? MSEC_NEVER : left > 0 ? left : 1, ret_reply);
+}
+
 static int wait_with_progress(struct context *context, uint64_t id, msec deadline, struct reply *ret_reply)
 {
 	struct screen screen = {.colour = output_colour(stderr)};
 	msec served = client_clock(context->client);
+	msec check_at = served + FIRST_CHECK_MS;
 	msec way = 0; /* so long the last answer was in coming: the end is given as much, or it would never come in time */
 	int code;
 	for (;;) {
@@ -129,6 +182,8 @@ static int wait_with_progress(struct context *context, uint64_t id, msec deadlin
 		if (serves)
 			draw(context, &screen, id);
 		way = client_clock(context->client) - now;
+		if (serves && now >= check_at)
+			check_at = warn_of_no_sandbox(context, &screen, id) ? MSEC_NEVER : now + FIRST_CHECK_MS;
 	}
 	screen_clear(&screen);
 	return code;
@@ -158,7 +213,7 @@ int await_end(struct context *context, uint64_t id)
 	msec timeout = context->timeout_given ? context->timeout : MSEC_NEVER;
 	msec deadline = timeout == MSEC_NEVER ? MSEC_NEVER : loop_now(client_loop(context->client)) + timeout;
 	int code = isatty(STDERR_FILENO) ? wait_with_progress(context, id, deadline, &reply)
-	                                 : ask_end(context, id, timeout, &reply);
+	                                 : wait_quietly(context, id, deadline, &reply);
 	if (code == 0) {
 		code = print_end(id, &reply);
 		reply_finish(&reply);
