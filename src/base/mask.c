@@ -332,6 +332,17 @@ void mask_stream_write(struct mask_stream *stream, struct slice bytes, struct bu
 	release(stream, raw < decoded ? raw : decoded, out);
 }
 
+struct mask_stream *mask_stream_switch(struct mask_stream *take_stream, struct mask *mask, struct buffer *out)
+{
+	struct mask_stream *stream = mask_stream_create(mask);
+	size_t kept = (size_t)(take_stream->offset - take_stream->released);
+	if (kept > 0)
+		mask_stream_write(stream, (struct slice){take_stream->held.data + take_stream->held.size - kept, kept},
+		                  out);
+	mask_stream_destroy(take_stream);
+	return stream;
+}
+
 void mask_stream_end(struct mask_stream *stream, struct buffer *out)
 {
 	release(stream, stream->offset, out);

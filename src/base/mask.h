@@ -25,6 +25,8 @@ struct mask_stream *mask_stream_create(struct mask *mask);
 void mask_stream_destroy(struct mask_stream *stream); /* NULL is fine. */
 /* Appends the masked bytes, but holds back those at the end that may be the start of a value. */
 void mask_stream_write(struct mask_stream *stream, struct slice bytes, struct buffer *out);
+/* Returns a stream with another mask, which goes on with the bytes that were held back. Appends as mask_stream_write. */
+struct mask_stream *mask_stream_switch(struct mask_stream *take_stream, struct mask *mask, struct buffer *out);
 /* Appends what was held back. Call it at the end of the output. */
 void mask_stream_end(struct mask_stream *stream, struct buffer *out);
 

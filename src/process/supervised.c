@@ -48,6 +48,7 @@ struct supervised {
 	bool killed;
 	msec deadline;     /* the latest extension; 0: none */
 	struct lost *lost; /* being cleaned up after */
+	struct masking masking;
 	TAILQ_ENTRY(supervised) link;
 };
 
@@ -211,6 +212,8 @@ static void on_connection(void *context, bool readable, bool writable)
 		tell_not_started(supervised, false, text + strlen(SUPERVISOR_FAILED));
 	} else if (strncmp(text, SUPERVISOR_REFUSED, strlen(SUPERVISOR_REFUSED)) == 0) {
 		tell_not_started(supervised, true, text + strlen(SUPERVISOR_REFUSED));
+	} else if (strncmp(text, SUPERVISOR_MASKED, strlen(SUPERVISOR_MASKED)) == 0) {
+		supervised->masking.sent = supervised->masking.confirmed = (uint32_t)strtoul(text + strlen(SUPERVISOR_MASKED), NULL, 10);
 	} else {
 		take_running(supervised, text);
 	}
@@ -219,6 +222,7 @@ static void on_connection(void *context, bool readable, bool writable)
 static void attach(struct supervised *supervised, int take_connection)
 {
 	supervised->connection = take_connection;
+	supervised->masking.sent = 0;
 	supervised->watch = loop_watch_create(supervised->supervisors->loop, take_connection, on_connection,
 	                                      supervised);
 	loop_watch_set(supervised->watch, true, false);
@@ -630,6 +634,11 @@ void supervised_extend(struct supervised *supervised, msec deadline)
 		return;
 	supervised->deadline = deadline;
 	send_deadline(supervised);
+}
+
+bool supervised_mask(struct supervised *supervised, const char *const *entries)
+{
+	return masking_ask(&supervised->masking, supervised->connection, entries);
 }
 
 bool supervised_limit(const struct supervised *supervised, const struct cgroup_limits *limits)

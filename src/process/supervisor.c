@@ -203,8 +203,8 @@ static void fence(struct supervisor *supervisor)
 static bool take_order(struct supervisor *supervisor)
 {
 	char text[40];
-	ssize_t size = supervisor->connection >= 0 ? recv(supervisor->connection, text, sizeof text - 1, MSG_DONTWAIT)
-	                                           : -1;
+	int file = -1;
+	ssize_t size = supervisor->connection >= 0 ? rights_receive(supervisor->connection, text, sizeof text - 1, &file, 1) : -1;
 	if (size < 0 && (errno == EINTR || errno == EAGAIN))
 		return false;
 	if (size <= 0) {
@@ -218,6 +218,10 @@ static bool take_order(struct supervisor *supervisor)
 		end_all(supervisor);
 	else if (strncmp(text, SUPERVISOR_EXTEND, strlen(SUPERVISOR_EXTEND)) == 0)
 		extend(supervisor, strtoll(text + strlen(SUPERVISOR_EXTEND), NULL, 10));
+	else if (strcmp(text, SUPERVISOR_MASK) == 0)
+		tell(supervisor, SUPERVISOR_MASKED "%u", outputs_mask_file(supervisor->outputs, OUTPUTS, file));
+	if (file >= 0)
+		close(file);
 	return true;
 }
 

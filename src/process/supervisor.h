@@ -90,6 +90,9 @@ void supervised_stop(struct supervised *supervised);
 void supervised_kill(struct supervised *supervised); /* SIGKILL at once to all below it */
 /* Moves the deadline later. The supervisor ignores this if the task has no deadline, or if the deadline has passed. */
 void supervised_extend(struct supervised *supervised, msec deadline);
+/* Has the output of a task with secrets masked with these "NAME=value" entries, which end with NULL and include all earlier ones. Call
+ * it again until it returns true: from then on they are masked. */
+bool supervised_mask(struct supervised *supervised, const char *const *entries);
 /* Sets the limits of a running task again. Returns true if the kernel enforces its memory limit. */
 bool supervised_limit(const struct supervised *supervised, const struct cgroup_limits *limits);
 /* Runs on without a handle. NULL is fine. */

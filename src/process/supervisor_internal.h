@@ -37,6 +37,8 @@ struct supervisor_order {
 #define SUPERVISOR_STOP "stop"
 #define SUPERVISOR_KILL "kill"
 #define SUPERVISOR_EXTEND "extend " /* and the new deadline, in milliseconds of CLOCK_BOOTTIME */
+#define SUPERVISOR_MASK "mask"      /* with a file in memory: "NAME=value" and a NUL for every secret, old and new */
+#define SUPERVISOR_MASKED "masked " /* the answer, with their number */
 #define SUPERVISOR_RUNNING "running" /* "running PID STARTED_MS RAN_MS", at first; older ones do not say the last */
 #define SUPERVISOR_FREE "free"
 #define SUPERVISOR_NEXT "next"
@@ -54,6 +56,15 @@ void idle_supervisors_destroy(struct idle_supervisors *idle);
 void idle_supervisors_add(struct idle_supervisors *idle, int take_connection);
 /* Gives the order to one of them. Its connection, the caller's; −1: there is none. Should it be gone, that is seen by its connection. */
 int idle_supervisors_take(struct idle_supervisors *idle, int order);
+
+/* ---- supervised_mask.c ---- */
+
+/* How many secrets a supervisor was sent on its present connection, and how many it has confirmed. */
+struct masking {
+	uint32_t sent;
+	uint32_t confirmed;
+};
+bool masking_ask(struct masking *masking, int connection, const char *const *entries); /* as supervised_mask */
 
 /* ---- exit_record.c ---- */
 
@@ -75,6 +86,8 @@ int exit_record_write(int place, int file, const struct supervised_exit *how);
 bool output_take(struct output *output);
 /* Masks the values of these "NAME=value" entries in the outputs from now on. */
 void outputs_mask(struct output *outputs, size_t count, char *const *entries, uint32_t entry_count);
+/* The same for the file of a SUPERVISOR_MASK message. Returns the number of its entries; 0: it cannot be read. */
+uint32_t outputs_mask_file(struct output *outputs, size_t count, int file);
 void output_end(struct output *output); /* writes what the mask has held back */
 
 /* The name of the control group of what runs in this directory. */

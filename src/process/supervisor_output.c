@@ -11,6 +11,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define NOTE_SIZE 160
@@ -110,10 +111,36 @@ void outputs_mask(struct output *outputs, size_t count, char *const *entries, ui
 	for (uint32_t i = 0; i < entry_count; i++)
 		values[i] = slice_of(strchr(entries[i], '=') + 1);
 	struct mask *mask = mask_create(values, entry_count);
-	for (size_t i = 0; i < count; i++)
-		outputs[i].mask = mask_stream_create(mask);
+	for (struct output *output = outputs; output < outputs + count; output++) {
+		struct buffer freed = BUFFER_EMPTY;
+		output->mask = output->mask != NULL ? mask_stream_switch(output->mask, mask, &freed) : mask_stream_create(mask);
+		if (freed.size != 0)
+			output_keep(output, freed.data, freed.size);
+		buffer_finish(&freed);
+	}
 	mask_release(mask);
 	mem_free(values);
+}
+
+uint32_t outputs_mask_file(struct output *outputs, size_t count, int file)
+{
+	struct stat status;
+	size_t size = fstat(file, &status) == 0 ? (size_t)status.st_size : 0;
+	char *text = mem_zero(size + 1);
+	char **entries = NULL;
+	size_t capacity = 0;
+	uint32_t found = 0;
+	if (pread(file, text, size, 0) != (ssize_t)size)
+		size = 0;
+	for (char *entry = text; entry < text + size; entry += strlen(entry) + 1) {
+		mem_grow(entries, capacity, found + 1);
+		entries[found++] = entry;
+	}
+	if (found > 0)
+		outputs_mask(outputs, count, entries, found);
+	mem_free(entries);
+	mem_free(text);
+	return found;
 }
 
 void output_end(struct output *output)

@@ -158,6 +158,10 @@ struct isolation_paths task_volumes_mounts(const struct task *task, const struct
 
 int task_secrets_save(const struct task *task, struct error *error); /* as task_make_directories */
 void task_secrets_load(struct task *task);                           /* after its facts were read */
+/* Adds the new values of a running task's templates, given as "VARIABLE=value" and a NUL each. Returns false if only a new task can
+ * have one of them, because it is also in the environment or the task has had too many. */
+bool task_secrets_add(struct task *task, struct slice entries);
+bool task_secrets_are_masked(struct task *task); /* as supervised_mask */
 void task_secrets_remove(const struct task *task);
 void task_secrets_follow_rotation(struct allocations *allocations);
 
@@ -165,6 +169,8 @@ void task_secrets_follow_rotation(struct allocations *allocations);
 
 int task_templates_install(struct task *task, struct error *error);
 void task_templates_describe(const struct task *task, struct isolation_request *request, struct arena *arena);
+/* Returns `env` with the files that the sandbox has to put in memory. */
+const char *const *task_templates_environment(const struct task *task, const char *const *env, struct arena *arena);
 bool task_templates_outdated(const struct task *task);
 void task_templates_remove(const struct task *task); /* deletes the files */
 void task_templates_destroy(struct task *task);

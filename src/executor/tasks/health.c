@@ -118,7 +118,8 @@ static void fail(struct health *health, const char *why)
 	}
 	loop_timer_set(health->timer, MSEC_NEVER);
 	describe(health, &text);
-	buffer_format(&text, ": %s", why);
+	buffer_append_string(&text, ": ");
+	mask_text(secret_values_mask(health->facts->secrets), slice_of(why), &text); /* one may be newer than the command */
 	health->handler.unwell(health->context, buffer_string(&text));
 	buffer_finish(&text);
 }

@@ -165,7 +165,7 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	if (facts->isolation.network)
 		plan_network(&task->allocations->options, order, &request, arena);
 	options->argv = isolation_wrap(&request, options->argv, arena);
-	options->env = with_token(options->env, facts->isolation.token, arena);
+	options->env = task_templates_environment(task, with_token(options->env, facts->isolation.token, arena), arena);
 }
 
 static struct isolation_request request_beside(const struct task_isolation *isolation)

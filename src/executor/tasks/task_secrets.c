@@ -1,28 +1,46 @@
 /* The secrets of a task. The supervisor masks the task's output by itself, with or without a daemon. The daemon needs
- * the values for two other things: a health check command gets them in its environment, and a result file is masked
- * with them. For such tasks it keeps them, encrypted, in the file `secrets` of the task's directory, so that it has the
- * same values after a restart. The file is encrypted again whenever the cluster secret changes. */
+ * the values for three other things: a health check command gets them in its environment, a result file is masked with
+ * them, and new values of a template's secrets are added to them. For such tasks it keeps them, encrypted, in the file
+ * `secrets` of the task's directory, so that it has the same values after a restart. The file is encrypted again
+ * whenever the cluster secret changes. */
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define FILE_NAME "secrets"
 #define FILE_SIZE_MAX (2U << 20)
 
-static bool needs_file(const struct task_facts *facts)
+static const char *const *entries_of(const struct task *task, struct arena *arena)
 {
-	return facts->check.kind == JOB_CHECK_EXEC || facts->result_path.size != 0;
+	static const char *const none[] = {NULL};
+	return secret_values_environment(task->facts.secrets, none, arena);
+}
+
+static bool is_for_templates(const char *entry)
+{
+	return strncmp(entry, ISOLATION_TEMPLATE_SECRET, strlen(ISOLATION_TEMPLATE_SECRET)) == 0;
+}
+
+static bool needs_file(const struct task *task)
+{
+	struct arena arena = {0};
+	bool needed = task->facts.check.kind == JOB_CHECK_EXEC || task->facts.result_path.size != 0;
+	for (const char *const *entry = entries_of(task, &arena); *entry != NULL; entry++)
+		needed = needed || is_for_templates(*entry);
+	arena_finish(&arena);
+	return needed;
 }
 
 int task_secrets_save(const struct task *task, struct error *error)
 {
 	const struct allocations *allocations = task->allocations;
 	struct buffer bundle = BUFFER_EMPTY;
-	if (task->facts.secrets == NULL || !needs_file(&task->facts))
+	if (task->facts.secrets == NULL || !needs_file(task))
 		return 0;
 	secret_values_seal(task->facts.secrets, allocations->options.secret, (uint64_t)loop_wall(allocations->loop),
 	                   &bundle);
@@ -42,8 +60,6 @@ void task_secrets_load(struct task *task)
 {
 	struct buffer bundle = BUFFER_EMPTY;
 	struct error error;
-	if (!needs_file(&task->facts))
-		return;
 	char *path = mem_format("%s/" FILE_NAME, task->directory);
 	bool exists = access(path, F_OK) == 0;
 	int file = exists ? open(path, O_RDONLY | O_CLOEXEC) : -1;
@@ -60,6 +76,66 @@ void task_secrets_load(struct task *task)
 	task->facts.secrets_lost = task->facts.secrets == NULL;
 	buffer_finish(&bundle);
 	save_again(task);
+}
+
+static bool is_known(const struct task *task, const char *entry)
+{
+	struct arena arena = {0};
+	const char *const *known = entries_of(task, &arena);
+	while (*known != NULL && strcmp(strchr(*known, '='), strchr(entry, '=')) != 0)
+		known++;
+	bool found = *known != NULL;
+	arena_finish(&arena);
+	return found;
+}
+
+static bool add_value(struct task *task, struct slice value)
+{
+	const struct secret *secret = task->allocations->options.secret;
+	uint64_t nonce = (uint64_t)loop_wall(task->allocations->loop);
+	uint32_t count = secret_values_count(task->facts.secrets);
+	struct buffer bundle = BUFFER_EMPTY;
+	struct buffer envelope = BUFFER_EMPTY;
+	struct secret_values *old = task->facts.secrets;
+	struct error error;
+	char variable[sizeof ISOLATION_TEMPLATE_SECRET + 10];
+	if (old == NULL || count == SECRET_USES_MAX)
+		return false;
+	snprintf(variable, sizeof variable, ISOLATION_TEMPLATE_SECRET "%u", count);
+	const struct secret_use use = {slice_of(variable), SLICE("template")};
+	secret_values_seal(old, secret, nonce, &bundle);
+	user_secret_seal(secret, use.name, nonce, value, &envelope);
+	bundle_add(&bundle, use, buffer_slice(&envelope));
+	bool opened = secret_values_open(secret, buffer_slice(&bundle), &task->facts.secrets, &error) == 0;
+	bool saved = opened && task_secrets_save(task, &error) == 0;
+	if (opened)
+		secret_values_release(saved ? old : task->facts.secrets);
+	if (!saved) {
+		log_write(LOG_WARNING, "jobs", "%s", error.text);
+		task->facts.secrets = old;
+	}
+	buffer_finish(&envelope);
+	buffer_finish(&bundle);
+	return saved;
+}
+
+bool task_secrets_add(struct task *task, struct slice entries)
+{
+	for (const char *entry = entries.data; entry < entries.data + entries.size; entry += strlen(entry) + 1) {
+		const char *equals = strchr(entry, '=');
+		if (equals == NULL ||
+		    (!is_known(task, entry) && (!is_for_templates(entry) || !add_value(task, slice_of(equals + 1)))))
+			return false;
+	}
+	return true;
+}
+
+bool task_secrets_are_masked(struct task *task)
+{
+	struct arena arena = {0};
+	bool masked = supervised_mask(task->supervised, entries_of(task, &arena));
+	arena_finish(&arena);
+	return masked;
 }
 
 void task_secrets_remove(const struct task *task)

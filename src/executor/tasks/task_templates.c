@@ -1,13 +1,17 @@
 /* The rendered templates of a task. They come with its order, which the leader sends again when an input changes.
  *
- * In the task's directory, `templates` is a directory, or for a task with secrets a link to one in /dev/shm:
+ * The directory `templates` in the task's directory has:
  *   files/N   the current content of template N, replaced by a rename
- *   secrets   the values with which the task started
  *   signal    exists while the task has not been told of a change
  *   outdated  exists if the task needs a restart
  *
  * A sandbox mounts files/ and has links to it (process/isolation/templates.c). Any other task gets copies in its
- * working directory. A task's output is masked with the secrets that it started with, so it never gets newer ones. */
+ * working directory.
+ *
+ * If a file has a secret, files/ stays empty on disk. The sandbox's monitor covers it with a tmpfs in a mount namespace
+ * of its own, which ends with the task, and the daemon reaches that through /proc. A new value is only written once the
+ * supervisor masks it. */
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/path.h"
@@ -15,31 +19,25 @@
 #include "executor/tasks/allocations_internal.h"
 #include "wire/crypto/envelope.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <inttypes.h>
-#include <limits.h>
-#include <linux/magic.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
-#define MEMORY_DIRECTORY "/dev/shm"
-#define MEMORY_PREFIX MEMORY_DIRECTORY "/clusterd-templates-"
 #define TEMPORARY ".clusterd-template"
-#define SIGNAL_POLL_MS 100
+#define POLL_MS 100
 #define HANDLER_WAIT_MS 30000 /* a task that is younger and has no handler for the signal would die of it */
 #define RETRY_MS 5000
+#define NOT_MASKED 1
 
 struct task_templates {
 	struct allocation_templates wanted; /* decrypted, in the arena */
 	struct arena arena;
-	char *directory; /* NULL: nothing has been written */
 	struct loop_timer *timer;
 	bool outdated;
 };
@@ -94,61 +92,84 @@ static bool link_file(int work, const char *path, uint32_t index)
 	return file_make_parents(work, path) == 0 && symlinkat(target, work, path) == 0;
 }
 
+static bool is_in_memory(const struct task *task)
+{
+	return task->templates->wanted.secrets.size != 0;
+}
+
+static int open_below(const struct task *task, const char *name)
+{
+	char *path = mem_format("%s/%s", task->directory, name);
+	int directory = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	mem_free(path);
+	return directory;
+}
+
+/* Returns -1 with errno set; ESRCH: the sandbox has ended. */
+static int open_files(const struct task *task, int directory)
+{
+	struct stat disk;
+	struct stat memory;
+	if (!is_in_memory(task))
+		return openat(directory, "files", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (fstatat(directory, "files", &disk, 0) != 0)
+		return -1;
+	char *path = mem_format("/proc/%d/root%s/templates/files", (int)task->pid, task->directory);
+	int files = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	mem_free(path);
+	if (files < 0 && errno != ENOENT)
+		return -1;
+	/* If another process has taken the monitor's id, the path leads to the disk. */
+	if (files >= 0 && fstat(files, &memory) == 0 && memory.st_dev != disk.st_dev)
+		return files;
+	if (files >= 0)
+		close(files);
+	errno = ESRCH;
+	return -1;
+}
+
 /* The daemon's own copy is written last, so that an interrupted update is repeated. */
-static bool write_file(const struct task *task, int directory, uint32_t index, const char *name, bool first)
+static bool write_file(const struct task *task, int files, uint32_t index, const char *name, bool first)
 {
 	const struct allocation_template *file = &task->templates->wanted.files[index];
 	bool sandbox = task->facts.isolation.sandbox;
 	bool done = true;
 	if (file->path.data[0] != '/' && (first || !sandbox)) {
-		char *path = mem_format("%s/work", task->directory);
-		int work = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		int work = open_below(task, "work");
 		done = work >= 0 && (sandbox ? link_file(work, file->path.data, index)
 		                             : replace_file(work, file->path.data, file->content));
 		if (work >= 0)
 			close(work);
-		mem_free(path);
 	}
-	return done && replace_file(directory, name, file->content);
+	return done && ((first && is_in_memory(task)) || replace_file(files, name, file->content));
 }
 
-static int write_files(struct task *task, int directory, bool first, struct error *error)
+static int report_failure(const struct allocation_template *file, struct error *error)
+{
+	return error_set(error, launch_error(errno), "cannot write %s from its template: %s", file->path.data,
+	                 strerror(errno));
+}
+
+/* Returns NOT_MASKED while the supervisor does not mask a new secret yet. */
+static int change_files(struct task *task, int directory, int files, struct error *error)
 {
 	const struct allocation_templates *wanted = &task->templates->wanted;
 	const char *mark = wanted->restart ? "outdated" : wanted->signal != 0 ? "signal" : NULL;
-	bool new_secrets = !first && wanted->secrets.size != 0 && !has_content(directory, "secrets", wanted->secrets);
-	if (new_secrets && !task->templates->outdated && !replace_file(directory, "outdated", SLICE("")))
-		return error_set(error, launch_error(errno), "cannot write a template: %s", strerror(errno));
+	bool may_know = !is_in_memory(task) || task_secrets_add(task, wanted->secrets);
+	if (may_know && is_in_memory(task) && !task_secrets_are_masked(task))
+		return NOT_MASKED;
 	for (uint32_t i = 0; i < wanted->count; i++) {
 		const struct allocation_template *file = &wanted->files[i];
-		char name[32];
-		snprintf(name, sizeof name, "files/%u", i);
-		if ((file->secret && new_secrets) || has_content(directory, name, file->content))
+		bool withheld = file->secret && !may_know;
+		char name[16];
+		snprintf(name, sizeof name, "%u", i);
+		if (has_content(files, name, file->content))
 			continue;
-		if ((!first && mark != NULL && !replace_file(directory, mark, SLICE(""))) ||
-		    !write_file(task, directory, i, name, first))
-			return error_set(error, launch_error(errno), "cannot write %s from its template: %s",
-			                 file->path.data, strerror(errno));
+		if ((mark != NULL && !replace_file(directory, withheld ? "outdated" : mark, SLICE(""))) ||
+		    (!withheld && !write_file(task, files, i, name, false)))
+			return report_failure(file, error);
 	}
 	return 0;
-}
-
-/* After a reboot, somebody else may have taken the name in /dev/shm. */
-static char *find_directory(const struct task *task)
-{
-	char resolved[PATH_MAX];
-	struct stat status;
-	char *path = mem_format("%s/templates", task->directory);
-	ssize_t size = readlink(path, resolved, sizeof resolved);
-	if (size > 0) {
-		mem_free(path);
-		path = mem_format("%.*s", (int)size, resolved);
-	}
-	if (lstat(path, &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == geteuid() &&
-	    (size < 0 || strncmp(path, MEMORY_PREFIX, strlen(MEMORY_PREFIX)) == 0))
-		return path;
-	mem_free(path);
-	return NULL;
 }
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
@@ -162,54 +183,57 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
 
 void task_templates_remove(const struct task *task)
 {
-	bool known = task->templates != NULL && task->templates->directory != NULL;
-	char *path = known ? task->templates->directory : task->adopted ? find_directory(task) : NULL;
-	if (path != NULL)
-		nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
-	if (known)
-		task->templates->directory = NULL;
-	mem_free(path);
-}
-
-static int make_directory(struct task *task, struct error *error)
-{
-	struct task_templates *templates = task->templates;
-	struct statfs system;
-	bool secret = templates->wanted.secrets.size != 0;
-	if (secret && (statfs(MEMORY_DIRECTORY, &system) != 0 || system.f_type != TMPFS_MAGIC))
-		return error_set(error, ERR_IO, "a template with a secret needs a tmpfs at " MEMORY_DIRECTORY);
+	if (task->templates == NULL && !task->adopted)
+		return;
 	char *path = mem_format("%s/templates", task->directory);
-	templates->directory = mem_string(secret ? MEMORY_PREFIX "XXXXXX" : path);
-	bool made = secret ? mkdtemp(templates->directory) != NULL && symlink(templates->directory, path) == 0
-	                   : mkdir(path, 0700) == 0;
-	char *files = mem_format("%s/files", templates->directory);
-	int code = made && mkdir(files, 0700) == 0 && chmod(files, 0755) == 0
-	                   ? 0
-	                   : error_set(error, launch_error(errno), "cannot create %s: %s", files, strerror(errno));
-	mem_free(files);
+	nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 	mem_free(path);
-	return code;
 }
 
 int task_templates_install(struct task *task, struct error *error)
 {
-	struct task_templates *templates = task->templates;
-	if (templates == NULL)
+	if (task->templates == NULL)
 		return 0;
-	if (templates->wanted.failure.size != 0)
-		return error_set(error, ERR_INVALID, "%s", templates->wanted.failure.data);
-	task_templates_remove(task); /* of an attempt that the machine refused */
-	int code = make_directory(task, error);
-	assert(templates->directory != NULL);
-	if (code == 0 && templates->wanted.secrets.size != 0)
-		code = task_write_file(templates->directory, "secrets", templates->wanted.secrets, error);
-	if (code != 0)
-		return code;
-	int directory = open(templates->directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	code = write_files(task, directory, true, error);
-	if (directory >= 0)
-		close(directory);
+	const struct allocation_templates *wanted = &task->templates->wanted;
+	if (wanted->failure.size != 0)
+		return error_set(error, ERR_INVALID, "%s", wanted->failure.data);
+	char *parent = mem_format("%s/templates", task->directory);
+	char *path = mem_format("%s/files", parent);
+	bool made = mkdir(parent, 0700) == 0 && mkdir(path, 0700) == 0 && chmod(path, 0755) == 0;
+	int files = made ? open_below(task, "templates/files") : -1;
+	int code = files >= 0 ? 0
+	                      : error_set(error, launch_error(errno), "cannot create %s: %s", path, strerror(errno));
+	for (uint32_t i = 0; i < wanted->count && code == 0; i++) {
+		char name[16];
+		snprintf(name, sizeof name, "%u", i);
+		if (!write_file(task, files, i, name, true))
+			code = report_failure(&wanted->files[i], error);
+	}
+	if (files >= 0)
+		close(files);
+	mem_free(path);
+	mem_free(parent);
 	return code;
+}
+
+const char *const *task_templates_environment(const struct task *task, const char *const *env, struct arena *arena)
+{
+	size_t count = 0;
+	if (task->templates == NULL || !is_in_memory(task))
+		return env;
+	const struct allocation_templates *wanted = &task->templates->wanted;
+	while (env[count] != NULL)
+		count++;
+	const char **all = arena_alloc(arena, (count + wanted->count + 1) * sizeof *all);
+	memcpy(all, env, count * sizeof *env);
+	for (uint32_t i = 0; i < wanted->count; i++) {
+		struct buffer entry = BUFFER_EMPTY;
+		buffer_format(&entry, ISOLATION_TEMPLATE_FILE "%u=", i);
+		hex_append(&entry, wanted->files[i].content.data, wanted->files[i].content.size);
+		all[count + i] = arena_string(arena, buffer_slice(&entry));
+		buffer_finish(&entry);
+	}
+	return all;
 }
 
 void task_templates_describe(const struct task *task, struct isolation_request *request, struct arena *arena)
@@ -220,7 +244,9 @@ void task_templates_describe(const struct task *task, struct isolation_request *
 	struct slice *paths = arena_alloc(arena, (templates->wanted.count + 1) * sizeof *paths);
 	for (uint32_t i = 0; i < templates->wanted.count; i++)
 		paths[i] = templates->wanted.files[i].path;
-	request->templates = slice_of(templates->directory);
+	char *directory = mem_format("%s/templates", task->directory);
+	request->templates = slice_of(arena_string(arena, slice_of(directory)));
+	mem_free(directory);
 	request->template_paths = (struct isolation_paths){paths, templates->wanted.count};
 }
 
@@ -253,35 +279,50 @@ static bool send_signal(const struct task *task, int number)
 	return true;
 }
 
+/* Returns after how many milliseconds it has to be tried again, or 0. */
+static msec follow_inputs(struct task *task, int directory)
+{
+	int signal = task->templates->wanted.signal;
+	struct error error;
+	int files = directory >= 0 ? open_files(task, directory) : -1;
+	if (files < 0 && (errno == ENOENT || errno == ESRCH)) {
+		/* If somebody has deleted the files, only a new task can mount new ones. */
+		task->templates->outdated = task->templates->outdated || errno == ENOENT;
+		return 0;
+	}
+	int code = files >= 0 ? change_files(task, directory, files, &error)
+	                      : error_set(&error, ERR_IO, "cannot open its templates: %s", strerror(errno));
+	if (files >= 0)
+		close(files);
+	if (faccessat(directory, "outdated", F_OK, 0) == 0)
+		task->templates->outdated = true;
+	if (code == NOT_MASKED)
+		return POLL_MS;
+	if (code != 0) {
+		log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 ": %s", task->id, error.text);
+		return RETRY_MS;
+	}
+	if (signal == 0 || faccessat(directory, "signal", F_OK, 0) != 0)
+		return 0;
+	if (!send_signal(task, signal))
+		return POLL_MS;
+	unlinkat(directory, "signal", 0);
+	return 0;
+}
+
 static void update(void *context)
 {
 	struct task *task = context;
 	struct task_templates *templates = task->templates;
-	struct error error;
 	if (task->supervised == NULL || task->stopping)
 		return;
-	if (templates->directory == NULL)
-		templates->directory = find_directory(task);
-	int directory = templates->directory != NULL ? open(templates->directory, O_PATH | O_DIRECTORY | O_CLOEXEC)
-	                                             : -1;
-	msec now = loop_now(task->allocations->loop);
 	bool was_outdated = templates->outdated;
-	if (directory < 0) {
-		/* Somebody has deleted the files, and only a new task can mount new ones. */
-		templates->outdated = templates->outdated || templates->directory == NULL || errno == ENOENT;
-	} else if (write_files(task, directory, false, &error) != 0) {
-		log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 ": %s", task->id, error.text);
-		loop_timer_set(templates->timer, now + RETRY_MS);
-	} else if (templates->wanted.signal != 0 && faccessat(directory, "signal", F_OK, 0) == 0) {
-		if (send_signal(task, templates->wanted.signal))
-			unlinkat(directory, "signal", 0);
-		else
-			loop_timer_set(templates->timer, now + SIGNAL_POLL_MS);
-	}
-	if (directory >= 0) {
-		templates->outdated = faccessat(directory, "outdated", F_OK, 0) == 0;
+	int directory = open_below(task, "templates");
+	msec delay = is_in_memory(task) && task->pid <= 0 ? POLL_MS : follow_inputs(task, directory);
+	if (directory >= 0)
 		close(directory);
-	}
+	if (delay != 0)
+		loop_timer_set(templates->timer, loop_now(task->allocations->loop) + delay);
 	if (templates->outdated && !was_outdated)
 		task_files_moved(task, NULL); /* reports it */
 }
@@ -323,6 +364,20 @@ static void copy_templates(const struct task *task, struct allocation_templates 
 		copy->count = 0;
 }
 
+/* A task that has not started yet must get the values that its files have. */
+static bool renew_secrets(struct task *task, const struct allocation_order *order)
+{
+	struct secret_values *values = NULL;
+	if (task->facts.secrets == NULL)
+		return true;
+	if (secret_values_open(task->allocations->options.secret, order->secrets, &values, &(struct error){0}) != 0 ||
+	    values == NULL)
+		return false;
+	secret_values_release(task->facts.secrets);
+	task->facts.secrets = values;
+	return true;
+}
+
 void allocations_take_templates(struct allocations *allocations, const struct allocation_order *order)
 {
 	struct task *task;
@@ -333,13 +388,11 @@ void allocations_take_templates(struct allocations *allocations, const struct al
 	struct allocation_templates copy = *order->templates;
 	copy_templates(task, &copy, &arena);
 	struct task_templates *templates = task->templates;
-	bool waits = task->supervised == NULL;
-	if (templates != NULL &&
-	    (copy.failure.size != 0 || (waits && !slice_equal(copy.secrets, templates->wanted.secrets)))) {
-		if (copy.failure.size != 0)
-			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " keeps its files: %s", task->id,
-			          copy.failure.data);
-		templates->outdated = templates->outdated || copy.failure.size == 0;
+	if (templates != NULL && task->supervised == NULL && copy.failure.size == 0 && !renew_secrets(task, order))
+		copy.failure = SLICE("the node cannot decrypt its secrets");
+	if (templates != NULL && copy.failure.size != 0) {
+		log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " keeps its files: %s", task->id,
+		          copy.failure.data);
 		arena_finish(&arena);
 		return;
 	}
@@ -359,6 +412,5 @@ void task_templates_destroy(struct task *task)
 		return;
 	loop_timer_destroy(task->templates->timer);
 	arena_finish(&task->templates->arena);
-	mem_free(task->templates->directory);
 	mem_free(task->templates);
 }

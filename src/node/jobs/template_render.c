@@ -22,7 +22,7 @@ struct rendering {
 	const struct allocation *allocation;
 	struct arena *arena;
 	struct slice args;     /* of the job */
-	struct buffer secrets; /* the values that were read */
+	struct buffer secrets; /* those that were read, each as "VARIABLE=value" and a NUL */
 	size_t size;           /* of the files so far */
 	struct error error;
 };
@@ -125,8 +125,12 @@ static int read_secret(struct rendering *rendering, struct slice name, struct bu
 	if (envelope.size == 0 || node->secret == NULL)
 		return error_set(&rendering->error, ERR_NOT_FOUND, "secret \"%.*s\" does not exist", SLICE_ARGS(name));
 	int code = user_secret_open(node->secret, name, envelope, value, &rendering->error);
-	buffer_append_u64(&rendering->secrets, value->size);
+	const struct secret_use *use = rendering->allocation->definition->job->secrets.items;
+	while (!slice_equal(use->name, name))
+		use++;
+	buffer_format(&rendering->secrets, "%.*s=", SLICE_ARGS(use->variable));
 	buffer_append_slice(&rendering->secrets, buffer_slice(value));
+	buffer_append_char(&rendering->secrets, '\0');
 	return code;
 }
 

@@ -24,8 +24,9 @@ struct isolated {
 	struct isolation_request request;
 	char *const *argv;
 	char *const *env;
-	const char *directory; /* the working directory, without symbolic links */
-	const char *start_in;  /* where the command starts; NULL: in `directory` */
+	char *const *template_files; /* the entries ISOLATION_TEMPLATE_FILE, up to a NULL */
+	const char *directory;       /* the working directory, without symbolic links */
+	const char *start_in;        /* where the command starts; NULL: in `directory` */
 	struct account account;
 	int stop_signal; /* replaces SIGTERM; 0: nothing does */
 	struct host_file host_files[HOST_FILES];
@@ -119,6 +120,8 @@ void template_describe_link(size_t index, const char *path, struct words *words)
 void templates_describe_directory(const struct isolated *isolated, struct words *words);
 void templates_describe_layer(const struct isolated *isolated, const char *rootfs, struct words *words);
 char *const *templates_hide_secrets(struct isolated *isolated); /* returns the environment without them */
+/* Moves the caller to a mount namespace of its own, in which a tmpfs has the `template_files`. There may be none. */
+void templates_mount_memory(const struct isolated *isolated);
 
 /* ---- sandbox.c ---- */
 

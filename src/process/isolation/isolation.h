@@ -17,6 +17,8 @@
 #define ISOLATION_IMAGE_SECRET "CLUSTERD_IMAGE_SECRET"
 /* Nor does it get those with this prefix. They hold the secrets of templates, so that its output is masked. */
 #define ISOLATION_TEMPLATE_SECRET "CLUSTERD_TEMPLATE_SECRET_"
+/* With N appended, this one has template N in hexadecimal. If there are any, the files exist only in memory. */
+#define ISOLATION_TEMPLATE_FILE ISOLATION_TEMPLATE_SECRET "FILE_"
 #define ISOLATION_TEMPLATES "/.clusterd-templates" /* in a sandbox, has template N as the file N */
 /* Entries of a working directory with this prefix come and go while the command starts, and keep their owner. */
 #define ISOLATION_CALL_PREFIX ".clusterd-call-"

@@ -223,11 +223,14 @@ static void start(struct monitor *monitor)
 	char number[32];
 	if (isolated->request.network && isolated->request.beside == 0)
 		monitor->forwarder = network_start(isolated);
+	templates_mount_memory(isolated);
 	if (isolated->request.beside != 0)
 		join_sandbox(isolated);
 	else
 		describe_sandbox(isolated, &monitor->words);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* switching users has cleared it */
+	if (isolated->request.templates.size != 0 && isolated->template_files[0] != NULL)
+		prctl(PR_SET_DUMPABLE, 1); /* and this, without which the daemon needs CAP_SYS_PTRACE for the files */
 	if (getppid() != isolated->parent)
 		_exit(1);
 	open_descriptors(monitor);

@@ -9,9 +9,11 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/openat2.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -136,10 +138,52 @@ char *const *templates_hide_secrets(struct isolated *isolated)
 	while (isolated->env[count] != NULL)
 		count++;
 	char **env = arena_alloc(&isolated->arena, (count + 1) * sizeof *env);
+	char **files = arena_alloc(&isolated->arena, (count + 1) * sizeof *files);
 	char **next = env;
+	isolated->template_files = files;
 	for (size_t i = 0; i < count; i++) {
+		if (strncmp(isolated->env[i], ISOLATION_TEMPLATE_FILE, strlen(ISOLATION_TEMPLATE_FILE)) == 0)
+			*files++ = isolated->env[i];
 		if (strncmp(isolated->env[i], ISOLATION_TEMPLATE_SECRET, strlen(ISOLATION_TEMPLATE_SECRET)) != 0)
 			*next++ = isolated->env[i];
 	}
 	return env;
+}
+
+static bool write_from_entry(int directory, const char *entry)
+{
+	char name[24];
+	snprintf(name, sizeof name, "%lu", strtoul(entry + strlen(ISOLATION_TEMPLATE_FILE), NULL, 10));
+	const char *digits = strchr(entry, '=') + 1;
+	size_t size = strlen(digits) / 2;
+	char *bytes = mem_zero(size + 1);
+	for (size_t i = 0; i < size; i++)
+		bytes[i] = (char)strtoul((char[]){digits[2 * i], digits[2 * i + 1], '\0'}, NULL, 16);
+	int file = openat(directory, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	bool done = file >= 0 && write(file, bytes, size) == (ssize_t)size && fchmod(file, 0644) == 0 &&
+	            close(file) == 0;
+	mem_free(bytes);
+	return done;
+}
+
+/* No other process has the mount, so the kernel frees the files when the task ends, however it ends. */
+void templates_mount_memory(const struct isolated *isolated)
+{
+	if (isolated->template_files[0] == NULL || isolated->request.templates.size == 0)
+		return;
+	const char *restriction = namespaces_restriction();
+	char *path = mem_format("%s/files", isolated->request.templates.data);
+	/* With a network of its own, the caller already has the privileges. */
+	if ((isolated->request.network ? unshare(CLONE_NEWNS) : namespaces_enter(CLONE_NEWNS)) != 0 ||
+	    mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0 ||
+	    mount("templates", path, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=0755") != 0)
+		isolated_fail(isolated, errno, "%s",
+		              restriction != NULL ? restriction : "cannot mount a tmpfs for the templates");
+	int directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	for (char *const *entry = isolated->template_files; *entry != NULL; entry++) {
+		if (!write_from_entry(directory, *entry))
+			isolated_fail(isolated, errno, "cannot write a template");
+	}
+	close(directory);
+	mem_free(path);
 }

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Templates in a sandbox: absolute paths, atomic replacement and secrets. Usage: templates_sandbox.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016 # commands for eval
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
@@ -34,8 +35,9 @@ reads here/secret password=first-value || fail "the task does not get the secret
 same "the rest of /etc is still there" "$(inside head -c 5 /etc/passwd)" "root:"
 same "the secret is in no variable" "$(inside sh -c 'cat /proc/[0-9]*/environ 2>/dev/null | grep -ac first-value')" 0
 same "it is not on disk" "$(grep -rlsa first-value "$data")" ""
-memory=$(readlink "$data"/allocations/[0-9]*/templates)
-same "it is in memory" "$(stat -f -c %T "$memory")" tmpfs
+same "it is in memory" "$(inside stat -f -L -c %T here/secret)" tmpfs
+same "which the host has not mounted" "$(grep -c "$data" /proc/mounts)" 0
+inside sh -c ': >here/secret' 2>/dev/null && fail "the task can write its template"
 
 kill_node
 start_node
@@ -43,11 +45,23 @@ ctl kv put mode b >/dev/null
 until_true "a change is visible in the sandbox" prints "reloaded b b b b b password=***"
 
 printf second-value | ctl secret put db >/dev/null
-until_true "a new secret restarts the task" prints "started b b b b b password=***"
-until_true "which gets it" reads here/secret password=second-value
-until_true "the old file is deleted" test ! -e "$memory"
-memory=$(readlink "$data"/allocations/[0-9]*/templates | tail -n 1)
+ctl kv put mode c >/dev/null
+until_true "a new secret reaches the task" reads here/secret password=second-value
+until_true "which gets the signal" prints "reloaded c c c c c password=***"
+kill_node
+start_node
+printf third-value | ctl secret put db >/dev/null
+until_true "also after a restart of the daemon" reads here/secret password=third-value
+inside sh -c 'echo first-value second-value third-value >/proc/2/fd/1'
+until_true "old and new values are masked" prints "*** *** ***"
+same "none is on disk" "$(grep -rlsaE '(first|second|third)-value' "$data")" ""
+same "and the task was not restarted" "$(sql 'SELECT count(*) FROM allocation')" 1
+
+sed -i 's/on_change/secrets = {PASSWORD: "db"} &/' "$work/app.flow"
+ctl job run "$work/app.flow" >/dev/null
+ctl job rollout app --wait >/dev/null 2>&1 || fail "the update does not complete"
+printf fourth-value | ctl secret put db >/dev/null
+until_true "a secret that is also a variable restarts the task" eval '[ "$(inside printenv PASSWORD 2>&1)" = fourth-value ]'
 has "deleting a secret that is in use warns" "$(ctl secret delete db 2>&1)" "still used by job app"
 ctl job stop app
-until_true "nothing is left in memory" test ! -e "$memory"
 finish

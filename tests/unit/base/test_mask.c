@@ -120,12 +120,31 @@ static void it_agrees_with_a_plain_search(void **state)
 	buffer_finish(&out);
 }
 
+static void a_value_is_masked_across_a_switch(void **state)
+{
+	(void)state;
+	const struct slice values[] = {SLICE("hunter2"), SLICE("swordfish")};
+	struct mask *first = mask_create(values, 1);
+	struct mask *both = mask_create(values, 2);
+	struct mask_stream *stream = mask_stream_create(first);
+	struct buffer out = BUFFER_EMPTY;
+	mask_stream_write(stream, SLICE("hunter2 a hun"), &out);
+	stream = mask_stream_switch(stream, both, &out);
+	mask_stream_write(stream, SLICE("ter2 swordfish hun"), &out);
+	mask_stream_end(stream, &out);
+	assert_string_equal(buffer_string(&out), "*** a *** *** hun");
+	mask_stream_destroy(stream);
+	mask_release(first);
+	mask_release(both);
+	buffer_finish(&out);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(values_are_replaced),           cmocka_unit_test(json_escapes_are_decoded),
 		cmocka_unit_test(lines_are_masked_separately),   cmocka_unit_test(only_a_possible_start_is_held_back),
-		cmocka_unit_test(it_agrees_with_a_plain_search),
+		cmocka_unit_test(it_agrees_with_a_plain_search), cmocka_unit_test(a_value_is_masked_across_a_switch),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
