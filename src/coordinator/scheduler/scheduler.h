@@ -148,6 +148,10 @@ void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *fin
 void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
 /* Whether a task with these settings fits on the allocation's node once the allocation has ended. */
 bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings);
+/* The nodes that may get a task with these settings once the allocation has ended: the suitable ones that run its job, and those with
+ * room. `returns`: the task stays on its node if it fits. Returns their number; the caller frees the list. */
+size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings, bool returns,
+                              uint64_t **ret_nodes);
 
 /* How many waiting tasks are in backoff, and so do not wait for a node. */
 uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t job);

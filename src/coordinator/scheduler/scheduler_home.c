@@ -3,6 +3,8 @@
  * Such a job has a shape of its own, because it may have to wait while other jobs with the same needs fit. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
+#include "base/memory.h"
+
 void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *find, void *context)
 {
 	scheduler->find_home = find;
@@ -55,4 +57,34 @@ bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const 
 	allocation_put_back(scheduler, slot);
 	shape_release(scheduler, shape);
 	return fits;
+}
+
+size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings,
+                              bool returns, uint64_t **ret_nodes)
+{
+	uint32_t own = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);
+	uint32_t end = own != NO_SLOT ? scheduler->slot_count : 0;
+	bool fits = scheduler_can_stay(scheduler, allocation, settings);
+	bool moves = settings->type != JOB_SYSTEM && !(returns && fits);
+	bool *runs_job = mem_array(end + 1, sizeof *runs_job);
+	for (uint32_t i = 0; own != NO_SLOT && i < scheduler->allocation_count; i++) {
+		const struct allocation *other = &scheduler->allocations[i];
+		if (other->job == scheduler->allocations[own].job && other->id != 0)
+			runs_job[other->node] = true;
+	}
+	struct shape *shape = shape_hold(scheduler, settings);
+	const struct request *request = &shape->key.request;
+	const uint64_t *bits = shape->class->bits;
+	for (uint32_t slot = bits_next(bits, 0, end); slot < end && !fits; slot = bits_next(bits, slot + 1, end))
+		fits = node_fits(scheduler, request, slot);
+	size_t count = 0;
+	*ret_nodes = mem_array(end + 1, sizeof **ret_nodes);
+	/* A task that fits nowhere may preempt others on any node. */
+	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
+		if (runs_job[slot] || (moves && (!fits || node_fits(scheduler, request, slot))))
+			(*ret_nodes)[count++] = scheduler->nodes[slot]->id;
+	}
+	shape_release(scheduler, shape);
+	mem_free(runs_job);
+	return count;
 }

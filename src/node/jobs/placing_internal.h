@@ -204,8 +204,8 @@ const char *restarts_ended_tasks(const struct node *node, const struct tenant *t
 
 /* pulls.c */
 void pulls_reported(struct node *node, uint64_t member, const Clusterd__Wire__PullReport *report);
-/* Has the nodes of the job's tasks pull the image of its new tasks. `error` says why that has failed. */
-enum image_state pulls_prepare(struct node *node, const struct job *job, struct error *error);
+/* Has the nodes that may get this task's replacement pull its image. `error` says why that has failed. */
+enum image_state pulls_prepare(struct node *node, const struct allocation *old, struct error *error);
 bool pulls_explain(const struct node *node, const struct job *job, struct buffer *why); /* false: no node is pulling */
 
 /* task_image.c */

@@ -1,6 +1,6 @@
 /* What the leader knows about the images on its nodes. Nodes report their pulls as they go, which explains why a task
- * has not started. Before a rollout stops a task, the leader has the job's nodes pull the new image. This is soft
- * state: the leader asks again until it has a recent answer. */
+ * has not started. Before a task is stopped to be replaced, the leader has every node that may get the replacement
+ * pull its image. This is soft state: the leader asks again until it has a recent answer. */
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
@@ -15,7 +15,8 @@ struct known_pull {
 	char pin[IMAGE_PIN_SIZE];
 	enum image_state state;
 	msec heard;
-	msec asked; /* 0: no rollout waits for it */
+	msec asked;   /* 0: no rollout waits for it */
+	uint64_t job; /* for which it was last asked */
 	char text[ALLOCATION_TEXT_MAX];
 };
 
@@ -76,61 +77,82 @@ static void ask(struct node *node, const struct tenant *tenant, const struct job
 	buffer_finish(&secrets);
 }
 
-/* Whether the task's replacement may run on the same node, which may not have the image yet. */
-static bool needs_pull(const struct node *node, const struct allocation *old, const struct image_settings *image)
+static bool takes_images(const struct node *node, const struct node_use *use)
 {
-	const struct node_use *use = old->use;
 	struct gossip_member member;
-	return !slice_equal(old->definition->job->isolation.image.pin, image->pin) && use->alive && use->eligible &&
-	       use->drain == DRAIN_NONE && strstr(use->tags, "\"" TAG_NO_IMAGES "\"") == NULL &&
-	       gossip_find(node->gossip, use->id, &member) && versions_of_member(&member) >= FEATURE_IMAGES;
+	return use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
+	       tenant_of(node->placing, use->id)->up && gossip_find(node->gossip, use->id, &member) &&
+	       versions_of_member(&member) >= FEATURE_IMAGES;
 }
 
-enum image_state pulls_prepare(struct node *node, const struct job *job, struct error *error)
+static enum image_state prepare_node(struct node *node, const struct job *job, const struct node_use *use,
+                                     struct error *error)
 {
 	const struct job_settings *settings = job_placed_definition(job)->job;
-	const struct image_settings *image = &settings->isolation.image;
-	enum image_state state = IMAGE_READY;
 	msec now = node->host->clock.now(node->context);
-	if (image->name.size == 0 || node->host->images.pull == NULL)
+	struct tenant *tenant = tenant_of(node->placing, use->id);
+	struct known_pull *pull = find_or_add(tenant, settings->isolation.image.pin, now);
+	if (pull->state == IMAGE_READY && pull->heard + VALID_MS > now)
 		return IMAGE_READY;
-	for (const struct allocation *old = job->allocations; old != NULL; old = allocation_next(old)) {
-		struct tenant *tenant = tenant_of(node->placing, old->node);
-		if (!tenant->up || !needs_pull(node, old, image))
-			continue;
-		struct known_pull *pull = find_or_add(tenant, image->pin, now);
-		bool recent = pull->heard + VALID_MS > now;
-		if (pull->state == IMAGE_READY && recent)
-			continue;
-		if (pull->state == IMAGE_FAILED && pull->asked != 0 && pull->asked + VALID_MS > now) {
-			pull->asked = 0;
-			error_set(error, ERR_IO, "node %s %s", old->use->name, pull->text);
-			return IMAGE_FAILED;
-		}
-		state = IMAGE_PULLING;
-		if (pull->asked != 0 && now < pull->asked + ASK_EVERY_MS)
-			continue;
-		if (pull->state != IMAGE_PULLING)
-			pull->text[0] = '\0';
-		pull->state = IMAGE_PULLING;
-		pull->asked = now;
-		ask(node, tenant, settings);
+	if (pull->state == IMAGE_FAILED && pull->asked != 0 && pull->asked + VALID_MS > now) {
+		pull->asked = 0;
+		error_set(error, ERR_IO, "node %s %s", use->name, pull->text);
+		return IMAGE_FAILED;
 	}
+	if (pull->asked != 0 && now < pull->asked + ASK_EVERY_MS)
+		return IMAGE_PULLING;
+	if (pull->state != IMAGE_PULLING)
+		pull->text[0] = '\0';
+	pull->state = IMAGE_PULLING;
+	pull->asked = now;
+	pull->job = job->id;
+	ask(node, tenant, settings);
+	return IMAGE_PULLING;
+}
+
+enum image_state pulls_prepare(struct node *node, const struct allocation *old, struct error *error)
+{
+	const struct job_settings *settings = job_placed_definition(old->job)->job;
+	enum image_state state = IMAGE_READY;
+	uint64_t *members;
+	if (settings->isolation.image.name.size == 0 || node->host->images.pull == NULL)
+		return IMAGE_READY;
+	bool returns = settings->volume_count > 0 ? homes_hold(node, old) : job_has_homes(settings);
+	size_t count = scheduler_destinations(node->placing->scheduler, old->id, settings, returns, &members);
+	for (size_t i = 0; i < count && state != IMAGE_FAILED; i++) {
+		const struct node_use *use = machine_node(node->machine, members[i]);
+		enum image_state own = takes_images(node, use) ? prepare_node(node, old->job, use, error) : IMAGE_READY;
+		state = own != IMAGE_READY ? own : state;
+	}
+	mem_free(members);
 	return state;
+}
+
+/* With `ahead`, only a pull that the leader has asked for counts. */
+static bool explain_node(const struct node *node, const struct job *job, const struct node_use *use, bool ahead,
+                         struct buffer *why)
+{
+	const struct image_settings *image = &job_placed_definition(job)->job->isolation.image;
+	const struct known_pull *pull = find(tenant_of(node->placing, use->id), image->pin);
+	if (pull == NULL || pull->state != IMAGE_PULLING || (ahead && pull->job != job->id) ||
+	    pull->heard + VALID_MS < node->host->clock.now(node->context))
+		return false;
+	buffer_format(why, "node %s is pulling %.*s%s%s", use->name, SLICE_ARGS(image->name),
+	              pull->text[0] != '\0' ? ": " : "", pull->text);
+	return true;
 }
 
 bool pulls_explain(const struct node *node, const struct job *job, struct buffer *why)
 {
-	const struct image_settings *image = &job_placed_definition(job)->job->isolation.image;
-	msec now = node->host->clock.now(node->context);
-	for (const struct allocation *one = job->allocations; one != NULL && image->name.size != 0;
-	     one = allocation_next(one)) {
-		const struct known_pull *pull = find(tenant_of(node->placing, one->node), image->pin);
-		if (pull == NULL || pull->state != IMAGE_PULLING || pull->heard + VALID_MS < now)
-			continue;
-		buffer_format(why, "node %s is pulling %.*s%s%s", one->use->name, SLICE_ARGS(image->name),
-		              pull->text[0] != '\0' ? ": " : "", pull->text);
-		return true;
+	if (job_placed_definition(job)->job->isolation.image.name.size == 0)
+		return false;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (explain_node(node, job, one->use, false, why))
+			return true;
+	}
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (explain_node(node, job, use, true, why))
+			return true;
 	}
 	return false;
 }

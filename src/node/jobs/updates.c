@@ -187,17 +187,18 @@ static bool start_replacement(const struct review *review, const struct allocati
 	return true;
 }
 
-/* No task is stopped for an image that its node does not have yet. A pull has its own timeout. */
-static bool has_image(const struct review *review)
+/* No task is stopped before its replacement's image is there. A pull has its own timeout. If it fails, only a drain
+ * goes on, because its task has to leave in any case. */
+static bool has_image(const struct review *review, const struct allocation *old)
 {
 	struct error error;
-	enum image_state state = pulls_prepare(review->node, review->job, &error);
+	enum image_state state = pulls_prepare(review->node, old, &error);
 	enum rollout_state rollout = review->job->rollout.state;
 	if (state == IMAGE_FAILED && (rollout == ROLLOUT_RUNNING || rollout == ROLLOUT_REVERTING))
 		decide(review, ROLLOUT_FAIL, error.text);
 	else if (state == IMAGE_PULLING)
 		review->known->progress.at = review->now;
-	return state == IMAGE_READY;
+	return state == IMAGE_READY || (state == IMAGE_FAILED && is_draining(old) && !allocation_is_outdated(old));
 }
 
 /* False: there is no capacity for its replacement. */
@@ -219,7 +220,7 @@ static bool replace(const struct review *review, const struct allocation *old)
 	                   : !scheduler_can_replace(scheduler, old->id, settings, settings->group ? job->count : 1)) {
 		return false;
 	}
-	if (has_image(review))
+	if (has_image(review, old))
 		stop_old(review, old);
 	return true;
 }

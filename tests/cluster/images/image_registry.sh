@@ -117,6 +117,10 @@ for name in one three slow; do
 done
 until_true "an old archive is deleted" eval '! is_stored one && ! is_stored foreign'
 { is_stored three && is_stored slow; } || fail "the running version or its revert target has lost its archive"
+mv "$data/images/$(sha256sum <three.tar | cut -c 1-64)" gone # the node has to unpack it again
+ctl job revert kept --wait >/dev/null 2>&1 || fail "cannot revert to an archive"
+same "a revert runs the stored archive" "$(beside kept 'echo $V')" three
+roll_out kept 'image = "oci-archive:slow.tar" update = {min_healthy: 0s}' >/dev/null || fail "slow fails"
 stop_job kept
 until_true "the revert target goes with its job" eval '! is_stored three'
 { is_stored slow && is_stored two; } || fail "a newest version, or a process bound to one, has lost its archive"
@@ -130,6 +134,10 @@ node=$!
 ctl status --wait >/dev/null || fail "the node does not start without skopeo"
 service waits 'image = "oci-archive:one.tar"' >/dev/null
 until_true "the scheduler avoids it" eval 'ctl job status waits 2>&1 | grep -q clusterd.no-images'
+echo 'process In() -> () { image = "oci-archive:one.tar" exec = ["true"] } workflow Waits() -> () { In() }' >waits.flow
+ctl process register waits.flow >/dev/null || fail "cannot register"
+waits=$(ctl workflow start Waits)
+until_true "a step waits too" eval 'ctl workflow show "$waits" | grep -q "no node can run images"'
 has "and its log says why" "$(cat node.log)" "cannot run images: skopeo"
 stop_node
 finish

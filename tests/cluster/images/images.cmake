@@ -1,5 +1,7 @@
-foreach(name images image_network)
+foreach(name images image_network image_kills)
   add_test(NAME cluster/${name}_unprivileged COMMAND ${own_network} bash ${CMAKE_CURRENT_LIST_DIR}/${name}.sh
     $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> unprivileged)
   set_tests_properties(cluster/${name}_unprivileged PROPERTIES TIMEOUT 200 SKIP_RETURN_CODE 77)
 endforeach()
+clusterd_cluster_test(image_kills 400)
+set_tests_properties(cluster/image_kills cluster/image_kills_unprivileged PROPERTIES TIMEOUT 400 LABELS long)
