@@ -2,6 +2,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "process/cgroup.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -608,6 +609,23 @@ static void a_reused_shim_passes_nothing_on(void **state)
 	finish(&run);
 }
 
+static void a_command_is_in_the_cgroup_of_its_shim(void **state)
+{
+	(void)state;
+	char path[CGROUP_PATH_SIZE];
+	struct buffer text = BUFFER_EMPTY;
+	struct run run;
+	if (cgroup_create(getpid(), path) != 0)
+		skip();
+	cgroup_remove(path);
+	setup(&run);
+	assert_int_equal(cgroup_find(run_next(&run, "cat /proc/$$/cgroup", false, &text), path), 0);
+	assert_non_null(strstr(buffer_string(&text), strrchr(path, '/')));
+	buffer_finish(&text);
+	finish(&run);
+	assert_int_equal(access(path, F_OK), -1);
+}
+
 static void a_shim_is_not_reused_after_secrets_or_leftovers(void **state)
 {
 	(void)state;
@@ -733,6 +751,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(command_ends_when_its_shim_is_killed),
 		cmocka_unit_test(nothing_is_left_when_the_daemon_is_killed),
 		cmocka_unit_test(a_reused_shim_passes_nothing_on),
+		cmocka_unit_test(a_command_is_in_the_cgroup_of_its_shim),
 		cmocka_unit_test(a_shim_is_not_reused_after_secrets_or_leftovers),
 		cmocka_unit_test(an_order_that_comes_too_late_spares_the_next_command),
 		cmocka_unit_test(an_idle_shim_that_was_killed_is_replaced),
