@@ -11,6 +11,8 @@
  * With fast disks and short round trips none of this adds more than a few milliseconds. */
 
 #define YIELD_MAX_MS 15000
+#define TURN_MIN_MS 5
+#define PROMISE_SKEW_MS 2 /* the other voters may have heard the last round so much later */
 
 /* --- candidates ---------------------------------------------------------------------------------------------------- */
 
@@ -31,13 +33,33 @@ void election_timer(struct raft *raft)
 	raft->election_deadline = raft->now + patience(raft) + (msec)spread + (raft->yielding ? election_cost(raft) : 0);
 }
 
-void election_peer_down(struct raft *raft, uint64_t peer)
+/* After a crash the voters take turns, so that they do not split the vote. A turn grows with the leader's promise, and so with the
+ * round trip. */
+static msec turn_ms(const struct raft *raft)
 {
-	if (peer != raft->leader || !raft->patient)
+	msec turn = (raft->promise_asked - raft->heartbeat_ms) * 2 / 3;
+	return turn > TURN_MIN_MS ? turn : TURN_MIN_MS;
+}
+
+static uint32_t voters_before(const struct raft *raft)
+{
+	const struct raft_configuration *configuration = latest(raft);
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < configuration->count && configuration->members[i].id != raft->id; i++)
+		count += configuration->members[i].voter && configuration->members[i].id != raft->leader;
+	return count;
+}
+
+/* The leader may be alive and serving reads, so the promise to it is kept. The pre-vote succeeds only if a majority has also failed to
+ * reach the leader, and has not heard it since. */
+void election_unreachable(struct raft *raft, uint64_t peer)
+{
+	if (raft->role != RAFT_FOLLOWER || peer != raft->leader || raft->leader_gone)
 		return;
+	raft->leader_gone = true;
 	raft->patient = false;
-	if (raft->election_deadline != MSEC_NEVER)
-		raft->election_deadline -= raft->election_ms - raft->promise_ms;
+	msec first = (raft->promised_until > raft->now ? raft->promised_until : raft->now) + PROMISE_SKEW_MS;
+	raft->election_deadline = msec_earlier(raft->election_deadline, first + voters_before(raft) * turn_ms(raft));
 }
 
 static void count_vote(const struct raft *raft, enum vote *votes, uint64_t voter, enum vote vote)
@@ -137,6 +159,10 @@ void election_timeout(struct raft *raft)
 	raft->patient = false;
 	raft->yielding = raft->yielding && raft->saving;
 	election_timer(raft);
+	/* The others may not have noticed the crash yet: ask again after their turns. */
+	if (raft->leader_gone && latest(raft)->count > 0 && raft->now < raft->leader_heard + raft->promise_ms)
+		raft->election_deadline = msec_earlier(raft->election_deadline,
+		                                       raft->now + configuration_voters(latest(raft)) * turn_ms(raft));
 	if (raft->reception.installing || raft->saving)
 		return;
 	if (configurations_may_lead(&raft->configurations, raft->id))
@@ -189,7 +215,8 @@ void election_vote_response(struct raft *raft, const struct raft_message *messag
 /* A leader was heard so lately that nobody has a reason to campaign: also what the leader's lease rests on (§6.4.1, §4.2.3). */
 static bool leader_is_recent(const struct raft *raft)
 {
-	return raft->role == RAFT_LEADER || raft->now < raft->leader_heard + patience(raft);
+	msec until = raft->leader_gone ? raft->promised_until : raft->leader_heard + patience(raft);
+	return raft->role == RAFT_LEADER || raft->now < until;
 }
 
 static bool log_is_up_to_date(const struct raft *raft, const struct raft_vote_request *request)

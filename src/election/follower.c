@@ -2,14 +2,25 @@
 
 #include <assert.h>
 
+/* The leader counts a promise from the start of its round, so further messages of that round do not extend it. A leader that names
+ * no time may rely on all of promise_ms. */
+static void make_promise(struct raft *raft, uint64_t round, msec asked)
+{
+	raft->promise_asked = asked != 0 ? msec_earlier(asked, raft->promise_ms) : raft->promise_ms;
+	if ((round > raft->heard_round || asked == 0) && raft->promised_until < raft->now + raft->promise_asked)
+		raft->promised_until = raft->now + raft->promise_asked;
+}
+
 /* A sign of life of the leader of this term. */
-void follower_heard(struct raft *raft, uint64_t leader, uint64_t round)
+void follower_heard(struct raft *raft, uint64_t leader, uint64_t round, msec promise)
 {
 	if (raft->role != RAFT_FOLLOWER)
 		follow(raft, leader);
 	set_leader(raft, leader);
 	raft->leader_heard = raft->now;
 	raft->patient = true;
+	raft->leader_gone = false;
+	make_promise(raft, round, promise);
 	raft->counting = raft->yielding = false;
 	election_timer(raft);
 	if (round > raft->heard_round) {
@@ -47,7 +58,7 @@ static void learn_commit(struct raft *raft, uint64_t commit)
 
 void follower_heartbeat(struct raft *raft, const struct raft_message *message)
 {
-	follower_heard(raft, message->from, message->heartbeat.round);
+	follower_heard(raft, message->from, message->heartbeat.round, 0);
 	raft->ack_waits = true;
 	learn_commit(raft, message->heartbeat.commit);
 }
@@ -124,7 +135,7 @@ void follower_append(struct raft *raft, const struct raft_message *message)
 	const struct raft_append_request *request = &message->append_request;
 	uint64_t end = request->prev_index + request->count;
 	uint32_t known;
-	follower_heard(raft, message->from, request->round);
+	follower_heard(raft, message->from, request->round, request->promise_ms);
 	if (raft->reception.installing)
 		return;
 	/* Below the base nothing is known, and it is committed: it matches. */

@@ -65,14 +65,14 @@ static void settings(struct raft *raft, const struct raft_config *config)
 	raft->promise_ms = or_default(config->promise_ms, raft->election_ms);
 	raft->heartbeat_ms = or_default(config->heartbeat_ms, DEFAULT_HEARTBEAT_MS);
 	raft->heartbeat_slack_ms = config->heartbeat_slack_ms;
-	raft->lease_ms = or_default(config->lease_ms, raft->promise_ms * 3 / 4);
+	raft->promise_margin_ms = or_default(config->promise_margin_ms, raft->promise_ms);
+	raft->lease_ms = raft->promise_ms * 3 / 4; /* the rest allows for clocks that run at different rates */
 	raft->batch = config->batch_entries != 0 ? config->batch_entries : DEFAULT_BATCH;
 	raft->window = config->window_batches != 0 ? config->window_batches : DEFAULT_WINDOW;
 	raft->reads_max = config->reads_max != 0 ? config->reads_max : DEFAULT_READS;
 	raft->promote_lag = config->promote_lag != 0 ? config->promote_lag : DEFAULT_PROMOTE_LAG;
 	assert(raft->heartbeat_ms > 0 && raft->heartbeat_ms < raft->promise_ms && raft->promise_ms <= raft->election_ms);
 	assert(raft->heartbeat_slack_ms >= 0 && raft->heartbeat_slack_ms < raft->heartbeat_ms);
-	assert(raft->lease_ms > 0 && raft->lease_ms < raft->promise_ms);
 	assert(raft->window <= RAFT_INFLIGHT_MAX);
 }
 
@@ -211,6 +211,7 @@ static void start(struct raft *raft)
 	raft->started = true;
 	/* Before it went down it may have promised a leader, by answering it, that it would elect no other for a while. */
 	raft->leader_heard = raft->now;
+	raft->promised_until = raft->now + raft->promise_ms;
 	election_timer(raft);
 	/* A group that never had another member has nobody to ask, and nobody to wait for. */
 	if (configuration->index == 0 && configuration->count == 1 && configuration_is_voter(configuration, raft->id))
@@ -285,7 +286,7 @@ static void dispatch(struct raft *raft, const struct raft_event *event)
 	case RAFT_SNAPSHOT_READY: snapshot_ready(raft, event->snapshot); break;
 	case RAFT_CHUNK_SAVED: snapshot_chunk_saved(raft); break;
 	case RAFT_SNAPSHOT_INSTALLED: snapshot_installed(raft); break;
-	case RAFT_PEER_DOWN: election_peer_down(raft, event->peer); break;
+	case RAFT_UNREACHABLE: election_unreachable(raft, event->peer); break;
 	}
 }
 

@@ -122,6 +122,7 @@ struct raft_append_request {
 	/* In messages that come: what the core has to know of them, `count` elements, borrowed for the step. In effects NULL: the host
 	 * puts the entries in as they are in its log, terms and configurations with them. */
 	const struct raft_entry *entries;
+	uint32_t promise_ms; /* the leader relies on an answer to this round for so long; 0: for the promise_ms of raft_config */
 };
 
 struct raft_append_response {
@@ -202,14 +203,15 @@ struct raft_config {
 
 	uint64_t seed;               /* of election timeouts: another one on every node and at every start */
 	msec election_timeout_ms;    /* how long a silent leader, or a silent quorum, is waited for; may differ between members; 200 */
-	/* The least time for which a member that heard a leader votes for no other, also across a restart. Leases rest on it, so it must
-	 * be the same on all members. It replaces the election timeout while there is no leader to wait for, and a random part of it
-	 * is added to each wait. Default: the election timeout. */
+	/* A member that heard a leader votes for no other for this time, also across a restart, unless the leader asked for less. Leases
+	 * rest on it, so it must be the same on all members. It replaces the election timeout while there is no leader to wait for,
+	 * and a random part of it is added to each wait. Default: the election timeout. */
 	msec promise_ms;
+	/* As leader, ask only for a heartbeat interval, two round trips and this margin, so that a crash is followed by an election
+	 * sooner. 0: always ask for promise_ms. */
+	msec promise_margin_ms;
 	msec heartbeat_ms;           /* 40; below the election timeout */
 	msec heartbeat_slack_ms;     /* a tick so much before a heartbeat is due sends it; 0; below heartbeat_ms */
-	msec lease_ms;               /* a leader heard by a quorum leads so long without asking; below promise_ms by
-	                              * what clocks may differ in rate; default 3/4 of it */
 	uint32_t batch_entries;      /* in one message; 512 */
 	uint32_t window_batches;     /* on their way to one member; 64, at most RAFT_INFLIGHT_MAX */
 	uint32_t reads_max;          /* waiting at the leader; 1024 */
@@ -234,7 +236,7 @@ enum raft_event_kind {
 	                          * that was added and has not applied the entry that says so) */
 	RAFT_CHUNK_SAVED,        /* write_chunk is done */
 	RAFT_SNAPSHOT_INSTALLED, /* install_snapshot is done and durable */
-	RAFT_PEER_DOWN,          /* the connection to `peer` closed: if it leads, it is probably dead rather than slow */
+	RAFT_UNREACHABLE,        /* an attempt to connect to `peer` failed: it is probably dead rather than slow. Only a hint */
 };
 
 struct raft_event {
@@ -242,7 +244,7 @@ struct raft_event {
 	uint64_t index; /* SYNCED, SENT, COMPACTED */
 	uint64_t count; /* APPENDED */
 	uint64_t cuts;  /* SYNCED: 0 where nothing was ever cut */
-	uint64_t peer;  /* SENT, TRANSFER, PEER_DOWN */
+	uint64_t peer;  /* SENT, TRANSFER, UNREACHABLE */
 	uint64_t id;    /* READ: also after a restart none that was used before */
 	bool lease;     /* READ: the leader's lease is good enough, when it holds */
 	struct raft_change change;            /* CHANGE */

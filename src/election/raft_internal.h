@@ -43,9 +43,10 @@ struct raft {
 	uint64_t id;
 	msec election_ms;
 	msec promise_ms;
+	msec promise_margin_ms;
 	msec heartbeat_ms;
 	msec heartbeat_slack_ms;
-	msec lease_ms;
+	msec lease_ms; /* for a promise of promise_ms; a shorter promise gives a shorter lease */
 	uint32_t batch;
 	uint32_t window;
 	uint32_t reads_max;
@@ -75,6 +76,9 @@ struct raft {
 	msec leader_heard;      /* when the leader was last heard of; others are refused votes for a while */
 	msec election_deadline;
 	bool patient;           /* it waits a whole election timeout for the leader that it heard last */
+	bool leader_gone;       /* that leader is unreachable, so only the promise to it delays an election */
+	msec promised_until;    /* no leader relies on this member's answers after this time */
+	msec promise_asked;     /* what the leader asked for last */
 
 	/* Candidates. */
 	enum vote pre_votes[RAFT_MEMBERS_MAX]; /* by place in the latest configuration */
@@ -103,6 +107,7 @@ struct raft {
 	msec answers_due;       /* no quorum is missed before this: the first answers may still be on their way */
 	uint64_t round;
 	msec round_at[ROUNDS_KEPT];
+	msec round_promise[ROUNDS_KEPT]; /* what each round asked for */
 	struct read *reads;
 	size_t read_count;
 	size_t read_capacity;
@@ -141,7 +146,7 @@ static inline const struct raft_configuration *latest(const struct raft *raft)
 /* election.c */
 void election_timer(struct raft *raft);
 void election_timeout(struct raft *raft);
-void election_peer_down(struct raft *raft, uint64_t peer);
+void election_unreachable(struct raft *raft, uint64_t peer);
 void election_campaign(struct raft *raft, bool transfer);
 void election_durable(struct raft *raft);
 void election_vote_request(struct raft *raft, const struct raft_message *message);
@@ -162,7 +167,7 @@ void replication_commit(struct raft *raft);
 /* follower.c */
 void follower_append(struct raft *raft, const struct raft_message *message);
 void follower_heartbeat(struct raft *raft, const struct raft_message *message);
-void follower_heard(struct raft *raft, uint64_t leader, uint64_t round);
+void follower_heard(struct raft *raft, uint64_t leader, uint64_t round, msec promise);
 void follower_acknowledge(struct raft *raft);
 
 /* change.c */

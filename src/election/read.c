@@ -15,10 +15,22 @@ static bool decides_alone(const struct raft *raft)
 	return configuration_quorum(latest(raft)) == 1 && configuration_is_voter(latest(raft), raft->id);
 }
 
+/* Long enough for the answers to the next heartbeat to arrive. It never ends before the previous one does, because the answer to a
+ * round also counts for earlier rounds, which the member may have missed. */
+static msec next_promise(const struct raft *raft)
+{
+	size_t last = raft->round % ROUNDS_KEPT;
+	msec left = raft->round != 0 ? raft->round_at[last] + raft->round_promise[last] - raft->now : 0;
+	msec needed = raft->heartbeat_ms + 2 * raft->round_trip + raft->promise_margin_ms;
+	return msec_earlier(needed > left ? needed : left, raft->promise_ms);
+}
+
 void round_begin(struct raft *raft)
 {
+	msec promise = next_promise(raft);
 	raft->round++;
 	raft->round_at[raft->round % ROUNDS_KEPT] = raft->now;
+	raft->round_promise[raft->round % ROUNDS_KEPT] = promise;
 	for (size_t i = 0; i < raft->read_count; i++)
 		if (raft->reads[i].round == 0)
 			raft->reads[i].round = raft->round;
@@ -54,8 +66,9 @@ void round_acked(struct raft *raft, struct progress *peer, uint64_t round)
 	raft->round_trip = msec_earlier(raft->now - raft->round_at[heard % ROUNDS_KEPT], most);
 }
 
-/* Counted from when it was asked: those who answered elect no other for promise_ms after they heard it. */
-static msec leads_for(const struct raft *raft, msec time)
+/* Counted from when it was asked: those who answered elect no other for the round's promise after they heard it. A time that rests on
+ * the promise is given for promise_ms, and shrinks with it. */
+static msec leads_for(const struct raft *raft, msec time, bool promised)
 {
 	if (raft->role != RAFT_LEADER)
 		return 0;
@@ -64,24 +77,26 @@ static msec leads_for(const struct raft *raft, msec time)
 	uint64_t heard = round_heard(raft);
 	if (heard == 0 || raft->round - heard >= ROUNDS_KEPT)
 		return 0;
+	if (promised)
+		time = time * raft->round_promise[heard % ROUNDS_KEPT] / raft->promise_ms;
 	return raft->round_at[heard % ROUNDS_KEPT] + time;
 }
 
 msec raft_lease_end(const struct raft *raft)
 {
-	return raft->transferee != 0 || raft->lease_forfeited ? 0 : leads_for(raft, raft->lease_ms);
+	return raft->transferee != 0 || raft->lease_forfeited ? 0 : leads_for(raft, raft->lease_ms, true);
 }
 
 msec raft_heard_until(const struct raft *raft)
 {
 	/* On a slow network even the newest answer is to an old question. */
 	bool far = raft->round_trip + raft->heartbeat_ms > raft->election_ms * 3 / 4;
-	return leads_for(raft, raft->election_ms + (far ? raft->round_trip : 0));
+	return leads_for(raft, raft->election_ms + (far ? raft->round_trip : 0), false);
 }
 
 msec raft_sure_until(const struct raft *raft)
 {
-	return leads_for(raft, raft->promise_ms);
+	return leads_for(raft, raft->promise_ms - raft->promise_ms / 16, true); /* other clocks may run a little faster */
 }
 
 /* --- reads --------------------------------------------------------------------------------------------------------- */

@@ -57,6 +57,7 @@ static void send_entries(struct raft *raft, const struct progress *peer, uint32_
 		.commit = raft->commit_index,
 		.round = raft->round,
 		.count = count,
+		.promise_ms = raft->round != 0 ? (uint32_t)raft->round_promise[raft->round % ROUNDS_KEPT] : 0,
 	};
 }
 

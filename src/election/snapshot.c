@@ -151,7 +151,7 @@ void snapshot_chunk(struct raft *raft, const struct raft_message *message)
 {
 	const struct raft_snapshot_chunk *chunk = &message->chunk;
 	struct reception *reception = &raft->reception;
-	follower_heard(raft, message->from, chunk->round);
+	follower_heard(raft, message->from, chunk->round, 0);
 	if (reception->writing != 0)
 		return;
 	if (reception->installing) {

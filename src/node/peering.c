@@ -25,8 +25,9 @@ void node_peer_down(struct node *node, uint64_t member)
 {
 	if (node->failed)
 		return;
-	if (!node->agent)
-		replica_step(node, &(struct raft_event){.kind = RAFT_PEER_DOWN, .peer = member});
+	/* A connection that breaks says little. One that cannot be opened again suggests that the process is gone. */
+	if (!node->agent && !forward_reaches(node, member))
+		replica_step(node, &(struct raft_event){.kind = RAFT_UNREACHABLE, .peer = member});
 	forward_peer_down(node, member);
 	tokens_peer_changed(node, member);
 	sites_peer_down(node, member);

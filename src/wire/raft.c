@@ -77,6 +77,7 @@ Clusterd__Wire__RaftMessage *raft_pack(const struct raft_message *message, const
 		packed->index_term = message->append_request.prev_term;
 		packed->commit = message->append_request.commit;
 		packed->round = message->append_request.round;
+		packed->promise_ms = message->append_request.promise_ms;
 		pack_entries(packed, entries, message->append_request.count, arena);
 		break;
 	case RAFT_APPEND_RESPONSE:
@@ -245,7 +246,8 @@ int raft_unpack(const Clusterd__Wire__RaftMessage *packed, uint64_t from, uint64
 		message.append_request = (struct raft_append_request){.prev_index = packed->index,
 		                                                      .prev_term = packed->index_term,
 		                                                      .commit = packed->commit,
-		                                                      .round = packed->round};
+		                                                      .round = packed->round,
+		                                                      .promise_ms = packed->promise_ms};
 		code = unpack_entries(packed, payload, arena, &message.append_request, ret_bodies, error);
 		break;
 	case RAFT_APPEND_RESPONSE:

@@ -35,6 +35,7 @@ add_executable(clusterd-sim
   sim_placing.c
   sim_queues.c
   sim_replay.c
+  sim_resets.c
   sim_rollouts.c
   sim_scheduler.c
   sim_server.c

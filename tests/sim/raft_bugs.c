@@ -23,6 +23,7 @@ const char *const planted_names[PLANTED_COUNT] = {
 	[PLANTED_COMMIT_UNCHECKED] = "commit-unchecked",
 	[PLANTED_LEASE_TRANSFERRED] = "lease-transferred",
 	[PLANTED_PROMISE_FORGOTTEN] = "promise-forgotten",
+	[PLANTED_PROMISE_BROKEN] = "promise-broken",
 };
 
 #define LONG_AGO (-1000000000)
@@ -51,6 +52,10 @@ void planted_before_step(struct world *world, struct node *node, struct raft_eve
 	case PLANTED_LEADER_NOT_RESPECTED:
 		if (is_vote_request(event))
 			raft->leader_heard = LONG_AGO;
+		break;
+	case PLANTED_PROMISE_BROKEN:
+		if (event->kind == RAFT_UNREACHABLE)
+			raft->promised_until = LONG_AGO;
 		break;
 	case PLANTED_TWO_CHANGES:
 		if (event->kind == RAFT_CHANGE)

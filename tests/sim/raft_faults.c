@@ -110,6 +110,26 @@ static void step(struct world *world, struct node *node, struct raft_event event
 	host_step(world, node, &event);
 }
 
+/* The others take a live leader for dead. Half the time it is also cut off, and its clients go on asking. */
+static void suspect(struct world *world)
+{
+	struct node *leader = world_leader(world);
+	if (leader == NULL)
+		return;
+	if (chance(world, 1, 2)) {
+		cut_off(world, leader, true, true);
+		world_at(world, world->now + (usec)roll(world, 500000), AT_HEAL, NULL, 0);
+		for (int i = 0; i < 20; i++)
+			world_at(world, world->now + (usec)roll(world, 200000), AT_READ, leader, 1);
+	}
+	struct raft_event event = {.kind = RAFT_UNREACHABLE, .peer = leader->id};
+	for (uint32_t i = 0; i < world->node_count; i++) {
+		struct node *node = &world->nodes[i];
+		if (node->raft != NULL && node->paused_until <= world->now && chance(world, 9, 10))
+			host_step(world, node, &event);
+	}
+}
+
 static void change(struct world *world)
 {
 	struct node *leader = world_leader(world);
@@ -163,7 +183,7 @@ void faults_next(struct world *world)
 {
 	if (world->calm)
 		return;
-	switch (roll(world, 12)) {
+	switch (roll(world, 13)) {
 	case 0: weather(world); break;
 	case 1:
 	case 2: partition(world); break;
@@ -182,6 +202,7 @@ void faults_next(struct world *world)
 			change(world);
 		break;
 	case 10: transfer(world); break;
+	case 12: suspect(world); break;
 	case 11: anyone(world)->sync_time = (usec)(chance(world, 1, 4) ? 200000 : 1000 + roll(world, 8000)); break;
 	}
 	world_at(world, world->now + 1000 + (usec)roll(world, chance(world, 1, 3) ? 20000 : 400000), AT_FAULT, NULL, 0);

@@ -256,6 +256,10 @@ void host_start(struct world *world, struct node *node)
 		.configurations = configurations,
 		.configuration_count = recover_configurations(world, node, configurations),
 		.seed = random_next(&world->random),
+		/* Members differ, and some ask for the whole promise, as earlier releases do. */
+		.election_timeout_ms = chance(world, 1, 5) ? 400 : 200,
+		.promise_ms = 200,
+		.promise_margin_ms = chance(world, 1, 4) ? 0 : 20,
 		.batch_entries = (uint32_t)(1 + roll(world, 8)),
 		.window_batches = (uint32_t)(1 + roll(world, 8)),
 		.reads_max = 16,

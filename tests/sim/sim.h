@@ -9,6 +9,7 @@
  *   sim_checks.c   what must hold of all servers together
  *   sim_bugs.c, sim_job_bugs.c  mistakes planted into the program
  *   sim_faults.c   what goes wrong, and when
+ *   sim_resets.c   resets of a live leader's connections
  *   sim_calls.c    calls on the servers' machines
  *   sim_workers.c  connected workers
  *   sim_clients.c  clients: what they want, and send
@@ -53,7 +54,7 @@ enum sim_count {
 	COUNT_DRIFT, COUNT_TORN, COUNT_UNSYNCED, COUNT_FLIPPED, COUNT_JOINED, COUNT_LEFT, COUNT_LOST_MACHINES, COUNT_HANDED_OVER,
 	COUNT_COPIES, COUNT_INSTALLED, COUNT_PARTITION, COUNT_LOST, COUNT_LATE, COUNT_DOUBLED, COUNT_REORDERED, COUNT_BREAK,
 	COUNT_LEADERS, COUNT_MESSAGES, COUNT_DATAGRAMS, COUNT_WORKERS, COUNT_CLIENTS, COUNT_CONTESTED, COUNT_TOLD, COUNT_TURNED,
-	COUNT_AGENTS, COUNT_COMPARED,
+	COUNT_AGENTS, COUNT_COMPARED, COUNT_RESET_SURVIVED,
 	COUNT_COUNT
 };
 extern const char *const sim_count_names[COUNT_COUNT];
@@ -214,6 +215,7 @@ struct sim {
 	bool upgraded;         /* they begin with an older program, and get a newer one, one after another */
 	char cluster_id[NODE_CLUSTER_ID_SIZE]; /* ""; it has not begun yet */
 	struct sim_net *net;
+	msec undisturbed_until; /* no fault begins before this */
 	msec trouble_pause;    /* between two faults, at most */
 
 	/* What the checks know. */
@@ -351,6 +353,9 @@ void net_server_down(struct server *server, bool silently); /* silently: the oth
 void net_block(struct sim *sim, uint32_t from, uint32_t to, bool blocked);
 void net_heal(struct sim *sim);
 void net_break_some(struct sim *sim);
+void net_reset(struct server *server, uint32_t percent); /* of the connections from it and to it */
+void net_refuse_blocked(struct sim *sim); /* until net_heal, an attempt to connect across a block fails at once */
+bool net_is_sound(const struct server *from, const struct server *to); /* open, and nothing is blocked or late */
 uint32_t net_latency(const struct sim *sim); /* milliseconds that a message takes at most, unless it is late */
 void net_trouble(struct sim *sim, uint32_t loss, uint32_t lateness); /* per thousand */
 
@@ -364,6 +369,11 @@ void faults_init(struct sim *sim);
 void faults_before_clock(struct server *server); /* its node is about to read the wall clock */
 void faults_withdraw(struct server *server);
 void faults_end(struct sim *sim);
+
+/* sim_resets.c */
+void resets_break(struct server *leader);
+void resets_refuse(struct server *server); /* after a partition has begun */
+void resets_check_promises(const struct server *elected);
 
 /* sim_machines.c */
 void machines_init(struct sim *sim);

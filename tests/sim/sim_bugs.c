@@ -82,6 +82,10 @@ void __wrap_raft_step(struct raft *raft, msec now, const struct raft_event *even
 	case PLANT_LEASE_OUTLIVED:
 		raft->lease_ms = 20 * raft->election_ms;
 		break;
+	case PLANT_PROMISE_BROKEN:
+		if (event->kind == RAFT_UNREACHABLE)
+			raft->promised_until = 0;
+		break;
 	case PLANT_TWO_CHANGES:
 		if (event->kind == RAFT_CHANGE)
 			raft->configurations.list[raft->configurations.count - 1].index = 0;

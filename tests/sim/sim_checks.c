@@ -36,6 +36,7 @@ static void check_leader(struct server *server)
 	if (sim->leaders[term] != 0)
 		server_fail(server, "leads in term %" PRIu64 ", in which n%" PRIu64 " led", term, sim->leaders[term]);
 	sim->leaders[term] = server->number + 1;
+	resets_check_promises(server);
 	if (committed == 0 || committed <= server->log.base)
 		return;
 	const struct sim_entry *entry = log_at(&server->log, committed);

@@ -125,6 +125,8 @@ static void partition(struct sim *sim, msec time)
 				sim_trace(sim, "%s is not heard by %s", sim->servers[from]->name, sim->servers[to]->name);
 		}
 	}
+	if (sim_chance(sim, 50))
+		resets_refuse(sim->servers[one]);
 }
 
 static void heal(void *subject, uint64_t unused1, uint64_t unused2)
@@ -156,7 +158,11 @@ static void network(struct sim *sim, unsigned int kind)
 		partition(sim, time);
 		sim_after(sim, time, heal, 0, 0);
 	} else if (sim_chance(sim, 50)) {
-		net_break_some(sim);
+		struct server *server = rather_leader(sim, machines_some(sim), 80);
+		if (leads(server))
+			resets_break(server);
+		else
+			net_break_some(sim);
 	} else {
 		sim_trace(sim, "the network is bad");
 		net_trouble(sim, (uint32_t)sim_below(sim, 300), (uint32_t)sim_below(sim, 300));
@@ -242,7 +248,7 @@ static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
 	if (sim->calm)
 		return;
 	sim_after(sim, 1 + (msec)sim_below(sim, (uint64_t)sim->trouble_pause), trouble, 0, 0);
-	if ((sim->options.faults & kind) == 0 || sim->crawling)
+	if ((sim->options.faults & kind) == 0 || sim->crawling || sim->now <= sim->undisturbed_until)
 		return;
 	if (kind == SIM_PAUSE)
 		server = rather_leader(sim, server, 80);

@@ -58,6 +58,7 @@ struct link {
 struct sim_net {
 	struct link links[SIM_SERVERS_MAX][SIM_SERVERS_MAX]; /* from, to */
 	bool blocked[SIM_SERVERS_MAX][SIM_SERVERS_MAX];
+	bool refuses;            /* see net_refuse_blocked */
 	uint64_t known[SIM_SERVERS_MAX][SIM_SERVERS_MAX];    /* which member a server believes to be at the address of the other; 0: none */
 	struct packets flying;   /* datagrams and exchanges */
 	uint64_t datagrams;      /* sent so far */
@@ -259,7 +260,7 @@ static void try_to_open(void *subject, uint64_t pair, uint64_t epoch)
 		return;
 	}
 	bool passes = !sim->net->blocked[from->number][to->number] && !sim->net->blocked[to->number][from->number];
-	bool refused = passes && (!server_is_up(to) || to->vote.node_id != link->member);
+	bool refused = passes ? !server_is_up(to) || to->vote.node_id != link->member : sim->net->refuses;
 	if (!server_is_up(from) || refused || sim->now - link->begun > OPENING_MS)
 		break_link(sim, from, to);
 	else if (!passes || !server_answers(to))
@@ -546,6 +547,32 @@ uint32_t net_latency(const struct sim *sim)
 void net_heal(struct sim *sim)
 {
 	memset(sim->net->blocked, 0, sizeof sim->net->blocked);
+	sim->net->refuses = false;
+}
+
+void net_refuse_blocked(struct sim *sim)
+{
+	sim->net->refuses = true;
+}
+
+bool net_is_sound(const struct server *from, const struct server *to)
+{
+	const struct sim *sim = from->sim;
+	const struct link *link = link_of(sim, from, to);
+	return link->state == OPEN && !sim->net->blocked[from->number][to->number] && sim->net->lateness == 0 &&
+	       link->last_due <= sim->now + sim->net->latency;
+}
+
+void net_reset(struct server *server, uint32_t percent)
+{
+	struct sim *sim = server->sim;
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		struct server *other = sim->servers[i];
+		if (link_of(sim, server, other)->state == OPEN && sim_chance(sim, percent))
+			break_link(sim, server, other);
+		if (link_of(sim, other, server)->state == OPEN && sim_chance(sim, percent))
+			break_link(sim, other, server);
+	}
 }
 
 void net_break_some(struct sim *sim)

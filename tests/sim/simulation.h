@@ -64,6 +64,7 @@ enum sim_plant {
 	PLANT_TOKEN_AGAIN,        /* the version of a change is told as that of an earlier one */
 	PLANT_TIMER_UNSAVED,      /* a candidate's timer runs while its vote is being saved */
 	PLANT_LOSS_UNNOTICED,     /* a start does not compare the vote and the log with their witness */
+	PLANT_PROMISE_BROKEN,     /* followers that cannot reach the leader elect another before its lease has ended */
 	/* Of the tasks of jobs. */
 	PLANT_REPORT_ONCE,        /* an end is reported once, and never again */
 	PLANT_STOP_UNTOLD,        /* who is to be stopped is told only with a new connection or leader */

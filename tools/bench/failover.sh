@@ -5,6 +5,7 @@
 #   tools/bench/failover.sh [BUILD [ROUNDS [KIND…]]]     default: build 50 kill stop cut
 #
 # kill: kill -9; stop: SIGSTOP; cut: nothing gets to it and nothing from it to others, the client included.
+# FAILOVER_CLIENT names another clusterd-failover than that of BUILD.
 build=${1:-build} rounds=${2:-50}
 here=$(cd "$(dirname "$0")" && pwd)
 tests=$here/../../tests/cluster/lib
@@ -12,6 +13,7 @@ tests=$here/../../tests/cluster/lib
 shift $(($# < 2 ? $# : 2))
 kinds=${*:-kill stop cut}
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
+client=${FAILOVER_CLIENT:-$build/tools/bench/clusterd-failover}
 export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$tests/node.sh"
 . "$tests/nodes.sh"
@@ -25,7 +27,7 @@ begin_cluster() {
 	until_true "three nodes form a cluster" well >/dev/null
 	CLUSTERD_TOKEN=$(cat "$work/a/token")
 	export CLUSTERD_TOKEN
-	coproc WRITER { exec "$build/tools/bench/clusterd-failover" --address "$(address_of a),$(address_of b),$(address_of c)"; }
+	coproc WRITER { exec "$client" --address "$(address_of a),$(address_of b),$(address_of c)"; }
 }
 well() { agree a b c && all_see 3 alive a b c && voters_are 3 "$leader"; }
 say() { echo "$*" >&"${WRITER[1]}" || fail "the client has ended"; }

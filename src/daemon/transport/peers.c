@@ -289,6 +289,8 @@ static void take_member(struct peers *peers, struct link *link)
 		peers->counts.replaced++;
 		drop_in(peers, peer);
 	}
+	if (generation > peer->generation)
+		peer->backoff = 0; /* failures to reach its previous process must not delay noticing the next crash */
 	peer->generation = generation;
 	peer->in = link;
 	link->peer = peer;

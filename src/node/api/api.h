@@ -38,6 +38,8 @@ void followers_members_changed(struct node *node);
 void forward_look(struct node *node);
 void forward_peer_up(struct node *node, uint64_t member);
 void forward_peer_down(struct node *node, uint64_t member);
+/* Whether a connection to the member is open. */
+bool forward_reaches(const struct node *node, uint64_t member);
 /* FRAME_FORWARD, FRAME_FORWARDED, FRAME_FORWARD_CANCEL of a member. */
 void forward_message(struct node *node, uint64_t member, int frame_type, uint32_t stream,
                      const ProtobufCMessage *message, struct slice payload);

@@ -24,7 +24,4 @@ void forward_forget(struct node *node, uint64_t id);
 void forward_turn(struct node *node);
 msec forward_deadline(const struct node *node);
 
-/* Whether a connection to the member is open. */
-bool forward_reaches(const struct node *node, uint64_t member);
-
 #endif

@@ -16,6 +16,8 @@
  * takes it along: to wake up costs more than to send. */
 #define HEARTBEAT_MS 100
 #define HEARTBEAT_SLACK_MS 15
+/* Requests wait when the answers to a heartbeat are later than this allows. A larger margin delays failover. */
+#define PROMISE_MARGIN_MS 30
 /* Applied entries that stay in memory for members that are not far behind. */
 #define KEPT_ENTRIES 8192
 #define KEPT_BYTES (16u << 20)
@@ -442,6 +444,7 @@ static int open_raft(struct node *node, const struct node_config *config, struct
 	struct raft_config raft = {
 		.election_timeout_ms = node->replica->election_timeout,
 		.promise_ms = NODE_ELECTION_MIN_MS,
+		.promise_margin_ms = PROMISE_MARGIN_MS,
 		.heartbeat_ms = HEARTBEAT_MS,
 		.heartbeat_slack_ms = HEARTBEAT_SLACK_MS,
 		.id = config->id,

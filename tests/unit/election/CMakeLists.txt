@@ -2,6 +2,7 @@ clusterd_unit_test(log_terms clusterd_election)
 clusterd_unit_test(configuration clusterd_election)
 clusterd_unit_test(progress clusterd_election)
 clusterd_unit_test(convergence clusterd_election)
+clusterd_unit_test(failover clusterd_election)
 clusterd_unit_test(raft clusterd_election)
 clusterd_unit_test(raft_messages clusterd_election)
 
@@ -19,5 +20,6 @@ target_link_libraries(raft-sim PRIVATE clusterd_flags clusterd_election)
 add_test(NAME sim/raft COMMAND raft-sim --seeds 1 300)
 add_test(NAME sim/raft_bites COMMAND raft-sim --seeds 1 300 --bugs
   vote-not-saved sync-lies leader-counts-unsynced old-term-committed log-not-compared votes-twice two-changes
-  configuration-forgotten read-without-round prev-not-checked cut-not-done commit-unchecked lease-transferred)
+  configuration-forgotten read-without-round prev-not-checked cut-not-done commit-unchecked lease-transferred
+  promise-broken)
 set_tests_properties(sim/raft sim/raft_bites PROPERTIES TIMEOUT 120)
