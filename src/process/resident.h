@@ -5,9 +5,20 @@
 
 #include "process/processes.h"
 
-/* The bytes that one process uses. A page that several processes share is divided among them, so the results can be added up. This is
+/* The memory of a task. It starts as zeros. */
+struct resident {
+	uint64_t anonymous;
+	uint64_t shared;
+	uint64_t files; /* written to the root of its image */
+};
+
+/* Adds the bytes that one process uses. A page that several processes share is divided among them, so the results can be added up. This is
  * slow for a large process, because the kernel walks its page tables. */
-uint64_t resident_of_process(const struct process *process);
+void resident_add(struct resident *resident, const struct process *process);
+/* The bytes that a task has written to the root of its image, which is in memory; 0 if it has no image. */
+uint64_t resident_of_root(pid_t started);
+/* The shared pages may be those of its files, so only the larger of the two counts. */
+uint64_t resident_total(const struct resident *resident);
 /* The bytes that all processes of the machine use. This is fast. */
 uint64_t resident_of_machine(void);
 

@@ -33,6 +33,7 @@ static inline bool isolation_asks_for_sandbox(const struct isolation_settings *s
 }
 
 bool isolation_user_is_valid(struct slice name);
+bool isolation_image_user_is_valid(struct slice name); /* also USER:GROUP */
 /* An absolute path without empty, "." or ".." parts. */
 bool isolation_path_is_valid(struct slice path);
 struct isolation_settings isolation_settings_copy(const struct isolation_settings *settings, struct arena *arena);

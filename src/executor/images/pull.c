@@ -147,7 +147,12 @@ static _Noreturn void report_failure(const char *program, int status, int compla
 	for (const char *next; size - (size_t)(start - message) > 150 && (next = strstr(start, ": ")) != NULL;)
 		start = next + 2;
 	bool denied = strstr(message, "unauthorized") != NULL || strstr(message, "denied") != NULL;
-	fail(PULL_FAILED, "%s: %.*s%s", program, (int)(size - (size_t)(start - message)), start,
+	struct buffer cause = BUFFER_EMPTY;
+	for (const char *at = start; at < message + size; at++) {
+		if (at[0] != '\\' || at[1] != '"') /* skopeo escapes the quotes in its message */
+			buffer_append_char(&cause, *at);
+	}
+	fail(PULL_FAILED, "%s: %s%s", program, buffer_string(&cause),
 	     denied && strcmp(program, "skopeo") == 0 ? "; check the name and `image_secret`" : "");
 }
 

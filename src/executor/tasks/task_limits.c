@@ -39,7 +39,7 @@ struct subject {
 	uint64_t count;          /* found */
 	uint64_t bytes;
 	uint64_t resident_bound; /* the sum of its resident set sizes, which is quick to read but too high */
-	uint64_t resident;       /* measured only if the bound exceeds the limit */
+	struct resident resident; /* its processes are measured only if the bound exceeds the limit */
 	UT_hash_handle hh;
 };
 
@@ -113,10 +113,14 @@ static void count_processes(struct close_look *look)
 
 static void measure_memory(struct close_look *look)
 {
+	for (struct subject *subject = look->subjects; subject < look->subjects + look->count; subject++) {
+		subject->resident.files = subject->limit.memory > 0 ? resident_of_root(subject->limit.pid) : 0;
+		subject->resident_bound += subject->resident.files;
+	}
 	for (size_t i = 0; i < look->processes.count; i++) {
 		struct subject *owner = owner_of(look, &look->processes.all[i]);
 		if (owner != NULL && owner->limit.memory > 0 && owner->resident_bound > owner->limit.memory)
-			owner->resident += resident_of_process(&look->processes.all[i]);
+			resident_add(&owner->resident, &look->processes.all[i]);
 	}
 }
 
@@ -169,8 +173,9 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64,
 		         seen->count - seen->limit.uncounted, seen->limit.processes);
 		limits->exceeded(limits->context, seen->limit.id, "too many processes", text);
-	} else if (seen->resident > seen->limit.memory) {
-		snprintf(text, sizeof text, "it used %" PRIu64 " bytes; the limit is %" PRIu64, seen->resident, seen->limit.memory);
+	} else if (resident_total(&seen->resident) > seen->limit.memory) {
+		snprintf(text, sizeof text, "it used %" PRIu64 " bytes; the limit is %" PRIu64, resident_total(&seen->resident),
+		         seen->limit.memory);
 		limits->exceeded(limits->context, seen->limit.id, "out of memory", text);
 	} else if (seen->limit.disk > 0 && seen->bytes > seen->limit.disk) {
 		snprintf(text, sizeof text, "its working directory used %" PRIu64 " bytes; the limit is %" PRIu64, seen->bytes,

@@ -17,7 +17,7 @@ struct measured {
 	pid_t pid;
 	uint64_t id;
 	uint64_t ticks[2];
-	uint64_t memory;
+	struct resident memory;
 };
 
 void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks)
@@ -48,7 +48,7 @@ static void add_up(const struct processes *processes, struct measured *all, size
 		if (owner != NULL)
 			owner->ticks[sample] += processes->all[i].ticks;
 		if (owner != NULL && sample == 1)
-			owner->memory += resident_of_process(&processes->all[i]);
+			resident_add(&owner->memory, &processes->all[i]);
 	}
 }
 
@@ -93,11 +93,12 @@ void task_usage_measure(struct buffer *tasks)
 		uint64_t percent = (uint64_t)(100 * (double)ticks / (double)per_second / elapsed + 0.5);
 		if (all[i].supervisor <= 1)
 			continue;
+		all[i].memory.files = resident_of_root(all[i].pid);
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "allocation", all[i].id);
 		json_write_double(&json, "cpu", (double)percent / 100);
 		json_write_uint(&json, "cpu_ms", all[i].ticks[1] * 1000 / per_second);
-		json_write_uint(&json, "memory", all[i].memory);
+		json_write_uint(&json, "memory", resident_total(&all[i].memory));
 		json_end_object(&json);
 	}
 	json_end_array(&json);

@@ -308,7 +308,7 @@ static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct 
 	if (packed == NULL)
 		return 0;
 	if (packed->sandbox > SANDBOX_OFF ||
-	    (packed->user.len != 0 && !isolation_user_is_valid(to_slice(packed->user))) ||
+	    (packed->user.len != 0 && !isolation_image_user_is_valid(to_slice(packed->user))) ||
 	    !paths_are_valid(packed->read_only, packed->n_read_only) ||
 	    !paths_are_valid(packed->writable, packed->n_writable))
 		return ERR_INVALID;

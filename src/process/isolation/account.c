@@ -100,7 +100,10 @@ void account_give_pipes(const struct isolated *isolated)
 	const struct account *account = &isolated->account;
 	struct stat status;
 	for (int i = 0; account->switches && i <= STDERR_FILENO; i++) {
-		if (fstat(i, &status) == 0 && S_ISFIFO(status.st_mode) && fchown(i, account->uid, account->gid) != 0)
+		if (fstat(i, &status) != 0 || !S_ISFIFO(status.st_mode))
+			continue;
+		/* Root in an image may switch to any user. A pipe has no name, so only those who hold it can open it. */
+		if (fchown(i, account->uid, account->gid) != 0 || (account->capabilities != 0 && fchmod(i, 0666) != 0))
 			isolated_fail(isolated, errno, "cannot switch to user \"%s\"", account->name);
 	}
 }

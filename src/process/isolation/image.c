@@ -2,6 +2,7 @@
  * Changes go to an overlay in memory, so all commands share one copy of the image.
  *
  * The monitor holds a shared lock on the image's directory, which keeps the daemon from removing it. */
+#include "process/isolation/image_paths.h"
 #include "process/isolation/internal.h"
 
 #include "base/json.h"
@@ -295,7 +296,7 @@ void image_describe(struct isolated *isolated, struct words *words)
 	          "/sys/devices/system/cpu", NULL);
 	words_add(words, "--chmod", "0755", "/", NULL);
 	if (isolated->start_in != NULL)
-		words_add(words, "--dir", isolated->start_in, NULL);
+		words_add(words, "--dir", image_resolve(isolated, isolated->start_in), NULL);
 	if (!isolated->account.switches || isolated->account.uid != 0)
 		return;
 	for (size_t i = 0; i < sizeof protected / sizeof *protected; i++)

@@ -6,6 +6,7 @@
  * A hidden directory is covered with an empty one. That does not work for a file, because the kernel drops the mount
  * when the file is replaced by a rename. Instead, the file's directory is covered and its other entries are mounted
  * again. */
+#include "process/isolation/image_paths.h"
 #include "process/isolation/internal.h"
 
 #include "base/memory.h"
@@ -290,7 +291,7 @@ static void describe_entries(const struct plan *plan, const char *path, struct w
 static void describe_parent(struct isolated *isolated, const char *path, struct words *words)
 {
 	if (strrchr(path, '/') != path)
-		words_add(words, "--dir", parent_of(isolated, path), NULL);
+		words_add(words, "--dir", image_resolve(isolated, parent_of(isolated, path)), NULL);
 }
 
 static void describe_mount(const struct plan *plan, const struct mount *mount, struct words *words)

@@ -1,5 +1,6 @@
 /* Hands a task's volumes to its user, and mounts them in its sandbox. The node has created their directories and chosen
  * their paths, so they are not checked like the paths that a job declares. */
+#include "process/isolation/image_paths.h"
 #include "process/isolation/internal.h"
 
 #include <errno.h>
@@ -40,7 +41,7 @@ void volumes_describe(struct isolated *isolated, struct words *words)
 {
 	const struct isolation_paths *volumes = &isolated->request.volumes;
 	for (size_t i = 0; i + 1 < volumes->count; i += 2) {
-		struct slice path = volumes->all[i + 1];
+		struct slice path = slice_of(image_resolve(isolated, volumes->all[i + 1].data));
 		struct slice parent = {path.data, (size_t)(strrchr(path.data, '/') - path.data)};
 		if (parent.size != 0) /* bwrap would create it for its owner only */
 			words_add(words, "--dir", arena_string(&isolated->arena, parent), NULL);

@@ -16,6 +16,16 @@ bool isolation_user_is_valid(struct slice name)
 	return name.size > 0 && name.size <= USER_SIZE_MAX;
 }
 
+bool isolation_image_user_is_valid(struct slice name)
+{
+	const char *colon = name.size != 0 ? memchr(name.data, ':', name.size) : NULL;
+	if (colon == NULL)
+		return isolation_user_is_valid(name);
+	size_t size = (size_t)(colon - name.data);
+	return isolation_user_is_valid((struct slice){name.data, size}) &&
+	       isolation_user_is_valid((struct slice){colon + 1, name.size - size - 1});
+}
+
 bool isolation_path_is_valid(struct slice path)
 {
 	return path.size > 0 && path.size <= SETTING_PATH_SIZE_MAX && path.data[0] == '/' &&
@@ -55,7 +65,8 @@ static void take_user(const struct setting_context *context, const struct syntax
 	struct slice name;
 	if (!setting_text(context, &setting->key, setting->value, expected, &name))
 		return;
-	if (isolation_user_is_valid(name))
+	bool image = settings_isolation(context)->image.name.size != 0 || settings_get(context, "image") != NULL;
+	if (image ? isolation_image_user_is_valid(name) : isolation_user_is_valid(name))
 		settings_isolation(context)->user = name;
 	else
 		setting_refuse(context, &setting->key, setting->value, expected);

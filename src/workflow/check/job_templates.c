@@ -230,6 +230,8 @@ static void take_template(const struct setting_context *context, const struct sy
 	struct job_template template = {.path = unit_keep(checker->unit, entry->key.text)};
 	struct buffer calls = BUFFER_EMPTY;
 	const char *fault = destination_fault(job, template.path);
+	if (fault == NULL && template.path.data[0] != '/' && settings_get(context, "image") != NULL)
+		fault = "must be absolute in an image";
 	if (fault != NULL)
 		diagnostics_error(checker->diagnostics, entry->key.span, "this path %s", fault);
 	const struct source *source = fault == NULL ? find_source(context, entry, &template.hash) : NULL;

@@ -25,12 +25,15 @@ bool volume_path_is_valid(struct slice path)
 	return path.size > 0 && check_path_fault(path) == NULL;
 }
 
-static const char *path_fault(const struct job_settings *job, struct slice path)
+static const char *path_fault(const struct setting_context *context, struct slice path)
 {
+	const struct job_settings *job = context->definition->job;
 	if (!volume_path_is_valid(path))
 		return "a volume needs the path of a directory, without empty, `.` or `..` parts";
 	if (path.data[0] == '/' && job->isolation.sandbox == SANDBOX_OFF)
 		return "without a sandbox, the path of a volume must be relative to the working directory";
+	if (path.data[0] != '/' && settings_get(context, "image") != NULL)
+		return "in an image, the path of a volume must be absolute";
 	for (uint32_t i = 0; i < job->volume_count; i++) {
 		if (lies_in(path, job->volumes[i].path) || lies_in(job->volumes[i].path, path))
 			return "a volume cannot lie in another volume";
@@ -55,8 +58,8 @@ static void take_volume(const struct setting_context *context, const struct synt
 	}
 	if (!setting_text(context, &entry->key, entry->value, "a path in quotes", &path))
 		return;
-	if (path_fault(job, path) != NULL) {
-		diagnostics_error(diagnostics, entry->value->span, "%s", path_fault(job, path));
+	if (path_fault(context, path) != NULL) {
+		diagnostics_error(diagnostics, entry->value->span, "%s", path_fault(context, path));
 		return;
 	}
 	if (path.data[0] == '/')

@@ -9,9 +9,10 @@ CLUSTERD=$1 CLUSTERCTL=$2 mode=${3:-root}
 mkdir -p first/srv/old second/srv/old second/etc bare
 touch first/srv/{deleted,kept,old/file} second/srv/{.wh.deleted,old/.wh..wh..opq,old/new}
 ln -s /run/nowhere second/etc/resolv.conf
+mkdir -p links/{run,var} && ln -s /run links/var/run && ln -s ../run/./data links/var/data
 make_image app.tar '{"Entrypoint": ["echo", "entry"], "Cmd": ["command"], "Env": ["A=image", "B=image", "PATH=/bin"],
 	"User": "app", "WorkingDir": "/srv", "StopSignal": "SIGUSR1"}' base first second
-make_image root.tar '{}' base
+make_image root.tar '{"WorkingDir": "/var/run"}' base links
 app='image = "oci-archive:app.tar"' root='image = "oci-archive:root.tar"'
 start_node
 
@@ -29,6 +30,14 @@ same "names resolve as on the host" "$(step "$app" 'cat /etc/resolv.conf /etc/ho
 step "$root" 'touch /written' >/dev/null
 same "a change does not outlast its step" "$(step "$root" 'test -e /written || echo clean')" clean
 same "user overrides the image's" "$(step "$root user = \"app\"" 'id -u')" 1234
+same "it may name a group" "$(step "$root user = \"app:55\"" 'id -g')" 55
+same "volumes follow the image's links" "$(task "$root volumes = {a: \"/var/run/a\", b: \"/var/data\"}
+	exec = [\"touch\", \"/run/a/x\", \"/run/data/y\"]"; cd "$data-volumes/t" && echo ./*/*)" "
+./a.0/x ./b.0/y"
+has "they need absolute paths" "$(task "$app volumes = {a: \"a\"}")" "must be absolute"
+has "and so do templates" "$(task "$app templates = {\"a\": \"app.tar\"}")" "must be absolute"
+has "changes to the root count as memory" "$(task "$root memory = \"16MiB\"
+	exec = [\"sh\", \"-c\", \"head -c 30000000 /dev/zero >/large; sleep 60\"]")" "out of memory"
 has "an unknown user is reported" "$(step "$root user = \"nemo\"" true)" 'no user "nemo" in the image'
 has "and so is an image without a command" "$(task "$root")" "no entry point or command"
 same "declared paths are mounted" "$(step "$app read_only = \"$work/first\"" "ls $work/first")" srv
@@ -63,6 +72,7 @@ has "namespaces are refused" "$(step "$root" 'unshare -U true 2>&1; true')" "not
 switch='mkdir /data && chown app /data && exec su app -c "touch /data/x && stat -c %U /data/x"'
 if [ "$mode" = root ]; then
 	same "an entry point can chown and drop its privileges" "$(step "$root" "$switch")" app
+	same "and then open its output" "$(step "$root" 'su app -c "echo reopened >/dev/stdout"')" reopened
 	same "the user has its groups" "$(step "$app" 'id -Gn')" "app extra"
 	same "the kernel's settings are read-only" "$(step "$root" 'grep -c " /proc/sys proc ro" /proc/mounts')" 1
 else
