@@ -49,6 +49,13 @@ until_true "a job waits for a service" waits_for migrate "it needs job cache, wh
 touch "$work/well"
 until_true "and starts when that is healthy" is a running "SELECT state FROM job WHERE name = 'migrate'"
 has "a job waits for a batch job" "$(of a job status web)" "it needs job migrate, which has not completed yet"
+run report 'job report { exec = ["true"] needs = ["migrate"] }' >/dev/null
+has "a second run warns of the first" "$(of a job run "$work/jobs/report.flow" 2>&1)" "is still waiting and will run too"
+of a job wait report 2>"$work/wait.err" &
+of a job rollout web --wait >/dev/null 2>"$work/rollout.err" &
+for command in wait rollout; do
+	until_true "job $command says what it waits for" grep -q "it needs job migrate" "$work/$command.err"
+done
 same "it has no task meanwhile" "$(attempts web)" 0
 touch "$work/migrated"
 until_true "and starts when that has completed" listed web 1

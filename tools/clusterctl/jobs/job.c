@@ -17,6 +17,27 @@
 
 /* --- waiting ------------------------------------------------------------------------------------------------------- */
 
+/* As client_ask, but tells now and then what the job waits for. The intervals grow, because each leaves a request on the node. */
+static int ask_patiently(struct context *context, Clusterd__Wire__Request *request, uint64_t id,
+                         struct reply *ret_reply)
+{
+	struct buffer told = BUFFER_EMPTY;
+	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
+	int code;
+	for (msec interval = OBSTACLE_MS;; interval *= 2) {
+		msec now = client_clock(context->client);
+		bool last = deadline <= now + interval + EXPLAIN_MS;
+		client_set_timeout(context->client, last ? deadline - now : interval);
+		code = client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
+		if (code == 0 || last || client_clock(context->client) < now + interval)
+			break;
+		tell_obstacle(context, id, &told);
+		deadline = deadline > client_clock(context->client) ? deadline : client_clock(context->client) + 1;
+	}
+	buffer_finish(&told);
+	return code;
+}
+
 /* Until it has ended, or with `running` runs. 0: it has completed, or runs. */
 static int await_job(struct context *context, uint64_t id, bool running)
 {
@@ -27,11 +48,10 @@ static int await_job(struct context *context, uint64_t id, bool running)
 	body.running = running;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB;
 	request.await_job = &body;
-	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
 	interrupt_say("clusterctl: job %" PRIu64 " continues in the background\nSee: clusterctl job status %" PRIu64
 	              "\n",
 	              id, id);
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (ask_patiently(context, &request, id, &reply) != 0)
 		return report(context);
 	const Clusterd__Wire__Finished *finished = reply.response->finished;
 	bool good = reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED &&
@@ -85,6 +105,24 @@ static void print_run(struct slice row)
 	buffer_finish(&change);
 }
 
+/* Whoever corrects a failed job and runs its file again would otherwise run the jobs that need it twice, unawares. */
+static void warn_of_earlier_run(struct context *context, struct slice started)
+{
+	static const char sql[] = "SELECT id FROM job INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1"
+				  " AND state = 'pending' AND id < CAST(?2 AS INTEGER) LIMIT 1";
+	struct buffer name = BUFFER_EMPTY;
+	struct buffer row = BUFFER_EMPTY;
+	char id[24];
+	snprintf(id, sizeof id, "%" PRIu64, member_number(started, "id"));
+	member_text(started, "name", &name);
+	const char *parameters[] = {buffer_string(&name), id};
+	if (query_row(context, sql, parameters, 2, &row) == 0 && row.size != 0)
+		fprintf(stderr, "warning: job %lld, an earlier run of %s, is still waiting and will run too; see `clusterctl job stop`\n",
+		        row_number(&row, 0), parameters[0]);
+	buffer_finish(&row);
+	buffer_finish(&name);
+}
+
 int run_job_run(struct context *context, const struct arguments *arguments)
 {
 	struct buffer json = BUFFER_EMPTY;
@@ -111,6 +149,7 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 			if (context->form == OUTPUT_TABLE)
 				print_run(row);
 			fflush(stdout);
+			warn_of_earlier_run(context, row);
 			if (arguments->flags[0] != NULL)
 				code = await_job(context, member_number(row, "id"), false);
 		}
@@ -286,19 +325,41 @@ static int print_workflow_runs(struct context *context, const char *const *param
 }
 
 /* Why tasks wait, when the leader says so soon; the rest can be read without. */
-static void explain(struct context *context, uint64_t id)
+static bool ask_why(struct context *context, uint64_t id, struct reply *ret_reply)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ExplainJob body = CLUSTERD__WIRE__EXPLAIN_JOB__INIT;
-	struct buffer why = BUFFER_EMPTY;
-	struct slice reason;
 	struct error unheard;
-	struct reply reply;
 	body.job = id;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_JOB;
 	request.explain_job = &body;
 	client_set_timeout(context->client, msec_earlier(context->timeout, EXPLAIN_MS));
-	if (client_ask(context->client, &request, SLICE(""), &reply, &unheard) == 0) {
+	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &unheard);
+	client_set_timeout(context->client, context->timeout);
+	return code == 0;
+}
+
+void tell_obstacle(struct context *context, uint64_t job, struct buffer *told)
+{
+	struct buffer why = BUFFER_EMPTY;
+	struct slice reason;
+	struct reply reply;
+	if (!ask_why(context, job, &reply))
+		return;
+	if (json_member(reply.payload, SLICE("reason"), &reason) &&
+	    !slice_equal(member_text(reply.payload, "why", &why), buffer_slice(told)))
+		fprintf(stderr, "Waiting: %s\n", buffer_string(&why));
+	reply_finish(&reply);
+	buffer_finish(told);
+	*told = why;
+}
+
+static void explain(struct context *context, uint64_t id)
+{
+	struct buffer why = BUFFER_EMPTY;
+	struct slice reason;
+	struct reply reply;
+	if (ask_why(context, id, &reply)) {
 		uint64_t delayed = member_number(reply.payload, "in_backoff");
 		uint64_t waiting = member_number(reply.payload, "waiting") - delayed;
 		member_text(reply.payload, "why", &why);
@@ -312,7 +373,6 @@ static void explain(struct context *context, uint64_t id)
 			       buffer_string(&why));
 		reply_finish(&reply);
 	}
-	client_set_timeout(context->client, context->timeout);
 	buffer_finish(&why);
 }
 

@@ -24,6 +24,9 @@ const char *row_text(const struct buffer *row, size_t column, struct buffer *ret
 
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
+#define OBSTACLE_MS 2000 /* of waiting, before a command asks why */
+/* job.c: tells on stderr what a job waits for, if that is more than room on a node and differs from `told`, which it replaces. */
+void tell_obstacle(struct context *context, uint64_t job, struct buffer *told);
 /* volume.c: prints the job's volumes for `job status`. */
 int print_volumes(struct context *context, const struct job_ref *job);
 /* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */

@@ -139,6 +139,8 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 {
 	struct buffer line = BUFFER_EMPTY;
 	struct buffer shown = BUFFER_EMPTY;
+	struct buffer obstacle = BUFFER_EMPTY;
+	msec ask_at = client_clock(context->client) + OBSTACLE_MS;
 	long long started = row_number(row, STARTED);
 	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	int code = 0;
@@ -156,10 +158,15 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 			code = EXIT_TIME;
 			break;
 		}
+		if (client_clock(context->client) >= ask_at) {
+			tell_obstacle(context, job->id, &obstacle);
+			ask_at = client_clock(context->client) + OBSTACLE_MS;
+		}
 		client_idle(context->client, client_clock(context->client) + POLL_MS);
 		code = read_rollout(context, job, row);
 		*ret_undone = *ret_undone || (row_number(row, STARTED) != started && row_is(row, KIND, "revert"));
 	}
+	buffer_finish(&obstacle);
 	buffer_finish(&shown);
 	buffer_finish(&line);
 	return code;
