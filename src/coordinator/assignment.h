@@ -100,6 +100,9 @@ enum allocation_state {
 
 /* The start of the text of a task that is reported as starting while it waits for a volume. Its path follows. */
 #define ALLOCATION_VOLUME_MISSING "waiting for the missing volume "
+#define ALLOCATION_VOLUME_OUTDATED "waiting because a move has outdated the volume "
+#define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
+#define ALLOCATION_VOLUME_STRAY "waiting for a task of another data directory to release the volume "
 
 struct allocation_report {
 	uint64_t id;

@@ -108,6 +108,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	char *volumes = volume_directory_of(host->config);
 	struct allocations_options options = {
 		.volume_directory = volumes,
+		.member = node->id,
 		.directory = directory,
 		.node_name = host->config->name,
 		.address = network_address(host->network),
@@ -128,7 +129,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	if (code == 0)
 		code = desk_create(host->loop, host->allocations, host_answer, host, &host->desk, error);
 	if (code == 0)
-		code = volume_service_create(host->loop, host->config, host->allocations, host_answer, host, &host->volumes, error);
+		code = volume_service_create(host->loop, host->config, node->id, host->allocations, host_answer, host, &host->volumes, error);
 	if (code == 0)
 		code = guests_create(host->loop, host->allocations, host_answer, host, &host->guests, error);
 	allocations_capacity(&node->cpu, &node->memory);

@@ -262,6 +262,11 @@ static void host_tasks_report_all(void *context)
 	allocations_report_all(((struct host *)context)->allocations);
 }
 
+static void host_inherited_volumes(void *context, struct buffer *out)
+{
+	volume_service_inherited(((struct host *)context)->volumes, out);
+}
+
 static void host_closed(void *context, uint64_t connection)
 {
 	struct host *host = context;
@@ -417,6 +422,7 @@ const struct node_host host_wishes = {
 	.tasks.taken = host_task_taken,
 	.tasks.keep_only = host_tasks_keep_only,
 	.tasks.report_all = host_tasks_report_all,
+	.tasks.inherited_volumes = host_inherited_volumes,
 	.process.save_identity = host_save_identity,
 	.process.tls_policy = host_tls_policy,
 	.process.status = host_status,

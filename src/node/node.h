@@ -182,6 +182,8 @@ struct node_host {
 		void (*keep_only)(void *context, const uint64_t *known, size_t count);
 		/* What was reported may be lost: all that are known are reported once more. */
 		void (*report_all)(void *context);
+		/* Appends a line "JOB NAME TASK" for each volume that an earlier member has left here. May be NULL. */
+		void (*inherited_volumes)(void *context, struct buffer *out);
 	} tasks;
 
 	/* Container images; both may be NULL. `secrets` is a bundle with the registry's credentials, or empty. */

@@ -63,14 +63,46 @@ static bool is_of_this_system(const char *pid, const struct stat *system)
 	return stat(path, &status) == 0 && status.st_ino == system->st_ino;
 }
 
-static bool is_stray(const char *pid, struct search *search)
+static bool is_removed(const char *found, const char *pid, const struct search *search)
 {
 	size_t length = strlen(search->directory);
+	return strncmp(found, search->directory, length) == 0 && found[length] == '/' && access(found, F_OK) != 0 &&
+	       errno == ENOENT && is_of_this_system(pid, &search->system);
+}
+
+static bool is_stray(const char *pid, struct search *search)
+{
 	const char *found = directory_of(pid, search->text);
 	if (found == NULL || !search->removed)
 		return found != NULL && strcmp(found, search->directory) == 0;
-	return strncmp(found, search->directory, length) == 0 && found[length] == '/' && access(found, F_OK) != 0 &&
-	       errno == ENOENT && is_of_this_system(pid, &search->system);
+	return is_removed(found, pid, search);
+}
+
+/* The directory that a supervisor shows as its last argument, or the end of a long one. NULL for any other process. */
+static const char *supervised_directory(const char *pid, char *text)
+{
+	static const char start[] = SUPERVISOR_NAME "\0" SUPERVISOR_MARK;
+	char path[300];
+	snprintf(path, sizeof path, "/proc/%s/cmdline", pid);
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	if (file < 0)
+		return NULL;
+	ssize_t size = read(file, text, sizeof start + SUPERVISOR_ROOM_SIZE);
+	close(file);
+	text[size > 0 ? size : 0] = '\0';
+	return size > (ssize_t)sizeof start && memcmp(text, start, sizeof start) == 0 ? text + sizeof start : NULL;
+}
+
+static bool supervises(const char *pid, struct search *search)
+{
+	size_t length = strlen(search->directory);
+	const char *found = supervised_directory(pid, search->text);
+	if (found == NULL)
+		return false;
+	if (search->removed)
+		return is_removed(found, pid, search);
+	return strcmp(found, search->directory + (length > SUPERVISOR_ROOM_SIZE ? length - SUPERVISOR_ROOM_SIZE : 0)) ==
+	       0;
 }
 
 /* How many were met. */
@@ -82,11 +114,13 @@ static int kill_round(struct search *search)
 	if (all == NULL)
 		return 0;
 	while ((entry = readdir(all)) != NULL) {
-		if (entry->d_name[0] < '1' || entry->d_name[0] > '9' || !is_stray(entry->d_name, search))
-			continue;
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-		if (pid != getpid() && kill(pid, SIGKILL) == 0)
-			count++;
+		if (pid <= 0 || pid == getpid())
+			continue;
+		if (is_stray(entry->d_name, search))
+			count += kill(pid, SIGKILL) == 0;
+		else if (search->removed && supervises(entry->d_name, search))
+			kill(pid, SIGTERM); /* its task may have overwritten the mark, as PostgreSQL does */
 	}
 	closedir(all);
 	return count;
@@ -107,6 +141,27 @@ static int kill_all(const char *directory, bool removed)
 	}
 	mem_free(search);
 	return count;
+}
+
+pid_t strays_find(const char *directory, pid_t likely)
+{
+	struct search *search = mem_zero(sizeof *search);
+	char name[16];
+	search->directory = directory;
+	snprintf(name, sizeof name, "%d", (int)likely);
+	bool known = likely > 0 && (supervises(name, search) || is_stray(name, search));
+	pid_t found = known ? likely : 0;
+	DIR *all = known ? NULL : opendir("/proc");
+	for (const struct dirent *entry; !known && all != NULL && (entry = readdir(all)) != NULL;) {
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		known = pid > 0 && supervises(entry->d_name, search);
+		if (known || (pid > 0 && found == 0 && is_stray(entry->d_name, search)))
+			found = pid;
+	}
+	if (all != NULL)
+		closedir(all);
+	mem_free(search);
+	return found;
 }
 
 char *strays_mark(const char *directory)

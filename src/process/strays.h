@@ -3,6 +3,7 @@
 #define CLUSTERD_PROCESS_STRAYS_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 /* "NAME=value" for the environment of all that is started in an allocation's directory; the caller's (mem_free). */
 char *strays_mark(const char *directory);
@@ -12,5 +13,8 @@ void strays_end(const char *directory);
 /* Ends whatever was started in a directory in `parent` (absolute) that is not there any more: nobody else knows it. true: there was
  * something. Looks through all processes, too: for a start. */
 bool strays_end_removed(const char *parent);
+/* The supervisor of an allocation's directory, or else a process that was started there; 0 if there is none. The directory need not
+ * exist. Looks through all processes, unless `likely` is still such a process. */
+pid_t strays_find(const char *directory, pid_t likely);
 
 #endif

@@ -2,9 +2,11 @@
  * that is deleted is therefore renamed there, and only emptied on the other thread. */
 #include "daemon/services/volume_service.h"
 
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "daemon/services/volume_archive.h"
 #include "executor/tasks/volume_files.h"
+#include "executor/tasks/volume_records.h"
 #include "net/jobs.h"
 
 #include <dirent.h>
@@ -24,6 +26,7 @@
 struct volume_transfer {
 	uint64_t id;
 	struct volume_archive *archive; /* NULL: this slot is free */
+	int hold;                       /* of an export that no task may disturb; otherwise -1 */
 	msec used;
 };
 
@@ -31,6 +34,7 @@ struct volume_service {
 	struct loop *loop;
 	struct allocations *allocations;
 	char *directory;
+	uint64_t member;
 	desk_answer *answer; /* NULL: it is being destroyed */
 	void *context;
 	struct jobs *thread;
@@ -51,6 +55,7 @@ struct errand {
 	bool answers;
 	msec now;
 	char *path;
+	int hold; /* as in struct volume_transfer */
 	char *temporary;
 	uint32_t action;
 	bool live;
@@ -71,6 +76,44 @@ static int measure(struct errand *errand)
 	return code;
 }
 
+struct listing {
+	const char *job; /* empty: all */
+	struct json_writer json;
+};
+
+static void list_one(void *context, const struct volume_entry *entry)
+{
+	struct listing *listing = context;
+	if (listing->job[0] != '\0' && strcmp(listing->job, entry->job) != 0)
+		return;
+	json_begin_object(&listing->json, NULL);
+	json_write_string(&listing->json, "job", entry->job);
+	json_write_string(&listing->json, "name", entry->name);
+	json_write_uint(&listing->json, "task", entry->task);
+	json_write_bool(&listing->json, "outdated", entry->record.outdated);
+	json_end_object(&listing->json);
+}
+
+/* Its `path` is the name of the job. */
+static int list(struct errand *errand)
+{
+	struct listing listing = {errand->path, {.out = &errand->data}};
+	json_begin_array(&listing.json, NULL);
+	volumes_each(errand->service->directory, list_one, &listing);
+	json_end_array(&listing.json);
+	return 0;
+}
+
+static int mark(struct errand *errand)
+{
+	struct volume_record record;
+	volume_record_read(errand->path, &record);
+	record.outdated = errand->action == ACTION(RETIRE);
+	if (record.writer[0] == '\0') /* otherwise it tells whether that writer is one of this member's */
+		record.member = errand->service->member;
+	return volume_record_write(errand->path, &record, &errand->error);
+}
+
 static int empty_deleted(struct errand *errand)
 {
 	return volume_remove(errand->temporary, &errand->error);
@@ -78,6 +121,8 @@ static int empty_deleted(struct errand *errand)
 
 static void end_transfer(struct volume_transfer *transfer)
 {
+	if (transfer->archive != NULL && transfer->hold >= 0)
+		close(transfer->hold);
 	volume_archive_destroy(transfer->archive);
 	transfer->archive = NULL;
 }
@@ -90,11 +135,14 @@ static int begin_transfer(struct errand *errand)
 	if (transfer == errand->service->transfers + TRANSFERS_MAX)
 		return error_set(&errand->error, ERR_LIMIT,
 		                 "the node is already transferring %d volumes; try again later", TRANSFERS_MAX);
-	*transfer = (struct volume_transfer){.id = errand->transfer, .used = errand->now};
+	*transfer = (struct volume_transfer){.id = errand->transfer, .hold = errand->hold, .used = errand->now};
 	buffer_format(&errand->data, "{\"transfer\":%" PRIu64 "}", transfer->id);
-	if (errand->action == ACTION(EXPORT))
-		return volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
-	return volume_archive_import(errand->path, errand->temporary, &transfer->archive, &errand->error);
+	if (errand->action == ACTION(IMPORT))
+		return volume_archive_import(errand->path, errand->temporary, &transfer->archive, &errand->error);
+	int code = volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
+	if (code == 0)
+		errand->hold = -1;
+	return code;
 }
 
 static int continue_transfer(struct errand *errand)
@@ -164,6 +212,8 @@ static void errand_done(struct job *job)
 		                errand->code == 0 ? buffer_slice(&errand->data) : SLICE(""));
 	if (errand->work == begin_transfer || (errand->work == sweep && errand->live))
 		loop_timer_set(service->sweep, loop_now(service->loop) + IDLE_MS);
+	if (errand->hold >= 0)
+		close(errand->hold);
 	buffer_finish(&errand->data);
 	mem_free(errand->temporary);
 	mem_free(errand->path);
@@ -176,6 +226,7 @@ static struct errand *errand_create(struct volume_service *service)
 	errand->job.run = errand_run;
 	errand->job.done = errand_done;
 	errand->service = service;
+	errand->hold = -1;
 	errand->now = loop_now(service->loop);
 	service->waiting++;
 	return errand;
@@ -196,20 +247,60 @@ static void thread_ready(void *context, bool readable, bool writable)
 	jobs_collect(((struct volume_service *)context)->thread);
 }
 
+/* An export that is not live, and a deletion, must have the volume to themselves. */
+static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
+{
+	const struct allocations *allocations = errand->service->allocations;
+	struct error *error = &errand->error;
+	bool exports = errand->action == ACTION(EXPORT);
+	const char *alternative = exports ? ", or accept an inconsistent copy with --live" : "";
+	if (allocations_use_volumes(allocations, slice_of(body->job), body->task))
+		return error_set(error, ERR_CONFLICT, "the task is running; stop its job first%s", alternative);
+	pid_t stray = allocations_stray_writer(allocations, errand->path, 0);
+	if (stray != 0)
+		return error_set(
+			error, ERR_CONFLICT,
+			"a task of another data directory still has the volume; stop the process %d on its node%s",
+			(int)stray, alternative);
+	if (exports) {
+		errand->hold = volume_hold(errand->path);
+		return 0;
+	}
+	if (volume_is_held(errand->path))
+		return error_set(error, ERR_CONFLICT, "the volume is being exported; wait for that first");
+	if (rename(errand->path, errand->temporary) != 0)
+		return error_set(error, ERR_IO, "cannot delete %s: %s", errand->path, strerror(errno));
+	volume_record_remove(errand->path);
+	return 0;
+}
+
 static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *body, uint32_t action)
 {
 	struct volume_service *service = errand->service;
 	struct error *error = &errand->error;
+	static int (*const works[])(struct errand * errand) = {
+		[ACTION(MEASURE)] = measure,
+		[ACTION(EXPORT)] = begin_transfer,
+		[ACTION(IMPORT)] = begin_transfer,
+		[ACTION(DELETE)] = empty_deleted,
+		[ACTION(ADOPT)] = mark,
+		[ACTION(RETIRE)] = mark,
+	};
+	if (action == ACTION(MEASURE) && body->name[0] == '\0') {
+		errand->work = list;
+		errand->path = mem_string(body->job);
+		return 0;
+	}
 	if (!volume_name_is_valid(slice_of(body->job)) || !volume_name_is_valid(slice_of(body->name)))
 		return error_set(error, ERR_INVALID, "invalid job or volume name; see `clusterctl volume list`");
-	if (action > ACTION(DELETE))
+	if (action >= sizeof works / sizeof *works)
 		return error_set(error, ERR_INVALID, "unknown volume action %u", action);
 	errand->action = action;
 	errand->live = action == ACTION(EXPORT) && body->live;
 	errand->transfer = service->next_id++;
 	errand->path = volume_path(service->directory, slice_of(body->job), slice_of(body->name), body->task);
 	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
-	errand->work = action == ACTION(MEASURE) ? measure : action == ACTION(DELETE) ? empty_deleted : begin_transfer;
+	errand->work = works[action];
 	if (action == ACTION(IMPORT))
 		return !volume_exists(errand->path)
 		               ? 0
@@ -219,13 +310,7 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	if (!volume_exists(errand->path))
 		return error_set(error, ERR_NOT_FOUND, "the volume is missing: its node has no directory %s",
 		                 errand->path);
-	if (action != ACTION(MEASURE) && !errand->live &&
-	    allocations_use_volumes(service->allocations, slice_of(body->job), body->task))
-		return error_set(error, ERR_CONFLICT, "the task is running; stop its job first%s",
-		                 action == ACTION(EXPORT) ? ", or accept an inconsistent copy with --live" : "");
-	if (action == ACTION(DELETE) && rename(errand->path, errand->temporary) != 0)
-		return error_set(error, ERR_IO, "cannot delete %s: %s", errand->path, strerror(errno));
-	return 0;
+	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;
 }
 
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
@@ -255,6 +340,23 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	}
 	jobs_give(service->thread, &errand->job);
 	return 0;
+}
+
+struct inheritance {
+	uint64_t member;
+	struct buffer *lines;
+};
+
+static void add_if_inherited(void *context, const struct volume_entry *entry)
+{
+	const struct inheritance *inheritance = context;
+	if (entry->record.member != inheritance->member && !entry->record.outdated)
+		buffer_format(inheritance->lines, "%s %s %u\n", entry->job, entry->name, entry->task);
+}
+
+void volume_service_inherited(const struct volume_service *service, struct buffer *out)
+{
+	volumes_each(service->directory, add_if_inherited, &(struct inheritance){service->member, out});
 }
 
 /* Links stay unresolved, so that the default does not move when the data directory is created again. */
@@ -298,8 +400,9 @@ static bool lies_in(const char *path, const char *directory)
 	return strncmp(inner, outer, size) == 0 && (inner[size] == '/' || inner[size] == '\0');
 }
 
-int volume_service_create(struct loop *loop, const struct config *config, struct allocations *allocations,
-                          desk_answer *answer, void *context, struct volume_service **ret_service, struct error *error)
+int volume_service_create(struct loop *loop, const struct config *config, uint64_t member,
+                          struct allocations *allocations, desk_answer *answer, void *context,
+                          struct volume_service **ret_service, struct error *error)
 {
 	char *directory = volume_directory_of(config);
 	if (lies_in(directory, config->data_dir)) {
@@ -312,6 +415,7 @@ int volume_service_create(struct loop *loop, const struct config *config, struct
 	service->loop = loop;
 	service->allocations = allocations;
 	service->directory = directory;
+	service->member = member;
 	service->answer = answer;
 	service->context = context;
 	service->sweep = loop_timer_create(loop, sweep_due, service);

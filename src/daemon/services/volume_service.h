@@ -1,4 +1,4 @@
-/* Serves the requests about the files of this node's volumes: their size, their deletion, and their export and import.
+/* Serves the requests about the files of this node's volumes: their list, sizes, records, deletion, export and import.
  * The work is done on a thread that is started by the first request. */
 #ifndef CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
@@ -12,9 +12,12 @@ struct volume_service;
 char *volume_directory_of(const struct config *config);
 
 /* `allocations` must outlive it. ERR_INVALID: the directory lies in the data directory. */
-int volume_service_create(struct loop *loop, const struct config *config, struct allocations *allocations,
-                          desk_answer *answer, void *context, struct volume_service **ret_service, struct error *error);
+int volume_service_create(struct loop *loop, const struct config *config, uint64_t member,
+                          struct allocations *allocations, desk_answer *answer, void *context,
+                          struct volume_service **ret_service, struct error *error);
 void volume_service_destroy(struct volume_service *service); /* NULL is fine */
+/* Appends a line "JOB NAME TASK" for each current volume that was last used by another member than this one. */
+void volume_service_inherited(const struct volume_service *service, struct buffer *out);
 /* ERR_BUSY: the request is not answered. */
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__Request *request, struct slice payload);

@@ -33,6 +33,7 @@ struct allocations_handler {
 struct allocations_options {
 	const char *directory;     /* DIR/allocations; made when absent; what is in it is taken up again */
 	const char *volume_directory; /* absolute; created with the first volume */
+	uint64_t member;              /* the node's id, for the records of volumes */
 	const char *node_name;     /* CLUSTERD_NODE */
 	const char *address;       /* CLUSTERD_ADDRESS: where the local node listens */
 	const char *socket;        /* CLUSTERD_SOCKET: its Unix socket */
@@ -77,6 +78,8 @@ void allocations_report_all(struct allocations *allocations);
 void allocations_keep_only(struct allocations *allocations, const uint64_t *known, size_t count);
 /* Whether a process of this task of a job with volumes may be running. */
 bool allocations_use_volumes(const struct allocations *allocations, struct slice job, uint32_t index);
+/* A process that still has the volume at `path` from another data directory or member; 0: none. `likely` is an earlier result, or 0. */
+pid_t allocations_stray_writer(const struct allocations *allocations, const char *path, pid_t likely);
 uint32_t allocations_running(const struct allocations *allocations);
 
 /* A piece of output, over all rotated files that are left, as if they were one: from `offset` of what was ever written (−1: the last

@@ -4,13 +4,17 @@
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
 #include "executor/tasks/volume_files.h"
+#include "executor/tasks/volume_records.h"
+#include "process/strays.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define RETRY_MS 1000
+#define PROCESS "; stop the process "
 
 static char *path_of(const struct task *task, const struct allocation_order *order, uint32_t index)
 {
@@ -32,18 +36,47 @@ static void try_again(void *context)
 	task_files_moved(context, NULL);
 }
 
-/* Sets the task's text, which reaches the leader with its next report. */
-static bool is_missing(struct task *task, const struct allocation_order *order)
+/* Tasks outlive their daemon, so one from before a rebuild or restore may still run, unknown to this data directory. */
+pid_t allocations_stray_writer(const struct allocations *allocations, const char *path, pid_t likely)
 {
-	bool logged = task->text[0] != '\0';
+	struct volume_record record;
+	size_t size = strlen(allocations->directory);
+	volume_record_read(path, &record);
+	bool own = record.member == allocations->options.member &&
+	           strncmp(record.writer, allocations->directory, size) == 0 && record.writer[size] == '/';
+	return own || record.writer[0] == '\0' ? 0 : strays_find(record.writer, likely);
+}
+
+/* Sets the task's text if it has to wait for this volume. `before` is its last text. */
+static void check_volume(struct task *task, const char *path, bool created, const char *before)
+{
+	struct volume_record record;
+	const char *named = strstr(before, PROCESS);
+	pid_t stray = named != NULL ? (pid_t)strtol(named + strlen(PROCESS), NULL, 10) : 0;
+	volume_record_read(path, &record);
+	if (created && !volume_exists(path))
+		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_MISSING "%s", path);
+	else if (created && record.outdated)
+		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_OUTDATED "%s", path);
+	else if (volume_is_held(path))
+		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_EXPORTED "%s", path);
+	else if ((stray = allocations_stray_writer(task->allocations, path, stray)) != 0)
+		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_STRAY "%.250s" PROCESS "%d", path,
+		         (int)stray);
+}
+
+/* The task's text reaches the leader with its next report. */
+static bool is_unavailable(struct task *task, const struct allocation_order *order)
+{
+	char before[sizeof task->text];
+	memcpy(before, task->text, sizeof before);
 	task->text[0] = '\0';
 	for (uint32_t i = 0; i < order->volume_count && task->text[0] == '\0'; i++) {
 		char *path = path_of(task, order, i);
-		if ((order->created_volumes >> i & 1) != 0 && !volume_exists(path))
-			snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_MISSING "%s", path);
+		check_volume(task, path, (order->created_volumes >> i & 1) != 0, before);
 		mem_free(path);
 	}
-	if (task->text[0] != '\0' && !logged)
+	if (task->text[0] != '\0' && strcmp(task->text, before) != 0)
 		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task, SLICE_ARGS(order->job_name),
 		          task->text);
 	return task->text[0] != '\0';
@@ -54,13 +87,23 @@ bool task_volumes_wait(struct task *task)
 	struct allocations *allocations = task->allocations;
 	const struct allocation_order *order = &task->hold->order;
 	if (order->volume_count == 0 ||
-	    (!is_missing(task, order) && !allocations_use_volumes(allocations, order->job_name, order->task)))
+	    (!allocations_use_volumes(allocations, order->job_name, order->task) && !is_unavailable(task, order)))
 		return false;
 	task_starts_done(allocations->starts, &task->start);
 	if (task->again == NULL)
 		task->again = loop_timer_create(allocations->loop, try_again, task);
 	loop_timer_set(task->again, loop_now(allocations->loop) + RETRY_MS);
 	return true;
+}
+
+/* A full disk must not keep the task from starting, because it may be what can make room. */
+static void record_writer(const struct task *task, const char *path)
+{
+	struct volume_record record = {.member = task->allocations->options.member};
+	struct error error;
+	snprintf(record.writer, sizeof record.writer, "%s", task->directory);
+	if (volume_record_write(path, &record, &error) != 0)
+		log_write(LOG_WARNING, "jobs", "%s", error.text);
 }
 
 static int link_volume(const char *volume, const char *work, struct slice path, struct error *error)
@@ -85,6 +128,8 @@ int task_volumes_install(const struct task *task, const struct allocation_order 
 		char *path = path_of(task, order, i);
 		if ((order->created_volumes >> i & 1) == 0 && (code = volume_create(path, error)) != 0)
 			error_prefix(error, "no volume in the node's volume-dir");
+		if (code == 0)
+			record_writer(task, path);
 		if (code == 0 && !task->facts.isolation.sandbox)
 			code = link_volume(path, work, order->volumes[i].path, error);
 		mem_free(path);

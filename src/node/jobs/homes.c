@@ -8,6 +8,8 @@
 
 #include <inttypes.h>
 
+#define NO_ROOM "the volume of task %u is on %s, which has no room for the task or does not match its settings"
+
 /* After a rebuild, an earlier node of the same name may still be listed. */
 static const struct node_use *live_node_named(const struct node *node, const char *name)
 {
@@ -51,13 +53,43 @@ bool homes_hold(const struct node *node, const struct allocation *allocation)
 	       strcmp(home.node, allocation->use->name) == 0;
 }
 
+/* What a node reports about a task that waits for its volume, and what the user is told before and after the node's name. */
+static const struct {
+	const char *reported;
+	const char *state;
+	const char *remedy;
+} waits_on_node[] = {
+	{ALLOCATION_VOLUME_MISSING, "is missing on",
+         "put its directory back, import a backup, or start empty with `clusterctl volume forget`"},
+	{ALLOCATION_VOLUME_OUTDATED, "is an outdated copy on",
+         "find the current one with `clusterctl volume list`, and choose either with `clusterctl volume adopt`"},
+	{ALLOCATION_VOLUME_EXPORTED, "is being exported from", "the task starts when that has ended"},
+	{ALLOCATION_VOLUME_STRAY, "is still used by a task of another data directory on",
+         "stop the process that the node's log names"},
+};
+
 void homes_note_start(struct placing *placing, uint64_t allocation, struct slice text)
 {
-	struct slice prefix = SLICE(ALLOCATION_VOLUME_MISSING);
-	if (text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix))
-		table_put(&placing->volumes_missing, allocation, 1);
-	else
-		table_remove(&placing->volumes_missing, allocation);
+	table_remove(&placing->volume_waits, allocation);
+	for (uint32_t i = 0; i < sizeof waits_on_node / sizeof *waits_on_node; i++) {
+		struct slice prefix = slice_of(waits_on_node[i].reported);
+		if (text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix))
+			table_put(&placing->volume_waits, allocation, i + 1);
+	}
+}
+
+static bool explain_allocation(const struct node *node, const struct allocation *one, struct buffer *why)
+{
+	const struct job_settings *settings = job_placed_definition(one->job)->job;
+	uint32_t wait = one->phase == ALLOCATION_PLACED ? table_get(&node->placing->volume_waits, one->id, 0) : 0;
+	if (wait != 0)
+		buffer_format(why, "the volume of task %u %s %s; %s", one->task, waits_on_node[wait - 1].state,
+		              one->use->name, waits_on_node[wait - 1].remedy);
+	else if (settings->volume_count > 0 && one->job->rollout.state == ROLLOUT_RUNNING &&
+	         allocation_is_outdated(one) && placing_stays(node->placing, one) && homes_hold(node, one) &&
+	         !scheduler_can_stay(node->placing->scheduler, one->id, settings))
+		buffer_format(why, NO_ROOM, one->task, one->use->name);
+	return why->size != 0;
 }
 
 static bool explain_task(const struct node *node, const struct job *job, uint32_t task, struct buffer *why)
@@ -85,10 +117,7 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 	else if (writer != NULL)
 		buffer_format(why, "the volume of task %u is in use by job %" PRIu64, task, writer->job->id);
 	else if (scheduler_without_room(node->placing->scheduler, job->id) > 0)
-		buffer_format(
-			why,
-			"the volume of task %u is on %s, which has no room for the task or does not match its settings",
-			task, home.node);
+		buffer_format(why, NO_ROOM, task, home.node);
 	return why->size != 0;
 }
 
@@ -96,14 +125,8 @@ bool homes_explain(const struct node *node, const struct job *job, struct buffer
 {
 	bool waits = job_placed_definition(job)->job->volume_count > 0 && job->state != JOB_STOPPING;
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (one->phase != ALLOCATION_PLACED || table_get(&node->placing->volumes_missing, one->id, 0) == 0)
-			continue;
-		buffer_format(why,
-		              "the volume of task %u is missing on %s; put its directory back, import a backup, or "
-		              "start empty"
-		              " with `clusterctl volume forget`",
-		              one->task, one->use->name);
-		return true;
+		if (explain_allocation(node, one, why))
+			return true;
 	}
 	for (const struct job_task *task = job->waiting; waits && task != NULL; task = task->hh.next) {
 		if (explain_task(node, job, task->task, why))
@@ -114,4 +137,42 @@ bool homes_explain(const struct node *node, const struct job *job, struct buffer
 			return true;
 	}
 	return false;
+}
+
+struct plan {
+	const struct node *node;
+	const struct definition *definition;
+};
+
+static struct scheduler_home find_planned(void *context, uint64_t id, uint32_t task)
+{
+	const struct plan *plan = context;
+	struct volume_home home;
+	(void)id;
+	if (machine_volume_home(plan->node->machine, plan->definition, task, &home) != 0 || home.bound == 0)
+		return (struct scheduler_home){0};
+	const struct node_use *use = home.split ? NULL : live_node_named(plan->node, home.node);
+	return (struct scheduler_home){use != NULL ? use->id : 0, true};
+}
+
+size_t homes_plan(const struct node *node, uint64_t job, const struct definition *definition, uint32_t tasks,
+                  struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why)
+{
+	struct scheduler *scheduler = node->placing->scheduler;
+	struct volume_home home;
+	scheduler_set_homes(scheduler, find_planned, &(struct plan){node, definition});
+	size_t placed = scheduler_plan_update(scheduler, job, definition->job, tasks, ret_placements, count, ret_why);
+	scheduler_set_homes(scheduler, homes_find, (void *)(uintptr_t)node);
+	for (uint32_t task = 0; definition->job->volume_count > 0 && placed < tasks && task < tasks; task++) {
+		bool waits = machine_volume_home(node->machine, definition, task, &home) == 0 && home.bound != 0;
+		for (size_t i = 0; i < placed && waits; i++)
+			waits = ret_placements[i].task != task;
+		if (!waits)
+			continue;
+		buffer_clear(ret_why);
+		buffer_format(ret_why, "task %u stays with its volume on %s, which cannot run it now\n", task,
+		              home.node);
+		break;
+	}
+	return placed;
 }

@@ -44,7 +44,8 @@ static void clear(struct placing *placing)
 	arena_reset(&placing->texts);
 	periodic_clear(placing);
 	traffic_clear(placing);
-	table_finish(&placing->volumes_missing);
+	table_finish(&placing->volume_waits);
+	buffer_finish(&placing->volume_claims);
 	templates_clear(placing);
 	placing->groups.count = placing->awaiting.count = 0;
 	placing->order_at = MSEC_NEVER;
@@ -508,6 +509,7 @@ void placing_turn(struct node *node)
 	traffic_turn(node);
 	job_order_turn(node);
 	templates_turn(node);
+	volume_claims_turn(node);
 	if (!machine_settings(node->machine)->paused) {
 		periodic_turn(node);
 		groups_turn(node);
@@ -526,6 +528,8 @@ msec placing_deadline(const struct node *node)
 	const struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return MSEC_NEVER;
+	if (placing->volume_claims.size != 0 && versions_current(node) >= FEATURE_VOLUMES)
+		return 0;
 	if (machine_settings(node->machine)->paused)
 		return msec_earlier(placing->templates_at, msec_earlier(placing->losses_at, fences_deadline(placing)));
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));

@@ -131,7 +131,8 @@ struct placing {
 		msec time;          /* the next such time, once `index` is applied */
 		uint64_t index;
 	} mark;
-	struct table volumes_missing; /* the allocations whose nodes say so */
+	struct table volume_waits;   /* why the nodes of these allocations cannot give them their volumes (homes.c) */
+	struct buffer volume_claims; /* see volume_claims.c */
 	struct templated *templated; /* jobs that have templates */
 	msec templates_at;           /* when to look at their inputs */
 	uint64_t templates_index;    /* the log index of the last look */
@@ -182,6 +183,14 @@ bool homes_hold(const struct node *node, const struct allocation *allocation);
 void homes_note_start(struct placing *placing, uint64_t allocation, struct slice text);
 /* Whether a task waits for a volume. The reason goes into `why`, which is empty. */
 bool homes_explain(const struct node *node, const struct job *job, struct buffer *why);
+/* As scheduler_plan_update, but tasks stay with their volumes. */
+size_t homes_plan(const struct node *node, uint64_t job, const struct definition *definition, uint32_t tasks,
+                  struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why);
+
+/* volume_claims.c */
+void volume_claims_send(struct node *node);
+void volume_claims_take(struct node *node, uint64_t member, struct slice lines);
+void volume_claims_turn(struct node *node);
 
 /* job_order.c */
 /* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */

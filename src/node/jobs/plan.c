@@ -8,6 +8,7 @@
 
 /* What running the jobs of some files would change, and where their tasks would go; and why tasks that wait do. Nothing is changed. */
 
+#define HASH_DIGITS_SHOWN 12
 #define TASKS_PLANNED_MAX 1000u /* of one job; of more, these are looked at */
 
 /* --- settings that differ ------------------------------------------------------------------------------------------ */
@@ -78,6 +79,38 @@ static void print_differences(struct buffer *out, const struct syntax_settings *
 	}
 }
 
+/* A change of the content behind a name that stays the same. */
+static void print_content(struct buffer *out, const char *kind, struct slice name, struct slice old, struct slice new,
+                          const char **comma)
+{
+	if (slice_equal(old, new) || old.size < HASH_DIGITS_SHOWN || new.size < HASH_DIGITS_SHOWN)
+		return;
+	char *label = mem_format("content of the %s %.*s", kind, SLICE_ARGS(name));
+	buffer_format(out, "%s{\"setting\":", *comma);
+	json_quote(out, slice_of(label));
+	print_value(out, "old", (struct slice){old.data, HASH_DIGITS_SHOWN});
+	print_value(out, "new", (struct slice){new.data, HASH_DIGITS_SHOWN});
+	buffer_append_char(out, '}');
+	*comma = ",";
+	mem_free(label);
+}
+
+static void print_contents(struct buffer *out, const struct job_settings *old, const struct job_settings *new,
+                           const char **comma)
+{
+	const struct image_settings *image = &new->isolation.image;
+	if (image->name.size != 0 && slice_equal(image->name, old->isolation.image.name))
+		print_content(out, "image", image->name, image_hash(&old->isolation.image), image_hash(image), comma);
+	for (uint32_t i = 0; i < new->templates.count; i++) {
+		const struct job_template *template = &new->templates.all[i];
+		for (uint32_t k = 0; k < old->templates.count; k++) {
+			if (slice_equal(old->templates.all[k].path, template->path))
+				print_content(out, "template", template->path, old->templates.all[k].hash,
+				              template->hash, comma);
+		}
+	}
+}
+
 static void print_settings(struct buffer *out, const struct definition *before, const struct definition *after)
 {
 	struct parsed old;
@@ -87,6 +120,7 @@ static void print_settings(struct buffer *out, const struct definition *before, 
 	parse(&new, after->source);
 	print_differences(out, settings_of(&new), settings_of(&old), false, &comma);
 	print_differences(out, settings_of(&old), settings_of(&new), true, &comma);
+	print_contents(out, before->job, after->job, &comma);
 	parsed_finish(&new);
 	parsed_finish(&old);
 }
@@ -106,8 +140,8 @@ static void print_places(const struct node *node, const struct job *job, const s
 	if (settings->workflow.size != 0)
 		count = 0;
 	uint32_t tasks = count < TASKS_PLANNED_MAX ? count : TASKS_PLANNED_MAX;
-	size_t placed = scheduler != NULL ? scheduler_plan_update(scheduler, job != NULL ? job->id : 0, settings, tasks,
-	                                                          placements, TASKS_PLANNED_MAX, &why)
+	size_t placed = scheduler != NULL ? homes_plan(node, job != NULL ? job->id : 0, definition, tasks, placements,
+	                                               TASKS_PLANNED_MAX, &why)
 	                                  : 0;
 	bool everywhere = settings->type == JOB_SYSTEM;
 	buffer_format(out, ",\"tasks\":%zu,\"unplaced\":%zu,\"placements\":[", everywhere ? placed : (size_t)count,

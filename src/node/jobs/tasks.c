@@ -129,6 +129,7 @@ static void take_part(struct node *node, const Clusterd__Wire__Tasks *message)
 	node->host->tasks.keep_only(node->context, node->tasks->known, node->tasks->known_count);
 	node->tasks->known_count = 0;
 	node->tasks->list = message->list;
+	volume_claims_send(node);
 }
 
 /* Returns the time from which the renewal counts, or LEASE_NONE. */
@@ -178,6 +179,7 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 	if (message->whole) {
 		node->host->tasks.keep_only(node->context, message->known, message->n_known);
 		node->tasks->list = message->list;
+		volume_claims_send(node);
 	} else if (message->n_known > 0) {
 		take_part(node, message);
 	}

@@ -53,6 +53,11 @@ has "it cannot be deleted while in use" "$(of a volume delete db data 2>&1)" "in
 has "nor forgotten" "$(of a volume forget db data 2>&1)" "in use"
 has "nor exported by mistake" "$(of a volume export db data 2>&1)" "--live"
 
+db 'nodes = ["c"]'
+until_true "an update that does not suit the volume's node says so" waits_for "is on b, which has no room"
+of a job revert db --wait >/dev/null 2>&1 || fail "the update cannot be reverted"
+has "and so does its plan" "$(of a job plan "$work/jobs/db.flow")" "stays with its volume on b"
+
 kill_member b
 until_true "the task waits for its node" waits_for "is on b, which is away"
 rm -rf "${work:?}/b"

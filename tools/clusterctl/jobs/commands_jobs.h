@@ -32,6 +32,7 @@ int run_job_stop(struct context *context, const struct arguments *arguments);
 int run_volume_list(struct context *context, const struct arguments *arguments);
 int run_volume_export(struct context *context, const struct arguments *arguments);
 int run_volume_import(struct context *context, const struct arguments *arguments);
+int run_volume_adopt(struct context *context, const struct arguments *arguments);
 int run_volume_forget(struct context *context, const struct arguments *arguments);
 int run_volume_delete(struct context *context, const struct arguments *arguments);
 int run_allocation_list(struct context *context, const struct arguments *arguments);

@@ -9,7 +9,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "volume list",
 		.usage = "[JOB]",
-		.summary = "list volumes with their nodes and sizes",
+		.summary = "list volumes and their old copies, with nodes and sizes",
 		.example = "clusterctl volume list db",
 		.values_max = 1,
 		.run = run_volume_list,
@@ -38,6 +38,16 @@ static const struct command_line commands[] = {
 		.values_max = 2,
 		.flags = {TASK, {"--node", NULL, "NAME", "the node that gets it (default: the volume's node)"}},
 		.run = run_volume_import,
+	},
+	{
+		.words = "volume adopt",
+		.usage = "JOB NAME",
+		.summary = "make a directory that a node already has the volume; its task then runs on that node",
+		.example = "clusterctl volume adopt db data --node node2",
+		.values_min = 2,
+		.values_max = 2,
+		.flags = {TASK, {"--node", NULL, "NAME", "the node that has it (default: the volume's node)"}},
+		.run = run_volume_adopt,
 	},
 	{
 		.words = "volume forget",

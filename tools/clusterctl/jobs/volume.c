@@ -2,11 +2,14 @@
  * only after its files are complete, and a deletion before its files go, so a task never finds half a volume. */
 #include "job_query.h"
 
+#include "base/arena.h"
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "base/memory.h"
 #include "wire/listings.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -16,7 +19,8 @@
 
 static const char where_sql[] =
 	"SELECT v.node, coalesce(nullif(?4, ''), v.node) AS wanted,"
-	" (SELECT max(id) FROM node WHERE name = coalesce(nullif(?4, ''), v.node) AND state = 'alive'), v.in_use"
+	" (SELECT max(id) FROM node WHERE name = coalesce(nullif(?4, ''), v.node) AND state = 'alive'), v.in_use,"
+	" v.node_id"
 	" FROM (SELECT 1) LEFT JOIN (" VOLUME_LISTING
 	") AS v ON v.job = ?1 AND v.name = ?2 AND v.task = CAST(?3 AS INTEGER)";
 
@@ -24,6 +28,7 @@ struct volume {
 	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if that node is not alive */
 	struct buffer home;                /* the node that the catalog names; may be empty */
 	struct buffer node;                /* the node to work on: that of --node, or else the home */
+	uint64_t home_id;                  /* 0: the home is not alive */
 	bool in_use;
 };
 
@@ -52,6 +57,7 @@ static int with_volume(struct context *context, const struct arguments *argument
 	volume.files.task = (uint32_t)index;
 	volume.files.node = (uint64_t)row_number(&row, 2);
 	volume.in_use = row_number(&row, 3) != 0;
+	volume.home_id = (uint64_t)row_number(&row, 4);
 	row_text(&row, 0, &volume.home);
 	row_text(&row, 1, &volume.node);
 	if (code == 0)
@@ -166,26 +172,56 @@ static int export_volume(struct context *context, struct volume *volume, const s
 	return code != 0 ? code : transfer(context, volume, ACTION(EXPORT));
 }
 
+static int need_destination(struct context *context, struct volume *volume)
+{
+	int code = need_node(context, volume);
+	if (code != 0 || !volume->in_use || is_at_home(volume))
+		return code;
+	fprintf(stderr, "clusterctl: the task is running on %s; stop its job first\n", buffer_string(&volume->home));
+	return EXIT_FAILED;
+}
+
+/* Marks the copy that is left behind, so that a restored catalog which still names it does not use it. */
+static void retire(struct context *context, struct volume *volume)
+{
+	Clusterd__Wire__VolumeFiles files = volume->files;
+	long long unused;
+	files.node = volume->home_id;
+	client_set_timeout(context->client, context->timeout);
+	int code = files.node != 0 ? ask_node(context, &files, ACTION(RETIRE), &unused) : ERR_IO;
+	if (code != ERR_NOT_FOUND)
+		fprintf(stderr,
+		        "The previous copy is still on %s%s. Remove it with `clusterctl volume delete %s %s --task %u "
+		        "--node %s`.\n",
+		        buffer_string(&volume->home), code != 0 ? ", and could not be marked as outdated" : "",
+		        files.job, files.name, files.task, buffer_string(&volume->home));
+}
+
+static int make_current(struct context *context, struct volume *volume)
+{
+	long long unused;
+	if (ask_node(context, &volume->files, ACTION(ADOPT), &unused) != 0)
+		return report(context);
+	int code = change(context, volume, false, buffer_string(&volume->node));
+	if (code == 0 && volume->home.size != 0 && !is_at_home(volume))
+		retire(context, volume);
+	return code;
+}
+
 static int import_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	(void)arguments;
-	int code = is_redirected(STDIN_FILENO) ? need_node(context, volume) : EXIT_USAGE;
-	if (code == 0 && volume->in_use && !is_at_home(volume)) {
-		fprintf(stderr, "clusterctl: the task is running on %s; stop its job first\n",
-		        buffer_string(&volume->home));
-		return EXIT_FAILED;
-	}
+	int code = is_redirected(STDIN_FILENO) ? need_destination(context, volume) : EXIT_USAGE;
 	if (code == 0)
 		code = transfer(context, volume, ACTION(IMPORT));
-	if (code == 0)
-		code = change(context, volume, false, buffer_string(&volume->node));
-	if (code == 0 && volume->home.size != 0 && !is_at_home(volume))
-		fprintf(stderr,
-		        "The previous copy is still on %s. Remove it with `clusterctl volume delete %s %s --task %u "
-		        "--node %s`.\n",
-		        buffer_string(&volume->home), volume->files.job, volume->files.name, volume->files.task,
-		        buffer_string(&volume->home));
-	return code;
+	return code != 0 ? code : make_current(context, volume);
+}
+
+static int adopt_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
+{
+	(void)arguments;
+	int code = need_destination(context, volume);
+	return code != 0 ? code : make_current(context, volume);
 }
 
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
@@ -211,7 +247,10 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 static int forget_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	(void)arguments;
-	return change(context, volume, false, "");
+	int code = change(context, volume, false, "");
+	if (code == 0)
+		retire(context, volume);
+	return code;
 }
 
 int run_volume_export(struct context *context, const struct arguments *arguments)
@@ -224,6 +263,11 @@ int run_volume_import(struct context *context, const struct arguments *arguments
 	return with_volume(context, arguments, flag_value(arguments, "--node"), import_volume);
 }
 
+int run_volume_adopt(struct context *context, const struct arguments *arguments)
+{
+	return with_volume(context, arguments, flag_value(arguments, "--node"), adopt_volume);
+}
+
 int run_volume_delete(struct context *context, const struct arguments *arguments)
 {
 	return with_volume(context, arguments, flag_value(arguments, "--node"), delete_volume);
@@ -234,62 +278,197 @@ int run_volume_forget(struct context *context, const struct arguments *arguments
 	return with_volume(context, arguments, NULL, forget_volume);
 }
 
-static void write_volume(struct context *context, struct slice cells, struct json_writer *json)
+/* A line of `volume list`: a volume of the catalog, a directory on a node, or both. */
+struct listed {
+	Clusterd__Wire__VolumeFiles files;
+	const char *node;
+	bool current; /* the catalog names it */
+	bool in_use;
+	bool created;
+	bool outdated;
+};
+
+struct listing {
+	struct listed *all;
+	size_t count;
+	size_t capacity;
+	struct arena arena;
+};
+
+static char *keep_text(struct listing *listing, struct slice json)
 {
-	Clusterd__Wire__VolumeFiles files = CLUSTERD__WIRE__VOLUME_FILES__INIT;
-	struct buffer row = BUFFER_EMPTY;
-	struct buffer texts[3] = {0};
+	struct buffer text = BUFFER_EMPTY;
+	if (json_kind(json) == JSON_STRING)
+		json_unquote(&text, json);
+	char *kept = arena_string(&listing->arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return kept;
+}
+
+static struct slice member_of(struct slice object, const char *name)
+{
+	struct slice value = SLICE("null");
+	json_member(object, slice_of(name), &value);
+	return value;
+}
+
+static long long number_of(struct slice object, const char *name)
+{
+	long long number = 0;
+	json_integer(member_of(object, name), 0, INT64_MAX, &number);
+	return number;
+}
+
+static struct listed *add_listed(struct listing *listing, struct slice object, const char *node, uint64_t node_id)
+{
+	mem_grow(listing->all, listing->capacity, listing->count + 1);
+	struct listed *listed = &listing->all[listing->count++];
+	*listed = (struct listed){.files = CLUSTERD__WIRE__VOLUME_FILES__INIT, .node = node};
+	listed->files.job = keep_text(listing, member_of(object, "job"));
+	listed->files.name = keep_text(listing, member_of(object, "name"));
+	listed->files.task = (uint32_t)number_of(object, "task");
+	listed->files.node = node_id;
+	return listed;
+}
+
+/* A node that does not answer adds nothing. Its volumes are then shown as unreachable. */
+static void add_directories(struct context *context, struct listing *listing, const char *job, struct slice node)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__VolumeFiles body = CLUSTERD__WIRE__VOLUME_FILES__INIT;
+	const char *name = keep_text(listing, member_of(node, "name"));
+	struct json_iterator entries;
+	struct slice key;
+	struct slice entry;
+	struct reply reply;
+	body.node = (uint64_t)number_of(node, "id");
+	body.job = (char *)(uintptr_t)job;
+	request.body_case = BODY(MEASURE_VOLUME);
+	request.measure_volume = &body;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		return;
+	for (json_iterate(&entries, reply.payload); json_next(&entries, &key, &entry);)
+		add_listed(listing, entry, name, body.node)->outdated = slice_is(member_of(entry, "outdated"), "true");
+	reply_finish(&reply);
+}
+
+static int by_directory(const struct listed *a, const struct listed *b)
+{
+	int order = strcmp(a->files.job, b->files.job);
+	order = order != 0 ? order : strcmp(a->files.name, b->files.name);
+	order = order != 0 ? order : (a->files.task > b->files.task) - (a->files.task < b->files.task);
+	return order != 0 ? order : strcmp(a->node, b->node);
+}
+
+static int current_first(const void *left, const void *right)
+{
+	const struct listed *a = left;
+	const struct listed *b = right;
+	return by_directory(a, b) != 0 ? by_directory(a, b) : b->current - a->current;
+}
+
+/* `code`: the result of measuring it. */
+static const char *state_of(const struct listed *listed, int code)
+{
+	if (code == ERR_NOT_FOUND)
+		return listed->created ? "missing" : "new";
+	if (code != 0)
+		return "unreachable";
+	if (listed->outdated)
+		return "outdated";
+	return !listed->current ? "copy" : listed->in_use ? "in use" : "unused";
+}
+
+static void write_volume(struct context *context, struct listed *listed, struct json_writer *json)
+{
 	long long bytes = -1;
-	buffer_append_slice(&row, cells);
-	files.job = (char *)(uintptr_t)row_text(&row, 0, &texts[0]);
-	files.name = (char *)(uintptr_t)row_text(&row, 1, &texts[1]);
-	files.task = (uint32_t)row_number(&row, 2);
-	files.node = (uint64_t)row_number(&row, 4);
-	int code = files.node != 0 ? ask_node(context, &files, ACTION(MEASURE), &bytes) : ERR_IO;
-	const char *absent = row_number(&row, 6) != 0 ? "missing" : "new";
-	const char *present = row_number(&row, 5) != 0 ? "in use" : "unused";
+	int code = listed->files.node != 0 ? ask_node(context, &listed->files, ACTION(MEASURE), &bytes) : ERR_IO;
+	if (code == ERR_NOT_FOUND && !listed->current)
+		return; /* it has just been deleted */
 	json_begin_object(json, NULL);
-	json_write_string(json, "job", files.job);
-	json_write_string(json, "name", files.name);
-	json_write_uint(json, "task", files.task);
-	json_write_string(json, "node", row_text(&row, 3, &texts[2]));
-	json_write_string(json, "state", code == 0 ? present : code == ERR_NOT_FOUND ? absent : "unreachable");
+	json_write_string(json, "job", listed->files.job);
+	json_write_string(json, "name", listed->files.name);
+	json_write_uint(json, "task", listed->files.task);
+	json_write_string(json, "node", listed->node);
+	json_write_string(json, "state", state_of(listed, code));
 	if (bytes >= 0)
 		json_write_int(json, "bytes", bytes);
 	else
 		json_write_null(json, "bytes");
 	json_end_object(json);
-	for (size_t i = 0; i < 3; i++)
-		buffer_finish(&texts[i]);
-	buffer_finish(&row);
+}
+
+static void print_listing(struct context *context, struct listing *listing)
+{
+	struct buffer list = BUFFER_EMPTY;
+	struct json_writer json = {.out = &list};
+	if (listing->count != 0)
+		qsort(listing->all, listing->count, sizeof *listing->all, current_first);
+	json_begin_array(&json, NULL);
+	for (size_t i = 0; i < listing->count; i++) {
+		struct listed *listed = &listing->all[i];
+		while (i + 1 < listing->count && by_directory(listed, &listing->all[i + 1]) == 0)
+			listed->outdated = listing->all[++i].outdated;
+		write_volume(context, listed, &json);
+	}
+	json_end_array(&json);
+	output_objects_report(context->form, buffer_slice(&list), stdout);
+	buffer_finish(&list);
+}
+
+/* The rows have the one column of the query, a JSON object. They are copied, because a reply does not outlast the next request. */
+static int query_objects(struct context *context, struct listing *listing, const char *sql, const char *job,
+                         struct json_iterator *ret_rows)
+{
+	struct reply reply;
+	int code = ask_query(context, sql, &job, job != NULL, &reply);
+	if (code != 0)
+		return code;
+	json_iterate(ret_rows, slice_of(arena_string(&listing->arena, reply.payload)));
+	reply_finish(&reply);
+	return 0;
+}
+
+static bool next_object(struct listing *listing, struct json_iterator *rows, struct slice *ret_object)
+{
+	struct json_iterator cells;
+	struct slice key;
+	struct slice value;
+	if (!json_next(rows, &key, &value))
+		return false;
+	json_iterate(&cells, value);
+	*ret_object = json_next(&cells, &key, &value) ? slice_of(keep_text(listing, value)) : SLICE("{}");
+	return true;
 }
 
 int run_volume_list(struct context *context, const struct arguments *arguments)
 {
+	static const char volumes_sql[] =
+		"SELECT json_object('job', job, 'name', name, 'task', task, 'node', node, 'id', coalesce(node_id, 0),"
+		" 'in_use', in_use, 'created', created) FROM (" VOLUME_LISTING ") WHERE ?1 IN ('', job)";
+	static const char nodes_sql[] =
+		"SELECT json_object('id', max(id), 'name', name) FROM node WHERE state = 'alive' GROUP BY name";
 	const char *job = arguments->value_count > 0 ? arguments->values[0] : "";
-	struct buffer list = BUFFER_EMPTY;
-	struct json_writer json = {.out = &list};
+	struct listing listing = {0};
 	struct json_iterator rows;
-	struct slice key;
 	struct slice row;
-	struct reply reply;
-	int code = ask_query(context,
-	                     "SELECT job, name, task, node, node_id, in_use, created FROM (" VOLUME_LISTING ")"
-	                     " WHERE ?1 IN ('', job) ORDER BY job, name, task",
-	                     &job, 1, &reply);
-	if (code != 0)
-		return code;
-	struct buffer all = BUFFER_EMPTY; /* the reply does not outlast the next request */
-	buffer_append_slice(&all, reply.payload);
-	reply_finish(&reply);
-	json_begin_array(&json, NULL);
-	for (json_iterate(&rows, buffer_slice(&all)); json_next(&rows, &key, &row);)
-		write_volume(context, row, &json);
-	json_end_array(&json);
-	output_objects_report(context->form, buffer_slice(&list), stdout);
-	buffer_finish(&all);
-	buffer_finish(&list);
-	return EXIT_DONE;
+	int code = query_objects(context, &listing, volumes_sql, job, &rows);
+	while (code == 0 && next_object(&listing, &rows, &row)) {
+		struct listed *listed = add_listed(&listing, row, keep_text(&listing, member_of(row, "node")),
+		                                   (uint64_t)number_of(row, "id"));
+		listed->current = true;
+		listed->in_use = number_of(row, "in_use") != 0;
+		listed->created = number_of(row, "created") != 0;
+	}
+	if (code == 0)
+		code = query_objects(context, &listing, nodes_sql, NULL, &rows);
+	while (code == 0 && next_object(&listing, &rows, &row))
+		add_directories(context, &listing, job, row);
+	if (code == 0)
+		print_listing(context, &listing);
+	mem_free(listing.all);
+	arena_finish(&listing.arena);
+	return code;
 }
 
 /* A server of an earlier release lacks the table, so an error is not reported. */
