@@ -8,7 +8,6 @@
 
 #include <sys/stat.h>
 
-#define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
 #define HOST_FILES 2
 
 /* A file of the host of which the sandbox has a copy. */

@@ -9,6 +9,8 @@
 #include "base/arena.h"
 #include "process/launch.h"
 
+#define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
+
 #define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap and init */
 #define ISOLATION_NETWORK_PROCESSES 2 /* and with a network of its own: the forwarder and pasta */
 /* As the first word of a command, this stands for the image's entry point, and for its command if no word follows. */
