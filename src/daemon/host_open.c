@@ -129,7 +129,8 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	if (code == 0)
 		code = desk_create(host->loop, host->allocations, host_answer, host, &host->desk, error);
 	if (code == 0)
-		code = volume_service_create(host->loop, host->config, node->id, host->allocations, host_answer, host, &host->volumes, error);
+		code = volume_service_create(host->loop, host->config, node->id, host->allocations, host_answer, host,
+		                             &host->volumes, error);
 	if (code == 0)
 		code = guests_create(host->loop, host->allocations, host_answer, host, &host->guests, error);
 	allocations_capacity(&node->cpu, &node->memory);
