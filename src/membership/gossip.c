@@ -242,6 +242,9 @@ static void take(struct gossip *gossip, const struct gossip_event *event)
 		tick(gossip);
 		break;
 	case GOSSIP_DATAGRAM:
+		gossip->receives_until = gossip->now + gossip->settings.probe_ms * (msec)(gossip->health + 1);
+		hear(gossip, event);
+		break;
 	case GOSSIP_EXCHANGE:
 		hear(gossip, event);
 		break;

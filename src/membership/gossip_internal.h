@@ -124,6 +124,7 @@ struct gossip {
 	uint64_t change_sequence;
 	uint32_t health;
 	uint32_t deaf; /* probes in a row that were answered over streams only */
+	msec receives_until; /* until then, the last datagram shows that datagrams get here */
 	bool started, leaving, gone;
 	bool quiet;        /* what is learned now everybody else knows */
 	uint64_t reunited; /* a failed member that is back: the next exchange is with it; 0: none */

@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+#define HEALTH_OVERLOADED 2
+
 void health_add(struct gossip *gossip, int change)
 {
 	int health = (int)gossip->health + change;
@@ -59,6 +61,15 @@ void doubt(struct gossip *gossip, uint16_t slot)
 		probe_start(gossip, slot);
 }
 
+/* A connection costs both sides a TLS handshake, many times the work of a datagram. A node in bad health that does receive datagrams
+ * is probably overloaded rather than behind a firewall, and more connections would make more probes late. */
+static void ask_over_stream(struct gossip *gossip, uint16_t slot, msec ends_at)
+{
+	bool receives = gossip->deaf == 0 && gossip->now < gossip->receives_until;
+	if (gossip->health < HEALTH_OVERLOADED || !receives)
+		exchange_ask(gossip, slot, ends_at);
+}
+
 static void ask_others(struct gossip *gossip, struct probe *probe, uint16_t slot)
 {
 	const struct record *target = record_of(gossip, slot);
@@ -84,7 +95,7 @@ static void ask_others(struct gossip *gossip, struct probe *probe, uint16_t slot
 	/* Once more directly: one of two datagrams may have been lost. And over a stream, as memberlist does: none may come through at all,
 	 * where somebody has opened the port for TCP only. */
 	send_ping(gossip, target->profile->address, target->id, probe->sequence, slot);
-	exchange_ask(gossip, slot, probe->ends_at);
+	ask_over_stream(gossip, slot, probe->ends_at);
 }
 
 /* Nacks that are missing say that it may be this node that is not well (Lifeguard, IV-A). */
@@ -108,7 +119,7 @@ static void fail_probe(struct gossip *gossip, struct probe *probe)
 	}
 	suspect(gossip, slot, gossip->id);
 	/* If UDP is blocked, the member learns of the suspicion in no other way. */
-	exchange_ask(gossip, slot, gossip->now + scaled(gossip, gossip->settings.probe_ms));
+	ask_over_stream(gossip, slot, gossip->now + scaled(gossip, gossip->settings.probe_ms));
 }
 
 static void probes_due(struct gossip *gossip)

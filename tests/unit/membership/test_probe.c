@@ -360,6 +360,28 @@ static void ill_health_makes_it_slower_and_answers_make_it_well(void **state)
 	assert_int_equal(health(), 0);
 }
 
+/* Lets a probe go unanswered until others are asked. Returns the number of exchanges that began with that. */
+static size_t miss_a_ping(bool datagram_arrives)
+{
+	do {
+		now += 10;
+		if (datagram_arrives)
+			hear(from(2, GOSSIP_SPREAD));
+		tick();
+	} while (sent(GOSSIP_PING_REQUEST) == NULL);
+	return effects.exchange_count;
+}
+
+static void an_overloaded_node_probes_over_streams_only_if_no_datagram_arrives(void **state)
+{
+	(void)state;
+	create(10);
+	assert_int_equal(miss_a_ping(true), 1);
+	assert_int_equal(miss_a_ping(true), 0); /* no nack came, so its health is bad */
+	miss_a_ping(false);
+	assert_int_equal(miss_a_ping(false), 1);
+}
+
 static void health_has_bounds(void **state)
 {
 	(void)state;
@@ -582,6 +604,7 @@ int main(void)
 		TEST(nacks_say_that_it_is_not),
 		TEST(ill_health_makes_it_slower_and_answers_make_it_well),
 		TEST(health_has_bounds),
+		TEST(an_overloaded_node_probes_over_streams_only_if_no_datagram_arrives),
 		TEST(independent_confirmations_shorten_a_suspicion),
 		TEST(the_same_one_confirms_once),
 		TEST(of_two_nodes_the_other_is_given_up_after_the_shortest_time),
