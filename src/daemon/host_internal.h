@@ -7,6 +7,7 @@
 #define CLUSTERD_DAEMON_HOST_INTERNAL_H
 
 #include "executor/tasks/allocations.h"
+#include "daemon/spare_memory.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/services/desk.h"
 #include "daemon/services/volume_service.h"
@@ -70,6 +71,7 @@ struct host {
 	bool ready_said;
 	bool stopping;
 	bool idle_set;
+	struct spare_memory spare;
 	long long longest_stall_us;
 	long long append_started_us;
 	struct histogram sync_times;

@@ -3,7 +3,7 @@
 #   image.sh CLUSTERD CLUSTERCTL [STARTS [TASKS]]
 #
 # One node runs `true` in a busybox image STARTS times, one step after the other. podman, if it is installed, does the
-# same with a store of its own. Then a job with TASKS tasks starts from an image that the node does not have yet.
+# same with a store of its own. Then a job with TASKS tasks starts from a 33 MiB image that the node does not have yet.
 # shellcheck disable=SC2016,SC2034,SC2154 # variables of the sourced file
 CLUSTERD=$(realpath "$1") CLUSTERCTL=$(realpath "$2")
 starts=${3:-100} tasks=${4:-100}
@@ -27,8 +27,10 @@ show clusterd $own
 
 if command -v podman >/dev/null; then
 	podman=(podman --root "$work/podman" --runroot "$work/podman-run" --tmpdir "$work/podman-tmp" --events-backend none)
+	trap 'umount -l "$work/podman/overlay" 2>/dev/null; cleanup' EXIT
 	id=$("${podman[@]}" pull --quiet oci-archive:true.tar) || fail "podman cannot load the image"
-	run=("${podman[@]}" run --rm --pull never --network host "$id")
+	# By default podman raises these limits, which a container or virtual machine may not allow.
+	run=("${podman[@]}" run --rm --pull never --network host --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 "$id")
 	"${run[@]}" || fail "podman cannot run the image"
 	start=$(now_us)
 	for _ in $(seq "$starts"); do "${run[@]}" || fail "podman has failed"; done
@@ -40,11 +42,14 @@ else
 	echo "podman is not installed, so there is no comparison"
 fi
 
-make_image sleep.tar '{"Cmd": ["sleep", "600"]}' base
+mkdir bulk
+head -c 32M /dev/urandom >bulk/data
+make_image sleep.tar '{"Cmd": ["sleep", "600"]}' base bulk
 start=$(now_us)
 service many "image = \"oci-archive:sleep.tar\" count = $tasks" >/dev/null
 patience=300 until_true "the tasks run" eval '[ "$(running many | wc -l)" = "$tasks" ]' >/dev/null
 echo "$tasks tasks    $((($(now_us) - start) / 1000)) ms, $(grep -c 'pulled oci-archive:sleep.tar' node.log) pull"
 stop_job many >/dev/null
-echo "afterwards   $(resident)"
+sleep 12 # the node gives memory back after an idle period of 5 s
+echo "idle again   $(resident)"
 stop_node
