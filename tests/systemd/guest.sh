@@ -1,6 +1,7 @@
 #!/bin/bash
 # Runs inside the virtual machine of tools/checks/systemd.sh. It installs the package and checks that the service gives its tasks
-# working cgroup limits, also after a restart and after a crash. It continues after a failed check, because booting takes long.
+# working cgroup limits and runs images, also after a restart and after a crash. It continues after a failed check, because booting
+# takes long.
 set -u
 export HOME=/root
 service=/sys/fs/cgroup/system.slice/clusterd.service
@@ -10,7 +11,7 @@ ctl() { clusterctl --data-dir /var/lib/clusterd --timeout 120s "$@"; }
 value() { ctl sql "$1" 2>/dev/null | tail -n +2 | xargs; }
 # check WHAT EXPECTED COMMAND...: waits until the command's output matches the pattern EXPECTED.
 check() {
-	local got deadline=$((SECONDS + 45))
+	local got deadline=$((SECONDS + 180))
 	# shellcheck disable=SC2053 # a pattern
 	until got=$("${@:3}" 2>&1) && [[ $got == $2 ]]; do
 		if [ $SECONDS -ge $deadline ]; then
@@ -32,6 +33,8 @@ outcome() { value "SELECT a.state, a.error FROM allocation a JOIN job j ON j.id 
 pid_of() { pgrep -u clusterd -of "^sh $1.sh"; }
 cgroup_of() { echo "/sys/fs/cgroup$(cut -d: -f3 "/proc/$1/cgroup")"; }
 limits_of() { (cd "$(cgroup_of "$(pid_of "$1")")" && cat memory.max pids.max cpu.weight | xargs); }
+get() { busybox wget -qO- "http://127.0.0.1:8081/$1"; }
+in_web() { ctl allocation exec "$web" -- sh -c "$1" </dev/null; }
 daemon_cgroup() { cgroup_of "$(systemctl show -P MainPID clusterd)"; }
 # Shell code for a task: N processes that keep 40 MiB each.
 hogs() { echo "for i in \$(seq $1); do perl -e 'vec(\$x, 40 << 20, 8) = 1; sleep 1000' & done"; }
@@ -53,6 +56,35 @@ run boxed 'sandbox = true' 'test ! -e /var/lib/clusterd/token'
 check "the unit's hardening allows a sandbox" "completed" outcome boxed
 run boxed_hogs 'sandbox = true memory = "128MiB"' "$(hogs 4); wait"
 check "the memory limit applies inside a sandbox" "failed out of memory" outcome boxed_hogs
+
+# --- Images: from an archive, and from a registry with a network, a volume and a secret in a template
+mkdir -p files/bin files/www
+cp /bin/busybox files/bin/
+for program in sh cat httpd wget; do ln -s busybox files/bin/$program; done
+echo hello >files/www/index.html
+tar -cf layer.tar -C files bin www
+umoci init --layout layout && umoci new --image layout:app && umoci raw add-layer --image layout:app layer.tar
+tar -cf app.tar -C layout .
+printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: /tmp/registry}}\nhttp: {addr: "127.0.0.1:5000"}\n' >registry.yml
+docker-registry serve registry.yml >/dev/null 2>&1 &
+ip link add near type veth peer name far && ip address add 10.77.0.1/24 dev near && ip link set near up && ip link set far up
+busybox httpd -p 10.77.0.1:8080 -h files/www
+run imaged 'image = "oci-archive:app.tar"' 'test ! -e /usr && cat /www/index.html'
+check "a task runs in an image" "completed" outcome imaged
+check "an image is pushed to a registry" "" skopeo copy --quiet --dest-tls-verify=false oci:layout:app docker://127.0.0.1:5000/app:1
+echo '{{ secret("word") }}' >word.in
+printf first-value | ctl secret put word >/dev/null
+echo 'job web { type = service image = "127.0.0.1:5000/app:1" exec = ["httpd", "-f", "-p", "80", "-h", "/www"] memory = "64MiB"
+	ports = {http: {to: 80, port: 8081}} health = {tcp: "http", grace: 2m} volumes = {data: "/data"} stop_grace = 1s
+	templates = {"/www/word": "word.in"} on_change = none }' >web.flow
+ctl job run web.flow >/dev/null
+check "a service from the registry answers on its forwarded port" hello get index.html
+check "it is healthy" 1 value "SELECT count(*) FROM endpoint WHERE job = 'web'"
+web=$(value "SELECT allocation FROM endpoint WHERE job = 'web'")
+check "it has its template" first-value get word
+check "it reaches another address through pasta" hello in_web 'wget -qO- http://10.77.0.1:8080/'
+check "it writes to its volume" kept in_web 'echo kept >/data/file; cat /data/file'
+check "its cgroup has its limit" 67108864 cat "$(cgroup_of "$(pgrep -u clusterd -x httpd)")/memory.max"
 
 settings='memory = "128MiB" processes = 50 cpu = 0.2'
 run grows "$settings" "$(on_signal "$(hogs 4)")"
@@ -76,6 +108,14 @@ kill -USR1 "$task"
 check "an adopted task is killed at its limit" "failed out of memory*" outcome grows
 touch /tmp/more
 check "memory from before the restart counts" "failed out of memory*" outcome adds
+check "the task in an image has survived, too" "$web" value "SELECT allocation FROM endpoint WHERE job = 'web'"
+printf second-value | ctl secret put word >/dev/null
+check "and its template follows the secret" second-value get word
+ctl job restart web --wait >/dev/null 2>&1
+web=$(value "SELECT allocation FROM endpoint WHERE job = 'web'")
+check "its successor has the volume" kept in_web 'cat /data/file'
+ctl job stop web >/dev/null
+check "no process of an image is left" "" sh -c '! ps -u clusterd -o comm= | grep -E "pasta|passt|bwrap|httpd|clusterd-net"'
 check "no cgroup of a task is left" "" find "$service" -name 'clusterd-a*'
 
 mkdir /etc/systemd/system/clusterd.service.d
@@ -87,5 +127,5 @@ check "so is the number of exec slots" '*"exec_slots":1,*' ctl status -o json
 run polled 'memory = "128MiB"' "$(hogs 4); wait"
 check "the fallback enforces the limit" "failed out of memory: it used*" outcome polled
 
-[ "$failed" -eq 0 ] || journalctl -u clusterd --no-pager -n 60
+[ "$failed" -eq 0 ] || { journalctl -u clusterd --no-pager -n 60; value "SELECT error FROM allocation"; }
 echo "$passed passed, $failed failed"

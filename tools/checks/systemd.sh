@@ -11,17 +11,24 @@ root=$work/root
 
 in_root() { chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$@"; }
 
-# The kernel is only unpacked: Debian's cloud kernel has NVMe and ext4 built in, so the guest needs neither modules nor an initramfs.
+# The kernel is only unpacked: Debian's cloud kernel has NVMe and ext4 built in, so the guest needs no initramfs. Images
+# need its modules, and on Debian 12 the bubblewrap of the security updates.
 prepare_root() {
 	local kernel
 	# shellcheck source=/dev/null
 	[ -d "$root" ] || debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" || return
+	sed -n 's|/debian \([a-z]*\) main|/debian-security \1-security main|p' "$root/etc/apt/sources.list" >"$root/etc/apt/sources.list.d/security.list"
+	printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d" # start no service on this machine
 	in_root apt-get update || return
 	in_root apt-get install -y --no-install-recommends systemd procps bubblewrap libevent-2.1-7 libevent-core-2.1-7 libevent-extra-2.1-7 \
-		libevent-openssl-2.1-7 libssl3 libprotobuf-c1 libsqlite3-0 libxxhash0 || return
+		libevent-openssl-2.1-7 libssl3 libprotobuf-c1 libsqlite3-0 libxxhash0 skopeo umoci passt udev kmod iproute2 docker-registry \
+		busybox-static || return
+	rm "$root/usr/sbin/policy-rc.d"
 	kernel=$(in_root apt-cache depends linux-image-cloud-amd64 | sed -n 's/^ *Depends: //p')
 	in_root sh -c "cd /tmp && apt-get download $kernel && apt-get clean" || return
 	dpkg-deb --fsys-tarfile "$root"/tmp/linux-image-*.deb | tar -xO --wildcards './boot/vmlinuz-*' >"$work/kernel.new" || return
+	dpkg-deb --fsys-tarfile "$root"/tmp/linux-image-*.deb | tar -x --keep-directory-symlink -C "$root" --wildcards '*/lib/modules' || return
+	in_root depmod "${kernel#linux-image-}" || return
 	rm "$root"/tmp/linux-image-*.deb
 	mv "$work/kernel.new" "$work/kernel"
 }
@@ -46,10 +53,10 @@ cp "$package" "$root/root/clusterd.deb"
 cp tests/systemd/guest.sh "$root/root/"
 cp tests/systemd/guest.service "$root/etc/systemd/system/"
 trap 'rm -f "$work/disk"' EXIT
-quietly "$work/disk.log" mke2fs -F -t ext4 -d "$root" "$work/disk" 1G
+quietly "$work/disk.log" mke2fs -F -t ext4 -d "$root" "$work/disk" 2G
 
 echo "Booting the guest (console: $work/console.log)"
-timeout 1200 qemu-system-x86_64 -accel tcg -m 1024 -nodefaults -nic none -display none -no-reboot \
+timeout 1800 qemu-system-x86_64 -accel tcg -m 1024 -nodefaults -nic none -display none -no-reboot \
 	-serial "file:$work/console.log" -serial "file:$work/test.log" -kernel "$work/kernel" \
 	-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,drive=disk,serial=root \
 	-append "root=/dev/nvme0n1 rootwait rw console=ttyS0 panic=-1 init=/lib/systemd/systemd systemd.unit=guest.service" </dev/null
