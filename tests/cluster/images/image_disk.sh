@@ -29,8 +29,14 @@ touch /run/manager/private
 ln -sf ../var/run/manager/resolv.conf /etc/resolv.conf
 start_node
 
-has "an image larger than the disk is refused" "$(step 'image = "oci-archive:large.tar"' true)" "does not fit"
-until_true "and leaves nothing" no_partial_image
+service old 'exec = ["sleep", "600"] update = {min_healthy: 0s}' >/dev/null
+ctl job rollout old --wait >/dev/null 2>&1 || fail "the job does not start"
+allocation=$(running old)
+service old 'image = "oci-archive:large.tar" exec = ["sleep", "600"] update = {stop_first: true}' >/dev/null
+has "an image larger than the disk is refused" "$(ctl job rollout old --wait 2>&1)" "does not fit"
+same "and stops no task" "$(running old)" "$allocation"
+stop_job old
+until_true "it leaves nothing" no_partial_image
 same "a smaller one fits" "$(step 'image = "oci-archive:first.tar"' 'echo $N')" 1
 touch -d '1 hour ago' "$data/images/$(sha256sum <first.tar | cut -c 1-64)"
 same "an unused image makes room for another" "$(step 'image = "oci-archive:second.tar"' 'echo $N')" 2

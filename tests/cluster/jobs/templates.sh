@@ -104,6 +104,8 @@ of a kv put mode three >/dev/null
 until_true "files follow their inputs after restarts of all daemons" prints proxy "reloaded three: $(backends)"
 same "no task was restarted needlessly" "$(attempts proxy) $(attempts app) $(attempts still)" "1 2 1"
 
+template app '{{ 1 + "a" }}'
+has "an update with a mistake is refused" "$(of a job run "$work/jobs/app.flow" 2>&1)" "app.in:1:"
 template app 'new {{ key("later") }}'
 has "a changed template is a new version" "$(of a job run "$work/jobs/app.flow")" "app@2"
 until_true "its rollout waits for a key" status_has app 'key "later" does not exist'
