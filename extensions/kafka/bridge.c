@@ -11,6 +11,7 @@
 #define CONFIRMATION_POLL_MS 5
 #define WARNING_INTERVAL_MS 5000
 #define FAILURE_PAUSE_MS 5000
+#define PAUSED_SQL "SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'"
 
 static const char *const metric_names[METRICS] = {
 	"active",          "position",     "events_missed", "assignments", "commands",
@@ -73,6 +74,9 @@ static void leave_election(struct bridge *bridge)
 	results_destroy(bridge->results);
 	connection_close(bridge->connection);
 	clusterd_contender_destroy(bridge->contender);
+	clusterd_request_cancel(bridge->pause_query);
+	bridge->pause_query = NULL;
+	bridge->cluster = CLUSTER_UNKNOWN;
 	bridge->calls = NULL;
 	bridge->results = NULL;
 	bridge->connection = NULL;
@@ -98,6 +102,37 @@ static void activate(struct bridge *bridge)
 		bridge->readers[TOPIC_SEQUENCE_REQUEST] = reader_create(bridge, TOPIC_SEQUENCE_REQUEST, calls_handle);
 	else
 		bridge->failed = true;
+}
+
+static void pause_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct bridge *bridge = context;
+	struct span rows;
+	struct span row;
+	bridge->pause_query = NULL;
+	bridge->pause_query_ms = bridge->now_ms + RETRY_MS;
+	bridge_wake(bridge);
+	if (error != NULL) {
+		bridge_warn(bridge, "cannot read the setting paused, retrying: %s", error->text);
+		return;
+	}
+	rows.data = clusterd_reply_value(reply, &rows.size);
+	bool paused = scan_next(&rows, NULL, &row);
+	if (paused && bridge->cluster != CLUSTER_PAUSED)
+		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
+		                       "the cluster is paused; the bridge starts when the setting paused is false");
+	bridge->cluster = paused ? CLUSTER_PAUSED : CLUSTER_RUNNING;
+}
+
+/* A backup that is restored for a drill must not use the topics and offsets of the cluster that it was taken from. */
+static bool may_start(struct bridge *bridge)
+{
+	if (bridge->cluster == CLUSTER_RUNNING)
+		return true;
+	if (bridge->pause_query == NULL && bridge->now_ms >= bridge->pause_query_ms)
+		bridge->pause_query = clusterd_query_begin(bridge->client, PAUSED_SQL, NULL, 0, REQUEST_TIMEOUT_MS,
+		                                           pause_read, bridge);
+	return false;
 }
 
 static void run_flows(struct bridge *bridge)
@@ -134,7 +169,7 @@ static void run(void *context)
 		join_election(bridge);
 	if (bridge->contender != NULL) {
 		enum clusterd_standing standing = clusterd_contender_standing(bridge->contender);
-		if (standing == CLUSTERD_HOLDS && !bridge->failed)
+		if (standing == CLUSTERD_HOLDS && !bridge->failed && may_start(bridge))
 			run_flows(bridge);
 		if (standing == CLUSTERD_LOST || bridge->failed)
 			leave_election(bridge);

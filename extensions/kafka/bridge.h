@@ -68,9 +68,12 @@ struct bridge {
 	struct clusterd_timer *timer;
 	struct clusterd_contender *contender;
 	int64_t now_ms;
-	int64_t campaign_ms; /* when to join the election again */
-	int64_t quiet_ms;    /* no warning is logged before this time */
-	bool failed;         /* this node must hand the bridge over */
+	int64_t campaign_ms;                                               /* when to join the election again */
+	int64_t quiet_ms;                                                  /* no warning is logged before this time */
+	bool failed;                                                       /* this node must hand the bridge over */
+	enum { CLUSTER_UNKNOWN, CLUSTER_PAUSED, CLUSTER_RUNNING } cluster; /* as read after winning the election */
+	struct clusterd_request *pause_query;
+	int64_t pause_query_ms; /* when to ask again */
 	int64_t metrics[METRICS];
 	/* These exist only while this node runs the bridge. */
 	struct connection *connection;
@@ -133,6 +136,8 @@ struct input {
 	int64_t timestamp;
 	struct span key;
 	struct span value;
+	rd_kafka_headers_t *headers; /* may be NULL */
+	size_t header_bytes;
 	struct span object; /* the value, once it is known to be a JSON object */
 	int64_t received_ms;
 	int64_t due_ms;

@@ -10,7 +10,8 @@
 #include <string.h>
 #include <uthash.h>
 
-#define UNMATCHED_WAIT_MS 30000 /* for an open call to reach this worker */
+#define UNMATCHED_WAIT_MS 30000    /* for an open call to reach this worker */
+#define ATTEMPT_NUMBER_MASK 0xFFFF /* the higher bits of an attempt are the term of the leader */
 
 enum { CALL, OUTPUT, METADATA, ERROR, RETRY, HEARTBEAT, MEMBERS };
 static const char *const names[] = {"call", "output", "metadata", "error", "retry", "heartbeat", NULL};
@@ -73,13 +74,13 @@ static bool assignment_send(struct assignment *assignment)
 	char key[48];
 	char *value;
 	snprintf(key, sizeof key, "%" PRIu64 ".%" PRIu64, assignment->key.instance, assignment->key.ref);
-	int size = asprintf(&value,
-	                    "{\"call\":\"%s.%" PRIu64 "\",\"instance\":%" PRIu64 ",\"ref\":%" PRIu64
-	                    ",\"attempt\":%" PRIu64 ",\"process\":\"%s\",\"timeout_ms\":%" PRIu64
-	                    ",\"heartbeat_ms\":%" PRIu64 ",\"input\":%s}",
-	                    key, clusterd_call_attempt(call), assignment->key.instance, assignment->key.ref,
-	                    clusterd_call_attempt(call), clusterd_call_process(call), clusterd_call_timeout_ms(call),
-	                    clusterd_call_heartbeat_ms(call), clusterd_call_arguments(call, NULL));
+	int size = asprintf(
+		&value,
+		"{\"call\":\"%s.%" PRIu64 "\",\"instance\":%" PRIu64 ",\"ref\":%" PRIu64 ",\"attempt\":%" PRIu64
+		",\"process\":\"%s\",\"timeout_ms\":%" PRIu64 ",\"heartbeat_ms\":%" PRIu64 ",\"input\":%s}",
+		key, clusterd_call_attempt(call), assignment->key.instance, assignment->key.ref,
+		clusterd_call_attempt(call) & ATTEMPT_NUMBER_MASK, clusterd_call_process(call),
+		clusterd_call_timeout_ms(call), clusterd_call_heartbeat_ms(call), clusterd_call_arguments(call, NULL));
 	if (size < 0)
 		abort();
 	struct output output = {

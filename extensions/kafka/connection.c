@@ -6,8 +6,9 @@
  * A takeover therefore does not wait for the broker to expire the previous consumer.
  *
  * The history has a connection of its own, whose producer sends one batch at a time and stops at the first that is
- * refused. If librdkafka has already queued the next, the broker rejects it for the gap in the sequence numbers. It
- * cannot see a gap before a producer's first batch, so the first message for each partition is sent alone. */
+ * refused. That alone is not enough: librdkafka discards the next batch in another thread, and may send it first. The
+ * broker then rejects it for the gap in the sequence numbers. It cannot see a gap before a producer's first batch, so
+ * the first message for each partition is sent alone. */
 #include "bridge.h"
 #include "partitions.h"
 

@@ -11,6 +11,7 @@
 #define WINDOW_MESSAGES 256
 #define WINDOW_BYTES (4 << 20)
 #define DEAD_LETTER_KEY_MAX 1024
+#define HEADER_OVERHEAD 10 /* the two lengths */
 
 void input_reject(struct input *input, const char *format, ...)
 {
@@ -83,10 +84,24 @@ static void dead_letter_delivered(void *context, bool delivered)
 	input->bridge->metrics[METRIC_DEAD_LETTERS] += delivered;
 }
 
+/* The original headers come first. They are left out if they do not fit beside the value. */
+static rd_kafka_headers_t *kept_headers(const struct input *input, bool fit)
+{
+	static const char *const own[] = {"error", "topic", "partition", "offset", "truncated"};
+	if (input->headers == NULL || !fit)
+		return rd_kafka_headers_new(sizeof own / sizeof *own);
+	rd_kafka_headers_t *headers = rd_kafka_headers_copy(input->headers);
+	for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+		rd_kafka_header_remove(headers, own[i]);
+	return headers;
+}
+
 static void send_dead_letter(struct reader *reader, struct input *input)
 {
 	struct bridge *bridge = reader->bridge;
-	struct output output = {TOPIC_DEAD_LETTER, input->key, input->value, rd_kafka_headers_new(5), &input->delivery};
+	bool fit = input->value.size + input->header_bytes <= bridge->options.value_max;
+	struct output output = {TOPIC_DEAD_LETTER, input->key, input->value, kept_headers(input, fit),
+	                        &input->delivery};
 	char number[24];
 	rd_kafka_header_add(output.headers, "error", -1, input->reason, -1);
 	rd_kafka_header_add(output.headers, "topic", -1, bridge->options.topics[reader->topic], -1);
@@ -98,14 +113,30 @@ static void send_dead_letter(struct reader *reader, struct input *input)
 		output.key.size = DEAD_LETTER_KEY_MAX;
 	if (output.value.size > bridge->options.value_max)
 		output.value.size = bridge->options.value_max;
-	if (output.key.size != input->key.size || output.value.size != input->value.size)
+	if (output.key.size != input->key.size || !fit)
 		rd_kafka_header_add(output.headers, "truncated", -1, "true", -1);
 	input->due_ms = bridge->now_ms + RETRY_MS;
 	if (connection_send(bridge->connection, &output))
 		input->state = INPUT_FORWARDING;
 }
 
-static void admit(struct reader *reader, const rd_kafka_message_t *message)
+static void take_headers(struct input *input, rd_kafka_message_t *message)
+{
+	const char *name;
+	const void *value;
+	size_t size;
+	if (rd_kafka_message_detach_headers(message, &input->headers) != 0)
+		return;
+	for (size_t i = 0; rd_kafka_header_get_all(input->headers, i, &name, &value, &size) == 0; i++)
+		input->header_bytes += strlen(name) + size + HEADER_OVERHEAD;
+}
+
+static size_t input_size(const struct input *input)
+{
+	return input->key.size + input->value.size + input->header_bytes;
+}
+
+static void admit(struct reader *reader, rd_kafka_message_t *message)
 {
 	struct input *input = allocated(calloc(1, sizeof *input + message->key_len + message->len + 1));
 	char *value = input->bytes + message->key_len;
@@ -113,6 +144,7 @@ static void admit(struct reader *reader, const rd_kafka_message_t *message)
 		input->key = (struct span){memcpy(input->bytes, message->key, message->key_len), message->key_len};
 	if (message->payload != NULL)
 		input->value = (struct span){memcpy(value, message->payload, message->len), message->len};
+	take_headers(input, message);
 	input->bridge = reader->bridge;
 	input->partition = message->partition;
 	input->offset = message->offset;
@@ -120,17 +152,20 @@ static void admit(struct reader *reader, const rd_kafka_message_t *message)
 	input->received_ms = reader->bridge->now_ms;
 	input->delivery = (struct delivery){dead_letter_delivered, input};
 	if (!scan_document(value, message->len, &input->object) || !span_is_object(input->object))
-		input_reject(input, "the message is not a valid JSON object in UTF-8");
+		input_reject(input, "the message is not a valid JSON object in UTF-8%s",
+		             strstr(value, "\\u") != NULL ? ", or has the escape of NUL or of a lone surrogate" : "");
 	TAILQ_INSERT_TAIL(&reader->inputs, input, entry);
 	reader->count++;
-	reader->bytes += input->key.size + input->value.size;
+	reader->bytes += input_size(input);
 }
 
 static void release(struct reader *reader, struct input *input)
 {
 	TAILQ_REMOVE(&reader->inputs, input, entry);
 	reader->count--;
-	reader->bytes -= input->key.size + input->value.size;
+	reader->bytes -= input_size(input);
+	if (input->headers != NULL)
+		rd_kafka_headers_destroy(input->headers);
 	clusterd_request_cancel(input->request);
 	free(input);
 }

@@ -1,7 +1,7 @@
 /* Copies the workflow history to the Results topic, one page at a time: read the page, produce its events, wait until
  * the broker has all of them, and store the last seq in a replicated key. While the broker is unavailable, the backlog
  * therefore stays in the catalog and not in memory. Events are numbered without gaps, so a jump in seq shows that
- * events were deleted before they could be published. */
+ * events were deleted before they could be published, or that the cluster was restored from a backup. */
 #include "bridge.h"
 
 #include <inttypes.h>
@@ -12,6 +12,8 @@
 #define TURN_BYTES (256 << 10) /* converted before the loop gets another turn */
 #define IDLE_MS 100
 #define RECONNECT_MS 2000
+#define RESTORE_STEP (UINT64_C(1) << 20)
+#define RESTORE_JUMP (UINT64_C(1) << 32)
 
 enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, COLUMNS };
 static const char *const names[COLUMNS] = {"seq",     "instance", "time_ms", "kind",  "ref",
@@ -136,15 +138,27 @@ static bool produce(struct results *results, struct span key, struct span value,
 	return true;
 }
 
+/* A restore advances seq to a multiple of RESTORE_STEP that depends on the time, or else by RESTORE_JUMP. */
+static bool is_restore(uint64_t last, uint64_t count)
+{
+	return count >= RESTORE_JUMP || (last >= RESTORE_JUMP && last % RESTORE_STEP == 0);
+}
+
 static bool produce_gap(struct results *results, uint64_t last)
 {
 	char value[128];
 	uint64_t count = last - results->produced;
-	snprintf(value, sizeof value, "{\"seq\":%" PRIu64 ",\"kind\":\"gap\",\"first_seq\":%" PRIu64 "}", last,
-	         results->produced + 1);
+	bool restored = is_restore(last, count);
+	snprintf(value, sizeof value, "{\"seq\":%" PRIu64 ",\"kind\":\"gap\",\"first_seq\":%" PRIu64 "%s}", last,
+	         results->produced + 1, restored ? ",\"restored\":true" : "");
 	if (!produce(results, (struct span){"gap", 3}, (struct span){value, strlen(value)}, last))
 		return false;
-	results->missed += count;
+	if (restored)
+		clusterd_extension_log(results->bridge->extension, CLUSTERD_LOG_WARNING,
+		                       "the cluster was restored from a backup; commands that were consumed after the "
+		                       "backup are not read again unless you change group.id");
+	else
+		results->missed += count;
 	return true;
 }
 

@@ -100,11 +100,13 @@ send Command '{"start":"Twice","arguments":{"n":1},"id":"one"}' '{"start":"Twice
 	'{"start":"Twice","arguments":{"n":2},"id":"two"}' '{"start":"Twice","arguments":{"n":3},"id":"three"}'
 until_true "a call reaches a consumer group" assigned 1
 until_true "so does the last one" assigned 3
+has "attempts count from 1" "$(head -n 1 "$work/Assignment")" '"attempt":1,'
 same "a repeated start takes effect once" "$(query 'SELECT count(*) FROM pi_instance')" 6
 until_true "two instances may get signals with the same id" ended other "completed [7,8]"
 until_true "malformed commands become dead letters" lines_in DeadLetter 7
 has "with their reason and origin" "$(grep -a '^not JSON' "$work/DeadLetter")" \
 	"error=the message is not a valid JSON object in UTF-8,topic=$prefix.Command,partition=0,offset=2"
+has "a refused escape is named" "$(grep -a ud800 "$work/DeadLetter")" "lone surrogate"
 has "a misspelled member is named" "$(cat "$work/DeadLetter")" 'unknown or repeated member "args"'
 
 failure="{\"call\":\"$(call_for 1)\",\"error\":\"try again\"}"

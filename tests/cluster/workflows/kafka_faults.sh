@@ -13,12 +13,13 @@ patience=50
 export KCAT_CONFIG=/dev/null
 
 # Kafka's numbers for requests and errors. Error -195 closes the connection.
-PRODUCE=0 FETCH=1 LIST_OFFSETS=2 OFFSET_COMMIT=8 OFFSET_FETCH=9 FIND_COORDINATOR=10 INIT_PRODUCER_ID=22
+PRODUCE=0 FETCH=1 LIST_OFFSETS=2 OFFSET_COMMIT=8 OFFSET_FETCH=9 FIND_COORDINATOR=10 INIT_PRODUCER_ID=22 API_VERSIONS=18
 NOT_LEADER=6 NOT_COORDINATOR=16 NOT_AUTHORIZED=29
 declare -A retriable=(
 	[$PRODUCE]="3 5 6 7 19 20 56 -195"
 	[$FETCH]="3 5 6 7 9 56 74 75 78 -195"
 	[$LIST_OFFSETS]="3 5 6 7 9 56 74 75 78 -195"
+	[$API_VERSIONS]="35 42 7 -195 -195 -195 -195"
 	[$OFFSET_COMMIT]="3 7 14 15 16 -195"
 	[$OFFSET_FETCH]="7 14 15 16 88 -195"
 	[$FIND_COORDINATOR]="14 15 -195"
@@ -95,7 +96,8 @@ mock unjam $PRODUCE
 until_true "and continues" published
 ctl extension unload kafka
 
-# Every retriable error of every request. Only the bridge talks to the broker meanwhile.
+# Every retriable error of every request. Only the bridge talks to the broker meanwhile. The mock cannot fail a request
+# for metadata, only a topic in it.
 
 command_for first
 for api in "${!retriable[@]}"; do
@@ -129,10 +131,31 @@ done
 
 # Offsets are committed again while nothing happens, also those that an earlier bridge stored.
 
-reload stall_ms=2000
+reload stall_ms=2000 takeover_ms=2000
 for _ in 1 2 3 4 5 6 7 8; do mock fail $OFFSET_COMMIT 0; done
 until_true "an idle bridge renews its offsets" answered $OFFSET_COMMIT
 committed || fail "the renewal changed the offset"
 same "and is not taken for stalled" "$(metric stalls)" 0
+
+echo nonsense | kafka -P -t clusterd.Command -H trace=7 -H error=old
+dead_letter() { kafka -C -t clusterd.DeadLetter -e -f '%h\n' | grep -q "$1"; }
+until_true "a dead letter keeps its headers" dead_letter '^trace=7,error=the message is not'
+
+# A backup is restored for a drill, and then resumed.
+
+ctl snapshot save "$work/backup.db" >/dev/null || fail "the backup fails"
+stop_node
+rm -r "$data"
+"$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" --paused &>/dev/null || fail "the restore fails"
+command_for restored
+start_node
+load takeover_ms=2000
+until_true "the bridge does not start in a paused cluster" grep -q "kafka: the cluster is paused" "$work/node.log"
+same "and consumes nothing" "$(metric active) $(metric commands)" "0 0"
+ctl setting set paused false >/dev/null
+until_true "it starts when the cluster is resumed" started restored
+until_true "and continues the history" published
+has "a restore is announced" "$(kafka -C -t clusterd.Results -e | grep '"gap"')" '"restored":true'
+same "and is not counted as deleted events" "$(metric events_missed)" 0
 stop_node
 finish
