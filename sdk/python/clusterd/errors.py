@@ -54,7 +54,7 @@ class StepError(Error):
     """
 
     def __init__(self, step: str, type: str, message: str, traceback: str | None = None, cause: str = "error") -> None:
-        super().__init__(f"{step} failed: {type}: {message}")
+        super().__init__(f"{step} failed: {message}" if type == "error" else f"{step} failed: {type}: {message}")
         self.step = step
         self.type = type
         self.message = message

@@ -250,7 +250,7 @@ class Execution:
 
     def _wait_again(self, wait: Operation[Any]) -> None:
         """Continues a wait for a signal as a new operation, for the rest of its time."""
-        command = {"op": wait.op, "name": wait.name, **wait.members}
+        command: dict[str, Any] = {"op": wait.op, "name": wait.name, **wait.members}
         if "timeout_ms" in command:
             command["timeout_ms"] = max(1, wait.issued_ms + command["timeout_ms"] - self.time_ms)
         wait.recorded = {}
