@@ -20,9 +20,9 @@
 #define LOGIN_MS (12 * 3600 * 1000LL)
 
 struct login_code {
-	char text[2 * CODE_BYTES + 1];
-	msec expires;  /* 0: used */
-	bool is_local; /* it was asked for on the Unix socket, so the login is one of DIR/token */
+	char text[2 * CODE_BYTES + 32]; /* random digits, a hyphen and the node's id */
+	msec expires;                   /* 0: used */
+	bool is_local;                  /* it was asked for on the Unix socket, so the login is one of DIR/token */
 	unsigned char identity[TOKEN_IDENTITY_SIZE];
 };
 
@@ -216,6 +216,7 @@ void http_create_login_code(struct http *http, const Clusterd__Wire__Caller *cal
 	if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
 		abort(); /* It worked at startup, and cannot fail afterwards for so few bytes. */
 	hex_encode(bytes, sizeof bytes, code->text);
+	snprintf(code->text + 2 * sizeof bytes, sizeof code->text - 2 * sizeof bytes, "-%s", http->id);
 	code->is_local = caller == NULL || caller->identity.len != TOKEN_IDENTITY_SIZE;
 	if (!code->is_local)
 		memcpy(code->identity, caller->identity.data, TOKEN_IDENTITY_SIZE);
@@ -249,11 +250,24 @@ static const struct credential *use_code(struct http *http, const char *shown)
 	return NULL;
 }
 
+static bool is_of_another_node(const struct http *http, const char *code)
+{
+	size_t digits = strcspn(code, "-");
+	return digits == (size_t)2 * CODE_BYTES && code[digits] == '-' && strcmp(code + digits + 1, http->id) != 0;
+}
+
 static void log_in(struct exchange *exchange)
 {
 	char token[LOGIN_TOKEN_SIZE];
 	msec expires = loop_wall(exchange->http->loop) + LOGIN_MS;
-	const struct credential *credential = use_code(exchange->http, parameter_text(exchange, "code"));
+	const char *code = parameter_text(exchange, "code");
+	if (is_of_another_node(exchange->http, code)) {
+		reply_problem(
+			exchange, 421, "misdirected",
+			"another node issued this login code; open the link on that node, or run `clusterctl ui` here");
+		return;
+	}
+	const struct credential *credential = use_code(exchange->http, code);
 	if (credential == NULL) {
 		reply_unauthorized(exchange, "the login code is unknown, used or expired; run `clusterctl ui` again");
 		return;

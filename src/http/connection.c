@@ -15,6 +15,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -145,9 +146,11 @@ static void on_close(struct evhttp_connection *evhttp, void *context)
 	connection_free(connection);
 }
 
+/* Some proxies use a connection for each request. Its end then says nothing about the worker. */
 void connection_set_worker(struct http_connection *connection, uint64_t id)
 {
-	connection->worker = id;
+	const char *mode = exchange_header(connection->exchange, "Connection");
+	connection->worker = mode != NULL && strcasecmp(mode, "close") == 0 ? 0 : id;
 }
 
 void connection_abort(struct http_connection *connection)

@@ -105,6 +105,7 @@ const char *status_reason(int status)
 		{410, "Gone"},
 		{412, "Precondition Failed"},
 		{413, "Content Too Large"},
+		{421, "Misdirected Request"},
 		{429, "Too Many Requests"},
 		{501, "Not Implemented"},
 		{503, "Service Unavailable"},

@@ -26,6 +26,7 @@
 #define HTTP_HEADERS_MAX (16u << 10)
 #define HTTP_BODY_MAX (16u << 20)
 #define HTTP_WAIT_MAX_MS (10 * 60 * 1000)
+#define NODE_HEADER "Clusterd-Node"
 
 struct evbuffer;
 struct evhttp_request;
@@ -95,6 +96,7 @@ struct http {
 	struct node *node;
 	struct http_options options;
 	char *url;
+	char id[24]; /* the node's, as text */
 	struct loop_task task;
 	long long slice_started_us; /* 0: no HTTP work has been done since the task last ran */
 	TAILQ_HEAD(, exchange) queue;

@@ -4,11 +4,11 @@
 #include "http/shapes.h"
 #include "wire/request.h"
 
-#define PROBLEM_SHAPE                                                                                           \
-	"Problem{type:string,title:string,status:integer,code:ProblemCode(invalid|type_mismatch|unauthorized|"  \
-	"forbidden|not_found|method_not_allowed|request_timeout|conflict|already_exists|idempotency_conflict|"  \
-	"compacted|precondition_failed|too_large|busy|internal|unsupported|unavailable|timeout),detail:string," \
-	"diagnostics?:[" DIAGNOSTIC_SHAPE "]}"
+#define PROBLEM_SHAPE                                                                                          \
+	"Problem{type:string,title:string,status:integer,code:ProblemCode(invalid|type_mismatch|unauthorized|" \
+	"forbidden|not_found|method_not_allowed|request_timeout|conflict|already_exists|idempotency_conflict|" \
+	"compacted|precondition_failed|too_large|misdirected|busy|internal|unsupported|unavailable|timeout),"  \
+	"detail:string,diagnostics?:[" DIAGNOSTIC_SHAPE "]}"
 
 static const char *shape_of(const struct parameter *parameter)
 {
@@ -68,6 +68,7 @@ static void write_parameter(struct shape_writer *shapes, const struct parameter 
 static void write_parameters(struct shape_writer *shapes, const struct route *route)
 {
 	static const struct parameter key = HEADER("Idempotency-Key", "Makes a repeat of this request safe");
+	static const struct parameter node = HEADER(NODE_HEADER, "The id of the only node that may serve this request");
 	static const struct parameter segment = QUERY(
 		"segment", AS_ARRAY, "The values of the path parameters that are given as -, safe from proxies",
 		.shape = "[string]");
@@ -80,6 +81,8 @@ static void write_parameters(struct shape_writer *shapes, const struct route *ro
 		write_parameter(shapes, &segment);
 	if (route->request != 0 && request_type_find(route->request)->kind == REQUEST_WRITE)
 		write_parameter(shapes, &key);
+	if (!route->is_public)
+		write_parameter(shapes, &node);
 	json_end_array(shapes->json);
 }
 
@@ -226,6 +229,8 @@ static void get_document(struct exchange *exchange)
 	json_begin_object(json, NULL);
 	json_write_string(json, "openapi", "3.1.0");
 	json_write_raw(json, "info", SLICE("{\"title\":\"clusterd\",\"version\":\"1\"}"));
+	/* Relative to the document, so that it includes the path prefix of a proxy. */
+	json_write_raw(json, "servers", SLICE("[{\"url\":\".\"}]"));
 	json_write_raw(json, "security", SLICE("[{\"token\":[]}]"));
 	json_begin_object(json, "paths");
 	for (const struct route_group *group = route_groups; group->name != NULL; group++) {
@@ -238,7 +243,7 @@ static void get_document(struct exchange *exchange)
 	json_begin_object(json, "responses");
 	json_begin_object(json, "Problem");
 	json_write_string(json, "description", "An error, as in RFC 9457");
-	write_headers(&shapes, (const char *const[]){"Allow", "Retry-After", "WWW-Authenticate", NULL});
+	write_headers(&shapes, (const char *const[]){"Allow", NODE_HEADER, "Retry-After", "WWW-Authenticate", NULL});
 	write_content(&shapes, "application/problem+json", PROBLEM_SHAPE, NULL);
 	json_end_object(json);
 	json_end_object(json);

@@ -424,6 +424,17 @@ static void reply_no_route(struct exchange *exchange, const char *path, struct b
 	reply_problem(exchange, 405, "method_not_allowed", "%.200s allows only %s", path, buffer_string(allowed));
 }
 
+/* Behind a load balancer, a client names the node that has its worker or upload, and repeats what reaches another. */
+static bool check_node(struct exchange *exchange)
+{
+	const char *wanted = exchange_header(exchange, NODE_HEADER);
+	if (wanted == NULL || strcmp(wanted, exchange->http->id) == 0)
+		return true;
+	reply_problem(exchange, 421, "misdirected",
+	              "the request is for the node with the id %.32s, but reached another one; repeat it", wanted);
+	return false;
+}
+
 void router_dispatch(struct exchange *exchange)
 {
 	const struct evhttp_uri *uri = evhttp_request_get_evhttp_uri(exchange->request);
@@ -432,7 +443,7 @@ void router_dispatch(struct exchange *exchange)
 	struct buffer allowed = BUFFER_EMPTY;
 	const struct route *route = find_route(method_of(exchange), path, segments, &allowed);
 	exchange->route = route;
-	bool admitted = ((route != NULL && route->any_host) || auth_check_origin(exchange)) &&
+	bool admitted = ((route != NULL && route->any_host) || auth_check_origin(exchange)) && check_node(exchange) &&
 	                ((route != NULL && route->is_public) || auth_check_token(exchange));
 	if (admitted && route != NULL)
 		run_route(exchange, segments, evhttp_uri_get_query(uri));

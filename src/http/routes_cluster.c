@@ -13,6 +13,7 @@
 
 static void get_health(struct exchange *exchange)
 {
+	exchange_set_header(exchange, NODE_HEADER, exchange->http->id);
 	if (node_ready(exchange->http->node))
 		reply_bytes(exchange, 200, "application/json", SLICE("{\"ready\":true}\n"));
 	else
@@ -271,7 +272,7 @@ static void get_snapshot(struct exchange *exchange)
 /* clang-format off */
 const struct route cluster_routes[] = {
 	{"GET", "/v1/health", "getHealth", "200 if the node is ready, otherwise 503", get_health,
-	 .response = "{ready:boolean}", .is_public = true, .any_host = true},
+	 .response = "{ready:boolean}", .response_header = NODE_HEADER, .is_public = true, .any_host = true},
 	{"GET", "/v1/cluster/info", "getClusterInfo", "Show this node's role, the leader and the other live members", get_info,
 	 .request = BODY(STATUS), .permission = PERMISSION_READ,
 	 .response = "{id:integer,name:string,cluster_id:string,state:" NODE_STATE_SHAPE ","

@@ -2,6 +2,7 @@
 #include "http/internal.h"
 
 #include <string.h>
+#include <stdio.h>
 #include <time.h>
 
 #define SLICE_US 5000 /* Raft's heartbeats are sent between slices. */
@@ -58,6 +59,7 @@ int http_create(struct loop *loop, struct node *node, const struct http_options 
 	http->loop = loop;
 	http->node = node;
 	http->options = *options;
+	snprintf(http->id, sizeof http->id, "%" PRIu64, options->node_id);
 	http->task = (struct loop_task){.call = run, .context = http};
 	TAILQ_INIT(&http->queue);
 	client_open(http);

@@ -21,6 +21,24 @@ for key in {KEYS}:
     with client.lock("x/" + key + "/y"):
         pass
 """
+WORKER = """
+import clusterd, sys, threading
+client, worker = clusterd.Client(), clusterd.Worker()
+
+@worker.step(retries=0)
+def double(n: int) -> int:
+    return 2 * n
+
+@worker.workflow
+async def twice(ctx, n: int) -> int:
+    return await ctx.call(double, await ctx.call(double, n))
+
+threading.Thread(target=worker.run, daemon=True).start()
+while not client.workers():
+    threading.Event().wait(0.1)
+assert [client.run(twice, n, timeout=30) for n in range(10)] == list(range(0, 40, 4))
+assert client.upload(sys.argv[1])["size"] == 20 << 20
+"""
 
 
 class BehindNginx(NodeTest):
@@ -38,6 +56,15 @@ class BehindNginx(NodeTest):
         self.addCleanup(connection.close)
         connection.request(method, f"/clusterd{path}", body, self.node.authorization)
         return connection
+
+    def python(self, *arguments: str) -> None:
+        environment = {
+            **os.environ,
+            "PYTHONPATH": str(Path(__file__).parents[2] / "sdk" / "python"),
+            "CLUSTERD_URL": f"http://127.0.0.1:{self.nginx.port}/clusterd",
+            "CLUSTERD_TOKEN": self.node.line("token"),
+        }
+        subprocess.run([sys.executable, "-B", "-c", *arguments], env=environment, timeout=60, check=True)
 
     def keys(self) -> list[str]:
         return [item["key"] for item in self.node.get("/v1/kv")["items"]]
@@ -58,14 +85,17 @@ class BehindNginx(NodeTest):
 
     def test_the_sdk_keeps_its_keys_under_a_prefix(self) -> None:
         self.begin(PLAIN)
-        environment = {
-            **os.environ,
-            "PYTHONPATH": str(Path(__file__).parents[2] / "sdk" / "python"),
-            "CLUSTERD_URL": f"http://127.0.0.1:{self.nginx.port}/clusterd",
-            "CLUSTERD_TOKEN": self.node.line("token"),
-        }
-        subprocess.run([sys.executable, "-B", "-c", CLIENT], env=environment, timeout=60, check=True)
+        self.python(CLIENT)
         self.assertEqual(self.keys(), KEYS)
+
+    def test_round_robin_over_three_nodes(self) -> None:
+        self.node, *others = self.start_three()
+        servers = "".join(f"server 127.0.0.1:{node.port}; " for node in others)
+        settings = RECIPE.replace("keepalive 16;", f"{servers}keepalive 16;")
+        self.nginx = Nginx(settings, self.node.port, self.root / "three")
+        self.addCleanup(self.nginx.stop)
+        (self.root / "large").write_bytes(bytes(20 << 20))
+        self.python(WORKER, str(self.root / "large"))
 
     def test_the_recipe(self) -> None:
         self.begin(RECIPE)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import http.client
+import json
 import socket
 import unittest
-from urllib.parse import quote
+from urllib.parse import quote, urljoin
 
 from harness import Node, NodeTest, until
 
@@ -69,6 +70,31 @@ class Proxies(NodeTest):
         self.assertEqual(self.node.request("GET", "/v1/kv/-").body, b"-")
         for path in ("kv/a?segment=b", "kv/-?segment=a&segment=b", "kv/-?segment=", "kv?segment=a"):
             self.assertEqual(self.node.request("GET", f"/v1/{path}").problem, (400, "invalid"), path)
+
+    def test_a_request_for_another_node_has_no_effect(self) -> None:
+        own = self.node.request("GET", "/v1/health").headers["Clusterd-Node"]
+        self.assertEqual(own, str(self.node.get("/v1/cluster/info")["id"]))
+        self.node.ok("GET", "/v1/status", None, {"Clusterd-Node": own})
+        refused = self.node.request("PUT", "/v1/kv/k", "v", {"Clusterd-Node": "1"})
+        self.assertEqual(refused.problem, (421, "misdirected"))
+        self.assertEqual(self.node.request("GET", "/v1/kv/k").status, 404)
+        code = self.node.post("/v1/login/codes")["code"]
+        self.assertEqual(self.node.request("POST", "/v1/login", {"code": code + "1"}).problem, (421, "misdirected"))
+        self.node.post("/v1/login", {"code": code})
+
+    def test_a_worker_outlives_a_connection_that_was_meant_for_one_poll(self) -> None:
+        self.node.post("/v1/definitions", "process Echo() -> Text  workflow Call() -> Text { Echo() }")
+        poll = {"worker": "w", "processes": ["Echo"], "concurrency": 1, "pid": 1}
+        direct = http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30)
+        self.addCleanup(direct.close)
+        direct.request("POST", "/v1/workers/poll", json.dumps(poll), {**self.node.authorization, "Connection": "close"})
+        self.assertEqual(direct.getresponse().status, 200)
+        self.node.post("/v1/workflows/Call/start")
+        until(lambda: [worker["running"] for worker in self.node.get("/v1/workers")["items"]] == [1], 10)
+
+    def test_the_document_keeps_a_prefix(self) -> None:
+        server = self.node.get("/openapi.json")["servers"][0]["url"]
+        self.assertEqual(urljoin("http://proxy.test/clusterd/openapi.json", server), "http://proxy.test/clusterd/")
 
     def test_lock_names_with_slashes(self) -> None:
         lease = {"lease": self.node.post("/v1/leases", {"ttl": "1m"})["id"]}

@@ -20,12 +20,14 @@ writeFileSync("exists.sh", '#!/bin/sh\ncat "$1"\n');
 await client.register(readFileSync("client.flow", "utf8"), { files: { "exists.sh": "exists.sh" } });
 
 /** A proxy in front of the leader. `handle` gets each request with its body, and returns true if it has responded. */
-async function startProxy(t, handle) {
-  const target = process.env.CLUSTERD_URL.split(",")[0];
+async function startProxy(t, handle, nodeCount = 1) {
+  const targets = process.env.CLUSTERD_URL.split(",");
+  let requests = 0;
   const proxy = http.createServer(async (request, response) => {
     const body = await buffer(request).catch(() => undefined);
     if (!body || (await handle(request, response, body))) return;
     const { method, headers } = request;
+    const target = targets[requests++ % nodeCount];
     const forwarded = http.request(target + request.url, { method, headers }, (reply) =>
       reply.on("error", () => {}).pipe(response.writeHead(reply.statusCode, reply.headers)),
     );
@@ -182,6 +184,20 @@ test("heartbeats and small results pass a large result", async (t) => {
     assert.equal(await client.run("RunSlow", { ms: 2600 }).finally(release), "alive");
     assert.equal((await client.wait(large)).length, 700_000);
   });
+});
+
+test("a load balancer that sends each request to the next node", async (t) => {
+  const proxied = await startProxy(t, () => false, 3);
+  const size = (8 << 20) + 1;
+  writeFileSync("two-parts", Buffer.alloc(size));
+  assert.equal((await proxied.upload("two-parts")).size, size);
+  await client.register("process Spread() -> Text { retries = 0 }  workflow RunSpread() -> Text { Spread() }");
+  await serving(
+    new Worker({ client: proxied }).process("Spread", () => "served"),
+    async () => {
+      for (let i = 0; i < 4; i++) assert.equal(await client.run("RunSpread", {}, { timeoutMs: 30000 }), "served");
+    },
+  );
 });
 
 test("keys that a proxy would normalize", async () => {
@@ -352,7 +368,7 @@ for (const mode of ["worker", "pool"]) {
     });
 
     test("a bad result fails only its own call", async () => {
-      const good = await client.start("RunSlow", { ms: 300 });
+      const good = await client.start("RunSteady", { ms: 300 });
       const fails = (kind) => assert.rejects(client.run("RunBad", { kind }, { timeoutMs: 60000 }), WorkflowError);
       await Promise.all(["nan", "nul", "map", "huge"].map(fails));
       assert.equal(await client.wait(good), `${good}/1`);

@@ -4,9 +4,12 @@ import concurrent.futures
 import contextlib
 import http.client
 import http.server
+import itertools
 import multiprocessing
 import os
 import pickle
+import select
+import socket
 import subprocess
 import sys
 import textwrap
@@ -130,22 +133,24 @@ def test_exception_groups_and_exits_fail_only_their_call():
 class Proxy(http.server.ThreadingHTTPServer):
     """Forwards to the cluster. `interfere` gets each path and body, and may return a status to respond with."""
 
-    def __init__(self, interfere):
-        node = os.environ["CLUSTERD_URL"].split(",")[0].removeprefix("http://")
+    def __init__(self, interfere, node_count=1):
+        nodes = itertools.cycle(os.environ["CLUSTERD_URL"].replace("http://", "").split(",")[:node_count])
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def forward(self):
                 body = self.rfile.read(int(self.headers["Content-Length"] or 0))
                 status, headers, content = interfere(self.path, body), [], b"<html>Bad Gateway</html>"
                 if not status:
-                    with contextlib.closing(http.client.HTTPConnection(node)) as connection:
+                    with contextlib.closing(http.client.HTTPConnection(next(nodes))) as connection:
                         connection.request(self.command, self.path, body, dict(self.headers))
                         response = connection.getresponse()
                         status, headers, content = response.status, response.getheaders(), response.read()
                 with contextlib.suppress(OSError):
                     self.send_response_only(status)
-                    for name, value in [*headers, ("Connection", "close")]:
-                        self.send_header(name, value)
+                    for name, value in headers:
+                        if name != "Connection":
+                            self.send_header(name, value)
+                    self.send_header("Connection", "close")
                     self.end_headers()
                     self.wfile.write(content)
 
@@ -174,6 +179,35 @@ def test_a_proxys_errors_end_no_worker_and_lose_no_lock():
             assert proxy.client.run("RunBeat") == "served"
             until(lambda: any(path.endswith("/renew") and count > 2 for path, count in list(seen.items())))
             assert lock.held
+
+
+def test_a_load_balancer_that_sends_each_request_to_the_next_node(tmp_path, caplog):
+    (tmp_path / "large").write_bytes(bytes(clusterd.client.PART_BYTES + 1))
+    with Proxy(lambda *_: None, node_count=3) as proxy:
+        assert proxy.client.upload(tmp_path / "large")["size"] == clusterd.client.PART_BYTES + 1
+        worker = clusterd.Worker(proxy.client)
+        worker.process("Beat")(lambda: "served")
+        with serving(worker):
+            assert [shared.run("RunBeat", timeout=30) for _ in range(4)] == ["served"] * 4
+    assert "failed" not in caplog.text
+
+
+def test_a_connection_that_was_closed_while_idle_is_not_used():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        node = clusterd.transport.Node(f"127.0.0.1:{server.getsockname()[1]}", None)
+        first = node.connect(30)
+        with server.accept()[0]:
+            node.release(first)
+            assert node.connect(30) is first
+            node.release(first)
+        select.select([first.sock], [], [], 30)
+        with contextlib.closing(node.connect(30)) as second:
+            assert second is not first
+
+
+def test_a_failure_without_an_exception_has_no_type_in_its_text():
+    assert str(clusterd.StepError("Child", "error", "exit code 3")) == "Child failed: exit code 3"
+    assert str(clusterd.StepError("Child", "KeyError", "'a'")) == "Child failed: KeyError: 'a'"
 
 
 def test_heartbeats_and_results_pass_a_large_result_that_is_slow_to_send():

@@ -202,16 +202,16 @@ def test_graceful_shutdown_serves_a_call_that_is_on_its_way(client, monkeypatch)
     client.register(STEPS)
     worker = clusterd.Worker(clusterd.Client())
     worker.process("Steady")(lambda ms: "served")
-    read_json = clusterd.poller.read_json
+    read_json = clusterd.transport.read_json
 
     def stop_before_the_call_arrives(response):
         body = read_json(response)
-        if body["calls"]:
+        if body.get("calls"):
             worker.stop()
             time.sleep(0.3)
         return body
 
-    monkeypatch.setattr(clusterd.poller, "read_json", stop_before_the_call_arrives)
+    monkeypatch.setattr(clusterd.transport, "read_json", stop_before_the_call_arrives)
     instance = client.start("RunSteady", {"ms": 0})
     worker.run()
     assert client.wait(instance, timeout=30) == "served"
@@ -286,7 +286,7 @@ def test_cancellation_reaches_the_function(client, mode, tmp_path):
 
 
 def test_a_bad_result_fails_only_its_own_call(client, mode):
-    good = client.start("RunSlow", {"ms": 300})
+    good = client.start("RunSteady", {"ms": 300})
     for instance in [client.start("RunBad", {"kind": kind}) for kind in ("nan", "nul", "huge")]:
         with pytest.raises(clusterd.WorkflowError):
             client.wait(instance, timeout=60)

@@ -93,6 +93,8 @@ describe("the web UI", () => {
     await input("Or paste a login link").fill(url);
     await button("Log in").click();
     await shows("[role=alert]", "code");
+    // A load balancer sends the first two requests to other nodes.
+    await page.route("**/v1/login", (route) => route.fulfill({ status: 421, json: {} }), { times: 2 });
     await input("Or paste a login link").fill(await run("ui", "--no-browser"));
     await button("Log in").click();
     await shows("h1", "Keys");

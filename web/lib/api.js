@@ -67,9 +67,20 @@ export function logOut() {
   session.dispatchEvent(new Event("logout"));
 }
 
+/** Only the node that issued a code knows it, and a load balancer may choose another. @param {string} code */
+async function sendCode(code) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await send("POST", "login", {}, { body: JSON.stringify({ code }) });
+    } catch (error) {
+      if (!(error instanceof ApiError && error.status === 421) || attempt === 64) throw error;
+    }
+  }
+}
+
 /** Exchanges a single-use code for a token. @param {string} code */
 export async function logIn(code) {
-  const response = await send("POST", "login", {}, { body: JSON.stringify({ code }) });
+  const response = await sendCode(code);
   const { token, role } = await response.json();
   localStorage.setItem(ROLE_KEY, role);
   localStorage.setItem(TOKEN_KEY, token);

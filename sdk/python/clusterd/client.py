@@ -22,7 +22,7 @@ from .definitions import Arguments, target_of
 from .errors import APIError, DefinitionWarning, Error, WorkflowError
 from .lock import Lock
 from .transport import (
-    FAILURES, Node, Seconds, Transport, backoff, duration, encode, is_temporary, quote, timestamp, with_query
+    FAILURES, Node, Pinned, Seconds, Transport, backoff, duration, encode, is_temporary, quote, timestamp, with_query
 )
 from .values import from_json, to_json
 
@@ -657,18 +657,19 @@ class Client:
             digest = hashlib.sha256()
             while chunk := source.read(CHUNK_BYTES):
                 digest.update(chunk)
-            whole = {"name": name or Path(path).name, "size": source.tell(), "sha256": digest.hexdigest()}
+            size = source.tell()
+            whole = {"name": name or Path(path).name, "size": size, "sha256": digest.hexdigest()}
 
             def attempt(node: Node) -> File:
                 progress: Any = {}  # All parts must go to one node, so a retry starts again.
+                pinned = Pinned(self.transport, node, needed=size > PART_BYTES)
                 while "sha256" not in progress:
                     source.seek(progress.get("offset", 0))
                     target = with_query("/v1/files", **whole, **progress)
                     part = source.read(PART_BYTES)
-                    if not part and whole["size"]:
+                    if not part and size:
                         raise Error(f"{path} was truncated during its upload")
-                    with self.transport.open(node, "POST", target, part, timeout=FILE_SECONDS) as response:
-                        progress = json.loads(response.read())
+                    progress = pinned.post(target, part, FILE_SECONDS)
                 return File(name=progress["name"], size=progress["size"], sha256=progress["sha256"])
 
             return self.transport.retry(attempt)

@@ -26,7 +26,7 @@ from .definitions import Definition
 from .errors import APIError
 from .logs import log
 from .threads import in_thread
-from .transport import CHECK_SECONDS, FAILURES, Node, backoff, duration, encode, is_temporary, read_json
+from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary
 
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
@@ -63,7 +63,7 @@ class Poller:
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
         self._transport = client.transport
-        self._node = self._transport.node
+        self._pinned = Pinned(self._transport, self._transport.node)
         self._target: Node | None = None  # Where it is moving.
         self._preparation: asyncio.Future[Any] | None = None
         self._offer: dict[str, Any] = {
@@ -81,6 +81,10 @@ class Poller:
         self._failures = 0
         self._logs_at = 0.0
         self._linger_until = 0.0
+
+    @property
+    def _node(self) -> Node:
+        return self._pinned.node
 
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
@@ -138,11 +142,8 @@ class Poller:
         self._preparation.add_done_callback(prepared)
 
     def _post(self, node: Node, body: bytes, timeout: float) -> asyncio.Future[Any]:
-        def attempt() -> Any:
-            with self._transport.open(node, "POST", "/v1/workers/poll", body, timeout=timeout) as response:
-                return read_json(response)
-
-        return in_thread(attempt)
+        pinned = self._pinned if node is self._node else Pinned(self._transport, node)
+        return in_thread(functools.partial(pinned.post, "/v1/workers/poll", body, timeout))
 
     def _next_batch(self, large: bool) -> list[str]:
         """Returns either one large result, or some small ones."""
@@ -250,7 +251,7 @@ class Poller:
         target, self._target = self._target, None
         if target and target is self._transport.leader:
             self._leave(self._node)
-            self._node = target
+            self._pinned = Pinned(self._transport, target)
             self._send_results_again()
 
     async def _recover(self, node: Node, error: Exception) -> None:
@@ -259,7 +260,7 @@ class Poller:
         if not (isinstance(error, APIError) and error.status == 429):
             self._transport.fail_over(node)
             self._forget_polls()
-            self._node, self._target, self._preparation = self._transport.node, None, None
+            self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
             self._old_node = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()

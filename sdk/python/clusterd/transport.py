@@ -31,6 +31,8 @@ IDLE_CONNECTIONS = 64
 VALUE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
 VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
+NODE_HEADER = "Clusterd-Node"
+MISDIRECTED_MAX = 64  # Responses from other nodes in a row, after which a node is taken to have left its load balancer.
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
 _encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
@@ -109,7 +111,7 @@ def timestamp(time: datetime.datetime) -> int:
 
 def is_temporary(error: Exception) -> bool:
     if isinstance(error, APIError):
-        return error.status in (408, 429, 502, 503, 504)  # A proxy sends 502 and 504.
+        return error.status in (408, 421, 429, 502, 503, 504)  # A proxy sends 502 and 504.
     return isinstance(error, FAILURES) and not isinstance(error, ssl.SSLCertVerificationError)
 
 
@@ -128,6 +130,16 @@ def _refusal(response: http.client.HTTPResponse) -> APIError:
     except ValueError:
         problem = None
     return APIError(response.status, problem if isinstance(problem, dict) else {})
+
+
+def _is_open(idle: socket.socket) -> bool:
+    """A proxy closes idle connections when it is reloaded. An open one has nothing to read."""
+    try:
+        idle.setblocking(False)
+        socket.socket.recv(idle, 1, socket.MSG_PEEK)  # Leaves the TLS state alone.
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
 
 
 class Node:
@@ -149,7 +161,7 @@ class Node:
         with self._lock:
             while self._idle:
                 connection, since = self._idle.pop()
-                if time.monotonic() - since < IDLE_SECONDS:
+                if time.monotonic() - since < IDLE_SECONDS and _is_open(connection.sock):
                     return connection
                 connection.close()
         if self._context:
@@ -283,6 +295,16 @@ class Transport:
             threading.Thread(target=ask, args=(node,), daemon=True).start()
         return next(filter(None, (answers.get() for _ in nodes)), None)
 
+    def identify(self, node: Node, timeout: float) -> str:
+        """Returns the id of a node at this address, or "" for a release that does not tell it."""
+        self._note_use()
+        with self._attempt(node, "GET", "/v1/health", None, None, timeout, any_status=True) as response:
+            identity = response.getheader(NODE_HEADER, "")
+            if not identity and response.status in (502, 504):
+                raise _refusal(response)
+            response.read()
+            return identity
+
     def open(
         self,
         node: Node,
@@ -298,7 +320,14 @@ class Transport:
 
     @contextlib.contextmanager
     def _attempt(
-        self, node: Node, method: str, path: str, body: bytes | None, headers: Mapping[str, str] | None, timeout: float
+        self,
+        node: Node,
+        method: str,
+        path: str,
+        body: bytes | None,
+        headers: Mapping[str, str] | None,
+        timeout: float,
+        any_status: bool = False,
     ) -> Iterator[http.client.HTTPResponse]:
         connection = node.connect(min(timeout, CONNECT_SECONDS))
         busy = connection.sock
@@ -310,7 +339,7 @@ class Transport:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
                 connection.request(method, node.prefix + _protect_path(path), body, all_headers)
             response = connection.getresponse()
-            if response.status != 200:
+            if response.status != 200 and not any_status:
                 raise _refusal(response)
             yield response
         except BaseException:
@@ -370,6 +399,35 @@ class Transport:
     ) -> Any:
         """Sends a request that changes something. Its idempotency key makes it take effect once."""
         return self.request(method, path, body, {"Idempotency-Key": uuid.uuid4().hex, **(headers or {})}, wait=wait)
+
+
+class Pinned:
+    """Sends requests that must all reach one node, although their address may be that of a load balancer.
+
+    Each request names the node. Any other node refuses it, and it is then repeated on another connection.
+    """
+
+    def __init__(self, transport: Transport, node: Node, needed: bool = True) -> None:
+        self.node = node
+        self._transport = transport
+        self._identity: str | None = None if needed else ""
+        self._lock = threading.Lock()
+
+    def post(self, path: str, body: bytes, timeout: float) -> Any:
+        if self._identity is None:
+            identity = self._transport.identify(self.node, min(timeout, RESPONSE_SECONDS))
+            with self._lock:  # Of several threads, the first one decides.
+                self._identity = self._identity or identity
+        headers = {NODE_HEADER: self._identity} if self._identity else None
+        misdirected = 0
+        while True:
+            try:
+                with self._transport.open(self.node, "POST", path, body, headers, timeout) as response:
+                    return read_json(response)
+            except APIError as error:
+                misdirected += 1
+                if error.status != 421 or misdirected == MISDIRECTED_MAX:
+                    raise
 
 
 def _after_fork() -> None:

@@ -5,7 +5,7 @@ import { open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ClusterdError } from "./errors.js";
-import { chunks, NetworkError, readJson, route, withQuery, type Request, type Transport } from "./transport.js";
+import { chunks, NetworkError, Pinned, route, withQuery, type Transport } from "./transport.js";
 
 const UPLOAD_SILENCE_MS = 120000;
 const PART_BYTES = 8 << 20;
@@ -30,14 +30,14 @@ export async function upload(transport: Transport, path: string, name: string): 
     // All parts must go to one node, so a retry starts again.
     return await transport.retry(async (node) => {
       let progress: FileValue | { upload?: string; offset?: number } = {};
+      const pinned = new Pinned(transport, node, size > PART_BYTES);
       while (!("sha256" in progress)) {
         const offset: number = progress.offset ?? 0;
         const part = Buffer.allocUnsafe(Math.min(PART_BYTES, size - offset));
         const { bytesRead } = await source.read(part, 0, part.length, offset);
         if (bytesRead < part.length) throw new ClusterdError(`${path} was truncated during its upload`);
         const target: string = withQuery("/v1/files", { ...whole, ...progress });
-        const request: Request = { method: "POST", path: target, body: part, timeoutMs: UPLOAD_SILENCE_MS };
-        progress = await readJson(await transport.open(node, request));
+        progress = await pinned.post(target, part, UPLOAD_SILENCE_MS);
       }
       return progress;
     });

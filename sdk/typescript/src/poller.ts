@@ -11,7 +11,16 @@ import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { failed, resultMembers, type Assignment, type CallId, type Result, type Task } from "./calls.js";
 import { ApiError, ClusterdError } from "./errors.js";
-import { backoff, duration, isTemporary, readJson, type Node, type Request, type Transport } from "./transport.js";
+import {
+  backoff,
+  duration,
+  isTemporary,
+  Pinned,
+  readJson,
+  type Node,
+  type Request,
+  type Transport,
+} from "./transport.js";
 
 const WAIT_MS = 4000;
 const TIMEOUT_MS = 7000;
@@ -90,7 +99,7 @@ export class Poller implements Session {
   #plain = false; // The node is older than release 0.3, and refuses the members that came with it.
   #uploading = false; // The poll with a large result is open. It does not count in #open.
   #polls = newController(); // Aborts the open polls.
-  #node: Node;
+  #pinned: Pinned;
   #target?: Node; // Where it is moving.
   #preparing = false;
   #open = 0;
@@ -107,7 +116,11 @@ export class Poller implements Session {
     this.#processes = processes.map((offered) => ({ ...offered }));
     this.#concurrency = concurrency;
     this.#transport = transport;
-    this.#node = transport.node;
+    this.#pinned = new Pinned(transport, transport.node);
+  }
+
+  get #node(): Node {
+    return this.#pinned.node;
   }
 
   get stopping(): boolean {
@@ -220,9 +233,9 @@ export class Poller implements Session {
     });
   }
 
-  async #post(node: Node, body: string, timeoutMs: number): Promise<PollResponse> {
-    const request = { method: "POST", path: "/v1/workers/poll", body, timeoutMs };
-    return readJson(await this.#transport.open(node, request, this.#polls.signal));
+  #post(node: Node, body: string, timeoutMs: number): Promise<PollResponse> {
+    const pinned = node === this.#node ? this.#pinned : new Pinned(this.#transport, node);
+    return pinned.post("/v1/workers/poll", body, timeoutMs, this.#polls.signal);
   }
 
   #takeLarge(): Map<CallId, Held> | undefined {
@@ -306,7 +319,7 @@ export class Poller implements Session {
     this.#target = undefined;
     if (!target || target !== this.#transport.leader) return;
     void this.#leave(this.#node);
-    this.#node = target;
+    this.#pinned = new Pinned(this.#transport, target);
     this.#plain = false;
     this.#sendResultsAgain();
   }
@@ -377,7 +390,7 @@ export class Poller implements Session {
       this.#transport.failOver(node);
       this.#polls.abort();
       this.#polls = newController();
-      this.#node = this.#transport.node;
+      this.#pinned = new Pinned(this.#transport, this.#transport.node);
       this.#target = undefined;
       this.#plain = false;
     }

@@ -10,7 +10,9 @@ const POLL_MS = 20000;
 const CONNECT_MS = 3000;
 const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
 const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
-const TEMPORARY_STATUSES = [408, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
+const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
+const NODE_HEADER = "clusterd-node";
+const MISDIRECTED_MAX = 64; // Responses from other nodes in a row, after which a node is taken to have left its load balancer.
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 
 /** A connection failed, or a node was silent for too long. */
@@ -179,12 +181,25 @@ export class Transport {
     }
   }
 
+  /** Returns the id of a node at this address, or "" for a release that does not tell it. */
+  async identify(node: Node, timeoutMs: number, signal?: AbortSignal): Promise<string> {
+    const response = await this.#send(node, { method: "GET", path: "/v1/health", timeoutMs }, signal);
+    await readBytes(response);
+    const identity = String(response.headers[NODE_HEADER] ?? "");
+    if (!identity && [502, 504].includes(response.statusCode!)) throw new ApiError(response.statusCode!, {});
+    return identity;
+  }
+
   /** Makes one attempt, and returns a successful response. */
   async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
     this.#used = true;
     if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
     const response = await this.#send(node, request, signal);
     if (response.statusCode === 200) return response;
+    if (response.statusCode === 421) {
+      response.destroy(); // A new connection may lead to another node.
+      throw new ApiError(421, { code: "misdirected", detail: "the request reached another node at this address" });
+    }
     const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
     throw new ApiError(response.statusCode ?? 0, problem ?? {});
   }
@@ -249,5 +264,37 @@ export class Transport {
   /** Sends a request that changes something. Its idempotency key makes it take effect once. */
   write<T>(request: Request): Promise<T> {
     return this.request({ ...request, headers: { "idempotency-key": randomUUID(), ...request.headers } });
+  }
+}
+
+/**
+ * Sends requests that must all reach one node, although their address may be that of a load balancer. Each request
+ * names the node. Any other node refuses it, and it is then repeated on another connection.
+ */
+export class Pinned {
+  #identity?: string;
+
+  constructor(
+    readonly transport: Transport,
+    readonly node: Node,
+    needed = true,
+  ) {
+    if (!needed) this.#identity = "";
+  }
+
+  async post<T>(path: string, body: Request["body"], timeoutMs: number, signal?: AbortSignal): Promise<T> {
+    if (this.#identity === undefined) {
+      const identity = await this.transport.identify(this.node, Math.min(timeoutMs, RESPONSE_MS), signal);
+      this.#identity ||= identity; // Of several requests, the first one decides.
+    }
+    const headers = this.#identity ? { [NODE_HEADER]: this.#identity } : undefined;
+    const request = { method: "POST", path, body, headers, timeoutMs };
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await readJson<T>(await this.transport.open(this.node, request, signal));
+      } catch (error) {
+        if (!(error instanceof ApiError && error.status === 421) || attempt === MISDIRECTED_MAX) throw error;
+      }
+    }
   }
 }
