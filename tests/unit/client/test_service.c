@@ -398,6 +398,10 @@ static void who_waits_does_not_mind_others(void **state)
 static void a_call_that_is_not_answered_in_time_fails(void **state)
 {
 	(void)state;
+	answered_count = 0;
+	call("first"); /* connects; a call that times out before then is never sent */
+	until(answered_count == 1);
+	answers[0] = '\0';
 	keeps = true;
 	answered_count = 0;
 	clusterd_service_call_begin(binding, "a", 1, 10, answered, NULL);
