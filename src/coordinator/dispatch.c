@@ -34,6 +34,7 @@ struct dispatch *dispatch_create(void)
 	struct dispatch *dispatch = mem_zero(sizeof *dispatch);
 	dispatch->deadlines = (struct heap){.before = deadline_before, .moved = deadline_moved};
 	dispatch->runnable = (struct heap){.before = queue_before, .moved = queue_moved};
+	dispatch->paced_until = MSEC_NEVER;
 	limits_init(dispatch);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
@@ -344,10 +345,13 @@ void dispatch_pause(struct dispatch *dispatch, msec now, uint64_t instance, uint
 
 /* The first call that has a place; NULL: none has one. Where all calls fail at once is always room: one that has failed there does not go
  * there again, but waits for another node. */
-static struct work *lane_next(const struct lane *lane, struct place **ret_place)
+static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane, msec now, struct place **ret_place)
 {
 	size_t seen = 0;
-	for (struct fair_entry *entry = fair_queue_first(&lane->works); entry != NULL; entry = fair_queue_next(entry)) {
+	struct fair_entry *entry = fair_queue_first(&lane->works);
+	while (entry != NULL && pacing_holds(dispatch, (struct work *)entry, now))
+		entry = fair_queue_next_owner(entry);
+	for (; entry != NULL; entry = fair_queue_next(entry)) {
 		struct work *work = (struct work *)entry;
 		enum duty duty = lane->queue->process->duty;
 		struct place *place = duty == DUTY_CALL ? best_place(lane->queue, work->options.before) : duty_place(work);
@@ -386,12 +390,13 @@ bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_a
 {
 	struct waiting *queue;
 	lanes_wake(dispatch, now);
+	pacing_wake(dispatch, now);
 	while ((queue = heap_top(&dispatch->runnable)) != NULL) {
 		struct place *place;
 		struct lane *lane = heap_top(&queue->lanes);
 		if (!lane_admits(dispatch, lane, now))
 			continue;
-		struct work *work = lane_next(lane, &place);
+		struct work *work = lane_next(dispatch, lane, now, &place);
 		if (work == NULL) {
 			dispatch_queue_enter(dispatch, queue, QUEUE_BLOCKED);
 			continue;
@@ -512,7 +517,7 @@ msec dispatch_deadline(const struct dispatch *dispatch)
 msec dispatch_next_start(const struct dispatch *dispatch)
 {
 	const struct lane *first = heap_top(&dispatch->throttled);
-	return first != NULL ? first->throttled_until : MSEC_NEVER;
+	return msec_earlier(first != NULL ? first->throttled_until : MSEC_NEVER, dispatch->paced_until);
 }
 
 bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_call, enum expiry *ret_expiry,

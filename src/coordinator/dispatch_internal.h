@@ -102,6 +102,7 @@ struct dispatch {
 	TAILQ_HEAD(, place) places;
 	struct heap deadlines;
 	uint64_t turns;
+	msec paced_until; /* when instances that dispatch_pacing.c holds back may begin, or MSEC_NEVER */
 	bool recovering;
 	dispatch_secrets_check *secrets_check;
 	void *secrets_context;
@@ -129,6 +130,11 @@ void share_note_start(const struct dispatch_share *share, msec now);
 void share_release(struct dispatch *dispatch, struct dispatch_share *share);
 /* OBSTACLE_CONCURRENCY, OBSTACLE_RATE or OBSTACLE_NONE. */
 enum dispatch_obstacle lane_obstacle(const struct lane *lane, msec now);
+
+/* dispatch_pacing.c */
+bool work_begins_instance(const struct work *work); /* it is the first activation of a function */
+bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now);
+void pacing_wake(struct dispatch *dispatch, msec now);
 
 /* dispatch_duties.c */
 uint32_t *place_load(struct place *place, const struct definition *process); /* the counter that such a call raises */

@@ -137,8 +137,7 @@ static void lane_offer(struct dispatch *dispatch, struct lane *lane)
  * first. Otherwise a burst of starts would push every function out of the workers' caches before its second activation. */
 static uint64_t turn_owner(const struct work *work)
 {
-	bool begins = work->queue->process->duty == DUTY_ACTIVATION && (work->key.ref & INT32_MAX) == 1;
-	return begins ? UINT64_C(1) << 63 | (uint32_t)work->options.priority : work->key.instance;
+	return work_begins_instance(work) ? UINT64_C(1) << 63 | (uint32_t)work->options.priority : work->key.instance;
 }
 
 void lane_add(struct dispatch *dispatch, struct work *work)

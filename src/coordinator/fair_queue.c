@@ -80,6 +80,11 @@ void fair_queue_remove(struct fair_queue *queue, struct fair_entry *entry, bool 
 	}
 }
 
+size_t fair_queue_owner_count(const struct fair_queue *queue)
+{
+	return HASH_COUNT(queue->owners);
+}
+
 static struct fair_entry *first_of(const struct fair_level *level)
 {
 	return level != NULL ? TAILQ_FIRST(&TAILQ_FIRST(&level->owners)->entries) : NULL;
@@ -92,8 +97,11 @@ struct fair_entry *fair_queue_first(const struct fair_queue *queue)
 
 struct fair_entry *fair_queue_next(const struct fair_entry *entry)
 {
-	if (TAILQ_NEXT(entry, link) != NULL)
-		return TAILQ_NEXT(entry, link);
+	return TAILQ_NEXT(entry, link) != NULL ? TAILQ_NEXT(entry, link) : fair_queue_next_owner(entry);
+}
+
+struct fair_entry *fair_queue_next_owner(const struct fair_entry *entry)
+{
 	const struct fair_owner *owner = TAILQ_NEXT(entry->owner, link);
 	return owner != NULL ? TAILQ_FIRST(&owner->entries) : first_of(TAILQ_NEXT(entry->owner->level, link));
 }

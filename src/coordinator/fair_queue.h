@@ -7,6 +7,7 @@
 #define CLUSTERD_COORDINATOR_FAIR_QUEUE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>
 
@@ -33,5 +34,8 @@ void fair_queue_remove(struct fair_queue *queue, struct fair_entry *entry, bool 
 struct fair_entry *fair_queue_first(const struct fair_queue *queue);
 /* Continues a walk over all entries, owner by owner. NULL at the end. */
 struct fair_entry *fair_queue_next(const struct fair_entry *entry);
+/* The same, but skips the other entries of this entry's owner. */
+struct fair_entry *fair_queue_next_owner(const struct fair_entry *entry);
+size_t fair_queue_owner_count(const struct fair_queue *queue);
 
 #endif
