@@ -3,7 +3,6 @@
 
 #include "base/json.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,7 +71,10 @@ void json_write_int(struct json_writer *writer, const char *key, int64_t value)
 
 void json_write_uint(struct json_writer *writer, const char *key, uint64_t value)
 {
-	buffer_format(begin_value(writer, key), "%" PRIu64, value);
+	struct buffer *out = begin_value(writer, key);
+	if (value >= 10) /* The last digit goes apart, so that the rest fits a signed number. */
+		buffer_append_decimal(out, (int64_t)(value / 10));
+	buffer_append_char(out, (char)('0' + value % 10));
 }
 
 void json_write_double(struct json_writer *writer, const char *key, double value)

@@ -7,7 +7,6 @@
 #include "wire/message.h"
 #include "workflow/code/answer.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define WORKERS_MAX 1024
@@ -68,10 +67,12 @@ struct http_workers {
 
 static void write_name(struct json_writer *json, const char *key, struct call_name name)
 {
-	char text[96];
-	snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64 "-%" PRIu64 "-%" PRIu64, name.instance, name.ref,
-	         name.attempt, name.receipt);
-	json_write_string(json, key, text);
+	const uint64_t numbers[] = {name.instance, name.ref, name.attempt, name.receipt};
+	json_write_raw(json, key, SLICE("\""));
+	for (size_t i = 0; i < 4; i++) {
+		json_write_uint(&(struct json_writer){.out = json->out}, NULL, numbers[i]);
+		buffer_append_char(json->out, i < 3 ? '-' : '"');
+	}
 }
 
 static void add_name(struct buffer *list, struct call_name name)

@@ -121,8 +121,13 @@ ssize_t outbox_write(struct outbox *outbox, int descriptor, bool socket)
 		parts[count++] = (struct iovec){chunk->data + chunk->begin, chunk->end - chunk->begin};
 	}
 	struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
-	ssize_t written = socket ? sendmsg(descriptor, &message, MSG_NOSIGNAL)
-	                         : writev(descriptor, parts, (int)count);
+	ssize_t written;
+	if (!socket)
+		written = writev(descriptor, parts, (int)count);
+	else if (count == 1) /* The kernel then has no header and no vector to copy. */
+		written = send(descriptor, parts[0].iov_base, parts[0].iov_len, MSG_NOSIGNAL);
+	else
+		written = sendmsg(descriptor, &message, MSG_NOSIGNAL);
 	if (written > 0)
 		outbox_consume(outbox, (size_t)written);
 	return written;

@@ -240,7 +240,8 @@ static bool read_into(struct stream *stream, struct buffer *input)
 		place = encrypted;
 	ssize_t count;
 	do
-		count = read(stream->descriptor, place, size);
+		count = stream->is_socket ? recv(stream->descriptor, place, size, 0) /* cheaper than read */
+		                          : read(stream->descriptor, place, size);
 	while (count < 0 && errno == EINTR);
 	if (count > 0 && stream->tls != NULL)
 		decrypt(stream, (struct slice){encrypted, (size_t)count}, input);

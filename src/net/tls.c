@@ -283,7 +283,8 @@ static int receive(struct tls *tls, struct buffer *plain, struct error *error)
 		return error_set(error, ERR_INVALID, "cannot set up TLS 1.3; check the OpenSSL configuration");
 	if (tls->failed)
 		return error_set(error, ERR_CLOSED, "the TLS connection has failed");
-	ERR_clear_error();
+	if (ERR_peek_error() != 0) /* Clearing an empty queue is slow. */
+		ERR_clear_error();
 	int code = tls->established ? 0 : handshake(tls, error);
 	return code == 0 && tls->established ? decrypt(tls, plain, error) : code;
 }
