@@ -230,11 +230,16 @@ export class Slots {
   }
 }
 
-/** A call that a worker has begun to serve. */
-export interface Task {
-  result: Promise<Result>;
-  /** The cluster no longer needs anything for this call, whether it has taken the result or not. */
-  release(): void;
+/** Takes the result of a call. */
+export type Finish = (result: Result) => void;
+/** Tells that the cluster no longer needs anything for a call, whether it has taken the result or not. */
+export type Release = () => void;
+
+/** Passes on the result of an attempt, at once if it is there. */
+export function finishWith(attempt: Attempt, result: Result | Promise<Result>, finish: Finish): Release {
+  if (result instanceof Promise) void result.then(finish);
+  else finish(result);
+  return () => attempt.cancel();
 }
 
 /** Serves a call with the handler of its process. */
@@ -243,11 +248,11 @@ export function startStep(
   slots: Slots,
   attempt: Attempt,
   input: unknown,
-): Task {
+): Result | Promise<Result> {
   const work = (call: Call) => {
     const handler = handlers.get(call.process);
     if (!handler) throw new NonRetryableError(`this program has no function for ${call.process}`);
     return handler(input as never, call);
   };
-  return { result: Promise.resolve(slots.run(attempt, { work })), release: () => attempt.cancel() };
+  return slots.run(attempt, { work });
 }

@@ -9,7 +9,15 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
-import { failed, resultMembers, type Assignment, type CallId, type Result, type Task } from "./calls.js";
+import {
+  failed,
+  resultMembers,
+  type Assignment,
+  type CallId,
+  type Finish,
+  type Release,
+  type Result,
+} from "./calls.js";
 import { ApiError, ClusterdError } from "./errors.js";
 import {
   backoff,
@@ -37,7 +45,7 @@ export interface Offered {
 
 /** What the poller needs from the worker. */
 export interface Service {
-  start(assignment: Assignment): Task;
+  start(assignment: Assignment, finish: Finish): Release;
   /** True while the worker must not stop, although it may hold no call. */
   expectsCalls(): boolean;
 }
@@ -52,7 +60,7 @@ export interface Session {
 }
 
 interface Held {
-  task?: Task;
+  release?: Release;
   /** The time between heartbeats, or 0 for none, and the time of the next one. */
   beatMs: number;
   beatAt: number;
@@ -209,7 +217,9 @@ export class Poller implements Session {
     this.#held.delete(call);
     this.#unsent.delete(call);
     this.#heartbeats.delete(call);
-    held?.task?.release();
+    held?.release?.();
+    // The tables that a Map has outgrown still refer to the entry, and would carry all this into the old generation.
+    if (held) held.release = held.result = undefined;
   }
 
   /** Everything that happens in one iteration of the event loop shares a poll. */
@@ -270,7 +280,7 @@ export class Poller implements Session {
       processes: plain ? this.#processes.map(({ name }) => name) : this.#processes,
       concurrency: this.#target ? 0 : this.#concurrency,
       wait: duration(waitMs),
-      held: [...this.#held.keys()],
+      held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
       heartbeats: large ? undefined : [...this.#heartbeats],
       logs: plain || this.#logs.length === 0 ? undefined : this.#logs,
     });
@@ -343,15 +353,15 @@ export class Poller implements Session {
       const offered = this.#processes.find(({ name }) => name === process);
       if (offered?.signature === "") offered.signature = signature;
     }
+    const now = performance.now();
     for (const assignment of response.calls) {
       const { call, heartbeat_ms: every } = assignment;
       if (this.#held.has(call)) continue;
       const beatMs = Math.min(every / 3, 60000);
-      const held: Held = { beatMs, beatAt: performance.now() + beatMs };
+      const held: Held = { release: undefined, beatMs, beatAt: now + beatMs, result: undefined };
       if (beatMs) this.#beatBy(held.beatAt);
       this.#held.set(call, held);
-      held.task = this.#service.start(assignment);
-      void held.task.result.then((result) => this.#finished(call, held, result));
+      held.release = this.#service.start(assignment, (result) => this.#finished(call, held, result));
     }
   }
 

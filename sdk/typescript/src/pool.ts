@@ -7,7 +7,7 @@ import {
   type Assignment,
   type CallId,
   type Handler,
-  type Task,
+  type Result,
 } from "./calls.js";
 import { decode, encode } from "./values.js";
 
@@ -20,15 +20,11 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, concurre
   process.stdout.write = process.stderr.write.bind(process.stderr);
 
   const slots = new Slots(concurrency);
-  const tasks = new Map<CallId, Task>();
+  const tasks = new Map<CallId, { attempt: Attempt; result: Result | Promise<Result> }>();
   const start = async (assignment: Assignment) => {
     const { call, input } = assignment;
-    const task = startStep(
-      handlers,
-      slots,
-      new Attempt(assignment, undefined, (text) => process.stderr.write(text)),
-      input,
-    );
+    const attempt = new Attempt(assignment, undefined, (text) => process.stderr.write(text));
+    const task = { attempt, result: startStep(handlers, slots, attempt, input) };
     tasks.set(call, task);
     write(`{"call":${encode(call)},${resultMembers(await task.result, true)}}\n`);
     tasks.delete(call);
@@ -44,7 +40,7 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, concurre
     partial = lines.pop()!;
     for (const line of lines) {
       const message = decode(line) as Assignment & { cancel?: boolean };
-      if (message.cancel) tasks.get(message.call)?.release();
+      if (message.cancel) tasks.get(message.call)?.attempt.cancel();
       else void start(message);
     }
   }

@@ -1,6 +1,6 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
 import { setTimeout as sleep } from "node:timers/promises";
-import { Attempt, Slots, startStep, type Handler } from "./calls.js";
+import { Attempt, finishWith, Slots, startStep, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { Host } from "./code/host.js";
@@ -286,10 +286,10 @@ export class Worker {
     try {
       await poller.serve({
         expectsCalls: () => host.expectsCalls,
-        start: (assignment) => {
-          if (workflows.has(assignment.process)) return host.start(assignment);
+        start: (assignment, finish) => {
+          if (workflows.has(assignment.process)) return host.start(assignment, finish);
           const attempt = new Attempt(assignment, client, (text) => poller.log(assignment.call, text));
-          return startStep(handlers, slots, attempt, assignment.input);
+          return finishWith(attempt, startStep(handlers, slots, attempt, assignment.input), finish);
         },
       });
     } finally {

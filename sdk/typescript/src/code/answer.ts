@@ -22,10 +22,13 @@ export function extend(command: Command, members: string): void {
 export function takeAnswer(execution: Execution, token: string): string {
   const { commands } = execution;
   let count = 0;
+  let texts = "";
   for (let bytes = 0; count < commands.length && count < ANSWER_COMMANDS; count++) {
-    bytes += Buffer.byteLength(commands[count]!.text) + 1;
+    const { text } = commands[count]!;
+    bytes += commands.length > 1 ? Buffer.byteLength(text) + 1 : 0; // A single command always fits.
     if (bytes > ANSWER_BYTES && count > 0) break;
+    texts += count > 0 ? `,${text}` : text;
   }
-  const texts = commands.splice(0, count).map((command) => command.text);
-  return `{"token":"${token}","commands":[${texts.join(",")}]${commands.length > 0 ? ',"more":true' : ""}}`;
+  execution.commands = commands.slice(count);
+  return `{"token":"${token}","commands":[${texts}]${commands.length > count ? ',"more":true' : ""}}`;
 }

@@ -6,6 +6,7 @@ import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definit
 import { describe, NonRetryableError } from "../errors.js";
 import { checkSize, encode, restoreExact, type Json } from "../values.js";
 import type { Execution, Run } from "./execution.js";
+import { createUnwatched, ignoreRejection } from "./turns.js";
 
 const NAME_BYTES = 256;
 const RETRIES_MAX = 1_000_000;
@@ -117,9 +118,14 @@ export class Context<Args = object> {
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
-    let reject!: (error: unknown) => void;
-    const operation = new Promise<unknown>((...both) => ([settle, reject] = both)) as Issued<T>;
-    const resolve = convert ? (value: unknown) => settle(convert(value)) : settle;
+    let fail!: (error: unknown) => void;
+    const operation = createUnwatched<unknown>((resolve, reject) => ((settle = resolve), (fail = reject))) as Issued<T>;
+    const reject = (error: unknown) => (ignoreRejection(operation), fail(error));
+    const resolve = (value: unknown) => {
+      const converted = convert ? convert(value) : value;
+      if (converted instanceof Promise) ignoreRejection(operation);
+      settle(converted);
+    };
     const ref = execution.issue({ op, name, resolve, reject }, members, run);
     operation[REF] = ref;
     operation.cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);

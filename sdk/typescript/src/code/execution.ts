@@ -103,8 +103,13 @@ export class Execution {
 
   /** Delivers the outcomes that the function has not had yet, up to the position `until`. */
   deliver(outcomes: readonly Outcome[], until = Infinity): Promise<void> {
+    return new Promise((done) => this.deliverThen(outcomes, until, done));
+  }
+
+  /** The same with a callback. Promises are a large part of an activation's cost, because hooks run for each. */
+  deliverThen(outcomes: readonly Outcome[], until: number, done: () => void): void {
     let index = 0;
-    return takeTurns(this, () => {
+    const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
       if (this.over) return false;
@@ -113,7 +118,8 @@ export class Execution {
       if (this.over || !outcome || outcome.seq > until) return false;
       this.#receive(outcome);
       return true;
-    });
+    };
+    takeTurns(this, resume, done);
   }
 
   /** Like `deliver`, but compares with the recorded operations. The outcomes up to `answered` have had their effects. */

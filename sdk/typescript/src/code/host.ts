@@ -1,7 +1,8 @@
 // Serves the activations and runs of a worker's workflow functions. It keeps suspended functions in a bounded cache,
 // and replays the journal of any other. Dropping a function from the cache only leaves its promises pending for ever.
 import { randomUUID } from "node:crypto";
-import { Attempt, failed, resultMembers, type Assignment, type Result, type Slots, type Task } from "../calls.js";
+import { Attempt, failed, finishWith, resultMembers } from "../calls.js";
+import type { Assignment, Finish, Release, Result, Slots } from "../calls.js";
 import type { Client } from "../client.js";
 import type { WorkflowFunction } from "../definitions.js";
 import { describe } from "../errors.js";
@@ -22,6 +23,23 @@ interface Activation {
   entries?: Outcome[];
 }
 
+/** An activation that this worker is serving. */
+interface Serving {
+  assignment: Assignment;
+  until: number;
+  finish: Finish;
+  released: boolean;
+  /** The refs of the runs that its answer reports as started. */
+  started: number[];
+}
+
+interface Cached {
+  /** Unset when it leaves the cache, whose outgrown tables would carry the function into the old generation. */
+  execution?: Execution;
+  token?: string;
+  until: number;
+}
+
 /** A first attempt that began before its command was recorded, and whose call has not arrived. */
 interface Early {
   attempt: Attempt;
@@ -29,6 +47,11 @@ interface Early {
   ended?: Result;
   logged: string;
   expiry?: NodeJS.Timeout;
+}
+
+interface Begun {
+  command: Command;
+  early: Early;
 }
 
 function blocked(reason: string, message: string): string {
@@ -44,7 +67,7 @@ function quickly(results: unknown[]): Promise<void> {
 }
 
 export class Host {
-  readonly #cache = new Map<number, { execution: Execution; token?: string; until: number }>(); // The least recently used comes first.
+  readonly #cache = new Map<number, Cached>(); // The least recently used comes first.
   readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
   readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
   readonly #tokenPrefix = randomUUID().slice(-12);
@@ -68,16 +91,14 @@ export class Host {
     this.#cache.clear();
   }
 
-  start(assignment: Assignment): Task {
+  start(assignment: Assignment, finish: Finish): Release {
     const { activation } = assignment.input as { activation?: Activation };
-    if (!activation) return this.#startRun(assignment);
-    const call = { released: false, started: [] as number[] };
-    return {
-      result: this.#activate(assignment, activation, call),
-      release: () => {
-        call.released = true;
-        for (const ref of call.started) this.#expireLater(assignment.instance, ref);
-      },
+    if (!activation) return this.#startRun(assignment, finish);
+    const serving: Serving = { assignment, until: activation.until, finish, released: false, started: [] };
+    this.#catchUp(serving, activation);
+    return () => {
+      serving.released = true;
+      for (const ref of serving.started) this.#expireLater(assignment.instance, ref);
     };
   }
 
@@ -89,73 +110,74 @@ export class Host {
     return readJournal(this.session.read, "/v1/workers/journal", { worker: this.session.worker, call }, after);
   }
 
+  #drop(instance: number): void {
+    const cached = this.#cache.get(instance);
+    if (cached) cached.execution = undefined;
+    this.#cache.delete(instance);
+  }
+
   #keep(execution: Execution, token?: string, until = 0): void {
-    this.#cache.delete(execution.instance);
+    this.#drop(execution.instance);
     const unsent = execution.commands.length > 0;
     if (execution.over && !unsent) return;
     this.#cache.set(execution.instance, { execution, token, until });
-    // A function with unsent commands is needed again at once.
-    for (const instance of this.#cache.keys()) {
-      if (this.#cache.size <= Math.max(this.cacheSize, unsent ? 1 : 0)) break;
-      this.#cache.delete(instance);
-    }
+    const size = Math.max(this.cacheSize, unsent ? 1 : 0); // A function with unsent commands is needed again at once.
+    while (this.#cache.size > size) this.#drop(this.#cache.keys().next().value!);
   }
 
   // --- activations
 
-  /** Returns the function, and a promise if it has yet to receive the outcomes. */
-  #catchUp(assignment: Assignment, { after, until, token, entries }: Activation): [Execution, Promise<unknown>?] {
+  /** Gives the function its outcomes, and then goes on with #activate. */
+  #catchUp(serving: Serving, { after, until, token, entries }: Activation): void {
+    const { assignment } = serving;
     const cached = this.#cache.get(assignment.instance);
-    if (token && cached?.token === token) {
-      cached.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
-      const { execution } = cached;
-      // After an answer with more commands to follow, the function has had some or all of these outcomes.
-      if (execution.over || cached.until >= until) return [execution];
-      if (entries) return [execution, execution.deliver(entries, until)];
-      return [
-        execution,
-        this.#read(assignment, cached.until).then(({ outcomes }) => execution.deliver(outcomes, until)),
-      ];
-    }
-    const execution = this.#newExecution(assignment);
-    if (!token && entries?.[0]?.type === "start") return [execution, execution.deliver(entries, until)];
-    return [
-      execution,
-      this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until)),
-    ];
+    const known = token && cached?.token === token ? cached : undefined;
+    const execution = known?.execution ?? this.#newExecution(assignment);
+    const activate = () => this.#activate(serving, execution);
+    if (known) known.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
+    // After an answer with more commands to follow, the function has had some or all of these outcomes.
+    if (known && (execution.over || known.until >= until)) return queueMicrotask(activate);
+    if (entries && (known || (!token && entries[0]?.type === "start")))
+      return execution.deliverThen(entries, until, activate);
+    const caughtUp: Promise<unknown> = known
+      ? this.#read(assignment, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
+      : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
+    caughtUp.then(activate, (error: unknown) =>
+      serving.finish(blocked("error", `the worker cannot read the journal: ${describe(error).message}`)),
+    );
   }
 
-  async #activate(assignment: Assignment, activation: Activation, call: { released: boolean; started: number[] }) {
+  #activate(serving: Serving, execution: Execution): void {
+    const { assignment } = serving;
     const { instance } = assignment;
-    const [execution, caughtUp] = this.#catchUp(assignment, activation);
-    try {
-      await caughtUp;
-    } catch (error) {
-      return blocked("error", `the worker cannot read the journal: ${describe(error).message}`);
-    }
-    if (call.released) return "null";
+    if (serving.released) return;
     if (execution.mismatch) {
-      this.#cache.delete(instance);
+      this.#drop(instance);
       console.error(`workflow ${instance} waits for other code: ${execution.mismatch}`);
-      return blocked("mismatch", execution.mismatch);
+      return serving.finish(blocked("mismatch", execution.mismatch));
     }
     if (execution.logged) this.session.log(assignment.call, execution.logged);
     execution.logged = "";
-    for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
+    if (execution.cancelledRuns.length > 0)
+      for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
     if (execution.over) this.#abandonAll(instance);
     // A run may have crashed the worker of an earlier attempt. Recording it first lets its retries limit that.
     const begun = execution.over ? [] : this.#startRuns(execution, assignment.attempt === 1);
-    for (const { early } of begun) call.started.push(early.attempt.ref);
-    if (begun.some(({ early }) => early.ended === undefined)) await quickly(begun.map(({ early }) => early.result));
-    for (const { command, early } of begun) this.#report(assignment, command, early);
+    for (const { early } of begun) if (early.ended === undefined) serving.started.push(early.attempt.ref);
+    if (serving.started.length === 0) this.#answer(serving, execution, begun);
+    else void quickly(begun.map(({ early }) => early.result)).then(() => this.#answer(serving, execution, begun));
+  }
+
+  #answer(serving: Serving, execution: Execution, begun: Begun[]): void {
+    for (const { command, early } of begun) this.#report(serving.assignment, command, early);
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
     const answer = takeAnswer(execution, token);
-    if (!call.released) this.#keep(execution, token, activation.until);
-    return answer;
+    if (!serving.released) this.#keep(execution, token, serving.until);
+    serving.finish(answer);
   }
 
   /** Starts the new runs for which there is a slot. */
-  #startRuns(execution: Execution, mayBegin: boolean): { command: Command; early: Early }[] {
+  #startRuns(execution: Execution, mayBegin: boolean): Begun[] {
     const { instance } = execution;
     const begun = [];
     for (const command of execution.commands.slice(0, ANSWER_COMMANDS)) {
@@ -181,12 +203,15 @@ export class Host {
 
   #begin(instance: number, run: Run): Early | undefined {
     if (!this.slots.hasFree || this.session.stopping) return undefined;
-    const early = { logged: "" } as Early;
-    early.attempt = new Attempt({ process: run.name, instance, ref: run.ref, attempt: 1 }, this.client, (text) => {
+    const attempt = new Attempt({ process: run.name, instance, ref: run.ref, attempt: 1 }, this.client, (text) => {
       if (early.logged.length < EARLY_LOG_CHARACTERS) early.logged += text;
     });
-    const result = this.slots.run(early.attempt, run);
-    if (!(result instanceof Promise)) return Object.assign(early, { result, ended: result });
+    const early: Early = { attempt, result: "", ended: undefined, logged: "" };
+    const result = this.slots.run(attempt, run);
+    if (!(result instanceof Promise)) {
+      early.result = early.ended = result;
+      return early;
+    }
     early.result = result.then((ended) => (early.ended = ended));
     this.#early.set(instance, (this.#early.get(instance) ?? new Map<number, Early>()).set(run.ref, early));
     return early;
@@ -215,13 +240,13 @@ export class Host {
     if (early) early.expiry = setTimeout(() => this.#abandon(instance, ref), ADOPTION_MS);
   }
 
-  #startRun(assignment: Assignment): Task {
+  #startRun(assignment: Assignment, finish: Finish): Release {
     const writeLog = (text: string) => this.session.log(assignment.call, text);
     const early = this.#takeEarly(assignment.instance, assignment.ref);
     if (early) {
       if (early.logged) writeLog(early.logged);
       early.attempt.writeLog = writeLog;
-      return { result: Promise.resolve(early.result), release: () => early.attempt.cancel() };
+      return finishWith(early.attempt, early.result, finish);
     }
     const { name } = (assignment.input as { run: { name: string } }).run;
     const attempt = new Attempt({ ...assignment, process: name }, this.client, writeLog);
@@ -229,14 +254,14 @@ export class Host {
       (run) => (typeof run === "string" ? failed(run, true, "Mismatch") : this.slots.run(attempt, run)),
       (error: unknown) => failed(`the worker cannot read the journal: ${describe(error).message}`, true, "Mismatch"),
     );
-    return { result, release: () => attempt.cancel() };
+    return finishWith(attempt, result, finish);
   }
 
   /** Returns the function of a run, or why this code has none. */
   async #findRun(assignment: Assignment, name: string): Promise<Run | string> {
     const { instance, ref } = assignment;
     const shared = this.#replays.get(instance);
-    const known = this.#cache.get(instance)?.execution.openRun(ref) ?? (await shared?.catch(() => {}))?.openRun(ref);
+    const known = this.#cache.get(instance)?.execution?.openRun(ref) ?? (await shared?.catch(() => {}))?.openRun(ref);
     if (known?.name === name) return known;
     const own =
       (this.#replays.get(instance) !== shared && this.#replays.get(instance)) || this.#replayForRuns(assignment);

@@ -19,7 +19,10 @@ interface Request {
   done: () => void;
 }
 
-const queue = new Set<Request>();
+// The requests of this round and of the next. A Set would keep deleted entries from the young generation's collector.
+let round: Request[] = [];
+let position = 0;
+let waiting: Request[] = [];
 const finished: Request[] = [];
 const created: Promise<unknown>[] = [];
 let current: Player | undefined;
@@ -45,6 +48,18 @@ function noteCreated(promise: Promise<unknown>): void {
   if (current && created.length < PROMISES_MAX) created.push(promise);
 }
 
+/** Returns a new promise that the caller protects with `ignoreRejection` itself, if it ever rejects it. */
+export function createUnwatched<T>(executor: ConstructorParameters<typeof Promise<T>>[0]): Promise<T> {
+  const promise = new Promise(executor);
+  if (created.at(-1) === promise) created.pop();
+  return promise;
+}
+
+/** A function may await a promise many turns after it was rejected. Node.js would end the whole worker before that. */
+export function ignoreRejection(promise: Promise<unknown>): void {
+  promise.catch(ignore);
+}
+
 function beginSlice(): void {
   sliceEnd = performance.now() + SLICE_MS;
   nextTurn();
@@ -55,17 +70,18 @@ function endTurnWhenIdle(): void {
   process.nextTick(nextTurn);
 }
 
+function takeRequest(): Request | undefined {
+  if (position === round.length) [round, waiting, position] = [waiting, [], 0];
+  return position < round.length ? round[position++] : undefined;
+}
+
 function nextTurn(): void {
   setCurrent(undefined);
-  // A function may await a promise many turns after it was rejected. Node.js would end the whole worker before that.
-  for (const promise of created) promise.catch(ignore);
-  created.length = 0;
-  for (const request of queue) {
-    if (performance.now() >= sliceEnd) break;
-    queue.delete(request);
+  while (created.length > 0) ignoreRejection(created.pop()!);
+  for (let request; performance.now() < sliceEnd && (request = takeRequest());) {
     setCurrent(request.player);
     if (request.resume()) {
-      queue.add(request);
+      waiting.push(request);
       return queueMicrotask(endTurnWhenIdle);
     }
     setCurrent(undefined);
@@ -73,15 +89,15 @@ function nextTurn(): void {
   }
   // Callers continue only now, so that their work is not part of another function's turn.
   for (const request of finished.splice(0)) request.done();
-  active = queue.size > 0;
+  active = position < round.length || waiting.length > 0;
   if (active) setImmediate(beginSlice);
 }
 
-/** Calls `resume` at the start of one turn after another, until it returns false. It must not throw. */
-export function takeTurns(player: Player, resume: () => boolean): Promise<void> {
+/** Calls `resume` at the start of one turn after another until it returns false, and then `done`. Neither may throw. */
+export function takeTurns(player: Player, resume: () => boolean, done: () => void): void {
   if (!hooked) promiseHooks.onInit(noteCreated);
   hooked = true;
   if (!active) setImmediate(beginSlice);
   active = true;
-  return new Promise((done) => queue.add({ player, resume, done }));
+  waiting.push({ player, resume, done });
 }
