@@ -1,7 +1,7 @@
 /* Applies COMMAND_JOB_CONTROL by passing each action to the file that has its subject. */
 #include "coordinator/state/internal.h"
 
-#include "catalog/tables/job_history.h"
+#include "catalog/tables/jobs/job_history.h"
 
 int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {

@@ -2,7 +2,7 @@
  * needs them, and they are otherwise known only from the job's source. */
 #include "coordinator/state/internal.h"
 
-#include "catalog/tables/job_rollouts.h"
+#include "catalog/tables/jobs/job_rollouts.h"
 
 bool job_has_endpoints(const struct job *job, const struct definition *definition)
 {

@@ -3,7 +3,7 @@
  * so that no further task is replaced in between. Rollouts exist since state machine version 3. */
 #include "coordinator/state/internal.h"
 
-#include "catalog/tables/job_rollouts.h"
+#include "catalog/tables/jobs/job_rollouts.h"
 
 #include <inttypes.h>
 

@@ -5,7 +5,7 @@
  * because a run ends in the middle of its workflow's last step. A regular time goes before those of a backfill. */
 #include "coordinator/state/internal.h"
 
-#include "catalog/tables/job_schedules.h"
+#include "catalog/tables/jobs/job_schedules.h"
 
 #include <inttypes.h>
 

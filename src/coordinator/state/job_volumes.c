@@ -6,7 +6,7 @@
  * A volume counts as created once a task has run with it. After that, its node does not create it again. */
 #include "coordinator/state/internal.h"
 
-#include "catalog/tables/job_volumes.h"
+#include "catalog/tables/jobs/job_volumes.h"
 
 #include <inttypes.h>
 #include <stdio.h>

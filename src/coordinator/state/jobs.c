@@ -3,8 +3,8 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "workflow/types/file_value.h"
-#include "catalog/tables/job_rollouts.h"
-#include "catalog/tables/job_schedules.h"
+#include "catalog/tables/jobs/job_rollouts.h"
+#include "catalog/tables/jobs/job_schedules.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #include "coordinator/state/service_settings.h"
 
 #include "base/json_writer.h"
-#include "catalog/tables/services.h"
+#include "catalog/tables/jobs/services.h"
 #include "workflow/job.h"
 
 static void print_volumes(const struct job_settings *job, struct buffer *out)

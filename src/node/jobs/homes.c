@@ -3,7 +3,7 @@
  * because it may have left data there. */
 #include "node/jobs/placing_internal.h"
 
-#include "catalog/tables/job_history.h"
+#include "catalog/tables/jobs/job_history.h"
 #include "coordinator/assignment.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
  * are not bounded. */
 #include "node/metrics.h"
 
-#include "catalog/tables/services.h"
+#include "catalog/tables/jobs/services.h"
 #include "node/jobs/placing_internal.h"
 
 static bool serves(const struct node *node, const struct allocation *allocation)

@@ -3,7 +3,7 @@
  * that wait are polled, because their conditions depend on health, nodes and finished jobs alike. */
 #include "node/jobs/placing_internal.h"
 
-#include "catalog/tables/job_history.h"
+#include "catalog/tables/jobs/job_history.h"
 
 #include <inttypes.h>
 

@@ -6,7 +6,7 @@
 #include "base/json_writer.h"
 #include "base/utf8.h"
 #include "base/memory.h"
-#include "catalog/tables/services.h"
+#include "catalog/tables/jobs/services.h"
 #include "coordinator/state/secrets.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"

@@ -5,7 +5,7 @@
  * A directory that this member has used, or that has been moved or forgotten, is not claimed. */
 #include "node/jobs/placing_internal.h"
 
-#include "catalog/tables/job_volumes.h"
+#include "catalog/tables/jobs/job_volumes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

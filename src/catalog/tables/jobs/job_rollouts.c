@@ -1,5 +1,5 @@
 /* Reads and writes the tables rollout and job_port. The view `endpoint` takes its port names from job_port. */
-#include "catalog/tables/job_rollouts.h"
+#include "catalog/tables/jobs/job_rollouts.h"
 
 #include "catalog/statement.h"
 

@@ -1,5 +1,5 @@
 /* See services.h. */
-#include "catalog/tables/services.h"
+#include "catalog/tables/jobs/services.h"
 
 #include "catalog/statement.h"
 

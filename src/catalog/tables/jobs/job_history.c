@@ -1,5 +1,5 @@
 /* See job_history.h. */
-#include "catalog/tables/job_history.h"
+#include "catalog/tables/jobs/job_history.h"
 
 #include "catalog/statement.h"
 

@@ -1,5 +1,5 @@
 /* See job_schedules.h. */
-#include "catalog/tables/job_schedules.h"
+#include "catalog/tables/jobs/job_schedules.h"
 
 #include "catalog/statement.h"
 

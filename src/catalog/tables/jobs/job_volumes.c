@@ -1,5 +1,5 @@
 /* See job_volumes.h. */
-#include "catalog/tables/job_volumes.h"
+#include "catalog/tables/jobs/job_volumes.h"
 
 #include "catalog/statement.h"
 
