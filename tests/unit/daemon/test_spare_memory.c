@@ -18,7 +18,9 @@
 
 static uint64_t resident(void)
 {
-	return resident_of_process(&(struct process){.pid = getpid(), .parent = getppid()});
+	struct resident used = {0};
+	resident_add(&used, &(struct process){.pid = getpid(), .parent = getppid()});
+	return resident_total(&used);
 }
 
 static void memory_is_given_back_only_when_idle(void **state)
