@@ -19,21 +19,9 @@ static void *checked(void *memory, size_t size)
 
 /* Lists of freed blocks. A block in list n has at least CLASS_SIZE(n) bytes; these are the sizes that glibc rounds to.
  * Every block comes from malloc, so any thread may free or resize it. */
-#define CLASS_COUNT 258
-#define SMALL_CLASSES 48
+#define CLASS_COUNT 48
 #define CLASS_SIZE(n) (16 * (size_t)(n) + 24)
-#define CLASS_OF(size) (((size)-CLASS_SIZE(0) + 15) / 16)
-
-/* How many blocks a list keeps, which is 5.4 MiB if all are full. Of the larger sizes, only those of buffers and of an
- * arena's blocks recur. They matter because glibc merges all its small free blocks for each such allocation. */
-static size_t class_blocks(size_t class)
-{
-	if (class < SMALL_CLASSES)
-		return 256;
-	return class == CLASS_OF(1024) || class == CLASS_OF(2048) || class == CLASS_OF(4096) || class == CLASS_COUNT - 1
-	               ? 64
-	               : 0;
-}
+#define CLASS_BLOCKS 256 /* kept in each list, which is 4.7 MiB if all are full */
 
 struct free_block {
 	struct free_block *next;
@@ -70,7 +58,7 @@ void mem_cache_stop(void)
 void *mem_alloc(size_t size)
 {
 	if (size <= CLASS_SIZE(CLASS_COUNT - 1)) {
-		size_t class = size > CLASS_SIZE(0) ? CLASS_OF(size) : 0;
+		size_t class = size > CLASS_SIZE(0) ? (size - CLASS_SIZE(0) + 15) / 16 : 0;
 		struct free_block *block = free_blocks[class];
 		if (block != NULL) {
 			free_blocks[class] = block->next;
@@ -137,7 +125,7 @@ void mem_free(void *memory)
 	if (class < CLASS_COUNT) {
 		struct free_block *first = free_blocks[class];
 		size_t count = first != NULL ? first->count : 0;
-		if (count < class_blocks(class)) {
+		if (count < CLASS_BLOCKS) {
 			free_blocks[class] = memory;
 			*free_blocks[class] = (struct free_block){first, count + 1};
 			return;

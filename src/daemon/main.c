@@ -3,7 +3,6 @@
 #include "daemon/config.h"
 #include "daemon/host.h"
 #include "daemon/storage/salvage.h"
-#include "net/allocator.h"
 #include "process/cgroup.h"
 #include "process/child.h"
 #include "process/init.h"
@@ -83,7 +82,6 @@ int main(int argc, char **argv)
 		log_set_level(config.log_level);
 		log_set_json(config.log_json);
 		mem_cache_start();
-		allocator_serve_libevent();
 		status = config.salvage != NULL ? write_salvage(&config) : run(&config);
 		mem_cache_stop();
 	}
