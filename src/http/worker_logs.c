@@ -71,8 +71,29 @@ void worker_log_answer(struct http *http, struct worker_log *log, const struct c
 	arena_finish(&arena);
 }
 
-void worker_log_finish(struct http *http, struct worker_log *log)
+void worker_log_end(struct http *http, struct worker_log *log, const struct call_name *call, struct ended_logs *ended)
 {
+	size_t at = ended->next++ % ENDED_LOGS_KEPT;
 	close_log(http, log);
-	mem_free(log->process);
+	mem_free(ended->logs[at].process);
+	ended->logs[at] = *log;
+	ended->calls[at] = *call;
+}
+
+void ended_logs_write(struct http *http, struct ended_logs *ended, const struct call_name *call, uint32_t ref,
+                      struct slice text)
+{
+	for (size_t i = 0; i < ENDED_LOGS_KEPT && i < ended->next; i++) {
+		if (memcmp(&ended->calls[i], call, CALL_KEY_SIZE) != 0)
+			continue;
+		worker_log_write(http, &ended->logs[i], call, ref, text);
+		close_log(http, &ended->logs[i]);
+		return;
+	}
+}
+
+void ended_logs_finish(struct ended_logs *ended)
+{
+	for (size_t i = 0; i < ENDED_LOGS_KEPT; i++)
+		mem_free(ended->logs[i].process);
 }

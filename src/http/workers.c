@@ -19,8 +19,6 @@
 #define ACKNOWLEDGE_MS 100 /* acknowledgements wait this long for a call to share a response with */
 #define REVIEW_MS 1000     /* between comparisons of its offers with the definitions */
 
-#define CALL_KEY_SIZE offsetof(struct call_name, receipt)
-
 struct worker_call {
 	struct call_name name;
 	struct buffer assignment; /* as JSON, until the worker confirms it */
@@ -42,6 +40,7 @@ struct worker {
 	uint32_t pid;
 	int64_t concurrency;
 	struct worker_call *calls;
+	struct ended_logs ended_logs;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
 	struct buffer taken;
 	bool broken; /* it has no poll, and its connection has closed */
@@ -140,7 +139,7 @@ static void call_confirm(struct worker_call *call)
 static void call_remove(struct worker *worker, struct worker_call *call)
 {
 	HASH_DEL(worker->calls, call);
-	worker_log_finish(worker->http, &call->log);
+	worker_log_end(worker->http, &call->log, &call->name, &worker->ended_logs);
 	buffer_finish(&call->assignment);
 	mem_free(call);
 }
@@ -210,6 +209,7 @@ static void worker_destroy(struct worker *worker)
 	while (worker->calls != NULL)
 		call_remove(worker,
 		            worker->calls); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
+	ended_logs_finish(&worker->ended_logs);
 	loop_timer_destroy(worker->timer);
 	offers_finish(&worker->offers);
 	mem_free(worker->host);
@@ -563,10 +563,12 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 		node_worker_heartbeat(node, worker->connection, &heartbeat);
 	}
 	for (size_t i = 0; i < poll->log_count; i++) {
-		struct worker_call *call = call_find(worker, &poll->logs[i]->name);
+		const struct log_text *log = poll->logs[i];
+		struct worker_call *call = call_find(worker, &log->name);
 		if (call != NULL)
-			worker_log_write(worker->http, &call->log, &call->name, poll->logs[i]->ref,
-			                 poll->logs[i]->text);
+			worker_log_write(worker->http, &call->log, &call->name, log->ref, log->text);
+		else
+			ended_logs_write(worker->http, &worker->ended_logs, &log->name, log->ref, log->text);
 	}
 	for (size_t i = 0; i < poll->result_count; i++) {
 		const struct result *result = poll->results[i];

@@ -15,6 +15,8 @@ struct call_name {
 	uint64_t receipt;
 };
 
+#define CALL_KEY_SIZE offsetof(struct call_name, receipt)
+
 /* workers.c */
 uint64_t worker_id_of(const char *name);
 /* Returns false if it has responded with an error. */
@@ -49,6 +51,15 @@ struct worker_log {
 	bool failed;
 };
 
+/* The logs of the calls that a worker has ended last. Its polls travel on several connections, so a result can overtake
+ * the last lines of its call. */
+#define ENDED_LOGS_KEPT 256
+struct ended_logs {
+	struct call_name calls[ENDED_LOGS_KEPT];
+	struct worker_log logs[ENDED_LOGS_KEPT];
+	size_t next;
+};
+
 /* `ref` is that of a run within an activation, or 0. */
 void worker_log_write(struct http *http, struct worker_log *log, const struct call_name *call, uint32_t ref,
                       struct slice text);
@@ -56,6 +67,11 @@ void worker_log_write(struct http *http, struct worker_log *log, const struct ca
 void worker_log_failure(struct http *http, struct worker_log *log, const struct call_name *call, uint32_t ref,
                         struct slice traceback);
 void worker_log_answer(struct http *http, struct worker_log *log, const struct call_name *call, struct slice answer);
-void worker_log_finish(struct http *http, struct worker_log *log);
+/* Closes the log and moves it to `ended`. */
+void worker_log_end(struct http *http, struct worker_log *log, const struct call_name *call, struct ended_logs *ended);
+/* As worker_log_write, for a call that has ended. Does nothing if the call is not in `ended`. */
+void ended_logs_write(struct http *http, struct ended_logs *ended, const struct call_name *call, uint32_t ref,
+                      struct slice text);
+void ended_logs_finish(struct ended_logs *ended);
 
 #endif

@@ -232,6 +232,16 @@ class OneNode(CodeTest):
         other.poll()
         self.assertEqual(other.calls, [])
 
+    def test_lines_that_a_result_has_overtaken_are_logged(self) -> None:
+        worker, path = self.begin()
+        worker.answer(worker.next(), op("run", 1, "a"))
+        run = worker.next()
+        worker.report(run, output=1)
+        worker.answer(worker.next(), op("return", value=1))
+        self.end(path)
+        worker.poll(logs=[{"call": run["call"], "text": "late\n"}, {"call": "999-1-1-0", "text": "unknown\n"}])
+        self.assertEqual([(i["ref"], i["text"]) for i in self.node.get(f"{path}/logs")["items"]], [(1, "late\n")])
+
     def test_failures_are_retried_and_then_raised(self) -> None:
         worker, path = self.begin()
         worker.turn(op("run", 1, "a", error="'k'", type="KeyError", traceback="first", retries=1, backoff_ms=1))
