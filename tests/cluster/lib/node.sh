@@ -75,11 +75,13 @@ has() {
 }
 # Runs a command until it succeeds, for up to 20 s, or as many as $patience says.
 until_true() {
-	local what=$1 deadline=$((SECONDS + ${patience:-20}))
+	local what=$1 deadline=$((SECONDS + ${patience:-20})) until_pause=1
 	shift
 	until "$@"; do
 		[ $SECONDS -lt $deadline ] || fail "$what: not within ${patience:-20} s"
-		sleep 0.02
+		# Each try starts programs, so quick polling would take the CPU from what it waits for.
+		[ $until_pause -ge 9 ] || until_pause=$((until_pause + 1))
+		sleep 0.0$until_pause
 	done
 	ok "$what"
 }
