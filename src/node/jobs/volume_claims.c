@@ -5,10 +5,10 @@
  * A directory that this member has used, or that has been moved or forgotten, is not claimed. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/json.h"
 #include "catalog/tables/jobs/job_volumes.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
+#include <string.h>
 
 #define CLAIMS_SIZE_MAX (1U << 20)
 
@@ -25,27 +25,37 @@ void volume_claims_send(struct node *node)
 	buffer_finish(&lines);
 }
 
-/* Each is kept as "MEMBER JOB NAME TASK" until the cluster supports volumes, which a new one does only after a moment. */
+/* Removes the text up to `separator` from the front of `rest`, and returns it. */
+static struct slice take_until(struct slice *rest, char separator)
+{
+	const char *end = rest->size != 0 ? memchr(rest->data, separator, rest->size) : NULL;
+	struct slice taken = {rest->data, end != NULL ? (size_t)(end - rest->data) : rest->size};
+	*rest = end != NULL ? (struct slice){end + 1, rest->size - taken.size - 1} : SLICE("");
+	return taken;
+}
+
+/* Each is kept as the member's id and the line "JOB NAME TASK" until the cluster supports volumes, which a new one does
+ * only after a moment. */
 void volume_claims_take(struct node *node, uint64_t member, struct slice lines)
 {
 	struct buffer *claims = &node->placing->volume_claims;
-	for (const char *end; claims->size < CLAIMS_SIZE_MAX && (end = memchr(lines.data, '\n', lines.size)) != NULL;) {
-		size_t size = (size_t)(end - lines.data);
-		buffer_format(claims, "%" PRIu64 " %.*s\n", member, (int)size, lines.data);
-		lines = (struct slice){end + 1, lines.size - size - 1};
+	while (lines.size != 0 && claims->size < CLAIMS_SIZE_MAX) {
+		buffer_append(claims, &member, sizeof member);
+		buffer_append_slice(claims, take_until(&lines, '\n'));
+		buffer_append_char(claims, '\n');
 	}
 }
 
-static void claim(struct node *node, char *line)
+static void claim(struct node *node, uint64_t id, struct slice line)
 {
-	uint64_t id = strtoull(strsep(&line, " "), NULL, 10);
-	const char *job = strsep(&line, " ");
-	const char *name = strsep(&line, " ");
+	struct slice job = take_until(&line, ' ');
+	struct slice name = take_until(&line, ' ');
 	struct gossip_member member;
-	if (line == NULL || !volume_name_is_valid(slice_of(job)) || !volume_name_is_valid(slice_of(name)) ||
-	    !gossip_find(node->gossip, id, &member))
+	long long task;
+	if (!volume_name_is_valid(job) || !volume_name_is_valid(name) || line.size == 0 ||
+	    json_integer(line, 0, UINT32_MAX, &task) != 0 || !gossip_find(node->gossip, id, &member))
 		return;
-	const struct catalog_volume volume = {slice_of(job), slice_of(name), (uint32_t)strtoul(line, NULL, 10)};
+	const struct catalog_volume volume = {job, name, (uint32_t)task};
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	struct buffer home = BUFFER_EMPTY;
 	bool created;
@@ -67,8 +77,11 @@ void volume_claims_turn(struct node *node)
 	if (claims.size == 0 || versions_current(node) < FEATURE_VOLUMES)
 		return;
 	node->placing->volume_claims = (struct buffer){0};
-	buffer_append_char(&claims, '\0');
-	for (char *rest = claims.data; rest != NULL && !node->failed;)
-		claim(node, strsep(&rest, "\n"));
+	for (struct slice rest = buffer_slice(&claims); rest.size != 0 && !node->failed;) {
+		uint64_t member;
+		memcpy(&member, rest.data, sizeof member);
+		rest = (struct slice){rest.data + sizeof member, rest.size - sizeof member};
+		claim(node, member, take_until(&rest, '\n'));
+	}
 	buffer_finish(&claims);
 }
