@@ -17,7 +17,7 @@ trap 'kill_tasks; cleanup_nodes; cleanup' EXIT
 
 field_of() { value_of one "SELECT $2 FROM job WHERE id = $1"; } # JOB FIELD
 # Who has this word in the command line.
-processes_with() { grep -lsa -- "$1" /proc/[0-9]*/cmdline | grep -v "/$$/" | wc -l; }
+processes_with() { grep -lsaw -- "$1" /proc/[0-9]*/cmdline | grep -v "/$$/" | wc -l; }
 none_with() { [ "$(processes_with "$1")" = 0 ]; }
 fails_with() { # WHAT NAME PART
 	local id
