@@ -194,3 +194,10 @@ int launch_open_signals(void)
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
+
+void launch_resume_on_input(int socket)
+{
+	fcntl(socket, F_SETSIG, SIGCONT);
+	fcntl(socket, F_SETOWN, getpid());
+	fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) | O_ASYNC);
+}

@@ -34,6 +34,9 @@ void launch_limit_files(pid_t pid, uint64_t files);
 void launch_reset_signals(void);
 /* Blocks SIGCHLD and those that ask to end, and gives a descriptor that tells of them (signalfd). −1 with errno. */
 int launch_open_signals(void);
+/* Has the kernel send this process SIGCONT whenever the socket gets input or its peer closes. A process that was suspended
+ * with SIGSTOP then still follows the daemon's orders, and notices its death. */
+void launch_resume_on_input(int socket);
 /* Starts the command in a session of its own; it dies with the caller. The caller stands still until it executes. The pid, or −1;
  * `ret_failure` is errno's value when there is no process, or the one that there is (to be collected) could not execute; else 0. */
 pid_t launch_start(const struct launch *launch, int *ret_failure);

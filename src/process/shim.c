@@ -1,11 +1,13 @@
 /* The shim: the parent of one command at a time. Executing the daemon's binary costs several times as much as a small
  * command does, so a shim stays for the next command, and keeps its cgroup. It does so only if the command ended
- * unasked, left no process behind and had no secrets. Nothing else of a command is ever in the shim: the directory, the
- * limits and the pipes are applied in the new process, and the order is unmapped as soon as that has started. */
+ * unasked, left no process behind, had no secrets and changed nothing that the next one would inherit. Nothing else of a
+ * command is ever in the shim: the directory, the limits and the pipes are applied in the new process, and the order is
+ * unmapped as soon as that has started. */
 #include "process/shim.h"
 
 #include "process/cgroup.h"
 #include "process/descendants.h"
+#include "process/inherited.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
@@ -194,6 +196,7 @@ void child_shim_main(int argc, char **argv)
 	if (argc != 3 || strcmp(argv[0], SHIM_NAME) != 0 || strcmp(argv[1], SHIM_MARK) != 0)
 		return;
 	struct shim shim = {.cgroup_entrance = -1, .report.reusable = true};
+	struct inherited inherited;
 	int descriptors[SHIM_DESCRIPTORS];
 	close_range(SHIM_CONTROL + 1, ~0u, 0);
 	fcntl(SHIM_CONTROL, F_SETFD, FD_CLOEXEC);
@@ -203,8 +206,11 @@ void child_shim_main(int argc, char **argv)
 	launch_limit_files(0, strtoull(argv[2], NULL, 10));
 	launch_reset_signals();
 	shim.signals = launch_open_signals();
+	launch_resume_on_input(SHIM_CONTROL);
+	inherited_read(&inherited);
 	while (shim.report.reusable && wait_for_command(descriptors)) {
 		run(&shim, descriptors);
+		shim.report.reusable = shim.report.reusable && !inherited_changed(&inherited);
 		if (shim.report.reusable)
 			send_report(&shim);
 	}

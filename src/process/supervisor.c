@@ -2,6 +2,7 @@
 
 #include "process/cgroup.h"
 #include "process/descendants.h"
+#include "process/inherited.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
@@ -137,6 +138,7 @@ static void take_connection(struct supervisor *supervisor)
 	disconnect(supervisor);
 	supervisor->connection = connection;
 	supervisor->adopted = true;
+	launch_resume_on_input(connection);
 	tell_running(supervisor);
 }
 
@@ -300,6 +302,8 @@ static int take_control(struct supervisor *supervisor)
 	            listen(supervisor->listener, CONTROL_BACKLOG) == 0;
 	int failure = done ? 0 : errno;
 	umask(mask);
+	if (done)
+		launch_resume_on_input(supervisor->listener);
 	/* Under its name it is listened to at once, so that who is refused there knows that nobody is left. */
 	if (done && renameat2(AT_FDCWD, address.sun_path, AT_FDCWD, SUPERVISOR_CONTROL, RENAME_NOREPLACE) != 0) {
 		failure = errno;
@@ -556,11 +560,14 @@ static int wait_for_order(const struct supervisor *supervisor, char *room)
 static _Noreturn void supervise(int order_file, int connection, char *room)
 {
 	struct supervisor supervisor = {.connection = connection};
+	struct inherited inherited;
 	launch_reset_signals();
 	prctl(PR_SET_NAME, "clusterd-super");
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	setsid();
 	int signals = launch_open_signals();
+	launch_resume_on_input(connection);
+	inherited_read(&inherited);
 	do {
 		supervisor = (struct supervisor){.connection = connection,
 		                                 .signals = signals,
@@ -568,7 +575,7 @@ static _Noreturn void supervise(int order_file, int connection, char *room)
 		                                 .deadline_timer = -1,
 		                                 .kill_at = MSEC_NEVER,
 		                                 .outputs = {{.pipe = -1, .file = -1}, {.pipe = -1, .file = -1}}};
-		if (!carry_out(&supervisor, order_file, room))
+		if (!carry_out(&supervisor, order_file, room) || inherited_changed(&inherited))
 			break;
 		order_file = wait_for_order(&supervisor, room);
 	} while (order_file >= 0);
@@ -605,6 +612,7 @@ void supervisor_main(int argc, char **argv)
 	prctl(PR_SET_NAME, "clusterd-start");
 	cgroup_remember_base();
 	launch_reset_signals();
+	launch_resume_on_input(STARTER_SOCKET);
 	signal(SIGCHLD, SIG_IGN); /* supervisors are on their own: nobody waits for them */
 	while ((size = rights_receive(STARTER_SOCKET, &byte, 1, order, 2)) > 0 || (size < 0 && is_passing(errno))) {
 		if (order[0] >= 0 && order[1] >= 0)

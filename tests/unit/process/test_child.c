@@ -638,6 +638,68 @@ static void a_shim_is_not_reused_after_secrets_or_leftovers(void **state)
 	finish(&run);
 }
 
+static void a_shim_that_a_command_has_changed_is_not_reused(void **state)
+{
+	(void)state;
+	static const char *const changes[] = {
+		"renice -n 19 -p $PPID",
+		"prlimit --pid $PPID --nofile=77",
+		"prlimit --pid $PPID --cpu=777:",
+		"chrt --batch -p 0 $PPID",
+		"ionice -c 3 -p $PPID",
+		"echo 999 >/proc/$PPID/oom_score_adj",
+		"echo 1 >/proc/$PPID/coredump_filter",
+		"taskset -cp $(taskset -cp $$ | sed 's/.*[ ,-]//') $PPID",
+	};
+	static const char look[] = "nice; ulimit -a; cat /proc/$$/oom_score_adj /proc/$$/coredump_filter; ionice; "
+				   "{ chrt -p $$; taskset -p $$; } | cut -d : -f 2";
+	struct buffer before = BUFFER_EMPTY;
+	struct run run;
+	setup(&run);
+	run_next(&run, look, false, &before);
+	for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+		struct buffer after = BUFFER_EMPTY;
+		run_next(&run, changes[i], false, NULL);
+		run_next(&run, look, false, &after);
+		assert_string_equal(buffer_string(&after), buffer_string(&before));
+		buffer_finish(&after);
+	}
+	buffer_finish(&before);
+	finish(&run);
+}
+
+static void suspend(int shim)
+{
+	kill(shim, SIGSTOP);
+	assert_int_equal(waitid(P_PID, (id_t)shim, &(siginfo_t){0}, WSTOPPED), 0);
+}
+
+static void a_suspended_shim_follows_orders(void **state)
+{
+	(void)state;
+	struct run run;
+	setup(&run);
+	const char *argv[] = {"/bin/sh", "-c", "sleep 1000 & wait", NULL};
+	const char *env[] = {run.mark, NULL};
+	suspend(run_next(&run, ":", false, NULL));
+	start_next(&run, &(struct child_options){.argv = argv, .env = env});
+	wait_until_many(run.mark, 2);
+	suspend(child_pid(run.child));
+	child_kill(run.child);
+	wait_for_exit(&run);
+	assert_int_equal(run.left_when_told, 0);
+
+	/* For the shim, this is the same as the daemon's death. */
+	run_next(&run, ":", false, NULL);
+	start_next(&run, &(struct child_options){.argv = argv, .env = env});
+	wait_until_many(run.mark, 2);
+	suspend(child_pid(run.child));
+	child_destroy(run.child);
+	run.child = NULL;
+	wait_until_none(run.mark);
+	finish(&run);
+}
+
 static void an_order_that_comes_too_late_spares_the_next_command(void **state)
 {
 	(void)state;
@@ -753,6 +815,8 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_reused_shim_passes_nothing_on),
 		cmocka_unit_test(a_command_is_in_the_cgroup_of_its_shim),
 		cmocka_unit_test(a_shim_is_not_reused_after_secrets_or_leftovers),
+		cmocka_unit_test(a_shim_that_a_command_has_changed_is_not_reused),
+		cmocka_unit_test(a_suspended_shim_follows_orders),
 		cmocka_unit_test(an_order_that_comes_too_late_spares_the_next_command),
 		cmocka_unit_test(an_idle_shim_that_was_killed_is_replaced),
 		cmocka_unit_test(an_idle_shim_exits_and_is_collected),

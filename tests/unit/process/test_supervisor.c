@@ -47,6 +47,29 @@ static void supervisor_that_has_ended_its_task_takes_the_next_one(void **state)
 	open_supervisors();
 }
 
+static void supervisor_that_a_task_has_changed_takes_no_other_task(void **state)
+{
+	(void)state;
+	start_shell("prlimit --pid $PPID --nofile=77");
+	wait_for_end();
+	assert_int_equal(run.how.code, 0);
+	turn_to("two");
+	start_shell("[ $(ulimit -n) != 77 ]");
+	wait_for_end();
+	assert_int_equal(run.how.code, 0);
+}
+
+static void suspended_supervisor_follows_orders(void **state)
+{
+	(void)state;
+	start_shell("sleep 1000");
+	wait_for_start();
+	kill(supervisor_of(run.pid), SIGSTOP);
+	supervised_kill(run.supervised);
+	wait_for_end();
+	assert_int_equal(run.how.signal, SIGKILL);
+}
+
 static void supervisor_that_was_told_to_stop_takes_no_other_task(void **state)
 {
 	(void)state;
@@ -401,6 +424,8 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		FACT(exit_code_is_told_and_written_down),
 		FACT(supervisor_that_has_ended_its_task_takes_the_next_one),
+		FACT(supervisor_that_a_task_has_changed_takes_no_other_task),
+		FACT(suspended_supervisor_follows_orders),
 		FACT(supervisor_that_was_told_to_stop_takes_no_other_task),
 		FACT(supervisor_that_is_gone_is_not_missed),
 		FACT(supervisor_that_cannot_take_an_order_leaves_it_to_another),
