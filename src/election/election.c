@@ -310,7 +310,10 @@ static uint64_t best_voter(const struct raft *raft)
 	const struct progress *best = NULL;
 	for (size_t i = 0; i < raft->peer_count; i++) {
 		const struct progress *peer = &raft->peers[i];
-		if (configuration_is_voter(latest(raft), peer->id) && (best == NULL || peer->match > best->match))
+		if (!configuration_is_voter(latest(raft), peer->id))
+			continue;
+		/* In an idle cluster a dead voter has the whole log too. */
+		if (best == NULL || peer->match > best->match || (peer->match == best->match && peer->heard_at > best->heard_at))
 			best = peer;
 	}
 	return best != NULL ? best->id : 0;

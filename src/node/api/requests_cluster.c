@@ -9,6 +9,8 @@
 /* Requests about the cluster itself. Those that change the replicated group are the leader's to carry out; each may be asked again when its
  * answer was lost: what is as it was to be has succeeded. */
 
+#define SILENCE_MIN_MS 1000 /* a voter that is silent for less may only be busy, or reconnecting */
+
 static bool find(const struct request *request, const char *who, struct gossip_member *ret_member)
 {
 	if (cluster_find(request->node, who, ret_member))
@@ -178,6 +180,29 @@ void request_promote(const struct request *request)
 		change(request, RAFT_PROMOTE, member.id, member.name);
 }
 
+/* The leader accepts no writes during a transfer, and clients repeat one that times out. So a transfer does not begin unless
+ * its target can take over, and is refused for good once the target has been silent for long. False: it was refused. */
+static bool can_take_over(const struct request *request, const struct gossip_member *member)
+{
+	struct node *node = request->node;
+	struct raft_progress progress;
+	if (!cluster_has_vote(node, member->id) || !raft_progress(node->raft, member->id, &progress))
+		return true; /* Raft chooses the target, or refuses this one */
+	bool connected = forward_reaches(node, member->id);
+	msec silence = node->host->clock.now(node->context) - progress.heard_at;
+	if (silence >= SILENCE_MIN_MS && (!connected || silence >= replica_election_timeout(node)))
+		request_refuse(request, ERR_CONFLICT,
+		               "%s has not responded to the leader for %" PRId64 " s and cannot take over; check that it is "
+		               "running and reachable, or name another voter",
+		               member->name, (int64_t)silence / 1000);
+	else if (!connected || progress.state == RAFT_SNAPSHOT)
+		request_refuse(request, ERR_BUSY, "%s cannot take over yet, because it %s; try again later", member->name,
+		               connected ? "is receiving a snapshot" : "is not connected to the leader");
+	else
+		return true;
+	return false;
+}
+
 void request_transfer(const struct request *request)
 {
 	struct node *node = request->node;
@@ -191,6 +216,8 @@ void request_transfer(const struct request *request)
 		respond_text(request, SLICE(""));
 		return;
 	}
+	if (!can_take_over(request, &member))
+		return;
 	int code = replica_step(node, &(struct raft_event){.kind = RAFT_TRANSFER, .peer = member.id});
 	if (code == 0) {
 		node->api->handing_over = true;

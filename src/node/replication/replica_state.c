@@ -60,6 +60,11 @@ bool replica_disk_busy(const struct node *node)
 	return node->replica->disk_busy;
 }
 
+msec replica_election_timeout(const struct node *node)
+{
+	return node->replica->election_timeout;
+}
+
 msec replica_sync_ms(const struct node *node)
 {
 	const msec *times = node->replica->sync_times;

@@ -54,6 +54,7 @@ void replica_entry_applied(struct node *node, size_t size); /* one of them, with
 bool replica_disk_busy(const struct node *node);            /* a batch is being written */
 bool replica_urgent(const struct node *node);               /* an entry of the next batch should not wait for others */
 msec replica_sync_ms(const struct node *node);              /* the shortest of the last three writes to the log */
+msec replica_election_timeout(const struct node *node);
 bool replica_saving_vote(const struct node *node);
 /* Whether this follower has applied all that was committed when it first heard from its leader. */
 bool replica_caught_up(const struct node *node);

@@ -176,6 +176,25 @@ static void the_promise_grows_with_the_round_trip(void **state)
 	}
 }
 
+/* In an idle cluster, a dead voter is as up to date as a live one. */
+static void a_transfer_prefers_the_voter_that_responds(void **state)
+{
+	(void)state;
+	for (uint64_t place = 1; place < MEMBERS; place++) {
+		struct group group = {.states_promise = true};
+		begin(&group, 1);
+		uint64_t leader = group.leader;
+		uint64_t silent = (leader + place - 1) % MEMBERS + 1;
+		group.leader = silent; /* so that it is the one that is cut off */
+		group.cut_off = true;
+		pass(&group, 2 * HEARTBEAT_MS);
+		step(&group, leader, (struct raft_event){.kind = RAFT_TRANSFER});
+		assert_int_not_equal(raft_transferee(group.members[leader]), 0);
+		assert_int_not_equal(raft_transferee(group.members[leader]), silent);
+		finish(&group);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -183,6 +202,7 @@ int main(void)
 		cmocka_unit_test(a_leader_that_names_no_promise_gets_all_of_it),
 		cmocka_unit_test(hints_do_not_depose_a_leader_that_is_heard),
 		cmocka_unit_test(the_promise_grows_with_the_round_trip),
+		cmocka_unit_test(a_transfer_prefers_the_voter_that_responds),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
