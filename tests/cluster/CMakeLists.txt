@@ -62,8 +62,9 @@ endforeach()
 clusterd_cluster_test(library 300 $<TARGET_FILE_DIR:example_leader> $<TARGET_FILE:library_away>)
 clusterd_cluster_test(library_members 200 $<TARGET_FILE_DIR:example_members>)
 clusterd_cluster_test(library_tour 120 $<TARGET_FILE:library_tour>)
-if(NOT CLUSTERD_SANITIZE)
-  clusterd_cluster_test(library_installed 120 ${CMAKE_BINARY_DIR} ${CMAKE_COMMAND} ${CMAKE_C_COMPILER} ${CMAKE_INSTALL_FULL_LIBDIR})
+clusterd_cluster_test(library_installed 120 ${CMAKE_BINARY_DIR} ${CMAKE_COMMAND} ${CMAKE_C_COMPILER} ${CMAKE_INSTALL_FULL_LIBDIR})
+if(CLUSTERD_SANITIZE) # Its programs are not linked with the sanitizer's runtime.
+  set_tests_properties(cluster/library_installed PROPERTIES DISABLED TRUE)
 endif()
 clusterd_cluster_test(install 120 ${CMAKE_BINARY_DIR} ${CMAKE_COMMAND})
 

@@ -29,7 +29,7 @@ static const struct request_handler handlers[] = {
 	[BODY(INSPECT)] = {.handle = request_inspect},
 
 	/* The catalog */
-	[BODY(CORRECT_TIME)] = {.handle = request_correct_time, .frees_space = true, .audit = {"time correct"}},
+	[BODY(CORRECT_TIME)] = {.handle = request_correct_time, .frees_space = true, .audit = {"time correct", NULL}},
 	[BODY(SET_SETTING)] = {.handle = request_set_setting, .frees_space = true, .audit = {"setting set", "name"}},
 	[BODY(QUERY)] = {.handle = request_query},
 	[BODY(SAVE_SNAPSHOT)] = {.handle = request_save_snapshot, .audit = {"snapshot save", NULL}},

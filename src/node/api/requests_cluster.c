@@ -70,7 +70,8 @@ static bool find_gone(const struct node *node, const char *name, struct gossip_m
 	struct gossip_member member;
 	bool found = false;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (strcmp(member.name, name) != 0 || gossip_is_live(&member) || (found && !cluster_is_seated(node, member.id)))
+		if (strcmp(member.name, name) != 0 || gossip_is_live(&member) ||
+		    (found && !cluster_is_seated(node, member.id)))
 			continue;
 		*ret_member = member;
 		found = true;
@@ -141,7 +142,8 @@ void request_remove(const struct request *request)
 }
 
 /* First there is one voter more, so that none is missed meanwhile; then the other loses its vote (roster.c), and that is the answer. */
-static void replace(const struct request *request, const struct gossip_member *member, const struct gossip_member *other)
+static void replace(const struct request *request, const struct gossip_member *member,
+                    const struct gossip_member *other)
 {
 	struct node *node = request->node;
 	bool votes = cluster_has_vote(node, member->id);
@@ -166,7 +168,8 @@ void request_promote(const struct request *request)
 	uint32_t wanted = machine_settings(node->machine)->voters;
 	struct gossip_member member;
 	struct gossip_member other = {.id = 0};
-	if (!find(request, body->member, &member) || (body->instead_of[0] != '\0' && !find(request, body->instead_of, &other)))
+	if (!find(request, body->member, &member) ||
+	    (body->instead_of[0] != '\0' && !find(request, body->instead_of, &other)))
 		return;
 	if (cluster_has_vote(node, other.id))
 		replace(request, &member, &other);
@@ -181,7 +184,7 @@ void request_promote(const struct request *request)
 }
 
 /* The leader accepts no writes during a transfer, and clients repeat one that times out. So a transfer does not begin unless
- * its target can take over, and is refused for good once the target has been silent for long. False: it was refused. */
+ * its target can take over, and is refused permanently once the target has been silent for long. False: it was refused. */
 static bool can_take_over(const struct request *request, const struct gossip_member *member)
 {
 	struct node *node = request->node;
@@ -192,12 +195,13 @@ static bool can_take_over(const struct request *request, const struct gossip_mem
 	msec silence = node->host->clock.now(node->context) - progress.heard_at;
 	if (silence >= SILENCE_MIN_MS && (!connected || silence >= replica_election_timeout(node)))
 		request_refuse(request, ERR_CONFLICT,
-		               "%s has not responded to the leader for %" PRId64 " s and cannot take over; check that it is "
+		               "%s has not responded to the leader for %" PRId64
+		               " s and cannot take over; check that it is "
 		               "running and reachable, or name another voter",
 		               member->name, (int64_t)silence / 1000);
 	else if (!connected || progress.state == RAFT_SNAPSHOT)
-		request_refuse(request, ERR_BUSY, "%s cannot take over yet, because it %s; try again later", member->name,
-		               connected ? "is receiving a snapshot" : "is not connected to the leader");
+		request_refuse(request, ERR_BUSY, "%s cannot take over yet, because it %s; try again later",
+		               member->name, connected ? "is receiving a snapshot" : "is not connected to the leader");
 	else
 		return true;
 	return false;
@@ -211,7 +215,8 @@ void request_transfer(const struct request *request)
 	if (who[0] != '\0' && !find(request, who, &member))
 		return;
 	/* Another leads than was asked: it has been handed over, and the answer got lost. */
-	bool done = who[0] == '\0' && request->message->transfer->from != 0 && request->message->transfer->from != node->id;
+	bool done = who[0] == '\0' && request->message->transfer->from != 0 &&
+	            request->message->transfer->from != node->id;
 	if (done || member.id == node->id) {
 		respond_text(request, SLICE(""));
 		return;

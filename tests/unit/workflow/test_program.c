@@ -32,13 +32,13 @@ static void sample_init(struct sample *sample)
 	*sample = (struct sample){
 		.terms =
 			{
-				{TERM_COPY, X, 0, 0, 2},
-				{TERM_CASE, B, 0, 2, 6},
-				{TERM_PAIR_IN, A, 0, 8, 2},
-				{TERM_DISCARD, D, 0, 0, 0},
-				{TERM_DISCARD, E, 0, 0, 0},
-				{TERM_SELECT, OUT, 0, 0, 1},
-				{TERM_CONSTANT, OUT, 0, 0, 0},
+				{TERM_COPY, X, 0, 0, 2, 0},
+				{TERM_CASE, B, 0, 2, 6, 0},
+				{TERM_PAIR_IN, A, 0, 8, 2, 0},
+				{TERM_DISCARD, D, 0, 0, 0, 0},
+				{TERM_DISCARD, E, 0, 0, 0, 0},
+				{TERM_SELECT, OUT, 0, 0, 1, 0},
+				{TERM_CONSTANT, OUT, 0, 0, 0, 0},
 			},
 		.operands = {A, B, 0, P, 1, TERM_ANY_LABEL, TERM_NO_CHANNEL, 2, D, E},
 		.blocks = {{0, 5}, {5, 1}, {6, 1}},
