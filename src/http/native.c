@@ -141,7 +141,7 @@ void native_set_field(ProtobufCMessage *body, const char *name, const struct par
 	else if (field->type == PROTOBUF_C_TYPE_UINT64 || field->type == PROTOBUF_C_TYPE_SINT64)
 		memcpy(place, &value->number, sizeof value->number);
 	else
-		assert(!"a parameter is bound to a field of an unsupported type");
+		assert(false); /* a parameter is bound to a field of an unsupported type */
 }
 
 void *native_bind(struct exchange *exchange)
