@@ -10,6 +10,7 @@ foreach(page README.md ${pages})
   string(REGEX REPLACE "^(docs/)?(.*)\\.md$" "docs/\\2" name ${page})
   add_test(NAME ${name} COMMAND ${own_network} ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh
     ${CMAKE_SOURCE_DIR}/${page} ${CMAKE_SOURCE_DIR} ${programs})
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()
 # Programs of this document are compiled: with the library as it is built here.
 set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIRONMENT

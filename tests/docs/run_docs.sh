@@ -13,6 +13,7 @@
 # started there finds CLUSTERD_DATA_DIR and a free port.
 #
 # A document with the line "<!-- starts in an empty directory -->" does not see the source tree.
+# One with a line "<!-- needs: COMMAND -->" is skipped, with the exit code 77, on a machine where that command fails.
 #
 # Links to files of the source tree, and to headings in them, must resolve.
 set -euo pipefail
@@ -21,6 +22,12 @@ document=$(realpath "$1")
 source=$(realpath "$2")
 shift 2
 limit=${RUN_DOCS_SECONDS:-100}
+
+needs=$(sed -n 's/^<!-- needs: \(.*\) -->$/\1/p' "$document")
+if ! sh -ec "$needs" >/dev/null 2>&1; then
+	echo "skipped: this fails here: $needs"
+	exit 77
+fi
 
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/clusterd-docs.XXXXXX")
 # Tasks outlive their node, but not their supervisor.
