@@ -282,7 +282,10 @@ function deployments() {
       incoming.pipe(passed.on("error", () => outgoing.destroy()));
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");
-    t.after(() => proxy.close().closeAllConnections());
+    t.after(() => {
+      proxy.close();
+      proxy.closeAllConnections();
+    });
     await client.register("process Classic() -> Text  workflow UseClassic() -> Text { Classic() }");
     const worker = new Worker({
       client: new Client({ urls: `127.0.0.1:${proxy.address().port}`, dataDir: node.dataDir }),
