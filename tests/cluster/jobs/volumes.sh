@@ -51,6 +51,7 @@ has "the volume is listed with its size" "$(of a volume list -o json)" '"node":"
 has "job status shows it" "$(of a job status db)" "Volumes"
 has "it cannot be deleted while in use" "$(of a volume delete db data 2>&1)" "in use"
 has "nor forgotten" "$(of a volume forget db data 2>&1)" "in use"
+same "which leaves it current" "$(of a volume list db | grep -c outdated)" 0
 has "nor exported by mistake" "$(of a volume export db data 2>&1)" "--live"
 
 db 'nodes = ["c"]'
@@ -89,7 +90,7 @@ has "the listing says so" "$(of a volume list db)" missing
 mv "$work/unmounted" "$work/c-volumes/db/data.0"
 until_true "it starts when the directory is back" starts_are c 6
 lose_directory lost
-of a volume forget db data
+same "a missing volume leaves no copy behind" "$(of a volume forget db data 2>&1)" ""
 until_true "a forgotten volume starts empty" starts_are c 1
 of a job stop db
 until_true "the job stops" all_stop

@@ -181,20 +181,25 @@ static int need_destination(struct context *context, struct volume *volume)
 	return EXIT_FAILED;
 }
 
-/* Marks the copy that is left behind, so that a restored catalog which still names it does not use it. */
-static void retire(struct context *context, struct volume *volume)
+/* Marks the copy that the catalog names. A restored catalog which still names a retired copy does not use it. Returns an
+ * ERR_ code. */
+static int mark_home(struct context *context, const struct volume *volume, uint32_t action)
 {
 	Clusterd__Wire__VolumeFiles files = volume->files;
 	long long unused;
 	files.node = volume->home_id;
 	client_set_timeout(context->client, context->timeout);
-	int code = files.node != 0 ? ask_node(context, &files, ACTION(RETIRE), &unused) : ERR_IO;
-	if (code != ERR_NOT_FOUND)
+	return files.node != 0 ? ask_node(context, &files, action, &unused) : ERR_IO;
+}
+
+static void name_previous_copy(struct volume *volume, int retired)
+{
+	if (retired != ERR_NOT_FOUND)
 		fprintf(stderr,
 		        "The previous copy is still on %s%s. Remove it with `clusterctl volume delete %s %s --task %u "
 		        "--node %s`.\n",
-		        buffer_string(&volume->home), code != 0 ? ", and could not be marked as outdated" : "",
-		        files.job, files.name, files.task, buffer_string(&volume->home));
+		        buffer_string(&volume->home), retired != 0 ? ", and could not be marked as outdated" : "",
+		        volume->files.job, volume->files.name, volume->files.task, buffer_string(&volume->home));
 }
 
 static int make_current(struct context *context, struct volume *volume)
@@ -204,7 +209,7 @@ static int make_current(struct context *context, struct volume *volume)
 		return report(context);
 	int code = change(context, volume, false, buffer_string(&volume->node));
 	if (code == 0 && volume->home.size != 0 && !is_at_home(volume))
-		retire(context, volume);
+		name_previous_copy(volume, mark_home(context, volume, ACTION(RETIRE)));
 	return code;
 }
 
@@ -247,9 +252,14 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 static int forget_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	(void)arguments;
+	/* The mark comes first, because the task may start with a new volume on the same node at once. */
+	int retired = mark_home(context, volume, ACTION(RETIRE));
 	int code = change(context, volume, false, "");
 	if (code == 0)
-		retire(context, volume);
+		name_previous_copy(volume, retired);
+	else if (retired == 0 && (!volume->in_use || mark_home(context, volume, ACTION(ADOPT)) != 0))
+		fprintf(stderr,
+		        "The volume is now marked as outdated. Forget it again, or keep it with `volume adopt`.\n");
 	return code;
 }
 
