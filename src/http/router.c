@@ -378,7 +378,8 @@ static const struct route *find_route(const char *method, const char *path, stru
 				continue;
 			if (strcmp(route->method, method) == 0)
 				return route;
-			buffer_format(allowed, "%s%s", allowed->size != 0 ? ", " : "", route->method);
+			buffer_format(allowed, "%s%s", allowed->size != 0 ? ", " : "",
+			              strcmp(route->method, "GET") == 0 ? "GET, HEAD" : route->method);
 		}
 	}
 	return NULL;

@@ -408,6 +408,7 @@ class Api(NodeTest):
         self.refused(400, "invalid", "PUT", "/v1/secrets/-db", b"a value")
         self.assertEqual(self.node.request("PUT", "/v1/secrets/db", b"x" * 32769).status, 413)
         self.assertEqual(self.node.request("GET", "/v1/secrets/db").status, 405)
+        self.assertEqual(self.node.request("POST", "/v1/status").headers["Allow"], "GET, HEAD")
         self.node.ok("DELETE", "/v1/secrets/db")
         self.refused(404, "not_found", "DELETE", "/v1/secrets/db")
 
