@@ -62,6 +62,7 @@ enum {
 	FEATURE_QUEUES = 4,
 	FEATURE_SCHEDULE_CONTROL = 4, /* pause, backfill and skipped times */
 	FEATURE_SEQUENCES = 4,        /* `do` and `finally` */
+	FEATURE_SETTING_HINTS = 4,    /* for a mistyped name of a cluster setting */
 	FEATURE_SETTING_WARNINGS = 4, /* about `heartbeat` with `exec` */
 	FEATURE_SIGNAL_KEY_VALUES = 4,
 	FEATURE_STOP_FIRST = 4, /* also `needs`, `drain`, `restart: false` and the replacement of canaries */

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/suggest.h"
 #include "coordinator/state/access.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/secrets.h"
@@ -118,9 +119,13 @@ static int setting_number(struct slice text, long long *ret_value)
 static int setting_apply(struct machine *machine, uint64_t version, struct slice name, struct slice value,
                          struct error *error)
 {
+	struct suggestion similar;
+	suggestion_init(&similar, name);
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
 		const struct setting_rule *rule = &setting_rules[i];
 		long long number = 0;
+		if (version >= FEATURE_SETTING_HINTS && version >= rule->since)
+			suggestion_try(&similar, slice_of(rule->name));
 		if (!slice_is(name, rule->name) || version < rule->since)
 			continue;
 		if (rule->high == 1 && !slice_is(value, "true") && !slice_is(value, "false"))
@@ -135,6 +140,9 @@ static int setting_apply(struct machine *machine, uint64_t version, struct slice
 		setting_put(&machine->settings, rule, number);
 		return 0;
 	}
+	if (similar.nearest.size != 0)
+		return error_set(error, ERR_NOT_FOUND, "there is no setting \"%.*s\"; did you mean \"%.*s\"?", SLICE_ARGS(name),
+		                 SLICE_ARGS(similar.nearest));
 	return error_set(error, ERR_NOT_FOUND, "there is no setting \"%.*s\"", SLICE_ARGS(name));
 }
 

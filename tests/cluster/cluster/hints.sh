@@ -60,6 +60,7 @@ advises 3 "does not use the HTTP API" ctl --address "${url#http://}" --timeout 2
 advises 3 "does not use the HTTP API" ctl --address "$url" --timeout 100ms status --wait
 echo 'job once { exec = ["true"] }' >job.flow
 advises 2 "clusterctl job run" ctl run job.flow
+advises 1 'did you mean "retention"?' ctl setting set retension 1d
 advises 0 "3600 means milliseconds: 3.6s; for seconds, write 3600s" ctl setting set compare_every 3600
 echo 'workflow Echo(time: Duration) -> Duration { time }' >echo.flow
 advises 1 "clusterctl run FILE" ctl job run echo.flow
