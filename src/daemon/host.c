@@ -135,7 +135,7 @@ static void asked_to_reload(void *context)
 	struct error error = {0};
 	int code = config_reload(host->config, &error);
 	if (code == 0)
-		code = node_tag(host->node, host_tags(host), &error);
+		code = node_tag(host->node, host->config->tags, &error);
 	if (code != 0)
 		log_write(LOG_ERROR, "config", "%s", error.text);
 	else if (host->config->config_file != NULL)
@@ -143,6 +143,7 @@ static void asked_to_reload(void *context)
 		          "reloaded log_level and tag from %s; other options take effect after a restart",
 		          host->config->config_file);
 	log_set_level(host->config->log_level);
+	node_set_isolation_level(host->node, host_isolation_level());
 	network_check_secret(host->network);
 	http_reload_certificate(host->http);
 	notify_service_manager("READY=1");

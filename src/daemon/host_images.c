@@ -1,7 +1,6 @@
-/* Connects the node with its images (executor/images), and tags a node that cannot run sandboxes or images. */
+/* Connects the node with its images (executor/images), and finds out whether it can run sandboxes and images. */
 #include "daemon/host_internal.h"
 
-#include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -56,24 +55,15 @@ void host_pull_image(void *context, const struct image_settings *image, struct s
 	secret_values_release(values);
 }
 
-static void add_tag(struct buffer *tags, const char *name, const char *what, const char *obstacle)
+enum isolation_level host_isolation_level(void)
 {
-	struct slice value;
-	if (obstacle == NULL || json_member(buffer_slice(tags), slice_of(name), &value))
-		return;
-	log_write(LOG_INFO, "node", "this node cannot run %s: %s", what, obstacle);
-	tags->size--;
-	buffer_format(tags, "%s\"%s\":\"1\"}", tags->size > 1 ? "," : "", name);
-}
-
-const char *host_tags(struct host *host)
-{
-	struct buffer tags = BUFFER_EMPTY;
-	const char *images = isolation_image_obstacle();
-	buffer_append_string(&tags, host->config->tags);
-	add_tag(&tags, TAG_NO_SANDBOX, "sandboxes", images != NULL ? isolation_sandbox_obstacle() : NULL);
-	add_tag(&tags, TAG_NO_IMAGES, "images", images);
-	const char *kept = arena_string(&host->isolation_arena, buffer_slice(&tags));
-	buffer_finish(&tags);
-	return kept;
+	const char *obstacle = isolation_image_obstacle();
+	if (obstacle == NULL)
+		return ISOLATES_IMAGES;
+	log_write(LOG_INFO, "node", "this node cannot run images: %s", obstacle);
+	obstacle = isolation_sandbox_obstacle();
+	if (obstacle == NULL)
+		return ISOLATES_SANDBOXES;
+	log_write(LOG_INFO, "node", "this node cannot run sandboxes: %s", obstacle);
+	return ISOLATES_NOTHING;
 }

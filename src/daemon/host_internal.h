@@ -132,7 +132,6 @@ host_request_handler host_serve_volumes;
 void host_open_images(struct host *host);
 void host_resolve_image(void *context, uint64_t token, struct slice name, struct slice secrets);
 void host_pull_image(void *context, const struct image_settings *image, struct slice secrets);
-/* The configured tags, and those that say what this node cannot run. They live as long as the host. */
-const char *host_tags(struct host *host);
+enum isolation_level host_isolation_level(void); /* tries the programs, and logs what is missing */
 
 #endif

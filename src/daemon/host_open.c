@@ -222,7 +222,8 @@ static int open_all(struct host *host, struct error *error)
 	node.name = config->name;
 	node.address = network_address(host->network);
 	node.datacenter = config->datacenter;
-	node.tags = host_tags(host);
+	node.tags = config->tags;
+	node.isolation_level = host_isolation_level();
 	node.secret = network_secret(host->network);
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;

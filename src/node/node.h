@@ -221,6 +221,9 @@ void log_facts_finish(struct log_facts *facts);
 /* The next entry, in the order of the log. ERR_ when it cannot be decoded. */
 int log_facts_add(struct log_facts *facts, const struct wal_record *record, struct error *error);
 
+/* The most that a node can do to isolate its steps and tasks. */
+enum isolation_level { ISOLATES_IMAGES, ISOLATES_SANDBOXES, ISOLATES_NOTHING };
+
 struct node_config {
 	const char *name;
 	const char *address;      /* HOST:PORT, as others reach it */
@@ -247,6 +250,7 @@ struct node_config {
 	uint32_t cpu;             /* what tasks of jobs may have: thousandths of a processor */
 	uint64_t memory;          /* bytes */
 	const char *memory_limits; /* how they are enforced: "cgroup" or "polling"; NULL: unknown */
+	enum isolation_level isolation_level;
 	uint16_t port_low, port_high; /* ports, both included; 0: none */
 	uint32_t machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;          /* who has failed or left is forgotten after it; 0: an hour */
@@ -384,6 +388,7 @@ bool node_return_pages(struct node *node);
 
 /* The node's tags, a JSON object, are these from now on, for all. ERR_LIMIT, ERR_INVALID: a member cannot have them, and keeps its own. */
 int node_tag(struct node *node, const char *tags, struct error *error);
+void node_set_isolation_level(struct node *node, enum isolation_level level);
 
 /* No new calls, no new requests; ready to stop when node_quiet. */
 void node_drain(struct node *node);

@@ -16,7 +16,7 @@
 #define IMAGE_HASH_DIGITS 64
 #define IMAGE_ENTRY_POINT "(entry point)"             /* the first word of a job without `exec` */
 #define IMAGE_SECRET_VARIABLE "CLUSTERD_IMAGE_SECRET" /* `image_secret` is one of the `secrets`, under this name */
-/* A node gives itself these tags. */
+/* The scheduler and the dispatcher see these tags on a node that cannot run such work. */
 #define TAG_NO_SANDBOX "clusterd.no-sandbox"
 #define TAG_NO_IMAGES "clusterd.no-images"
 

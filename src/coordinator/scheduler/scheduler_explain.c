@@ -2,6 +2,7 @@
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
+#include "workflow/image.h"
 
 #include <stdlib.h>
 
@@ -166,7 +167,11 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_format(out, "tags: without \"%.*s\"", SLICE_ARGS(group->tag));
 		break;
 	case REASON_HAS_TAG:
-		buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(group->tag));
+		if (slice_is(group->tag, TAG_NO_IMAGES) || slice_is(group->tag, TAG_NO_SANDBOX))
+			buffer_format(out, "isolation: cannot run %s; the node's log says why",
+			              slice_is(group->tag, TAG_NO_IMAGES) ? "images" : "sandboxes");
+		else
+			buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(group->tag));
 		break;
 	case REASON_DATACENTER:
 		buffer_format(out, "data centre: not in \"%.*s\"", SLICE_ARGS(job->settings->datacenter));

@@ -145,10 +145,12 @@ static void tell_report(struct node *node, struct node_report *report)
 {
 	const struct runner *runner = &node->calls->runner;
 	bool begins = !runner->draining && node->refusal == NULL;
+	struct buffer tags = BUFFER_EMPTY;
+	isolation_level_print_own_tags(node, &tags);
 	report->term = runner->term;
 	report->survey = runner->survey;
 	report->name = slice_of(node->name);
-	report->tags = slice_of(node->tags);
+	report->tags = buffer_slice(&tags);
 	report->machine_version = MACHINE_VERSION;
 	report->keys = secrets_own_keys(node);
 	report->exec_slots = begins ? runner->exec_slots : 0;
@@ -157,6 +159,7 @@ static void tell_report(struct node *node, struct node_report *report)
 		sites_report(node, node->id, report);
 	else
 		frames_send_report(node, runner->leader, report);
+	buffer_finish(&tags);
 }
 
 /* Puts together what is to be told, in parts of a bounded size. */

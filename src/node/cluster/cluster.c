@@ -182,6 +182,7 @@ static int gossip(struct node *node, struct gossip_event *event, struct buffer *
 	for (size_t i = 0; i < effects.change_count && !node->failed; i++)
 		take_change(node, &effects.changes[i]);
 	if (effects.change_count > 0) {
+		isolation_levels_review(node);
 		node_on_members_changed(node);
 		roster_changed(node);
 		comparing_look(node);
@@ -520,8 +521,12 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 	count += capacity_pairs(config, pairs + count, &arena);
 	size_t tags_max = GOSSIP_PAIRS_MAX - count;
 	count += tags_as_pairs(slice_of(config->tags), pairs + count, tags_max + 1, &arena);
-	/* These pairs are only for display, so they are omitted if the tags may need their space. */
+	/* The node works without these pairs, so they are omitted if the tags may need their space. */
 	bool has_room = count < GOSSIP_PAIRS_MAX * 3 / 4 && strlen(config->tags) < GOSSIP_PROFILE_SIZE_MAX / 3;
+	node->cluster->isolation_level = config->isolation_level;
+	node->cluster->has_sandboxes = config->isolation_level != ISOLATES_NOTHING;
+	if (has_room && config->isolation_level != ISOLATES_IMAGES)
+		pairs[count++] = own_pair(KEY_ISOLATES, isolation_level_name(config->isolation_level), &arena);
 	if (has_room && config->memory_limits != NULL)
 		pairs[count++] = own_pair(KEY_LIMITS, config->memory_limits, &arena);
 	if (has_room && node->cluster->machine_known == MACHINE_VERSION)

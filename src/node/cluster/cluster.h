@@ -8,6 +8,7 @@
 #define KEY_EXPECT "expect"   /* gossip: how many servers this one waits for to begin a cluster with */
 #define KEY_PLEDGE "pledge"   /* gossip: the cluster that it has promised to be of */
 #define KEY_FULL "full"       /* gossip: "1": it begins nothing new, for want of room */
+#define KEY_ISOLATES "isolates" /* gossip: its isolation level; absent: it runs images */
 #define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
 #define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this node knows */
@@ -61,6 +62,13 @@ void comparing_begin(struct node *node, uint64_t index);
 
 /* forming.c */
 void forming_message(struct node *node, uint64_t member, const Clusterd__Wire__Form *message);
+
+/* isolation_levels.c */
+#define ISOLATION_TAGS_MAX 2
+/* The tags that keep work away from a member that cannot isolate it. Returns their number. */
+size_t isolation_level_tags(const struct node *node, uint64_t id, struct slice ret_tags[ISOLATION_TAGS_MAX]);
+/* This node's tags together with those, as a JSON object. */
+void isolation_level_print_own_tags(const struct node *node, struct buffer *out);
 
 /* leaving.c */
 /* Whether this node can leave for good without taking the quorum along; else it is said why not. */

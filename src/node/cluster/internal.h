@@ -31,6 +31,10 @@ struct autopilot {
 	msec better_at; /* when a leader that holds up all looks next for one that does not */
 };
 
+/* isolation_levels.c */
+const char *isolation_level_name(enum isolation_level level);
+void isolation_levels_review(struct node *node); /* after members have changed */
+
 /* leaving.c */
 struct leave {
 	bool leaving; /* for good */
@@ -62,6 +66,8 @@ struct cluster {
 		msec announced;    /* the time of a sync, as told by gossip; 0: not slow */
 		msec hand_over_at; /* a leader tries no earlier */
 	} slow_disk;
+	enum isolation_level isolation_level;
+	bool has_sandboxes; /* some member can run them */
 	bool saving_identity;
 	bool entering;           /* the cluster, once the vote is saved */
 	bool entered;            /* it takes part in the cluster; before, it does not listen to its leader */
@@ -102,6 +108,10 @@ void forming_turn(struct node *node, msec now);
 msec forming_deadline(const struct node *node);
 /* The cluster was heard of that this node has pledged itself to: it was begun, with it. */
 void forming_formed(struct node *node);
+
+/* isolation_levels.c */
+const char *isolation_level_name(enum isolation_level level);
+void isolation_levels_review(struct node *node); /* after members have changed */
 
 /* leaving.c */
 void leaving_turn(struct node *node, msec now);

@@ -88,16 +88,13 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool seen = gossip_find(node->gossip, use->id, &member);
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
-	if (seen && versions_of_member(&member) < 3) {
-		size_t capacity = tag_count;
-		mem_grow(tags, capacity, tag_count + 1);
+	size_t capacity = tag_count;
+	mem_grow(tags, capacity, tag_count + 2 + ISOLATION_TAGS_MAX);
+	if (seen && versions_of_member(&member) < 3)
 		tags[tag_count++] = SLICE(JOB_TAG_NO_FENCING);
-	}
-	if (seen && versions_of_member(&member) < FEATURE_STOP_FIRST) {
-		size_t capacity = tag_count;
-		mem_grow(tags, capacity, tag_count + 1);
+	if (seen && versions_of_member(&member) < FEATURE_STOP_FIRST)
 		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_3);
-	}
+	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
 	struct scheduler_node known = {
 		.id = use->id,
 		.name = slice_of(use->name),

@@ -90,8 +90,7 @@ echo 'tag = ["work=soft", "new=1"]' >"$work/w.conf"
 kill -HUP "${pid_of[w]}"
 same "a call for a tag that the agent has now" "$(of "$1" workflow wait "$id")" '"soft w"'
 tags_are() { # NODE TAGS: gossip and the catalog have them
-	of "$1" member list -o json | given_tags | grep -qF "\"tags\":$2" &&
-		of "$1" sql -o jsonl "SELECT tags FROM node" | given_tags | grep -qF "$2"
+	of "$1" member list -o json | grep -qF "\"tags\":$2" && of "$1" sql -o jsonl "SELECT tags FROM node" | grep -qF "$2"
 }
 until_true "its tags are told" tags_are "$1" '{"new":"1","work":"soft"}'
 echo 'tag = "work=soft"' >"$work/w.conf"

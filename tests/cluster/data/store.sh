@@ -17,7 +17,7 @@ printf 'name = "from-file"\nlog_level = debug\ntag = ["rack=r1"]\nlisten = "127.
 node=$!
 ctl status --wait >/dev/null || fail "the node does not get ready with a configuration file"
 has "the file's name" "$(ctl status -o json)" '"node":"from-file"'
-tagged() { [ "$(sql "SELECT tags FROM node" | given_tags)" = '{"rack":"r1"}' ]; } # the file is a little behind
+tagged() { [ "$(sql "SELECT tags FROM node")" = '{"rack":"r1"}' ]; } # the file is a little behind
 until_true "its tags are in the catalog" tagged
 same "the endpoint file" "$("$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" status -o json | grep -c '"state":"primary"')" 1
 has "a second daemon on the directory" "$(refusal)" "is in use by process $node"

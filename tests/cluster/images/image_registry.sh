@@ -133,7 +133,7 @@ HOME=$work PATH=$work/few "${as_daemon[@]}" bin/clusterd --data-dir "$data" --li
 node=$!
 ctl status --wait >/dev/null || fail "the node does not start without skopeo"
 service waits 'image = "oci-archive:one.tar"' >/dev/null
-until_true "the scheduler avoids it" eval 'ctl job status waits 2>&1 | grep -q clusterd.no-images'
+until_true "the scheduler avoids it" eval 'ctl job status waits 2>&1 | grep -q "cannot run images"'
 echo 'process In() -> () { image = "oci-archive:one.tar" exec = ["true"] } workflow Waits() -> () { In() }' >waits.flow
 ctl process register waits.flow >/dev/null || fail "cannot register"
 waits=$(ctl workflow start Waits)

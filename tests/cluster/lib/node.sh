@@ -85,6 +85,4 @@ until_true() {
 	done
 	ok "$what"
 }
-# A filter that removes the tags which a node adds by itself on a machine that cannot run images or sandboxes.
-given_tags() { sed -E 's/"clusterd\.no-[a-z]+":"1",?//g; s/,\}/}/g'; }
 finish() { echo "$passed passed, 0 failed"; }

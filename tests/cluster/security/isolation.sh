@@ -291,15 +291,8 @@ mkdir tools
 ln -s "$(command -v sh)" tools/
 [ ${#as_daemon[@]} = 0 ] || as_daemon[0]=$(command -v setpriv)
 node_path=$work/tools start_node
-echo "process Boxed() -> () { writable = \"$work/out\" exec = [\"/bin/sh\", \"-c\", \": >$work/out/late\"] retries = 0 }
-	workflow Main() -> () { Boxed() }" >waits.flow
-ctl run waits.flow >waits.log 2>&1 &
-until_true "a step waits for bwrap, and says so" grep -q "no node can run sandboxes: install bubblewrap" waits.log
-has "the node is tagged for the scheduler" "$(value 'SELECT tags FROM node')" clusterd.no-sandbox
-ln -s "$(command -v bwrap)" tools/
-kill -HUP "$node"
-wait $! || fail "the step does not run once bwrap is installed"
-rm tools/bwrap
+has "a step needs bwrap" "$(step "writable = \"$work/out\"" ": >$work/out/ran")" "install the package bubblewrap"
+has "and so does a task" "$(task "writable = \"$work/out\"" ": >$work/out/ran")" "install the package bubblewrap"
 printf '#!/bin/sh\necho "bwrap: No permissions to create new namespace" >&2\nexit 1\n' >tools/bwrap
 chmod +x tools/bwrap
 has "a task reports why bwrap failed" "$(task "writable = \"$work/out\"" ": >$work/out/ran")" \

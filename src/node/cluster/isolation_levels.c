@@ -1,0 +1,95 @@
+/* Which members can run sandboxes and images. A node that cannot says so in gossip. The scheduler and the dispatcher
+ * see that as tags, which the work that needs a sandbox or an image excludes. The member's own tags do not include
+ * them.
+ *
+ * While no member can run a sandbox, no member is excluded for that. The work is then tried, and fails with the reason,
+ * instead of waiting for a node that the cluster does not have. */
+#include "node/cluster/internal.h"
+
+#include "base/memory.h"
+#include "workflow/image.h"
+
+#include <string.h>
+
+static const char *const level_names[] = {
+	[ISOLATES_IMAGES] = "images",
+	[ISOLATES_SANDBOXES] = "sandboxes",
+	[ISOLATES_NOTHING] = "nothing",
+};
+
+const char *isolation_level_name(enum isolation_level level)
+{
+	return level_names[level];
+}
+
+static enum isolation_level level_of(const struct node *node, uint64_t id)
+{
+	struct gossip_member member;
+	struct slice name;
+	if (id == node->id)
+		return node->cluster->isolation_level;
+	if (!gossip_find(node->gossip, id, &member) || !gossip_value(&member, KEY_ISOLATES, &name))
+		return ISOLATES_IMAGES;
+	if (slice_is(name, level_names[ISOLATES_NOTHING]))
+		return ISOLATES_NOTHING;
+	return slice_is(name, level_names[ISOLATES_SANDBOXES]) ? ISOLATES_SANDBOXES : ISOLATES_IMAGES;
+}
+
+/* A failed member counts, because it may only be restarting. */
+static bool any_member_runs_sandboxes(const struct node *node)
+{
+	struct gossip_member member;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (member.state != GOSSIP_LEFT && level_of(node, member.id) != ISOLATES_NOTHING)
+			return true;
+	}
+	return false;
+}
+
+size_t isolation_level_tags(const struct node *node, uint64_t id, struct slice ret_tags[ISOLATION_TAGS_MAX])
+{
+	enum isolation_level level = level_of(node, id);
+	size_t count = 0;
+	if (level != ISOLATES_IMAGES)
+		ret_tags[count++] = SLICE(TAG_NO_IMAGES);
+	if (level == ISOLATES_NOTHING && node->cluster->has_sandboxes)
+		ret_tags[count++] = SLICE(TAG_NO_SANDBOX);
+	return count;
+}
+
+void isolation_level_print_own_tags(const struct node *node, struct buffer *out)
+{
+	struct slice tags[ISOLATION_TAGS_MAX];
+	size_t count = isolation_level_tags(node, node->id, tags);
+	size_t length = strlen(node->tags);
+	buffer_append(out, node->tags, length - 1);
+	for (size_t i = 0; i < count; i++)
+		buffer_format(out, "%s\"%.*s\":\"1\"", i > 0 || length > 2 ? "," : "", SLICE_ARGS(tags[i]));
+	buffer_append_char(out, '}');
+}
+
+void isolation_levels_review(struct node *node)
+{
+	bool has_sandboxes = any_member_runs_sandboxes(node);
+	if (has_sandboxes == node->cluster->has_sandboxes)
+		return;
+	node->cluster->has_sandboxes = has_sandboxes;
+	if (node->cluster->isolation_level == ISOLATES_NOTHING)
+		node_on_tags_changed(node);
+	struct gossip_member member;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (level_of(node, member.id) == ISOLATES_NOTHING)
+			node_on_member_updated(node, member.id);
+	}
+}
+
+void node_set_isolation_level(struct node *node, enum isolation_level level)
+{
+	if (node->failed || level == node->cluster->isolation_level)
+		return;
+	node->cluster->isolation_level = level;
+	cluster_set(node, KEY_ISOLATES, level_names[level]);
+	isolation_levels_review(node);
+	node_on_tags_changed(node);
+	node_on_member_updated(node, node->id);
+}
