@@ -262,9 +262,14 @@ static void host_tasks_report_all(void *context)
 	allocations_report_all(((struct host *)context)->allocations);
 }
 
-static void host_inherited_volumes(void *context, struct buffer *out)
+static void host_list_volumes(void *context, struct buffer *inherited, struct buffer *used)
 {
-	volume_service_inherited(((struct host *)context)->volumes, out);
+	volume_service_list(((struct host *)context)->volumes, inherited, used);
+}
+
+static void host_retire_volume(void *context, struct slice job, struct slice name, uint32_t task)
+{
+	volume_service_retire(((struct host *)context)->volumes, job, name, task);
 }
 
 static void host_closed(void *context, uint64_t connection)
@@ -422,7 +427,8 @@ const struct node_host host_wishes = {
 	.tasks.taken = host_task_taken,
 	.tasks.keep_only = host_tasks_keep_only,
 	.tasks.report_all = host_tasks_report_all,
-	.tasks.inherited_volumes = host_inherited_volumes,
+	.tasks.list_volumes = host_list_volumes,
+	.tasks.retire_volume = host_retire_volume,
 	.process.save_identity = host_save_identity,
 	.process.tls_policy = host_tls_policy,
 	.process.status = host_status,

@@ -80,6 +80,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_ALLOCATION_ENDED:
 	case EFFECT_PLACEMENT_REFUSED:
 	case EFFECT_CLOCK_CORRECTED:
+	case EFFECT_VOLUME_LEFT:
 		placing_effect(node, effect);
 		break;
 	case EFFECT_NODE_CHANGED:

@@ -182,8 +182,10 @@ struct node_host {
 		void (*keep_only)(void *context, const uint64_t *known, size_t count);
 		/* What was reported may be lost: all that are known are reported once more. */
 		void (*report_all)(void *context);
-		/* Appends a line "JOB NAME TASK" for each volume that an earlier member has left here. May be NULL. */
-		void (*inherited_volumes)(void *context, struct buffer *out);
+		/* Appends a line "JOB NAME TASK" for each volume here that is not outdated: to `inherited` if an earlier
+		 * member has left it, and to `used` if a task of this one has run with it. Both functions may be NULL. */
+		void (*list_volumes)(void *context, struct buffer *inherited, struct buffer *used);
+		void (*retire_volume)(void *context, struct slice job, struct slice name, uint32_t task); /* as outdated */
 	} tasks;
 
 	/* Container images; both may be NULL. `secrets` is a bundle with the registry's credentials, or empty. */

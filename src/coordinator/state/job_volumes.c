@@ -108,6 +108,20 @@ static const struct job *user_of(const struct machine *machine, const struct cat
 	return NULL;
 }
 
+static void leave_copy(struct machine *machine, const struct catalog_volume *volume, const char *node)
+{
+	struct buffer line = BUFFER_EMPTY;
+	buffer_format(&line, "%.*s %.*s %u", SLICE_ARGS(volume->job), SLICE_ARGS(volume->name), volume->task);
+	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next) {
+		if (strcmp(use->name, node) != 0)
+			continue;
+		struct effect *effect = effect_add(machine, EFFECT_VOLUME_LEFT, 0);
+		effect->node = use->id;
+		effect->key = text_create(buffer_slice(&line));
+	}
+	buffer_finish(&line);
+}
+
 /* A task that waits for the volume, or whose node is away, is stopped so that it is placed again. */
 static int change(struct machine *machine, const struct job_control *control, const struct catalog_volume *volume,
                   const char *node, struct answer *ret_answer)
@@ -129,6 +143,8 @@ static int change(struct machine *machine, const struct job_control *control, co
 	}
 	if (writer != NULL)
 		allocation_stop(machine, writer);
+	if (!assigns || !slice_is(control->node_name, node))
+		leave_copy(machine, volume, node);
 	for (struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
 		if (slice_equal(job->definition->name, volume->job))
 			job_changed(machine, job);

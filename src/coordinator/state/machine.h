@@ -182,6 +182,7 @@ enum effect_kind {
 	EFFECT_OWNED_LEFT,     /* something has lost its session or its topic, and COMMAND_SWEEP removes it */
 	EFFECT_CLOCK_CORRECTED, /* the time has gone back, and so have deadlines and the times of tokens */
 	EFFECT_NODE_CHANGED,   /* `node`: what it has, or whether it may be used; or it is gone */
+	EFFECT_VOLUME_LEFT,    /* the volume `key`, written as "JOB NAME TASK", no longer belongs to `node` */
 	EFFECT_FAILING,        /* the instance, or a scope of it, has stopped and awaits calls: see call_is_unwanted */
 };
 
@@ -197,7 +198,7 @@ struct effect {
 	const char *state;     /* FINISHED, JOB_CHANGED, ALLOCATION_ENDED */
 	struct text *result;   /* FINISHED; held, or NULL */
 	struct text *error;    /* FINISHED, JOB_CHANGED; held, or NULL */
-	struct text *key;      /* KEY_CHANGED, TOPIC_CHANGED; held */
+	struct text *key;      /* KEY_CHANGED, TOPIC_CHANGED, VOLUME_LEFT; held */
 	uint64_t lease;        /* LEASE_… */
 	uint64_t job;
 	uint64_t allocation;

@@ -3,6 +3,7 @@
 #include "daemon/services/volume_service.h"
 
 #include "base/json_writer.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "daemon/services/volume_archive.h"
 #include "executor/tasks/volume_files.h"
@@ -104,11 +105,11 @@ static int list(struct errand *errand)
 	return 0;
 }
 
-static int mark(struct errand *errand)
+static int adopt(struct errand *errand)
 {
 	struct volume_record record;
 	volume_record_read(errand->path, &record);
-	record.outdated = errand->action == ACTION(RETIRE);
+	record.outdated = false;
 	if (record.writer[0] == '\0') /* otherwise it tells whether that writer is one of this member's */
 		record.member = errand->service->member;
 	return volume_record_write(errand->path, &record, &errand->error);
@@ -279,12 +280,8 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	struct volume_service *service = errand->service;
 	struct error *error = &errand->error;
 	static int (*const works[])(struct errand * errand) = {
-		[ACTION(MEASURE)] = measure,
-		[ACTION(EXPORT)] = begin_transfer,
-		[ACTION(IMPORT)] = begin_transfer,
-		[ACTION(DELETE)] = empty_deleted,
-		[ACTION(ADOPT)] = mark,
-		[ACTION(RETIRE)] = mark,
+		[ACTION(MEASURE)] = measure,      [ACTION(EXPORT)] = begin_transfer, [ACTION(IMPORT)] = begin_transfer,
+		[ACTION(DELETE)] = empty_deleted, [ACTION(ADOPT)] = adopt,
 	};
 	if (action == ACTION(MEASURE) && body->name[0] == '\0') {
 		errand->work = list;
@@ -342,21 +339,37 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	return 0;
 }
 
-struct inheritance {
+struct copies {
 	uint64_t member;
-	struct buffer *lines;
+	struct buffer *inherited;
+	struct buffer *used;
 };
 
-static void add_if_inherited(void *context, const struct volume_entry *entry)
+/* An import that no task has used is in neither list, because the catalog may be about to name it. */
+static void add_copy(void *context, const struct volume_entry *entry)
 {
-	const struct inheritance *inheritance = context;
-	if (entry->record.member != inheritance->member && !entry->record.outdated)
-		buffer_format(inheritance->lines, "%s %s %u\n", entry->job, entry->name, entry->task);
+	const struct copies *copies = context;
+	bool own = entry->record.member == copies->member;
+	if (!entry->record.outdated && (!own || entry->record.writer[0] != '\0'))
+		buffer_format(own ? copies->used : copies->inherited, "%s %s %u\n", entry->job, entry->name,
+		              entry->task);
 }
 
-void volume_service_inherited(const struct volume_service *service, struct buffer *out)
+void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used)
 {
-	volumes_each(service->directory, add_if_inherited, &(struct inheritance){service->member, out});
+	volumes_each(service->directory, add_copy, &(struct copies){service->member, inherited, used});
+}
+
+void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task)
+{
+	struct volume_record record;
+	struct error error;
+	char *path = volume_path(service->directory, job, name, task);
+	volume_record_read(path, &record);
+	record.outdated = true;
+	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
+		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);
+	mem_free(path);
 }
 
 /* Links stay unresolved, so that the default does not move when the data directory is created again. */

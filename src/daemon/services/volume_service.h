@@ -16,8 +16,10 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
                           struct allocations *allocations, desk_answer *answer, void *context,
                           struct volume_service **ret_service, struct error *error);
 void volume_service_destroy(struct volume_service *service); /* NULL is fine */
-/* Appends a line "JOB NAME TASK" for each current volume that was last used by another member than this one. */
-void volume_service_inherited(const struct volume_service *service, struct buffer *out);
+/* These two implement the node's tasks.list_volumes and tasks.retire_volume. They block, so that a mark is written
+ * before a later order can start a task with the volume. */
+void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used);
+void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);
 /* ERR_BUSY: the request is not answered. */
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__Request *request, struct slice payload);

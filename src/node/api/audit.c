@@ -28,8 +28,8 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 	static const char *const rollouts[] = {"job promote", "job revert", "job restart"};
 	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel",
 	                                        "job run now"};
-	static const char *const volumes[] = {"volume measure", "volume export", "volume import",
-	                                      "volume delete",  "volume adopt",  "volume retire"};
+	static const char *const volumes[] = {"volume measure", "volume export", "volume import", "volume delete",
+	                                      "volume adopt"};
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
 	case BODY(REGISTER):

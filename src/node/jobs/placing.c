@@ -447,6 +447,9 @@ void placing_effect(struct node *node, const struct effect *effect)
 		periodic_clear(placing);
 		placing->periodic_at = 0;
 		break;
+	case EFFECT_VOLUME_LEFT:
+		volume_copies_retire(node, effect->node, text_slice(effect->key));
+		break;
 	case EFFECT_NODE_CHANGED:
 		placing_member_changed(node, effect->node);
 		placing->drains_at = placing->losses_at = 0;

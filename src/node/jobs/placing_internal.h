@@ -132,7 +132,7 @@ struct placing {
 		uint64_t index;
 	} mark;
 	struct table volume_waits;   /* why the nodes of these allocations cannot give them their volumes (homes.c) */
-	struct buffer volume_claims; /* see volume_claims.c */
+	struct buffer volume_claims; /* see volume_copies.c */
 	struct templated *templated; /* jobs that have templates */
 	msec templates_at;           /* when to look at their inputs */
 	uint64_t templates_index;    /* the log index of the last look */
@@ -187,9 +187,11 @@ bool homes_explain(const struct node *node, const struct job *job, struct buffer
 size_t homes_plan(const struct node *node, uint64_t job, const struct definition *definition, uint32_t tasks,
                   struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why);
 
-/* volume_claims.c */
-void volume_claims_send(struct node *node);
-void volume_claims_take(struct node *node, uint64_t member, struct slice lines);
+/* volume_copies.c. `lines` are of the form "JOB NAME TASK". The first two run on any node, the others on the leader. */
+void volume_copies_send(struct node *node);
+void volume_copies_mark(struct node *node, struct slice lines);
+void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports);
+void volume_copies_retire(struct node *node, uint64_t member, struct slice lines);
 void volume_claims_turn(struct node *node);
 
 /* job_order.c */

@@ -190,10 +190,7 @@ void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__T
 		restarts_announced(node, member, reports->stop);
 	if (reports->pull != NULL)
 		pulls_reported(node, member, reports->pull);
-	if (reports->inherited_volumes.len != 0)
-		volume_claims_take(
-			node, member,
-			(struct slice){(const char *)reports->inherited_volumes.data, reports->inherited_volumes.len});
+	volume_copies_take(node, member, reports);
 	if (reports->renew != NULL)
 		fences_request(node, member, reports->renew);
 	for (size_t i = 0; i < reports->n_reports && !node->failed; i++) {

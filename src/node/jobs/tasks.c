@@ -1,6 +1,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
+#include "wire/bytes.h"
 #include "coordinator/assignment.h"
 #include "wire/frame.h"
 
@@ -129,7 +130,7 @@ static void take_part(struct node *node, const Clusterd__Wire__Tasks *message)
 	node->host->tasks.keep_only(node->context, node->tasks->known, node->tasks->known_count);
 	node->tasks->known_count = 0;
 	node->tasks->list = message->list;
-	volume_claims_send(node);
+	volume_copies_send(node);
 }
 
 /* Returns the time from which the renewal counts, or LEASE_NONE. */
@@ -176,10 +177,11 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 	node->tasks->leader = member;
 	node->tasks->ordered = node->tasks->ordered || message->n_orders > 0;
 	node->tasks->notice.over = node->tasks->notice.over || (message->stop_noted && node->draining);
+	volume_copies_mark(node, to_slice(message->outdated_volumes));
 	if (message->whole) {
 		node->host->tasks.keep_only(node->context, message->known, message->n_known);
 		node->tasks->list = message->list;
-		volume_claims_send(node);
+		volume_copies_send(node);
 	} else if (message->n_known > 0) {
 		take_part(node, message);
 	}

@@ -25,6 +25,7 @@ run() { # NAME SETTINGS SECONDS [OPTION...]: the task has no environment, like a
 }
 
 run moved 'nodes = ["a"]' 0 --wait
+run away 'nodes = ["b"]' 0 --wait
 run orphan 'nodes = ["b"] type = service' 120
 until_true "the service runs" starts_are b orphan 1
 of a snapshot save "$work/backup" >/dev/null
@@ -32,6 +33,14 @@ run late 'nodes = ["b"]' 0 --wait
 of a volume export moved d | of a volume import moved d --node b 2>/dev/null
 listed moved a outdated || fail "the copy that a move has left is not listed"
 run moved '' 0 --wait
+
+stop_member b
+until_true "a node is away" listed away b unreachable
+of a volume forget away d 2>/dev/null || fail "a volume of an absent node cannot be forgotten"
+run away '' 0 --wait
+restart b --role agent --join "$(address_of a)"
+until_true "a node that returns marks its old copy" listed away b outdated
+listed late b unused || fail "it has also marked a current one"
 
 # The export is stalled until something reads the pipe.
 head -c 5000000 /dev/zero >"$work/b-volumes/late/d.0/large"
@@ -65,6 +74,11 @@ listed moved b copy || fail "the current copy is not listed"
 has "a directory that is not there cannot be adopted" "$(of a volume adopt orphan d --node a 2>&1)" "clusterctl: "
 of a volume adopt moved d --node b 2>/dev/null || fail "the current copy cannot be adopted"
 until_true "the task follows it" starts_are b moved 3
+
+run away '' 0
+until_true "nor one whose node was away during the move" waits_for away "is an outdated copy on b"
+of a volume adopt away d --node a 2>/dev/null || fail "the current copy cannot be adopted"
+until_true "the task follows that, too" starts_are a away 2
 
 until_true "a task waits for the writer from before the restore" waits_for orphan "another data directory on b"
 has "and so does an export" "$(of a volume export orphan d 2>&1)" "stop the process"

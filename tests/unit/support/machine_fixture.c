@@ -130,6 +130,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 		return;
 	case EFFECT_CLOCK_CORRECTED:
 	case EFFECT_NODE_CHANGED:
+	case EFFECT_VOLUME_LEFT:
 	case EFFECT_PAUSE_CHANGED:
 	case EFFECT_FAILING:
 	case EFFECT_TOPIC_CHANGED:

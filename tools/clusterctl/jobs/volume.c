@@ -181,25 +181,23 @@ static int need_destination(struct context *context, struct volume *volume)
 	return EXIT_FAILED;
 }
 
-/* Marks the copy that the catalog names. A restored catalog which still names a retired copy does not use it. Returns an
- * ERR_ code. */
-static int mark_home(struct context *context, const struct volume *volume, uint32_t action)
+/* Whether the node that the catalog names has a directory of the volume, or cannot tell. */
+static bool home_may_have_copy(struct context *context, const struct volume *volume)
 {
 	Clusterd__Wire__VolumeFiles files = volume->files;
 	long long unused;
 	files.node = volume->home_id;
 	client_set_timeout(context->client, context->timeout);
-	return files.node != 0 ? ask_node(context, &files, action, &unused) : ERR_IO;
+	return files.node == 0 || ask_node(context, &files, ACTION(MEASURE), &unused) != ERR_NOT_FOUND;
 }
 
-static void name_previous_copy(struct volume *volume, int retired)
+static void name_previous_copy(struct volume *volume)
 {
-	if (retired != ERR_NOT_FOUND)
-		fprintf(stderr,
-		        "The previous copy is still on %s%s. Remove it with `clusterctl volume delete %s %s --task %u "
-		        "--node %s`.\n",
-		        buffer_string(&volume->home), retired != 0 ? ", and could not be marked as outdated" : "",
-		        volume->files.job, volume->files.name, volume->files.task, buffer_string(&volume->home));
+	fprintf(stderr,
+	        "The previous copy is still on %s. Remove it with `clusterctl volume delete %s %s --task %u --node "
+	        "%s`.\n",
+	        buffer_string(&volume->home), volume->files.job, volume->files.name, volume->files.task,
+	        buffer_string(&volume->home));
 }
 
 static int make_current(struct context *context, struct volume *volume)
@@ -208,8 +206,8 @@ static int make_current(struct context *context, struct volume *volume)
 	if (ask_node(context, &volume->files, ACTION(ADOPT), &unused) != 0)
 		return report(context);
 	int code = change(context, volume, false, buffer_string(&volume->node));
-	if (code == 0 && volume->home.size != 0 && !is_at_home(volume))
-		name_previous_copy(volume, mark_home(context, volume, ACTION(RETIRE)));
+	if (code == 0 && volume->home.size != 0 && !is_at_home(volume) && home_may_have_copy(context, volume))
+		name_previous_copy(volume);
 	return code;
 }
 
@@ -252,14 +250,11 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 static int forget_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	(void)arguments;
-	/* The mark comes first, because the task may start with a new volume on the same node at once. */
-	int retired = mark_home(context, volume, ACTION(RETIRE));
+	/* The question comes first, because the task may start with a new volume on the same node at once. */
+	bool has_copy = !volume->in_use && home_may_have_copy(context, volume);
 	int code = change(context, volume, false, "");
-	if (code == 0)
-		name_previous_copy(volume, retired);
-	else if (retired == 0 && (!volume->in_use || mark_home(context, volume, ACTION(ADOPT)) != 0))
-		fprintf(stderr,
-		        "The volume is now marked as outdated. Forget it again, or keep it with `volume adopt`.\n");
+	if (code == 0 && has_copy)
+		name_previous_copy(volume);
 	return code;
 }
 

@@ -1,0 +1,157 @@
+/* Keeps the catalog and the directories of volumes in agreement. A node tells each new leader, and a leader that it
+ * returns to, which directories it has.
+ *
+ * A restored catalog lacks the volumes that were created after the backup, and that of a new cluster lacks all. Their
+ * tasks would start empty on any node. So the leader binds a directory that a node has inherited from an earlier member
+ * to that node, unless the catalog has the volume.
+ *
+ * A restored catalog may also name a copy that a later move has left behind. So the leader has such a copy marked as
+ * outdated: at once, or when its node returns. The mark reaches the node before any later order to use the directory
+ * again, which removes it. */
+#include "node/jobs/placing_internal.h"
+
+#include "base/json.h"
+#include "catalog/tables/jobs/job_volumes.h"
+#include "wire/bytes.h"
+
+#include <string.h>
+
+#define CLAIMS_SIZE_MAX (1U << 20)
+
+/* Removes the text up to `separator` from the front of `rest`, and returns it. */
+static struct slice take_until(struct slice *rest, char separator)
+{
+	const char *end = rest->size != 0 ? memchr(rest->data, separator, rest->size) : NULL;
+	struct slice taken = {rest->data, end != NULL ? (size_t)(end - rest->data) : rest->size};
+	*rest = end != NULL ? (struct slice){end + 1, rest->size - taken.size - 1} : SLICE("");
+	return taken;
+}
+
+static bool parse_line(struct slice line, struct catalog_volume *ret_volume)
+{
+	struct slice job = take_until(&line, ' ');
+	struct slice name = take_until(&line, ' ');
+	long long task;
+	if (!volume_name_is_valid(job) || !volume_name_is_valid(name) || line.size == 0 ||
+	    json_integer(line, 0, UINT32_MAX, &task) != 0)
+		return false;
+	*ret_volume = (struct catalog_volume){job, name, (uint32_t)task};
+	return true;
+}
+
+/* --- on the node that has the directories ------------------------------------------------------------------------- */
+
+void volume_copies_send(struct node *node)
+{
+	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
+	struct buffer inherited = BUFFER_EMPTY;
+	struct buffer used = BUFFER_EMPTY;
+	if (node->host->tasks.list_volumes != NULL)
+		node->host->tasks.list_volumes(node->context, &inherited, &used);
+	message.inherited_volumes = to_bytes(buffer_slice(&inherited));
+	message.used_volumes = to_bytes(buffer_slice(&used));
+	if (inherited.size + used.size != 0)
+		tasks_tell_leader(node, &message);
+	buffer_finish(&inherited);
+	buffer_finish(&used);
+}
+
+void volume_copies_mark(struct node *node, struct slice lines)
+{
+	struct catalog_volume volume;
+	while (lines.size != 0 && node->host->tasks.retire_volume != NULL) {
+		if (parse_line(take_until(&lines, '\n'), &volume))
+			node->host->tasks.retire_volume(node->context, volume.job, volume.name, volume.task);
+	}
+}
+
+/* --- on the leader ------------------------------------------------------------------------------------------------ */
+
+void volume_copies_retire(struct node *node, uint64_t member, struct slice lines)
+{
+	Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
+	const struct tenant *tenant = tenant_of(node->placing, member);
+	message.outdated_volumes = to_bytes(lines);
+	if (tenant->up && lines.size != 0)
+		tenant_send(node, tenant, &message);
+}
+
+/* A home that is not the name of any node may be this member's former name, and then its copy is the current one. */
+static bool is_left_behind(const struct node *node, const char *member, const struct catalog_volume *volume)
+{
+	struct buffer home = BUFFER_EMPTY;
+	bool created;
+	int code = catalog_volume_read(node->catalog, volume, &home, &created);
+	bool left = code == ERR_NOT_FOUND;
+	if (code == 0 && strcmp(buffer_string(&home), member) != 0) {
+		for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next)
+			left = left || strcmp(use->name, buffer_string(&home)) == 0;
+	}
+	buffer_finish(&home);
+	return left;
+}
+
+static void review_used(struct node *node, uint64_t id, struct slice lines)
+{
+	const struct node_use *member = machine_node(node->machine, id);
+	struct buffer outdated = BUFFER_EMPTY;
+	struct catalog_volume volume;
+	while (lines.size != 0 && member != NULL) {
+		struct slice line = take_until(&lines, '\n');
+		if (parse_line(line, &volume) && is_left_behind(node, member->name, &volume))
+			buffer_format(&outdated, "%.*s\n", SLICE_ARGS(line));
+	}
+	volume_copies_retire(node, id, buffer_slice(&outdated));
+	buffer_finish(&outdated);
+}
+
+/* An inherited directory is kept as the member's id and its line until the cluster supports volumes, which a new one
+ * does only after a moment. */
+void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports)
+{
+	struct slice lines = to_slice(reports->inherited_volumes);
+	struct buffer *claims = &node->placing->volume_claims;
+	while (lines.size != 0 && claims->size < CLAIMS_SIZE_MAX) {
+		buffer_append(claims, &member, sizeof member);
+		buffer_append_slice(claims, take_until(&lines, '\n'));
+		buffer_append_char(claims, '\n');
+	}
+	if (reports->used_volumes.len != 0)
+		review_used(node, member, to_slice(reports->used_volumes));
+}
+
+static void claim(struct node *node, uint64_t id, struct slice line)
+{
+	struct catalog_volume volume;
+	struct gossip_member member;
+	if (!parse_line(line, &volume) || !gossip_find(node->gossip, id, &member))
+		return;
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	struct buffer home = BUFFER_EMPTY;
+	bool created;
+	command.job_control = (struct job_control){
+		.action = JOB_ACTION_ASSIGN_VOLUME,
+		.job_name = volume.job,
+		.volume = volume.name,
+		.task = volume.task,
+		.node_name = slice_of(member.name),
+	};
+	if (catalog_volume_read(node->catalog, &volume, &home, &created) == ERR_NOT_FOUND)
+		node_propose(node, &command, true);
+	buffer_finish(&home);
+}
+
+void volume_claims_turn(struct node *node)
+{
+	struct buffer claims = node->placing->volume_claims;
+	if (claims.size == 0 || versions_current(node) < FEATURE_VOLUMES)
+		return;
+	node->placing->volume_claims = (struct buffer){0};
+	for (struct slice rest = buffer_slice(&claims); rest.size != 0 && !node->failed;) {
+		uint64_t member;
+		memcpy(&member, rest.data, sizeof member);
+		rest = (struct slice){rest.data + sizeof member, rest.size - sizeof member};
+		claim(node, member, take_until(&rest, '\n'));
+	}
+	buffer_finish(&claims);
+}
