@@ -9,7 +9,7 @@ add_executable(store-sim ${source}/replica.c ${source}/sync.c)
 target_link_libraries(store-sim PRIVATE store_simulation)
 add_test(NAME store/simulation COMMAND store-sim 1 40)
 add_test(NAME store/simulation_long COMMAND store-sim 41 2000)
-set_tests_properties(store/simulation_long PROPERTIES LABELS long)
+set_tests_properties(store/simulation_long PROPERTIES LABELS long TIMEOUT 900)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source}/replica.c ${source}/sync.c)
 function(store_bug name file correct wrong finding)
