@@ -10,8 +10,6 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
-#define QUERY_THREADS 4 /* so many long queries do not hold up the short ones */
-
 /* What the threads read from. The jobs that they are at may outlive the reader: who is the last closes it. */
 struct source {
 	atomic_uint users;

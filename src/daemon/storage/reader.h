@@ -27,6 +27,7 @@ int reader_create(struct loop *loop, const char *catalog_path, const char *copy_
 /* Waits for nothing, and nobody is told: what the threads are at ends by itself, or with the process. NULL is fine. */
 void reader_destroy(struct reader *reader);
 /* At most READER_QUEUE_MAX wait; ERR_BUSY. */
+#define QUERY_THREADS 4 /* so many long queries do not hold up the short ones */
 #define READER_QUEUE_MAX 256
 #define READER_TIME_MAX 60000 /* ms; a query that may take longer is stopped then all the same: others wait for it */
 int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, const struct node_query *query);

@@ -86,11 +86,14 @@ static void closing_waits_for_no_query(void **state)
 static void what_somebody_has_asked_who_is_gone_is_not_begun(void **state)
 {
 	(void)state;
+	for (int i = 0; i < QUERY_THREADS; i++) /* the later queries have to wait */
+		ask(4, WITHOUT_END, READER_TIME_MAX);
 	ask(1, WITHOUT_END, 100);
 	ask(2, "SELECT 1", 0);
 	ask(3, "SELECT 1", 0);
 	reader_closed(reader, 2, 0);
-	wait_for(3);
+	reader_closed(reader, 4, 0);
+	wait_for(QUERY_THREADS + 3);
 	assert_int_equal(codes[1], ERR_TIMEOUT);
 	assert_int_equal(codes[2], ERR_CLOSED);
 	assert_int_equal(codes[3], 0);
