@@ -11,3 +11,9 @@ add_dependencies(clusterd_process clusterd-init)
 set(init_program ${CMAKE_CURRENT_BINARY_DIR}/clusterd-init)
 set_source_files_properties(isolation/init_program.c PROPERTIES
   COMPILE_DEFINITIONS INIT_PROGRAM="${init_program}" COMPILE_OPTIONS -fno-lto OBJECT_DEPENDS ${init_program})
+
+# ThreadSanitizer starts a thread in each child of fork, which can then neither join a namespace nor switch users. It also turns
+# vfork into fork, which loses the reason for a failed start. These processes have one thread, so they bypass it.
+if(CLUSTERD_SANITIZE STREQUAL "thread")
+  target_compile_definitions(clusterd_process PRIVATE fork=_Fork vfork=__vfork)
+endif()

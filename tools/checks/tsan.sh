@@ -1,5 +1,5 @@
 #!/bin/bash
-# All tests under ThreadSanitizer.
+# The tests under ThreadSanitizer, except the few that its preset names.
 . "$(dirname "$0")/../build_lib.sh"
 
 build_and_test tsan

@@ -31,7 +31,9 @@ start_has_failed() {
 }
 takes() { ctl --timeout 1s kv put "$1" "$2" >/dev/null 2>&1; }
 holds_nothing() {
-	[ "$(ls "/proc/$node/task")" = "$node" ] && [ -z "$(cat "/proc/$node/task/$node/children")" ] &&
+	local threads=1
+	! grep -q libtsan "/proc/$node/maps" || threads=2 # ThreadSanitizer has one of its own
+	[ "$(ls "/proc/$node/task" | wc -l)" = $threads ] && [ -z "$(cat "/proc/$node/task/$node/children")" ] &&
 		! { ls -l "/proc/$node/fd"; cat "/proc/$node/maps"; } 2>/dev/null | grep -q -e "$data" -e eventpoll
 }
 
