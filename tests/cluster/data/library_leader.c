@@ -1,8 +1,8 @@
 /* A client and a worker for library_leader.sh:  library_leader ADDRESSES
  *
  * It keeps starting workflows Numbered(n) and serves their step, but holds the call of the first one. After one line on
- * standard input it starts no more, and prints how many it started and the status of its node. After a second line it
- * completes the held call and exits. It fails if a request fails, or a call is abandoned or arrives twice. */
+ * standard input it prints the status of its node. After a second it starts no more, and prints how many it started. After
+ * a third it completes the held call and exits. It fails if a request fails, or a call is abandoned or arrives twice. */
 #include <clusterd.h>
 
 #include <err.h>
@@ -91,13 +91,16 @@ int main(int argc, char **argv)
 	    clusterd_worker_create(client, &serving, &worker, &error) != 0)
 		errx(1, "%s", error.text);
 	serve_until_line(true);
-	while (served < started || acknowledged < started)
-		clusterd_client_poll(client, 100);
 	if (clusterd_status(client, &status, TIMEOUT_MS, &error) != 0)
 		errx(1, "%s", error.text);
-	printf("%d %s\n", started, status);
+	printf("%s\n", status);
 	fflush(stdout);
 	clusterd_free(status);
+	serve_until_line(true);
+	while (served < started || acknowledged < started)
+		clusterd_client_poll(client, 100);
+	printf("%d\n", started);
+	fflush(stdout);
 	serve_until_line(false);
 	clusterd_call_complete(held, "1", 1);
 	if (clusterd_worker_drain(worker, TIMEOUT_MS, &error) != 0)

@@ -40,16 +40,24 @@ writes_are_direct() {
 	[ "$(status_field "$first" requests_forwarded)" = "$forwarded" ]
 }
 has_requests() { [ "$(status_field "$leader" requests)" -ge "$1" ]; }
-
-for next in "" "$second" "$first" "$second"; do
-	[ -z "$next" ] || of "$first" leader transfer "$next" >/dev/null || fail "cannot transfer leadership to $next"
+has_printed() { [ "$(wc -l <"$work/output")" -ge "$1" ]; }
+follows() { # [NEW LEADER]
+	[ $# -eq 0 ] || of "$first" leader transfer "$1" >/dev/null || fail "cannot transfer leadership to $1"
 	until_true "the worker brings its call to the leader" worker_is_at_leader a b c
 	until_true "writes go directly to $leader" writes_are_direct
-done
+}
+
+follows
+follows "$second"
+# This is checked before the first node leads: if it steps down with a write in flight, the client moves to the next address.
 echo >&3
-until_true "every workflow is acknowledged and served once" test -s "$work/output"
-read -r started status <"$work/output"
-has "status still comes from the first address" "$status" "{\"node\":\"$first\""
+until_true "the client gets a status" has_printed 1
+has "status still comes from the first address" "$(head -1 "$work/output")" "{\"node\":\"$first\""
+follows "$first"
+follows "$second"
+echo >&3
+until_true "every workflow is acknowledged and served once" has_printed 2
+started=$(tail -1 "$work/output")
 same "every workflow was started once" "$(value "SELECT count(*) FROM pi_instance")" "$started"
 
 # A leader that resumes still believes that it has the worker's call.
