@@ -26,6 +26,7 @@ struct forwarding {
 	uint64_t term;
 	bool serves;
 	msec sure_until;
+	bool changed; /* one of these has differed since */
 	bool again; /* not all could be looked at */
 	struct arena arena;
 };
@@ -78,6 +79,30 @@ static bool is_peer(uint64_t connection)
 	return (connection & NODE_PEER_CONNECTION) != 0;
 }
 
+static bool has_changed(const struct node *node)
+{
+	const struct forwarding *forwarding = node->api->forwarding;
+	if (forwarding->changed)
+		return true;
+	if (!forwarding->serves && forwarding->parking.count > 0 && raft_sure_until(node->raft) != forwarding->sure_until)
+		return true;
+	return node_leader(node) != forwarding->leader || node_leader_term(node) != forwarding->term ||
+	       forward_serves(node) != forwarding->serves;
+}
+
+/* Contact with the leader, or the leader's with a quorum, can be lost and regained between two looks. A request that is left waiting
+ * in that gap needs another look, although nothing seems to have changed. */
+static void remember_change(struct node *node)
+{
+	node->api->forwarding->changed = has_changed(node);
+}
+
+static void wait_for_leader(struct node *node, struct parked *parked)
+{
+	remember_change(node);
+	parked_waits(&node->api->forwarding->parking, parked, node->host->clock.now(node->context));
+}
+
 /* --- giving to the leader ------------------------------------------------------------------------------------------ */
 
 /* The leader that it could be given to; 0: there is none, or it is this node. */
@@ -121,7 +146,7 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 	uint64_t leader = destination(node, parked);
 	Clusterd__Wire__Request head = *message;
 	if (!request_key_understood(node, message, leader)) {
-		parked_waits(&node->api->forwarding->parking, parked, node->host->clock.now(node->context));
+		wait_for_leader(node, parked);
 		return;
 	}
 	head.timeout_ms = time_left(node, parked);
@@ -224,7 +249,7 @@ static void look_at(struct node *node, struct parked *parked)
 	else if (leader != 0 && !was_given_to(parked, leader) && forward_reaches(node, leader))
 		give_again(node, parked);
 	else
-		parked_waits(&node->api->forwarding->parking, parked, node->host->clock.now(node->context));
+		wait_for_leader(node, parked);
 }
 
 static void look_at_all(struct node *node)
@@ -244,15 +269,6 @@ static void look_at_all(struct node *node)
 	}
 }
 
-static bool has_changed(const struct node *node)
-{
-	const struct forwarding *forwarding = node->api->forwarding;
-	if (!forwarding->serves && forwarding->parking.count > 0 && raft_sure_until(node->raft) != forwarding->sure_until)
-		return true;
-	return node_leader(node) != forwarding->leader || node_leader_term(node) != forwarding->term ||
-	       forward_serves(node) != forwarding->serves;
-}
-
 void forward_look(struct node *node)
 {
 	struct forwarding *forwarding = node->api->forwarding;
@@ -264,6 +280,7 @@ void forward_look(struct node *node)
 		if (parked->refused && term != forwarding->term)
 			parked->member = 0;
 	}
+	forwarding->changed = false;
 	forwarding->leader = node_leader(node);
 	forwarding->term = term;
 	forwarding->serves = forward_serves(node);
@@ -309,7 +326,7 @@ void forward_request(const struct request *request)
 	if (leader != 0 && forward_reaches(node, leader))
 		give(node, parked, request->message, request->payload);
 	else
-		parked_waits(&forwarding->parking, parked, now);
+		wait_for_leader(node, parked);
 }
 
 void forward_to(const struct request *request, uint64_t member)
@@ -400,7 +417,7 @@ void forward_peer_down(struct node *node, uint64_t member)
 		if (parked->target != 0)
 			parked_again(&forwarding->parking, parked, node->host->clock.now(node->context));
 		else
-			parked_waits(&forwarding->parking, parked, node->host->clock.now(node->context));
+			wait_for_leader(node, parked);
 	}
 	node_connection_closed(node, NODE_PEER_CONNECTION | member);
 }
@@ -420,7 +437,7 @@ static void give_all_again(struct node *node, uint64_t member)
 		if (member == destination(node, parked))
 			give_again(node, parked);
 		else
-			parked_waits(parking, parked, node->host->clock.now(node->context));
+			wait_for_leader(node, parked);
 	}
 }
 
@@ -439,6 +456,7 @@ void forward_peer_up(struct node *node, uint64_t member)
 		look_at_all(node);
 		return;
 	}
+	remember_change(node);
 	struct parked *next;
 	struct parked *parked;
 	HASH_ITER (hh, node->api->forwarding->parking.items, parked, next) {

@@ -157,6 +157,49 @@ static void request_without_a_leader_waits_and_is_refused_in_the_end(void **stat
 	expect_quiet(world);
 }
 
+/* The election timeout expires late in a turn, after the waiting requests were looked at. */
+static void lose_leader(struct world *world)
+{
+	world->fixture.now += 10000;
+	replica_turn(world->fixture.node, world->fixture.now);
+	assert_int_equal(node_leader(world->fixture.node), 0);
+}
+
+static void regain_leader(struct world *world, uint64_t leader)
+{
+	node_fixture_hear_others(&world->fixture);
+	assert_int_equal(node_leader(world->fixture.node), leader);
+	node_fixture_settle(&world->fixture);
+}
+
+static void write_during_a_brief_loss_of_the_leader_is_forwarded(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Request request;
+	Clusterd__Wire__Start body;
+	follow(world, ALICE, 5);
+	connect_to(world, ALICE);
+	lose_leader(world);
+	request_start(world, &request, &body);
+	node_fixture_ask(&world->fixture, CLIENT, &request, SLICE("{\"x\":1}"));
+	regain_leader(world, ALICE);
+	expect_forward(world, ALICE, request.sequence);
+}
+
+static void reconnect_during_a_brief_loss_of_the_leader_resends_writes(void **state)
+{
+	struct world *world = *state;
+	uint64_t sequence = world->sequence;
+	follow(world, ALICE, 5);
+	connect_to(world, ALICE);
+	ask_start(world, CLIENT, 60000);
+	expect_forward(world, ALICE, sequence);
+	lose_leader(world);
+	node_peer_up(world->fixture.node, ALICE);
+	regain_leader(world, ALICE);
+	expect_forward(world, ALICE, sequence);
+}
+
 static void client_says_how_long_it_waits(void **state)
 {
 	struct world *world = *state;
@@ -328,6 +371,27 @@ static void leader_that_stood_still_refuses_nothing_before_it_is_heard(void **st
 	node_fixture_pass(fixture, 200);
 	assert_int_equal(fixture->answered.count, before + 1);
 	assert_int_equal(fixture->answered.code, ERR_NOT_FOUND);
+}
+
+/* The node is in contact with a quorum at the end of one turn and at the start of the next, but not in between. */
+static void write_during_a_brief_loss_of_contact_is_answered(void **state)
+{
+	struct world *world = *state;
+	struct node_fixture *fixture = &world->fixture;
+	Clusterd__Wire__Request request;
+	Clusterd__Wire__Start body;
+	uint32_t before = fixture->answered.count;
+	fixture->now = raft_sure_until(fixture->node->raft) - 1;
+	node_fixture_turn(fixture); /* sends heartbeats */
+	fixture->now += 2;
+	request_start(world, &request, &body);
+	node_fixture_ask(fixture, CLIENT, &request, SLICE("{\"x\":1}"));
+	assert_false(forward_serves(fixture->node));
+	node_fixture_hear_others(fixture);
+	assert_true(forward_serves(fixture->node));
+	node_fixture_settle(fixture);
+	assert_int_equal(fixture->answered.count, before + 1);
+	assert_started(world, 1);
 }
 
 /* Leadership is asked for to be handed over; the answer comes from nobody. */
@@ -668,6 +732,8 @@ int main(void)
 		TEST(leader_that_has_lost_its_answers_is_asked_for_all_of_them_again),
 		TEST(member_that_refuses_is_asked_again_in_another_term_only),
 		TEST(request_without_a_leader_waits_and_is_refused_in_the_end),
+		TEST(write_during_a_brief_loss_of_the_leader_is_forwarded),
+		TEST(reconnect_during_a_brief_loss_of_the_leader_resends_writes),
 		TEST(client_says_how_long_it_waits),
 		TEST(leader_has_less_time_than_this_node_waits),
 		cmocka_unit_test_setup_teardown(watch_goes_on_where_it_was_when_it_is_given_again, setup_agent, teardown),
@@ -676,6 +742,7 @@ int main(void)
 		TEST(requests_that_wait_have_limits),
 		TEST(what_waited_is_carried_out_when_the_node_leads_itself),
 		TEST(leader_that_stood_still_refuses_nothing_before_it_is_heard),
+		TEST(write_during_a_brief_loss_of_contact_is_answered),
 		TEST(hand_over_that_was_done_is_not_done_once_more),
 		TEST(request_of_another_node_is_carried_out_once),
 		TEST(hand_over_that_another_node_asks_for_is_answered_when_it_is_done),

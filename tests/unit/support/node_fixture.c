@@ -158,8 +158,7 @@ static void hear_raft(struct node_fixture *fixture, const struct raft_message *m
 	arena_finish(&arena);
 }
 
-/* What the others say by themselves. */
-static bool others_go_on(struct node_fixture *fixture)
+bool node_fixture_hear_others(struct node_fixture *fixture)
 {
 	bool any = fixture->obeying_count > 0;
 	while (fixture->obeying_count > 0) {
@@ -184,7 +183,7 @@ void node_fixture_settle(struct node_fixture *fixture)
 		if (++rounds > TURNS_MAX)
 			node_fixture_fail("the node writes without end, though no time passes");
 		node_fixture_turn(fixture);
-	} while (node_fixture_disk(fixture) || others_go_on(fixture));
+	} while (node_fixture_disk(fixture) || node_fixture_hear_others(fixture));
 }
 
 void node_fixture_pass(struct node_fixture *fixture, msec time)

@@ -132,6 +132,8 @@ void node_fixture_restart(struct node_fixture *fixture, bool keep_unsynced);
 /* The disk does one thing that it was asked for; false: nothing was. */
 bool node_fixture_disk(struct node_fixture *fixture);
 void node_fixture_turn(struct node_fixture *fixture);
+/* Delivers what the other members have to say, without a turn. Returns false if there was nothing. */
+bool node_fixture_hear_others(struct node_fixture *fixture);
 /* Until nothing is left to do now. */
 void node_fixture_settle(struct node_fixture *fixture);
 void node_fixture_pass(struct node_fixture *fixture, msec time); /* settles before and after */
