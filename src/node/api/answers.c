@@ -121,7 +121,7 @@ void request_await(const struct request *request, uint64_t id, enum awaited_form
 	if (code == ERR_NOT_FOUND) {
 		request_refuse(request, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
 	} else if (code != 0) {
-		request_refuse(request, code, "cannot read the catalog: %s", catalog_error(node->catalog));
+		request_catalog_fails(request);
 	} else if (row.finished_ms == 0) {
 		request_wait(request, WAIT_FINISHED, id, 0, form);
 	} else {

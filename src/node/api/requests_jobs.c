@@ -210,7 +210,7 @@ void await_job(const struct request *request, uint64_t id, bool running)
 	else if (found == 0)
 		request_refuse(request, ERR_NOT_FOUND, "there is no job with the id %" PRIu64, id);
 	else
-		request_refuse(request, found, "cannot read the catalog: %s", catalog_error(node->catalog));
+		request_catalog_fails(request);
 	buffer_finish(&state);
 	buffer_finish(&error);
 }

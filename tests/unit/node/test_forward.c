@@ -5,6 +5,8 @@
 #include "node/api/parked.h"
 #include "wire/raft.h"
 
+#include <sqlite3.h>
+
 /* --- a node that does not lead --------------------------------------------------------------------------------------- */
 
 static void request_goes_to_the_leader_and_its_answer_back(void **state)
@@ -513,6 +515,42 @@ static void waiters_of_another_node_end_with_its_connection(void **state)
 	assert_int_equal(node_fixture_status(&world->fixture, "requests_waiting"), 0);
 }
 
+/* The leader's disk error is not the outcome of the work. The node stops without an answer, and the next leader is asked. */
+static void expect_stop_on_unreadable_catalog(struct world *world, Clusterd__Wire__Request *request)
+{
+	struct node_fixture *fixture = &world->fixture;
+	node_fixture_restart(fixture, true); /* empties the page cache */
+	node_fixture_lead(fixture);
+	uint32_t before = fixture->answered.count;
+	request->consistency = CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LOCAL;
+	fixture->may_fail = true;
+	faulty_vfs_fail(fixture->vfs, FAULTY_READ, 1, SQLITE_IOERR_READ, true);
+	node_fixture_ask(fixture, CLIENT, request, SLICE(""));
+	faulty_vfs_fail(fixture->vfs, FAULTY_READ, 0, 0, false);
+	assert_unanswered(world, before);
+	assert_true(fixture->failed);
+}
+
+static void wait_for_a_workflow_does_not_report_a_disk_error(void **state)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Wait body = CLUSTERD__WIRE__WAIT__INIT;
+	body.instance = 77;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_WAIT;
+	request.wait = &body;
+	expect_stop_on_unreadable_catalog(*state, &request);
+}
+
+static void wait_for_a_job_does_not_report_a_disk_error(void **state)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__AwaitJob body = CLUSTERD__WIRE__AWAIT_JOB__INIT;
+	body.job = 77;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB;
+	request.await_job = &body;
+	expect_stop_on_unreadable_catalog(*state, &request);
+}
+
 /* --- for one member, whoever leads ---------------------------------------------------------------------------------- */
 
 static void ask_output(struct world *world, uint64_t member, uint32_t timeout_ms)
@@ -749,6 +787,8 @@ int main(void)
 		TEST(hand_over_fails_when_another_member_wins),
 		TEST(node_that_does_not_lead_refuses_what_another_forwards),
 		TEST(waiters_of_another_node_end_with_its_connection),
+		TEST(wait_for_a_workflow_does_not_report_a_disk_error),
+		TEST(wait_for_a_job_does_not_report_a_disk_error),
 		TEST(request_for_a_member_goes_to_it_whoever_leads),
 		TEST(requests_for_members_do_not_keep_a_new_leader_from_its_own),
 		TEST(member_that_is_not_reached_is_tried_and_given_its_request_later),
