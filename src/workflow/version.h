@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 4
+#define MACHINE_VERSION 5
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -69,6 +69,12 @@ enum {
 	FEATURE_TEMPLATES = 4,
 	FEATURE_UNLIMITED_RETRIES = 4, /* of a process */
 	FEATURE_VOLUMES = 4,
+
+	/* Release 0.4 */
+	FEATURE_CLEANUP_WAITS = 5, /* until the attempts that it cleans up after have ended */
+	FEATURE_ERROR_DETAILS = 5,
+	FEATURE_MESSAGE_ORDER = 5,   /* a function gets signals, timers and its cancellation in the order of arrival */
+	FEATURE_ORDERED_RETRIES = 5, /* retries and starts respect keys, queues and schedules */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
