@@ -75,11 +75,16 @@ run_example() {
 	ok "the worker stops on SIGTERM"
 }
 
-# run_scenarios COMMAND: runs test_scenarios.py, which starts three nodes of its own, with COMMAND as the worker.
-run_scenarios() {
+# run_pytest ARGUMENT...: runs pytest with the Python SDK of the source tree, and the daemon in CLUSTERD_PROGRAM.
+run_pytest() {
 	local python=${CLUSTERD_PYTHON:-/usr/bin/python3}
 	"$python" -c 'import pytest' 2>/dev/null || skip "run tools/bootstrap --python"
-	CLUSTERD_PROGRAM=$CLUSTERD SCENARIO_WORKER=$1 PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1 \
-		"$python" -m pytest -q -p no:cacheprovider "$tests/test_scenarios.py" || fail "the scenarios"
+	CLUSTERD_PROGRAM=$CLUSTERD PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1 \
+		"$python" -m pytest -q -p no:cacheprovider "$@" || fail "pytest"
+}
+
+# run_scenarios COMMAND: runs test_scenarios.py, which starts three nodes of its own, with COMMAND as the worker.
+run_scenarios() {
+	SCENARIO_WORKER=$1 run_pytest "$tests/test_scenarios.py"
 	ok "the scenarios give the same results while workers and the leader are killed"
 }
