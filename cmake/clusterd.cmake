@@ -1,14 +1,26 @@
 # Flags on targets, libraries by directory, packages.
 
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
-pkg_check_modules(LIBEVENT_HTTPS REQUIRED IMPORTED_TARGET libevent_openssl libevent_extra libssl libcrypto)
-pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
-pkg_check_modules(SSL REQUIRED IMPORTED_TARGET libssl libcrypto)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+
+# clusterd_dependency(NAME MODULE…) defines PkgConfig::NAME. A self-contained program names the libraries with -l, so that the
+# linker takes their archives.
+macro(clusterd_dependency name)
+  pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${ARGN})
+  set(is_self_contained $<BOOL:$<TARGET_PROPERTY:SELF_CONTAINED>>)
+  set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES
+    "$<${is_self_contained}:${${name}_LDFLAGS};-lm>;$<$<NOT:${is_self_contained}>:${${name}_LINK_LIBRARIES}>")
+endmacro()
+
+clusterd_dependency(LIBEVENT libevent_core>=2.1.12)
+clusterd_dependency(LIBEVENT_HTTPS libevent_openssl libevent_extra libssl libcrypto)
+clusterd_dependency(PROTOBUF_C libprotobuf-c>=1.3.3)
+set(CLUSTERD_SQLITE_MINIMUM 3.40)
+clusterd_dependency(SQLITE sqlite3>=${CLUSTERD_SQLITE_MINIMUM})
+clusterd_dependency(CRYPTO libcrypto>=3.0)
+clusterd_dependency(SSL libssl>=3.0 libcrypto)
+clusterd_dependency(XXHASH libxxhash>=0.8) # XXH3 gave other results before
 find_program(PROTOC_C protoc-c REQUIRED)
+find_path(UTHASH_DIRECTORY uthash.h REQUIRED)
 
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
@@ -35,6 +47,10 @@ target_compile_options(clusterd_flags INTERFACE
   -Wformat=2 -Wvla -Wundef -Wwrite-strings -fno-omit-frame-pointer
   $<$<BOOL:${CLUSTERD_WERROR}>:-Werror>)
 target_include_directories(clusterd_flags INTERFACE ${CMAKE_SOURCE_DIR}/src)
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # Servers of different architectures must compute the same results.
+  target_compile_options(clusterd_flags INTERFACE -fsigned-char -ffp-contract=off)
+endif()
 if(CLUSTERD_SANITIZE)
   target_compile_options(clusterd_flags INTERFACE -fsanitize=${CLUSTERD_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(clusterd_flags INTERFACE -fsanitize=${CLUSTERD_SANITIZE})

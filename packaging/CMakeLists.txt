@@ -1,7 +1,7 @@
 # What is installed beside the programs, and the Debian package: cmake --build DIR --target package.
 
 # The manual and the completions, as the program itself prints them.
-if(TARGET clusterctl AND NOT CMAKE_CROSSCOMPILING)
+if(NOT CMAKE_CROSSCOMPILING OR CMAKE_CROSSCOMPILING_EMULATOR)
   set(printed)
   foreach(page "clusterctl.1=man" "clusterctl.bash=completion bash" "_clusterctl=completion zsh"
           "clusterctl.fish=completion fish")
@@ -54,21 +54,19 @@ set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "bubblewrap (>= 0.8.0-2+deb12u1), skopeo, umoci, passt, sqlite3, tzdata")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "bubblewrap (>= 0.8.0-2+deb12u1), skopeo, umoci, passt, runc, slirp4netns, sqlite3, tzdata")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS librdkafka1)
 set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_CURRENT_SOURCE_DIR}/cpack_options.cmake)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/postinst;${CMAKE_CURRENT_SOURCE_DIR}/prerm
   ${CMAKE_CURRENT_SOURCE_DIR}/postrm;${CMAKE_CURRENT_SOURCE_DIR}/conffiles)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-# dpkg-shlibdeps knows the dependencies best; where dpkg-dev is not installed, these are Debian 12's.
-find_program(DPKG_SHLIBDEPS dpkg-shlibdeps)
-find_program(FILE_PROGRAM file)
-mark_as_advanced(DPKG_SHLIBDEPS FILE_PROGRAM)
-if(DPKG_SHLIBDEPS AND FILE_PROGRAM)
-  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-  set(CPACK_DEBIAN_PACKAGE_DEPENDS passwd)
-else()
-  set(CPACK_DEBIAN_PACKAGE_DEPENDS
-    "passwd, libc6 (>= 2.36), libevent-core-2.1-7, libevent-extra-2.1-7, libevent-openssl-2.1-7, libssl3, libprotobuf-c1 (>= 1.0.1), libsqlite3-0 (>= 3.40), libxxhash0 (>= 0.8.0)")
+set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+# dpkg-shlibdeps sees which functions of SQLite are called, but not which SQL is used.
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd, libsqlite3-0 (>= ${CLUSTERD_SQLITE_MINIMUM})")
+if(CMAKE_CROSSCOMPILING)
+  string(REPLACE aarch64 arm64 architecture ${CMAKE_SYSTEM_PROCESSOR})
+  string(REPLACE x86_64 amd64 CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${architecture})
+  set(CPACK_CLUSTERD_SYSROOT ${CMAKE_SYSROOT})
+  set(CPACK_CLUSTERD_TRIPLET ${CMAKE_LIBRARY_ARCHITECTURE})
 endif()
 include(CPack)

@@ -7,6 +7,7 @@
 #include "extension/internal.h"
 
 #include "base/json.h"
+#include "net/self_contained.h"
 
 #include <dirent.h>
 #include <dlfcn.h>
@@ -15,6 +16,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define OPTIONS_SIZE_MAX 65536
@@ -173,6 +175,7 @@ static bool is_truncated(int file, uint64_t size)
 static int check_library(const char *path, struct clusterd_error *error)
 {
 	struct stat status;
+	struct statvfs mount;
 	int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	int code = 0;
 	if (file < 0 && errno == ENOENT)
@@ -183,6 +186,9 @@ static int check_library(const char *path, struct clusterd_error *error)
 		code = clusterd_error_set(error, CLUSTERD_ERR_INVALID, "%s is not a regular file", path);
 	else if (is_truncated(file, (uint64_t)status.st_size))
 		code = clusterd_error_set(error, CLUSTERD_ERR_INVALID, "%s is truncated", path);
+	else if (fstatvfs(file, &mount) == 0 && (mount.f_flag & ST_NOEXEC) != 0)
+		code = clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+		                          "%s is on a file system that is mounted with noexec", path);
 	close(file);
 	return code;
 }
@@ -227,11 +233,24 @@ static char *library_path(const struct extensions *runtime, const char *name)
 	return use_bundled ? bundled : own;
 }
 
+/* Only the self-contained clusterd defines it (cmake/self_contained.cmake). */
+extern __attribute__((weak)) const struct clusterd_extension_info linked_store_info;
+
+static int find_linked(struct clusterd_extension *extension, struct clusterd_error *error)
+{
+	if (strcmp(extension->name, "store") != 0)
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+		                          "this self-contained build of clusterd has only the extension store and "
+		                          "cannot load others; use the Debian package or build from source");
+	extension->info = &linked_store_info;
+	return 0;
+}
+
 static int start(struct clusterd_extension *extension, struct clusterd_error *error)
 {
 	struct extensions *runtime = extension->runtime;
 	char *path = library_path(runtime, extension->name);
-	int code = check_library(path, error);
+	int code = self_contained() ? find_linked(extension, error) : check_library(path, error);
 	if (code == 0)
 		code = make_directory(runtime->state_dir, error);
 	if (code == 0)
@@ -239,7 +258,8 @@ static int start(struct clusterd_extension *extension, struct clusterd_error *er
 	if (code == 0)
 		code = write_state(runtime, extension->name, STARTING, SLICE(""), error);
 	if (code == 0) {
-		code = open_library(extension, path, error);
+		if (extension->info == NULL)
+			code = open_library(extension, path, error);
 		if (code == 0)
 			code = call_start(extension, error);
 		remove_state(runtime, extension->name, STARTING, NULL);

@@ -1,5 +1,7 @@
 #include "net/address.h"
 
+#include "net/self_contained.h"
+
 #include <netdb.h>
 #include <netinet/in.h>
 
@@ -85,8 +87,9 @@ int address_resolve_many(const char *address, bool to_listen, struct address *re
 	if (failure != 0 && strcmp(host, "localhost") == 0)
 		failure = getaddrinfo("127.0.0.1", port, &hints, &found);
 	if (failure != 0)
-		return error_set(error, ERR_NOT_FOUND, "address \"%s\": %s", address,
-		                 failure == EAI_SYSTEM ? strerror(errno) : gai_strerror(failure));
+		return error_set(error, ERR_NOT_FOUND, "address \"%s\": %s%s", address,
+		                 failure == EAI_SYSTEM ? strerror(errno) : gai_strerror(failure),
+		                 self_contained_note(SELF_CONTAINED_HOSTS));
 	size_t count = 0;
 	for (struct addrinfo *one = found; one != NULL && count < room; one = one->ai_next) {
 		struct address *to = &ret_addresses[count++];

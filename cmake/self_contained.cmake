@@ -1,0 +1,23 @@
+# The target self-contained builds clusterd and clusterctl in BUILD/self-contained, linked statically from the same objects as
+# the ordinary programs. The store extension is part of that clusterd. It needs the libraries' archives, and glibc 2.34 or later.
+
+# Extensions and the daemon use some of the same names, so the store becomes one object with a single global symbol.
+set(store ${CMAKE_BINARY_DIR}/self-contained-store.o)
+add_custom_command(OUTPUT ${store}
+  COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -fno-lto -o ${store} $<TARGET_OBJECTS:extension_store>
+  COMMAND ${CMAKE_OBJCOPY} --redefine-sym clusterd_extension_info=linked_store_info --keep-global-symbol=linked_store_info ${store}
+  DEPENDS extension_store $<TARGET_OBJECTS:extension_store> VERBATIM COMMAND_EXPAND_LISTS)
+
+add_executable(clusterd-self-contained EXCLUDE_FROM_ALL src/daemon/main.c ${store})
+target_compile_definitions(clusterd-self-contained PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
+add_executable(clusterctl-self-contained EXCLUDE_FROM_ALL $<TARGET_OBJECTS:clusterctl>)
+
+foreach(program clusterd clusterctl)
+  set(target ${program}-self-contained)
+  target_sources(${target} PRIVATE packaging/self_contained.c)
+  target_link_libraries(${target} PRIVATE $<TARGET_PROPERTY:${program},LINK_LIBRARIES>)
+  target_link_options(${target} PRIVATE -static-pie -Wl,--wrap=dlopen,--gc-sections)
+  set_target_properties(${target} PROPERTIES SELF_CONTAINED ON OUTPUT_NAME ${program}
+    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/self-contained)
+endforeach()
+add_custom_target(self-contained DEPENDS clusterd-self-contained clusterctl-self-contained)

@@ -1,0 +1,31 @@
+# shellcheck shell=bash
+# Bare Debian systems for the checks of installations. They are kept in CLUSTERD_ROOTS (default: build/roots), and a check
+# changes only a copy. Needs root.
+roots=$(realpath -m "${CLUSTERD_ROOTS:-build/roots}")
+
+# All mounts and processes end with the command.
+in_root() { # ROOT COMMAND...
+	unshare --mount --pid --fork --kill-child --root "$1" --mount-proc \
+		env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin HOME=/root DEBIAN_FRONTEND=noninteractive "${@:2}"
+}
+
+# Makes $roots/SUITE, or with a language $roots/SUITE-LANGUAGE, which also has that language's runtime and installer.
+prepare_root() { # SUITE [python|node]
+	local root=$roots/$1${2:+-$2} runtime=(python3 python3-venv)
+	[ ! -d "$root" ] || return 0
+	mkdir -p "$roots"
+	rm -rf --one-file-system "$root.new"
+	if [ $# -eq 1 ]; then
+		debootstrap --variant=minbase "$1" "$root.new" || return
+	else
+		[ "$2" = python ] || runtime=(nodejs npm)
+		prepare_root "$1" && copy_root "$1" "$root.new" || return
+		in_root "$root.new" sh -c "apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io \
+			${runtime[*]} && apt-get clean" || return
+	fi
+	mv "$root.new" "$root"
+}
+
+copy_root() { # NAME DIRECTORY
+	cp -a "$roots/$1" "$2" && cp /etc/hosts /etc/resolv.conf "$2/etc"
+}
