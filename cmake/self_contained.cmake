@@ -18,6 +18,6 @@ foreach(program clusterd clusterctl)
   target_link_libraries(${target} PRIVATE $<TARGET_PROPERTY:${program},LINK_LIBRARIES>)
   target_link_options(${target} PRIVATE -static-pie -Wl,--wrap=dlopen,--gc-sections)
   set_target_properties(${target} PROPERTIES SELF_CONTAINED ON OUTPUT_NAME ${program}
-    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/self-contained)
+    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/self-contained C_LINKER_LAUNCHER ${CMAKE_SOURCE_DIR}/cmake/link-statically)
 endforeach()
 add_custom_target(self-contained DEPENDS clusterd-self-contained clusterctl-self-contained)
