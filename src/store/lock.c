@@ -147,6 +147,19 @@ int lock_take_directory(const char *directory, int *ret_fd, struct error *error)
 	return 0;
 }
 
+bool lock_is_held(const char *directory)
+{
+	char path[PATH_MAX];
+	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+	snprintf(path, sizeof path, "%s/lock", directory);
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	if (fd < 0)
+		return false;
+	bool held = fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+	close(fd);
+	return held;
+}
+
 void lock_release(int fd)
 {
 	close(fd);

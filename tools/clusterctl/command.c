@@ -21,6 +21,7 @@ const struct flag global_flags[FLAGS_MAX + 1] = {
 };
 
 const struct command_topic *const command_topics[] = {
+	&commands_dev,
 	&commands_workflows,
 	&commands_jobs,
 	&commands_volumes,

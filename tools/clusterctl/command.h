@@ -74,6 +74,7 @@ struct command_topic {
 #include "cluster/commands_access.h"
 #include "data/commands_catalog.h"
 #include "cluster/commands_cluster.h"
+#include "dev/commands_dev.h"
 #include "cluster/commands_extensions.h"
 #include "jobs/commands_jobs.h"
 #include "data/commands_keys.h"
@@ -121,6 +122,8 @@ int print_record(struct context *context, const char *what, const char *id, cons
 int ask_simple(struct context *context, Clusterd__Wire__Request *request, struct slice payload);
 /* Its number, and the node that it was given to; 0, or what went wrong was told, and this is the exit code. */
 int find_allocation(struct context *context, const char *id, uint64_t *ret_allocation, uint64_t *ret_node);
+/* ui.c: asks for a single-use link to the web UI, and appends it to `url`. Returns 0, with a reply to release, or an ERR_ code. */
+int ask_login_link(struct client *client, struct buffer *url, struct reply *ret_reply, struct error *error);
 /* From 0 on; says what is wrong. */
 bool parse_number(const char *word, const char *what, uint64_t *ret_number);
 /* Names and keys are UTF-8; says so when this one is not. */

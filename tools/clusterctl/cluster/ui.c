@@ -57,34 +57,40 @@ static bool read_link(struct slice payload, struct buffer *ret_url)
 	return strncmp(url, "http://", 7) == 0 || strncmp(url, "https://", 8) == 0;
 }
 
-int run_ui(struct context *context, const struct arguments *arguments)
+int ask_login_link(struct client *client, struct buffer *url, struct reply *ret_reply, struct error *error)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__CreateLoginCode body = CLUSTERD__WIRE__CREATE_LOGIN_CODE__INIT;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE;
+	request.create_login_code = &body;
+	int code = client_ask(client, &request, SLICE(""), ret_reply, error);
+	if (code != 0 || read_link(ret_reply->payload, url))
+		return code;
+	reply_finish(ret_reply);
+	return error_set(error, ERR_INVALID, "unexpected response from the node (expected a login link)");
+}
+
+int run_ui(struct context *context, const struct arguments *arguments)
+{
 	struct buffer url = BUFFER_EMPTY;
 	struct reply reply;
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE;
-	request.create_login_code = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (ask_login_link(context->client, &url, &reply, &context->error) != 0) {
+		buffer_finish(&url);
 		return report(context);
-	if (read_link(reply.payload, &url)) {
-		const char *program = flag_value(arguments, "--no-browser") == NULL ? browser_program() : NULL;
-		if (context->form == OUTPUT_TABLE)
-			puts(buffer_string(&url));
-		else
-			printf("%.*s\n", SLICE_ARGS(reply.payload));
-		if (program != NULL)
-			open_browser(program, buffer_string(&url));
-		else if (isatty(STDERR_FILENO))
-			fputs("Open this link in a browser. It works once, within a minute.\n", stderr);
-	} else {
-		fputs("clusterctl: unexpected response from the node (expected a login link)\n", stderr);
-		code = EXIT_FAILED;
 	}
+	const char *program = flag_value(arguments, "--no-browser") == NULL ? browser_program() : NULL;
+	if (context->form == OUTPUT_TABLE)
+		puts(buffer_string(&url));
+	else
+		printf("%.*s\n", SLICE_ARGS(reply.payload));
+	if (program != NULL)
+		open_browser(program, buffer_string(&url));
+	else if (isatty(STDERR_FILENO))
+		fputs("Open this link in a browser. It works once, within a minute.\n", stderr);
 	buffer_finish(&url);
 	reply_finish(&reply);
-	return code;
+	return EXIT_DONE;
 }

@@ -1,0 +1,149 @@
+/* The monitor of a command; see monitor.h. It is a subreaper, so even processes that detach themselves stay below it.
+ * The shim of process/child.h does not fit here: it replaces the terminal with pipes, and has no grace period when its
+ * parent dies. */
+#include "monitor.h"
+
+#include "base/memory.h"
+#include "process/descendants.h"
+#include "process/launch.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SIGNAL_KILL_NOW SIGUSR1
+#define GROUP_CHECK_NS 20000000
+
+struct command_state {
+	pid_t pid;
+	bool ended;
+	struct monitor_result *result;
+};
+
+msec monotonic_now(void)
+{
+	struct timespec now;
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void note_end(void *context, pid_t pid, int status)
+{
+	struct command_state *command = context;
+	if (pid != command->pid || command->ended)
+		return;
+	command->ended = true;
+	command->result->status = status;
+}
+
+static sigset_t monitor_signals(void)
+{
+	sigset_t set;
+	sigemptyset(&set);
+	sigaddset(&set, SIGCHLD);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGNAL_KILL_NOW);
+	return set;
+}
+
+/* Waits for the whole group, because a wrapper such as `sh -c` ends at once while the worker below it cleans up. */
+static void terminate_group(struct command_state *command, msec grace)
+{
+	const struct timespec moment = {.tv_nsec = GROUP_CHECK_NS};
+	sigset_t signals = monitor_signals();
+	msec deadline = monotonic_now() + grace;
+	kill(-command->pid, SIGTERM);
+	kill(-command->pid, SIGCONT);
+	while (!descendants_reap(note_end, command) && kill(-command->pid, 0) == 0) {
+		command->result->forced = monotonic_now() >= deadline;
+		if (command->result->forced || sigtimedwait(&signals, NULL, &moment) == SIGNAL_KILL_NOW)
+			return;
+	}
+}
+
+static void run_monitor(char *const *argv, msec grace, pid_t parent, struct monitor_result *result)
+{
+	struct launch launch = {.argv = argv, .env = environ, .cgroup_entrance = -1, .standard = {-1, -1, -1}};
+	struct command_state command = {.result = result};
+	sigset_t signals = monitor_signals();
+	setsid();
+	launch_reset_signals();
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	prctl(PR_SET_PDEATHSIG, SIGTERM);
+	if (getppid() != parent)
+		return;
+	command.pid = launch_start(&launch, &result->failure);
+	if (command.pid < 0)
+		return;
+	int received = 0;
+	while (!command.ended && received != SIGTERM && received != SIGNAL_KILL_NOW) {
+		received = sigwaitinfo(&signals, NULL);
+		descendants_reap(note_end, &command);
+	}
+	if (received != SIGNAL_KILL_NOW)
+		terminate_group(&command, grace);
+	descendants_end(note_end, &command);
+}
+
+bool monitor_start(struct monitor *monitor, char *const *argv, msec grace)
+{
+	if (monitor->result == NULL) {
+		void *shared = mmap(NULL, sizeof *monitor->result, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
+		                    -1, 0);
+		if (shared == MAP_FAILED)
+			return false;
+		monitor->result = shared;
+	}
+	/* If the monitor itself is killed, the kernel kills the command. */
+	*monitor->result = (struct monitor_result){.status = W_EXITCODE(0, SIGKILL)};
+	sigset_t signals = monitor_signals();
+	sigprocmask(SIG_BLOCK, &signals, NULL);
+	pid_t parent = getpid();
+	pid_t pid = fork();
+	if (pid == 0) {
+		run_monitor(argv, grace, parent, monitor->result);
+		_exit(0);
+	}
+	monitor->pid = pid > 0 ? pid : 0;
+	monitor->stopping = false;
+	return pid > 0;
+}
+
+void monitor_stop(struct monitor *monitor)
+{
+	if (monitor->pid == 0 || monitor->stopping)
+		return;
+	monitor->stopping = true;
+	kill(monitor->pid, SIGTERM);
+}
+
+void monitor_kill(const struct monitor *monitor)
+{
+	if (monitor->pid != 0)
+		kill(monitor->pid, SIGNAL_KILL_NOW);
+}
+
+bool monitor_reap(struct monitor *monitor)
+{
+	if (monitor->pid == 0 || waitpid(monitor->pid, NULL, WNOHANG) == 0)
+		return false;
+	monitor->pid = 0;
+	return true;
+}
+
+char *monitor_describe(const struct monitor *monitor, const char *program)
+{
+	const struct monitor_result *result = monitor->result;
+	if (result->failure != 0) {
+		char text[512];
+		launch_describe(text, sizeof text, program, NULL, result->failure);
+		return mem_string(text);
+	}
+	if (WIFEXITED(result->status))
+		return mem_format("exited with code %d", WEXITSTATUS(result->status));
+	return mem_format("was ended by signal %d (%s)", WTERMSIG(result->status), strsignal(WTERMSIG(result->status)));
+}
