@@ -44,7 +44,7 @@ size_t text_width(struct slice text)
 		if (size == 0 || size > text.size - at) {
 			memset(&state, 0, sizeof state);
 			size = 1;
-			width++;
+			width += ((unsigned char)text.data[at] & 0xC0) != 0x80; /* the system may have no UTF-8 locale */
 		} else {
 			int columns = wcwidth(character);
 			width += columns > 0 ? (size_t)columns : 0;
