@@ -1,4 +1,4 @@
-# The target self-contained builds clusterd and clusterctl in BUILD/self-contained, linked statically from the same objects as
+# The target self-contained builds clusterd-self-contained and clusterctl-self-contained, linked statically from the same objects as
 # the ordinary programs. The store extension is part of that clusterd. It needs the libraries' archives, and glibc 2.34 or later.
 
 # Extensions and the daemon use some of the same names, so the store becomes one object with a single global symbol.
@@ -17,7 +17,7 @@ foreach(program clusterd clusterctl)
   target_sources(${target} PRIVATE packaging/self_contained.c)
   target_link_libraries(${target} PRIVATE $<TARGET_PROPERTY:${program},LINK_LIBRARIES>)
   target_link_options(${target} PRIVATE -static-pie -Wl,--wrap=dlopen,--gc-sections)
-  set_target_properties(${target} PROPERTIES SELF_CONTAINED ON OUTPUT_NAME ${program}
-    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/self-contained C_LINKER_LAUNCHER ${CMAKE_SOURCE_DIR}/cmake/link-statically)
+  set_target_properties(${target} PROPERTIES SELF_CONTAINED ON
+    C_LINKER_LAUNCHER ${CMAKE_SOURCE_DIR}/cmake/link-statically)
 endforeach()
 add_custom_target(self-contained DEPENDS clusterd-self-contained clusterctl-self-contained)
