@@ -61,8 +61,8 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/postinst;${CM
   ${CMAKE_CURRENT_SOURCE_DIR}/postrm;${CMAKE_CURRENT_SOURCE_DIR}/conffiles)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-# dpkg-shlibdeps sees which functions of SQLite are called, but not which SQL is used.
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd, libsqlite3-0 (>= ${CLUSTERD_SQLITE_MINIMUM})")
+# dpkg-shlibdeps adds the libraries. It cannot see which SQL is used, or that postinst calls useradd.
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "libsqlite3-0 (>= ${CLUSTERD_SQLITE_MINIMUM}), passwd")
 if(CMAKE_CROSSCOMPILING)
   string(REPLACE aarch64 arm64 architecture ${CMAKE_SYSTEM_PROCESSOR})
   string(REPLACE x86_64 amd64 CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${architecture})

@@ -1,0 +1,14 @@
+#!/bin/bash
+# Follows the README from this checkout to a running workflow, with the system's Python and an empty environment, and then
+# tests the programs that this has installed. It makes a release build, so .ci/run calls it and tools/test does not.
+. "$(dirname "$0")/../cluster/lib/node.sh"
+root=$(cd "$(dirname "$0")/../.." && pwd)
+
+unshare --net true || fail "this test needs the right to create a network namespace"
+"$root/tools/bootstrap" --wheel || fail "cannot install the packages, which the test cannot do without a network"
+mkdir -p "$root/dist" "$work/checkout"
+ln -s "$root/tools" "$root/dist" "$work/checkout"
+"$root/tests/own_network" env -i -C "$work/checkout" HOME="$work" PATH=/usr/bin:/bin \
+	sh "$root/tests/install/first_example.sh" wheel || fail "the README's first example does not run"
+programs=$work/checkout/.venv/bin
+"$root/tests/own_network" bash "$root/tests/install/self_contained.sh" "$programs/clusterd" "$programs/clusterctl"
