@@ -1,8 +1,15 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to 0.1 or 0.2.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to 0.1, 0.2 or 0.3.
 : "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
 released=$compat/released/$release
+since() { [ "${release#0.}" -ge "${1#0.}" ]; } # RELEASE: whether the release under test is that one or a later one
+
+skip() {
+	[ -z "${CI:-}" ] || fail "$1"
+	echo "skipped: $1"
+	exit 77
+}
 
 # The steps of fixture.flow call compat-gate, so that the stored definitions contain no path. Without arguments it blocks until
 # open_gate. With --probe it fails until the file $work/repaired exists. With --serve it runs until the test is over.
@@ -38,6 +45,12 @@ same_rows() { # WHAT EXPECTED_FILE ACTUAL_FILE
 
 sql_is() { [ "$(sql "$2")" = "$1" ]; } # EXPECTED QUERY
 
+# Runs one job of a fixture, together with the one-line workflows that schedules start.
+run_job_of() { # RELEASE NAME [SED_SCRIPT]
+	grep -e "^job $2 " -e '^workflow .*(scheduled: Text)' "$compat/fixture_$1.flow" | sed "${3:-}" >"$work/$2.flow"
+	(cd "$work" && ctl job run "$2.flow") || fail "cannot run the job $2"
+}
+
 all_remain() { # WHAT LIST COMMAND...
 	[ -s "$released/$2" ] || fail "$2 is empty"
 	"${@:3}" >"$work/present" || fail "cannot list the $1"
@@ -52,14 +65,15 @@ list_columns() { # The guard's tables are private to a node, and describe its ow
 list_status_keys() {
 	local status
 	status=$(ctl status -o json)
-	sqlite3 :memory: "SELECT replace(fullkey, '\"', '') FROM json_tree('${status//\'/\'\'}') WHERE key NOTNULL ORDER BY 1"
+	sqlite3 :memory: "SELECT replace(fullkey, '\"', '') FROM json_tree('${status//\'/\'\'}')
+		WHERE key NOTNULL AND path NOT LIKE '%member_versions%' ORDER BY 1"
 }
 list_member_keys() { ctl member list -o jsonl | python3 -c 'import json; print(*json.loads(input()), sep="\n")'; }
 http_get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat "${data:?}/token")" "$(head -n 1 "$data/http-endpoint")$1"; }
 list_http() { http_get /openapi.json | python3 "$compat/list_http.py"; }
-list_metrics() { http_get /metrics | sed -n 's/^# TYPE //p; s/^\([a-z_]*{.*}\) .*/\1/p'; }
+list_metrics() { http_get /metrics | sed -n 's/version="[^"]*"/version/; s/^# TYPE //p; s/^\([a-z_]*{.*}\) .*/\1/p'; }
 
 list_python() { PYTHONPATH=$1/sdk/python python3 -B "$compat/list_python.py" | LC_ALL=C sort -u; } # SOURCE
-list_typescript() { command node "$compat/list_typescript.js" "$1/sdk/typescript/src/index.ts" | LC_ALL=C sort -u; } # SOURCE
+list_typescript() { command node "$compat/list_typescript.js" "$1/sdk/typescript/src" | LC_ALL=C sort -u; } # SOURCE
 list_extension_symbols() { list_symbols "$1" | grep '^clusterd_'; } # CLUSTERD
 list_symbols() { nm -D --defined-only "$1" | awk '$2 != "A" { print $3 }' | LC_ALL=C sort; } # LIBRARY

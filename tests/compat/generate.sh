@@ -1,13 +1,14 @@
 #!/bin/bash
 # Writes the files in released/RELEASE from a build of that release: the lists of its interfaces, and a data directory and a
-# backup with work in progress. Run it only to add to the fixtures, and never with a newer build.
+# backup with work in progress, and since 0.3 its SDKs. Run it only to add to the fixtures, and never with a newer build.
 #   generate.sh RELEASE RELEASED_SOURCE RELEASED_BUILD
 # The longest possible retention is ten years; after that the node deletes the finished workflows, and this must be run again.
 release=$1 source_dir=$(realpath "$2") build=$(realpath "$3")
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
-[ "$release" = 0.1 ] || . "$(dirname "$0")/stored_0.2_lib.sh"
+! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
+! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
 set -eo pipefail
 trap 'set +e; cleanup' EXIT
 cd "$compat"
@@ -30,15 +31,15 @@ options() { sed -nE 's/^  (-[a-z], )?(--[a-z-]+)( [^ ])?.*/\1\2\3/p' | sed -E 's
 "$CLUSTERD" --help | options | grep '=$' >"$released/clusterd.txt"
 list_symbols "$build/src/client/libclusterd.so" >"$released/symbols.txt"
 headers=(clusterd_streams.h) includes=(-I"$source_dir/src/client" -I"$source_dir/src/extension")
-[ "$release" = 0.1 ] || headers+=(clusterd_extension.h)
+! since 0.2 || headers+=(clusterd_extension.h)
 printf '#include <%s>\n' "${headers[@]}" | cc -E -P "${includes[@]}" - | perl list_declarations.pl "${headers[@]}" >"$work/declarations.c"
 cc "${includes[@]}" '-DMEMBER_SIZE(type, member)=sizeof(((type *)0)->member)' "$work/declarations.c" -o "$work/declarations"
 "$work/declarations" >"$released/declarations.inc"
 start_node
 list_columns >"$released/columns.txt"
 list_status_keys >"$released/status_keys.txt"
-node_options=() save_options=()
-if [ "$release" != 0.1 ]; then
+save_options=()
+if since 0.2; then
 	list_member_keys >"$released/member_keys.txt"
 	list_http >"$released/http.txt"
 	list_metrics >"$released/metrics.txt"
@@ -46,9 +47,12 @@ if [ "$release" != 0.1 ]; then
 	list_typescript "$source_dir" >"$released/typescript.txt"
 	list_extension_symbols "$CLUSTERD" >"$released/extension_symbols.txt"
 	pack "$released/headers.tar.xz" -C "$source_dir/src/client" clusterd.h -C ../extension clusterd_extension.h
-	mkdir "$work/extensions"
-	cc -shared -fPIC -D_GNU_SOURCE "${includes[@]}" "$source_dir"/extensions/store/*.c -lsqlite3 -o "$work/extensions/store.so"
-	node_options=(--extension-dir "$work/extensions") save_options=(--with-files)
+	save_options=(--with-files)
+fi
+if since 0.3; then
+	build_sdks "$source_dir" "$work/sdks"
+	pack "$released/sdks.tar.xz" -C "$work/sdks" .
+	install_sdks released
 fi
 stop_node
 sqlite3 -readonly "$data/catalog.db" ".backup $out/empty_catalog.db"
@@ -56,7 +60,7 @@ sqlite3 -readonly "$data/catalog.db" ".backup $out/empty_catalog.db"
 # --- stored data
 
 start() { ctl workflow start --key "$@"; } # KEY WORKFLOW [ARGUMENT...]
-start_node --exec-slots 16 "${node_options[@]}"
+start_node --exec-slots 16
 ctl setting set retention 3650d
 ctl process register fixture.flow
 start completed Completed 5 --wait
@@ -91,7 +95,8 @@ until_true "the calls are in progress" sql_is 'Held 4,Held 3,Held 4,Step 2,Tripl
 	"SELECT group_concat(process || ' ' || (args ->> 'n')) FROM pi_call WHERE kind = 'process' AND state = 'running'"
 cc -I"$source_dir/src/client" refusals.c -o "$work/refusals" -L"$build/src/client" -lclusterd
 LD_LIBRARY_PATH=$build/src/client "$work/refusals" "$data/clusterd.sock"
-[ "$release" = 0.1 ] || create_state_of_0_2 "$out"
+! since 0.2 || create_state_of_0_2 "$out"
+! since 0.3 || create_state_of_0_3
 start sleep Sleeping 8 20000
 lease=$(ctl lease grant --ttl 3s)
 ctl kv put short-lease 1 --lease "$lease"
@@ -100,10 +105,12 @@ ctl snapshot save "$out/backup.db" "${save_options[@]}"
 # A copy of the files of a paused node is what a power failure would leave.
 kill -STOP "$node"
 tar -C "$work" -c --exclude={token,lock,endpoint,http-endpoint,clusterd.sock,control} data | tar -C "$out" -x
+[ ! -d "$data-volumes" ] || cp -a "$data-volumes" "$out/volumes"
 kill_node || true
 cp -a "$out/data" "$work/copy"
 "$CLUSTERD" --data-dir "$work/copy" --salvage "$work/salvaged.db"
 released_rows "$work/salvaged.db" >"$out/data.rows"
 grep -q "^'kv','short-lease'" "$out/data.rows" || fail "the short lease expired too early; run this again"
-grep -rlaF -e "$work" -e "$source_dir" -e "$(realpath "$compat")" "$out" && fail "the files above contain a local path"
+# Tracebacks and volumes record the temporary directory, which is gone when the tests run.
+grep -rlaF -e "$source_dir" -e "$(realpath "$compat")" "$out" && fail "the files above contain a local path"
 pack "$released/stored.tar.xz" -C "$out" .

@@ -25,6 +25,7 @@ declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=1
 	[--connections]=100 [--log-tail]=1000 [--program-max]=1048576
 	[--dns]=127.0.0.1:1 [--http]=off [--http-insecure]=false [--sandbox]=false [--sandbox-strict]=false [--log-format]=text
 	[--sandbox-read-only]=/ [--sandbox-writable]=/ [--sandbox-user]=nobody [--extension-option]=1.a=b
+	[--election-timeout]=1s [--image-kept]=1s [--image-timeout]=1s [--sandbox-image-root]=false
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 
@@ -48,7 +49,7 @@ for option in --version --man; do
 done
 ok "clusterd accepts all options"
 
-if [ "$release" != 0.1 ]; then
+if since 0.2; then
 	tar -C "$work" -x --no-same-owner -f "$released/headers.tar.xz" || fail "cannot unpack the headers"
 	"$cc" -shared -fPIC -I"$work" "$compat/extension_0.2.c" -o "$work/bin/older.so" || fail "cannot compile the extension"
 fi
@@ -56,7 +57,7 @@ fi
 start_node --extension-dir "$work/bin"
 all_remain "status keys" status_keys.txt list_status_keys
 all_remain columns columns.txt list_columns
-if [ "$release" != 0.1 ]; then
+if since 0.2; then
 	all_remain "keys of a member" member_keys.txt list_member_keys
 	all_remain "HTTP routes, parameters or members" http.txt list_http
 	all_remain metrics metrics.txt list_metrics

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import importlib
+import importlib.util
 import inspect
 import re
 from typing import Any
 
 import clusterd
 
-MADE_BY_THE_SDK = ("Call", "Lock")
-INTERNAL = ("Call.close",)
+MADE_BY_THE_SDK = ("Call", "Lock", "Context", "Child", "Pending")
+INTERNAL = re.compile(r"Call\.(close|enter|log)|(Child|Pending)\.(?!(cancel|id|signal|stop)$).*")
 
 
 def print_parameters(name: str, function: Any) -> None:
@@ -36,16 +38,23 @@ def print_class(name: str, value: type) -> None:
         for member in sorted(names):
             if member.startswith("_") and member not in ("__enter__", "__exit__", "__init__"):
                 continue
-            if (member == "__init__" and name in MADE_BY_THE_SDK) or f"{name}.{member}" in INTERNAL:
+            if (member == "__init__" and name in MADE_BY_THE_SDK) or INTERNAL.fullmatch(f"{name}.{member}"):
                 continue
             print(f"{name}.{member}")
             if inspect.isfunction(getattr(value, member, None)) and member != "__exit__":
                 print_parameters(f"{name}.{member}", getattr(value, member))
 
 
-for exported in clusterd.__all__:
-    print(exported)
-    if inspect.isclass(getattr(clusterd, exported)):
-        print_class(exported, getattr(clusterd, exported))
-    elif inspect.isfunction(getattr(clusterd, exported)):
-        print_parameters(exported, getattr(clusterd, exported))
+def print_module(prefix: str, module: Any) -> None:
+    for exported in module.__all__:
+        name, value = prefix + exported, getattr(module, exported)
+        print(name)
+        if inspect.isclass(value):
+            print_class(name, value)
+        elif inspect.isfunction(value):
+            print_parameters(name, value)
+
+
+print_module("", clusterd)
+if importlib.util.find_spec("clusterd.testing"):
+    print_module("testing.", importlib.import_module("clusterd.testing"))

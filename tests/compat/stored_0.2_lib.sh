@@ -8,10 +8,6 @@ mkdir -p "$XDG_CONFIG_HOME/clusterd"
 (umask 077 && echo "only for the compatibility tests" >"$XDG_CONFIG_HOME/clusterd/secret")
 
 rollout_is() { sql_is "$1" "SELECT r.state || ' ' || r.version FROM rollout r JOIN job ON job.id = r.job WHERE name = 'canary'"; }
-run_job_of_0_2() { # NAME [SED_SCRIPT]
-	grep -e "^job $1 " -e '^workflow Tick' "$compat/fixture_0.2.flow" | sed "${2:-}" >"$work/$1.flow"
-	(cd "$work" && ctl job run "$1.flow")
-}
 
 create_state_of_0_2() { # DIRECTORY: for what the test needs to know
 	local workflow
@@ -34,11 +30,11 @@ create_state_of_0_2() { # DIRECTORY: for what the test needs to know
 	until_true "there is a checkpoint" sql_is Checkpointed "SELECT key FROM pi_checkpoint JOIN pi_instance ON id = instance
 		WHERE key = 'Checkpointed'"
 
-	run_job_of_0_2 canary
+	run_job_of 0.2 canary
 	until_true "the service runs" rollout_is "completed 1"
-	run_job_of_0_2 canary 's/"1"/"2"/'
+	run_job_of 0.2 canary 's/"1"/"2"/'
 	until_true "its rollout is paused" rollout_is "paused 2"
-	run_job_of_0_2 ticker
+	run_job_of 0.2 ticker
 	until_true "the schedule has fired" sql_is 1 "SELECT count(*) > 0 FROM pi_instance WHERE process = 'Tick'"
 }
 

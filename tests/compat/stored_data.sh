@@ -5,11 +5,13 @@
 release=$1 CLUSTERD=$2 CLUSTERCTL=$3
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
-[ "$release" = 0.1 ] || . "$(dirname "$0")/stored_0.2_lib.sh"
+! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
+! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
 tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
 open_gate
 touch "$work/repaired"
 patience=60
+! since 0.3 || install_sdks current
 
 # --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.
 check_salvage() { # WHAT
@@ -36,7 +38,9 @@ result_is() { same "the workflow '$1' finishes" "$(ctl workflow wait "$(id_of "$
 
 check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	local worker
+	[ ! -d "$work/volumes" ] || cp -a "$work/volumes" "$data-volumes"
 	start_node
+	! since 0.3 || resume_state_of_0_3
 	"$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- \
 		sed -u 's/^{"call":\([^,]*\),.*"n":\([0-9]*\).*/{"call":\1,"output":\2\2}/' 2>>"$work/node.log" &
 	worker=$!
@@ -78,7 +82,8 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	same "a stored definition starts a new workflow" "$(ctl workflow start Completed 1 --wait)" 4
 	ctl job stop "$(sql "SELECT id FROM job WHERE name = 'service'")" >/dev/null
 	until_true "the service stops" sql_is stopped "SELECT state FROM job WHERE name = 'service'"
-	[ "$release" = 0.1 ] || check_state_of_0_2 "$2"
+	! since 0.2 || check_state_of_0_2 "$2"
+	! since 0.3 || check_state_of_0_3
 	stop_node
 }
 
@@ -92,4 +97,5 @@ released_rows "$work/backup.db" | grep -av "^'kv_change'," >"$work/backup.rows"
 "$CLUSTERCTL" snapshot inspect "$work/backup.db" >/dev/null || fail "cannot inspect the backup"
 "$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the backup"
 check_work_finishes "$work/backup.rows" true
+! since 0.3 || can_run_images || skip "everything else has passed, but this machine cannot run images"
 finish
