@@ -24,6 +24,8 @@ struct launch {
 
 /* Whether there is such a program from here, looked up as launch_start does it in this process's PATH. */
 bool launch_finds(const char *program);
+/* Whether the file, relative to the directory `place`, is on a file system from which nothing can be executed. */
+bool launch_is_noexec(int place, const char *path);
 /* Lets this process, the daemon, open as many files as the system allows it. What it starts has the limit that it had itself: there are
  * programs that go through all descriptors they could have. */
 void launch_raise_files(void);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -112,6 +113,16 @@ static void find_interpreter(int place, const char *program, char *ret_name, siz
 		snprintf(ret_name, size, "%.*s", (int)strcspn(name, " \t\r"), name);
 }
 
+bool launch_is_noexec(int place, const char *path)
+{
+	struct statvfs system;
+	int file = openat(place, path, O_PATH | O_CLOEXEC);
+	bool noexec = file >= 0 && fstatvfs(file, &system) == 0 && (system.f_flag & ST_NOEXEC) != 0;
+	if (file >= 0)
+		close(file);
+	return noexec;
+}
+
 void launch_describe_execution(char *ret_text, size_t size, const char *program, const char *directory, int failure)
 {
 	char interpreter[128];
@@ -142,6 +153,11 @@ void launch_describe_execution(char *ret_text, size_t size, const char *program,
 		         "could not be executed: %.100s: it is in the working directory but not on the PATH; use "
 		         "./%.100s",
 		         program, program);
+	} else if (failure == EACCES && launch_is_noexec(place, is_there ? program : ".")) {
+		snprintf(ret_text, size,
+		         "could not be executed: %.80s: %s is on a file system that is mounted with noexec; remove that "
+		         "mount option, or use another file system",
+		         program, is_there ? "it" : "permission denied, and the working directory");
 	} else if (failure == EACCES && is_there && faccessat(place, program, X_OK, AT_EACCESS) != 0) {
 		snprintf(ret_text, size, "could not be executed: %.150s: %s: it is not marked as executable", program,
 		         strerror(failure));

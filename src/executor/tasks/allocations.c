@@ -587,6 +587,11 @@ static int open_parts(struct allocations *allocations, struct error *error)
 	if (realpath(allocations->options.directory, root) == NULL)
 		return error_set(error, ERR_IO, "cannot find %s: %s", allocations->options.directory, strerror(errno));
 	allocations->directory = mem_string(root);
+	if (launch_is_noexec(AT_FDCWD, root))
+		log_write(LOG_WARNING, "jobs",
+		          "%s is on a file system that is mounted with noexec, so steps and tasks cannot execute their "
+		          "own files; remove that mount option, or choose another data-dir",
+		          root);
 	allocations->attachments = attachments_create(workdirs_cache(allocations->workdirs), allocations->handler.fetch,
 	                                              allocations->context);
 	char *ended = mem_format("%s/ended", root);
