@@ -62,6 +62,9 @@ enum isolation_level host_isolation_level(void)
 		return ISOLATES_IMAGES;
 	log_write(LOG_INFO, "node", "this node cannot run images: %s", obstacle);
 	obstacle = isolation_sandbox_obstacle();
+	const char *limitation = obstacle == NULL ? isolation_sandbox_limitation() : NULL;
+	if (limitation != NULL)
+		log_write(LOG_WARNING, "node", "%s", limitation);
 	if (obstacle == NULL)
 		return ISOLATES_SANDBOXES;
 	log_write(LOG_INFO, "node", "this node cannot run sandboxes: %s", obstacle);

@@ -30,6 +30,7 @@ struct isolated {
 	int stop_signal; /* replaces SIGTERM; 0: nothing does */
 	struct host_file host_files[HOST_FILES];
 	size_t host_file_count;
+	const char *bwrap;
 	pid_t parent;
 	int report; /* a pipe to the parent, which takes a struct start_report; closing it means success */
 	struct arena arena;
@@ -101,6 +102,11 @@ void host_describe_memory(const struct isolated *isolated, struct words *words);
 int namespaces_enter(int namespaces);
 /* What to do if AppArmor keeps this user from using user namespaces; otherwise NULL. */
 const char *namespaces_restriction(void);
+
+/* Whether the program `bwrap` works, but does not have this option. */
+bool bwrap_lacks(const char *bwrap, const char *option);
+#define BWRAP_TOO_OLD                                                                                      \
+	"bubblewrap is too old: it has no --bind-fd; install its security updates, or version 0.10 or later"
 
 /* ---- network.c ---- */
 

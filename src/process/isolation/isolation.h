@@ -71,6 +71,8 @@ pid_t isolation_sandbox_command(pid_t started);
 /* Why this process cannot start sandboxes, or sandboxes with an image; NULL if it can. They take a few milliseconds. */
 const char *isolation_sandbox_obstacle(void);
 const char *isolation_image_obstacle(void);
+/* What the sandboxes of this process lack; NULL if nothing. */
+const char *isolation_sandbox_limitation(void);
 
 /* For launch.c. */
 bool isolation_is_requested(const char *program);

@@ -324,11 +324,12 @@ static bool needs_link(const struct plan *plan, const struct mount *mount)
 	return true;
 }
 
-static void describe_temporary(const struct isolation_request *request, const char *path, struct words *words)
+/* A `limit` of 0 leaves the size to the kernel. */
+static void describe_temporary(uint64_t limit, const char *path, struct words *words)
 {
 	char size[24];
-	snprintf(size, sizeof size, "%" PRIu64, request->tmp_size);
-	if (request->tmp_size != 0)
+	snprintf(size, sizeof size, "%" PRIu64, limit);
+	if (limit != 0)
 		words_add(words, "--size", size, NULL);
 	words_add(words, "--perms", "1777", "--tmpfs", path, NULL);
 }
@@ -430,15 +431,18 @@ void mounts_describe(struct isolated *isolated, struct words *words)
 	bool image = isolated->request.image.size != 0;
 	size_t templates = isolated->request.template_paths.count;
 	const char **template_links = arena_alloc(&isolated->arena, (templates + 1) * sizeof *template_links);
+	uint64_t tmp_size = isolated->request.tmp_size;
+	if (tmp_size != 0 && !image && bwrap_lacks(isolated->bwrap, "--size"))
+		tmp_size = 0;
 	make_plan(&plan, template_links);
 	if (image)
 		image_describe(isolated, words);
 	else
 		words_add(words, "--proc", "/proc", NULL);
 	words_add(words, "--dev", "/dev", "--dir", SANDBOX_MARK, NULL);
-	describe_temporary(&isolated->request, "/dev/shm", words);
+	describe_temporary(tmp_size, "/dev/shm", words);
 	if (!image)
-		describe_temporary(&isolated->request, "/tmp", words);
+		describe_temporary(tmp_size, "/tmp", words);
 	host_describe_memory(isolated, words);
 	for (size_t i = 0; i < plan.count; i++)
 		describe_mount(&plan, &plan.mounts[i], words);

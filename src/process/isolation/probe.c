@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -49,30 +50,51 @@ const char *namespaces_restriction(void)
 	                  : NULL;
 }
 
-/* Runs bwrap without output. Returns whether it succeeded. */
-static bool try_bwrap(const char *const *options)
+/* Runs a program without an environment, and discards its errors. Returns whether it succeeded. */
+static bool succeeds(const char *const *argv, int output)
 {
-	const char *argv[16] = {"bwrap", "--unshare-pid", "--ro-bind", "/", "/", "--proc", "/proc"};
-	size_t count = 7;
 	posix_spawn_file_actions_t actions;
 	int status = -1;
 	pid_t pid;
-	while (*options != NULL)
-		argv[count++] = *options++;
-	argv[count] = "true";
 	posix_spawn_file_actions_init(&actions);
+	if (output >= 0)
+		posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
 	posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	if (posix_spawnp(&pid, "bwrap", &actions, NULL, (char *const *)argv, (char *const[]){NULL}) == 0)
+	if (posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, (char *const[]){NULL}) == 0)
 		while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 			continue;
 	posix_spawn_file_actions_destroy(&actions);
 	return status == 0;
 }
 
+/* Distributions add options to old releases, so the version number does not tell. */
+bool bwrap_lacks(const char *bwrap, const char *option)
+{
+	char help[16384] = "";
+	int output = memfd_create("help", MFD_CLOEXEC);
+	bool answered = output >= 0 && succeeds((const char *const[]){bwrap, "--help", NULL}, output) &&
+	                pread(output, help, sizeof help - 1, 0) > 0;
+	if (output >= 0)
+		close(output);
+	return answered && strstr(help, option) == NULL;
+}
+
+static bool try_bwrap(const char *const *options)
+{
+	const char *argv[16] = {"bwrap", "--unshare-pid", "--ro-bind", "/", "/", "--proc", "/proc"};
+	size_t count = 7;
+	while (*options != NULL)
+		argv[count++] = *options++;
+	argv[count] = "true";
+	return succeeds(argv, -1);
+}
+
 const char *isolation_sandbox_obstacle(void)
 {
 	if (!launch_finds("bwrap"))
 		return "bwrap is not on the daemon's PATH; install the package bubblewrap";
+	if (bwrap_lacks("bwrap", "--bind-fd"))
+		return BWRAP_TOO_OLD;
 	if (try_bwrap((const char *const[]){NULL}))
 		return NULL;
 	const char *restriction = namespaces_restriction();
@@ -81,13 +103,24 @@ const char *isolation_sandbox_obstacle(void)
 	                             "daemon's user to see why";
 }
 
+const char *isolation_sandbox_limitation(void)
+{
+	return bwrap_lacks("bwrap", "--size")
+	               ? "bubblewrap before 0.7 does not limit the size of /tmp and /dev/shm, so they count towards "
+	                 "`memory` only where cgroups enforce it"
+	               : NULL;
+}
+
 const char *isolation_image_obstacle(void)
 {
 	if (!launch_finds("skopeo") || !launch_finds("umoci") || !launch_finds("tar"))
 		return "skopeo, umoci and tar must be on the daemon's PATH; install these packages";
+	const char *obstacle = isolation_sandbox_obstacle();
+	if (obstacle != NULL)
+		return obstacle;
+	if (bwrap_lacks("bwrap", "--overlay-src"))
+		return "bubblewrap is too old for images, which need version 0.11";
 	if (try_bwrap((const char *const[]){"--overlay-src", "/usr/share", "--tmp-overlay", "/usr/share", NULL}))
 		return NULL;
-	const char *obstacle = isolation_sandbox_obstacle();
-	return obstacle != NULL ? obstacle
-	                        : "bwrap cannot mount an overlay, which needs bubblewrap 0.11 and Linux 5.11";
+	return "bwrap cannot mount an overlay, which needs Linux 5.11";
 }

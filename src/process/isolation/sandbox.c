@@ -164,7 +164,7 @@ static void describe_user_namespace(const struct account *account, struct words 
 /* Under root, bwrap needs no user namespace. Init keeps just the capabilities that it needs to switch users. */
 static void describe_sandbox(struct isolated *isolated, struct words *words)
 {
-	const char *bwrap = mounts_find_program(isolated, "bwrap");
+	const char *bwrap = isolated->bwrap = mounts_find_program(isolated, "bwrap");
 	if (bwrap == NULL)
 		isolated_fail(isolated, 0, "bwrap is not on the daemon's PATH; install the package bubblewrap");
 	words_add(words, bwrap, "--unshare-pid", "--unshare-ipc", "--as-pid-1", "--die-with-parent", "--new-session",
@@ -262,6 +262,8 @@ static _Noreturn void report_setup_failure(const struct monitor *monitor)
 	if (read(monitor->errors[0], text, sizeof text - 1) <= 0)
 		isolated_fail(monitor->isolated, 0, "the sandbox was killed during its setup");
 	text[strcspn(text, "\n")] = '\0';
+	if (monitor->isolated->bwrap != NULL && bwrap_lacks(monitor->isolated->bwrap, "--bind-fd"))
+		isolated_fail(monitor->isolated, 0, BWRAP_TOO_OLD);
 	const char *restriction = namespaces_restriction();
 	if (restriction != NULL && (strstr(text, "ermission") != NULL || strstr(text, "not permitted") != NULL))
 		isolated_fail(monitor->isolated, 0, "%s (%s)", restriction, text);
