@@ -1,6 +1,8 @@
 /* The user that an isolated command runs as: looking it up, handing over the working directory, and switching. */
 #include "process/isolation/internal.h"
 
+#include "net/self_contained.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
@@ -58,7 +60,8 @@ void account_find(struct isolated *isolated)
 		const char *name = isolated->request.user.data;
 		const struct passwd *entry = getpwnam(name);
 		if (entry == NULL)
-			isolated_fail(isolated, 0, "there is no user \"%s\" on this node", name);
+			isolated_fail(isolated, 0, "there is no user \"%s\" on this node%s", name,
+			              self_contained_note(SELF_CONTAINED_USERS));
 		*account = (struct account){name, entry->pw_uid != geteuid(), entry->pw_uid, entry->pw_gid, NULL, 0, 0};
 		name_in_environment(isolated);
 	}
