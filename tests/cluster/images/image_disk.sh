@@ -3,7 +3,7 @@
 #   image_disk.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
 if [ -z "${OWN_MOUNTS:-}" ]; then
-	unshare --mount true || exit 77
+	unshare --mount true || { echo "skipped: no right to create a mount namespace" && exit 77; }
 	OWN_MOUNTS=1 exec unshare --mount bash "$0" "$@"
 fi
 CLUSTERD=$1 CLUSTERCTL=$2

@@ -65,6 +65,8 @@ if command -v pasta >/dev/null && ip link add near type veth peer name far 2>/de
 	else
 		has "a task says what it needs for that" "$said" "needs access to /dev/net/tun"
 	fi
+else
+	echo "skipped: other addresses, which need pasta and the right to create an interface"
 fi
 stop_node
 until_true "no forwarder is left" nothing_runs

@@ -34,6 +34,8 @@ if [ "$(id -u)" = 0 ]; then
 	file=/proc/$(processes clusterd-mon)/root$data/allocations/$(running app)/templates/files/3
 	same "where the daemon finds it" "$("${as_daemon[@]}" cat "$file")" second-value
 	has "but no other user" "$(setpriv --reuid nobody --regid nogroup --clear-groups cat "$file" 2>&1)" denied
+else
+	echo "skipped: who can read a secret template, which needs root"
 fi
 for victim in sleep clusterd-super; do
 	kill_node

@@ -8,6 +8,7 @@ skip() {
 	echo "skipped: $1"
 	exit 77
 }
+PATH=$PATH:$images_here/../../../build/docker-registry/usr/bin # where tools/bootstrap unpacks it
 for program in skopeo umoci docker-registry busybox python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done

@@ -109,11 +109,15 @@ if bwrap --unshare-user --ro-bind / / true 2>/dev/null; then
 		exec = ["sh", "-c", "echo x >>/srv/far/f && echo y >>near/f"] }'
 	for _ in 1 2; do of a job run "$work/jobs/boxed.flow" --wait >/dev/null || fail "a sandbox cannot write its volumes"; done
 	same "a sandbox mounts its volumes" "$(cat "$work"/a-volumes/boxed/{far,near}.0/f | xargs)" "x x y y"
+else
+	echo "skipped: volumes in a sandbox, because bubblewrap does not work here"
 fi
 if [ "$(id -u)" = 0 ]; then
 	chmod 711 "$work"
 	job_file other 'job other { nodes = ["a"] retries = 0 user = "nobody" volumes = {d: "d"} exec = ["touch", "d/f"] }'
 	of a job run "$work/jobs/other.flow" --wait >/dev/null || fail "another user cannot write its volume"
 	same "the volume belongs to the task's user" "$(stat -c %U "$work/a-volumes/other/d.0")" nobody
+else
+	echo "skipped: the volume of another user, which needs root"
 fi
 finish

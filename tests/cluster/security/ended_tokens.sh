@@ -33,6 +33,8 @@ END
 	ctl job run own.flow >/dev/null || fail "the job is refused"
 	ctl job wait own >/dev/null || fail "the sandboxed task fails"
 	same "a sandboxed task reads its own output" "$(ctl job logs own --stderr)" hello
+else
+	echo "skipped: the token of a sandboxed task, because bubblewrap does not work here"
 fi
 
 cat >long.flow <<'END'
