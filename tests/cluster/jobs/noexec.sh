@@ -14,25 +14,25 @@ cd "$work" || exit 1
 mkdir data
 mount -t tmpfs -o noexec,mode=700 data data || fail "cannot mount a tmpfs"
 trap 'umount -l "$data"; cleanup' EXIT
-printf '#!/bin/sh\necho ran\n' >script
-chmod 755 script
+printf '#!/bin/sh\necho ran\n' >report
+chmod 755 report
 start_node
 has "the node warns" "$(cat node.log)" "is on a file system that is mounted with noexec"
 
 explains() { has "$1" "$2" "on a file system that is mounted with noexec"; }
 step() {
-	echo "process P() -> Text { $1 files = [\"script\"] retries = 0 } workflow Main() -> Text { P() }" >step.flow
+	echo "process P() -> Text { $1 files = [\"report\"] retries = 0 } workflow Main() -> Text { P() }" >step.flow
 	ctl run step.flow 2>&1
 }
-explains "a step" "$(step 'exec = ["./script"]')"
-explains "a step that is found on its PATH" "$(step 'exec = ["script"] env = {PATH: ".:/bin"}')"
-explains "a pool" "$(step 'pool = ["./script"]')"
-explains "a sandbox" "$(step 'exec = ["./script"] sandbox = true')"
-explains "another user" "$(step 'exec = ["./script"] user = "nobody"')"
-has "an interpreter can still read the file" "$(step 'exec = ["sh", "script"] stdout = text')" '"ran'
+explains "a step" "$(step 'exec = ["./report"]')"
+explains "a step that is found on its PATH" "$(step 'exec = ["report"] env = {PATH: ".:/bin"}')"
+explains "a pool" "$(step 'pool = ["./report"]')"
+explains "a sandbox" "$(step 'exec = ["./report"] sandbox = true')"
+explains "another user" "$(step 'exec = ["./report"] user = "nobody"')"
+has "an interpreter can still read the file" "$(step 'exec = ["sh", "report"] stdout = text')" '"ran'
 
-echo 'job task { exec = ["./script"] files = ["script"] retries = 0 }' >task.flow
+echo 'job task { exec = ["./report"] files = ["report"] retries = 0 }' >task.flow
 ctl job run task.flow >/dev/null
 explains "a task" "$(ctl job wait task 2>&1)"
-explains "a submitted program" "$(ctl job wait "$(ctl submit --retries 0 ./script | awk '{ print $1 }')" 2>&1)"
+explains "a submitted program" "$(ctl submit ./report 2>&1)"
 finish
