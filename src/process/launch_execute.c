@@ -154,10 +154,11 @@ void launch_describe_execution(char *ret_text, size_t size, const char *program,
 		         "./%.100s",
 		         program, program);
 	} else if (failure == EACCES && launch_is_noexec(place, is_there ? program : ".")) {
-		snprintf(ret_text, size,
-		         "could not be executed: %.80s: %s is on a file system that is mounted with noexec; remove that "
-		         "mount option, or use another file system",
-		         program, is_there ? "it" : "permission denied, and the working directory");
+		snprintf(
+			ret_text, size,
+			"could not be executed: %.80s: %s is on a file system that is mounted with noexec; remove that "
+			"mount option, or use another file system",
+			program, is_there ? "it" : "permission denied, and the working directory");
 	} else if (failure == EACCES && is_there && faccessat(place, program, X_OK, AT_EACCESS) != 0) {
 		snprintf(ret_text, size, "could not be executed: %.150s: %s: it is not marked as executable", program,
 		         strerror(failure));

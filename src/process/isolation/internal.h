@@ -105,7 +105,7 @@ const char *namespaces_restriction(void);
 
 /* Whether the program `bwrap` works, but does not have this option. */
 bool bwrap_lacks(const char *bwrap, const char *option);
-#define BWRAP_TOO_OLD                                                                                      \
+#define BWRAP_TOO_OLD \
 	"bubblewrap is too old: it has no --bind-fd; install its security updates, or version 0.10 or later"
 
 /* ---- network.c ---- */
