@@ -145,7 +145,7 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 {
 	uint64_t leader = destination(node, parked);
 	Clusterd__Wire__Request head = *message;
-	if (!request_key_understood(node, message, leader)) {
+	if (!request_understood(node, message, leader)) {
 		wait_for_leader(node, parked);
 		return;
 	}
@@ -309,7 +309,7 @@ void forward_request(const struct request *request)
 		request_refuse(request, ERR_NOT_LEADER, "this node is not the leader");
 		return;
 	}
-	if (request_key_unsupported(request, leader))
+	if (request_refused_for_leader(request, leader))
 		return;
 	uint32_t stream = new_stream(forwarding);
 	msec now = node->host->clock.now(node->context);

@@ -5,24 +5,11 @@
 
 #include "node/api/request.h"
 
-static void refuse_during_upgrade(const struct request *request)
+void refuse_key_during_upgrade(const struct request *request)
 {
 	request_refuse(request, ERR_VERSION,
 	               "idempotency keys need state machine version %d; finish upgrading the servers, or omit the key",
 	               FEATURE_IDEMPOTENCY_KEYS);
-}
-
-bool request_key_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member)
-{
-	return message->idempotency_key[0] == '\0' || !versions_is_older(node, member, FEATURE_IDEMPOTENCY_KEYS);
-}
-
-bool request_key_unsupported(const struct request *request, uint64_t leader)
-{
-	if (request_key_understood(request->node, request->message, leader))
-		return false;
-	refuse_during_upgrade(request);
-	return true;
 }
 
 bool request_is_repeat(const struct request *request, enum answer_form form)
@@ -40,7 +27,7 @@ bool request_is_repeat(const struct request *request, enum answer_form form)
 		return true;
 	}
 	if (versions_current(request->node) < FEATURE_IDEMPOTENCY_KEYS) {
-		refuse_during_upgrade(request);
+		refuse_key_during_upgrade(request);
 		return true;
 	}
 	int known = idempotency_find(request->node->machine, key, fingerprint, &answer);

@@ -72,11 +72,14 @@ struct text *request_pack(const Clusterd__Wire__Request *message);
 /* request_images.c: the same for the digests of a registration's images. */
 bool request_images_ready(const struct request *request, const struct registration *registration);
 
-/* idempotency.c. Each has responded to the request if it returns true. */
+/* idempotency.c. The first has responded to the request if it returns true. */
 bool request_is_repeat(const struct request *request, enum answer_form form); /* or its idempotency key is refused */
-bool request_key_unsupported(const struct request *request, uint64_t leader);
-/* False if the request has an idempotency key and the member runs a version that would ignore it. */
-bool request_key_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member);
+void refuse_key_during_upgrade(const struct request *request);
+
+/* older_leader.c. False if the member runs a version that would misread the request, instead of refusing it. */
+bool request_understood(const struct node *node, const Clusterd__Wire__Request *message, uint64_t member);
+/* Refuses the request, and returns true, if the leader would misread it. */
+bool request_refused_for_leader(const struct request *request, uint64_t leader);
 
 /* requests_jobs.c */
 void await_job(const struct request *request, uint64_t id, bool running);
