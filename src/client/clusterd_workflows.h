@@ -12,7 +12,7 @@ extern "C" {
 struct clusterd_start_options {
 	size_t size;
 	const char *key; /* as for clusterd_workflow_start */
-	int reuse_key;   /* not 0: if the instance with this key has finished, a new one starts and takes the key */
+	int reuse_key;   /* not 0: a new instance takes the key of one that has finished or is cleaning up */
 	int priority;    /* from -1000 to 1000 */
 	const char
 		*queue; /* instances with the same queue run one at a time, in the order of their starts; NULL: none */
@@ -42,6 +42,11 @@ int clusterd_workflow_delete(struct clusterd_client *client, uint64_t instance, 
                              struct clusterd_error *error);
 struct clusterd_request *clusterd_workflow_delete_begin(struct clusterd_client *client, uint64_t instance,
                                                         int timeout_ms, clusterd_done *done, void *context);
+
+/* A start, a signal or a cancellation can succeed with a warning, for example that the cancellation stays pending. The
+ * blocking functions then return 0 and leave the warning in `error`, with the code 0; its text is empty if there is none.
+ * This does the same for the reply to a `_begin` function, and returns whether there is one. `ret_warning` may be NULL. */
+bool clusterd_reply_warning(const struct clusterd_reply *reply, struct clusterd_error *ret_warning);
 
 #ifdef __cplusplus
 }

@@ -1,5 +1,6 @@
 #include "client/client.h"
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "client/clusterd_workflows.h"
 #include "wire/start.h"
@@ -52,6 +53,26 @@ static int ask_text(struct clusterd_client *client, struct message *message, cha
 	return 0;
 }
 
+bool clusterd_reply_warning(const struct clusterd_reply *reply, struct clusterd_error *ret_warning)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	struct error warning;
+	struct slice quoted;
+	struct slice payload = buffer_slice(&reply->payload);
+	int body = reply->response != NULL ? (int)reply->response->body_case : 0;
+	if (body == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+		buffer_append_string(&plain, reply->response->started->warning);
+	else if (body == CLUSTERD__WIRE__RESPONSE__BODY_TEXT && json_check(payload, NULL) == 0 &&
+	         json_kind(payload) == JSON_OBJECT && json_member(payload, SLICE("warning"), &quoted) &&
+	         json_kind(quoted) == JSON_STRING)
+		json_unquote(&plain, quoted);
+	error_set(&warning, ERR_CONFLICT, "%s", buffer_string(&plain));
+	warning.code = 0;
+	buffer_finish(&plain);
+	client_say(ret_warning, &warning);
+	return warning.text[0] != '\0';
+}
+
 /* The number of what was begun. */
 static int ask_started(struct clusterd_client *client, struct message *message, struct slice payload, uint64_t *ret_id,
                        int timeout_ms, struct clusterd_error *error)
@@ -63,6 +84,7 @@ static int ask_started(struct clusterd_client *client, struct message *message, 
 		return code;
 	if (ret_id != NULL)
 		*ret_id = clusterd_reply_instance(reply);
+	clusterd_reply_warning(reply, error);
 	clusterd_reply_destroy(reply);
 	return 0;
 }
@@ -260,6 +282,8 @@ static int ask_simple(struct clusterd_client *client, struct message *message, s
 	struct clusterd_reply *reply = NULL;
 	struct error failure = {0};
 	int code = request_ask(client, &message->request, payload, timeout_ms, &reply, &failure);
+	if (code == 0)
+		clusterd_reply_warning(reply, error);
 	clusterd_reply_destroy(reply);
 	return code != 0 ? client_say(error, &failure) : 0;
 }
