@@ -75,17 +75,19 @@ export function openDialog(title, build) {
 }
 
 /**
- * Asks for confirmation or input, runs `action`, and refreshes the view.
+ * Asks for confirmation or input, runs `action`, and refreshes the view. If the result of `action` has a `warning`, that
+ * is shown too.
  * @param {import("../lib/view.js").View} view
- * @param {{title: string, body: Content, label: string, action: () => Promise<unknown>, success: string, danger?: boolean}} options
+ * @param {{title: string, body: Content, label: string, action: () => Promise<any>, success: string, danger?: boolean}} options
  */
 export function confirmAction(view, { title, body, label, action, success, danger }) {
   openDialog(title, (close) => {
     view.signal.addEventListener("abort", close);
     const submit = async () => {
-      await action();
+      const result = await action();
       close();
       toast(success);
+      if (result?.warning) toast(capitalize(result.warning), "waiting");
       view.refresh();
     };
     return form({ body, label, danger, submit, others: button("Close", null, close) });

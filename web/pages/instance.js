@@ -96,6 +96,8 @@ function failure(view, { instance: { state, error }, calls, explanation }, inCod
 /** Why the instance as a whole makes no progress. @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function obstacle(view, { instance: { id, phase, queue, due_ms }, explanation }) {
   if (phase === "delayed") return ui.notice("waiting", `Delayed until ${timestamp(due_ms).slice(0, 19)}`);
+  if (phase === "queued" && queue === null)
+    return ui.notice("waiting", "Waiting for the previous workflow with its key, or for another run of its schedule");
   if (phase === "queued")
     return ui.notice(
       "waiting",

@@ -3,7 +3,7 @@ import { get, hasLeader, path, post, remove } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { parseType } from "../lib/flow.js";
 import { href, navigate } from "../lib/view.js";
-import { confirmAction, field, perform, toast } from "../components/dialog.js";
+import { confirmAction, field, perform } from "../components/dialog.js";
 import { checkJson, jsonField, valueField } from "../components/fields.js";
 import { loadGraph } from "../components/graph.js";
 import * as ui from "../components/widgets.js";
@@ -97,16 +97,12 @@ function cancelDialog(view, id) {
 /** @param {View} view @param {number} id */
 function retryDialog(view, id) {
   const same = h("input", { type: "checkbox" });
-  const action = async () => {
-    const { warning } = await post(`instances/${id}/retry`, JSON.stringify({ same_versions: same.checked }));
-    if (warning) toast(warning, "waiting");
-  };
   confirmAction(view, {
     title: `Retry workflow #${id}?`,
     body: [h("p", {}, RETRY_TEXT), h("label", { class: "check" }, same, "Keep the versions that it started with")],
     label: "Retry workflow",
     success: "Workflow retried",
-    action,
+    action: () => post(`instances/${id}/retry`, JSON.stringify({ same_versions: same.checked })),
   });
 }
 

@@ -1,5 +1,5 @@
 // Selects instances in a list, and applies one action to all of them.
-import { canChange, messageOf, post, remove } from "../lib/api.js";
+import { canChange, get, messageOf, post, remove } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { count, plural } from "../lib/format.js";
 import { confirmAction } from "../components/dialog.js";
@@ -43,6 +43,17 @@ const ACTIONS = [
     danger: true,
   },
 ];
+
+/** The retry of a parent also retries its failed children, whose own retry is then refused. @param {string} verb @param {number} id */
+async function send(verb, id) {
+  if (verb === "Delete") return remove(`instances/${id}`);
+  try {
+    return await post(`instances/${id}/${verb.toLowerCase()}`);
+  } catch (error) {
+    if (verb !== "Retry" || (await get(`instances/${id}`)).state === "failed") throw error;
+    return undefined;
+  }
+}
 
 /** An instance stays selected when newer ones push it off the page, but not when the filters change. */
 export class Selection {
@@ -93,27 +104,40 @@ export class Selection {
     ];
   }
 
-  /** Those that are refused stay selected, and only they are tried again. @param {Action} action @param {Row[]} rows */
+  /**
+   * Those that are refused stay selected, and only they are tried again. Returns the warnings of the others.
+   * @param {Action} action @param {Row[]} rows
+   */
   async #apply({ verb }, rows) {
     const refusals = [];
+    const warnings = [];
     for (const { id } of rows.filter((row) => this.#rows.has(row.id))) {
       try {
-        await (verb === "Delete" ? remove(`instances/${id}`) : post(`instances/${id}/${verb.toLowerCase()}`));
+        const result = await send(verb, id);
+        if (result?.warning) warnings.push(`#${id}: ${result.warning}`);
         this.#rows.delete(id);
       } catch (error) {
         refusals.push(`#${id}: ${messageOf(error)}`);
       }
     }
-    if (refusals.length === 0) return;
+    const more = warnings.length > 1 ? ` (and ${plural(warnings.length - 1, "more warning")})` : "";
+    if (refusals.length === 0) return { warning: warnings[0] && warnings[0] + more };
     this.#view.refresh();
     throw new Error(
-      [`This failed for ${count(refusals.length)} of ${plural(rows.length, "workflow")}.`, ...refusals].join("\n"),
+      [
+        `This failed for ${count(refusals.length)} of ${plural(rows.length, "workflow")}.`,
+        ...refusals,
+        ...warnings,
+      ].join("\n"),
     );
   }
 
   /** @param {Action} action */
   #button(action) {
-    const rows = [...this.#rows.values()].filter(action.fits);
+    // Retries go oldest first, so that queues and schedules keep their order. Cancellations go newest first, so that
+    // no instance begins just before it is cancelled.
+    const order = action.verb === "Cancel" ? -1 : 1;
+    const rows = [...this.#rows.values()].filter(action.fits).sort((a, b) => order * (a.id - b.id));
     const what = plural(rows.length, "workflow");
     const ask = () =>
       confirmAction(this.#view, {
