@@ -120,7 +120,7 @@ same "list until an hour ago" "$(listed --until 1h)" ''
 refused "an impossible date" 'such as 2026-03-01' workflow list --since 2026-02-30
 touch fixed
 same "a dry run lists" "$(ctl workflow retry --all -p Breaks --dry-run -o jsonl | wc -l) $(listed --state failed | wc -w)" '2 3'
-same "retry --all prints the ids" "$(ctl workflow retry --all -p Breaks 2>/dev/null | xargs)" "$last $first"
+same "retry --all prints the ids" "$(ctl workflow retry --all -p Breaks 2>/dev/null | xargs)" "$first $last"
 ctl workflow wait "$first" >/dev/null || fail "a retried instance failed again"
 same "other instances are left alone" "$(listed --state failed)" "$middle"
 

@@ -231,7 +231,8 @@ static int print_retriable(struct context *context, const struct instance_filter
 	return code;
 }
 
-static int retry(struct context *context, uint64_t id, bool same_versions)
+/* Returns the library's code, and leaves the error to the caller. */
+static int ask_retry(struct context *context, uint64_t id, bool same_versions)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Retry body = CLUSTERD__WIRE__RETRY__INIT;
@@ -241,46 +242,78 @@ static int retry(struct context *context, uint64_t id, bool same_versions)
 	request.retry = &body;
 	struct reply reply;
 	struct slice warning;
-	int code = need_client(context);
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
 	if (code != 0)
 		return code;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	if (reply.payload.size != 0 && json_member(reply.payload, SLICE("warning"), &warning))
 		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 ": %.*s\n", id, (int)warning.size - 2,
 		        warning.data + 1);
 	reply_finish(&reply);
-	return EXIT_DONE;
+	return 0;
 }
 
-/* Works from the newest instance to the oldest, so one that fails again is not retried twice. An instance that cannot
- * be retried does not stop the others. */
-static int retry_all(struct context *context, struct instance_filter filter, bool same_versions)
+/* Appends the ids of all matching instances, newest first. */
+static int collect_ids(struct context *context, struct instance_filter filter, uint64_t **ids, size_t *count)
 {
-	uint64_t retried = 0;
-	uint64_t refused = 0;
-	int code = 0;
+	size_t capacity = 0;
 	filter.limit = RETRY_PAGE;
-	for (bool more = true; more && code == 0;) {
+	for (bool more = true; more;) {
 		struct json_iterator rows;
 		struct reply reply;
-		code = ask_instances(context, &filter, "id", &reply);
+		int code = ask_instances(context, &filter, "id", &reply);
 		if (code != 0)
-			break;
+			return code;
 		json_iterate(&rows, reply.payload);
-		for (more = false; code == 0 && next_id(&rows, &filter.before_id); more = true) {
-			code = retry(context, filter.before_id, same_versions);
-			if (code == 0)
-				printf("%" PRIu64 "\n", filter.before_id);
-			retried += code == 0;
-			refused += code != 0;
-			if (code != 0 && (context->error.code == ERR_CONFLICT || context->error.code == ERR_NOT_FOUND))
-				code = 0;
+		for (more = false; next_id(&rows, &filter.before_id); more = true) {
+			mem_grow(*ids, capacity, *count + 1);
+			(*ids)[(*count)++] = filter.before_id;
 		}
 		reply_finish(&reply);
 	}
-	fprintf(stderr, "retried %" PRIu64 " of %" PRIu64 " failed workflows\n", retried, retried + refused);
-	return code == 0 && refused > 0 ? EXIT_FAILED : code;
+	return 0;
+}
+
+/* The retry of a parent also retries its failed children, whose own retry is then refused. Reports any other refusal. */
+static int check_refusal(struct context *context, uint64_t id, bool *ret_resumed)
+{
+	static const char resumed[] = "SELECT 1 FROM pi_instance WHERE id = CAST(?1 AS INTEGER) AND state <> 'failed'";
+	const struct error refusal = context->error;
+	struct reply reply;
+	char text[24];
+	if (refusal.code != ERR_CONFLICT && refusal.code != ERR_NOT_FOUND)
+		return report(context);
+	snprintf(text, sizeof text, "%" PRIu64, id);
+	int code = ask_query(context, resumed, (const char *[]){text}, 1, &reply);
+	if (code != 0)
+		return code;
+	*ret_resumed = json_count(reply.payload) > 0;
+	reply_finish(&reply);
+	context->error = refusal;
+	if (!*ret_resumed)
+		report(context);
+	return 0;
+}
+
+/* Goes from the oldest instance to the newest, so that queues and schedules keep their order. The list is made first, so
+ * an instance that fails again is not retried twice. One that cannot be retried does not stop the others. */
+static int retry_all(struct context *context, struct instance_filter filter, bool same_versions)
+{
+	uint64_t *ids = NULL;
+	size_t count = 0;
+	size_t retried = 0;
+	int code = collect_ids(context, filter, &ids, &count);
+	for (size_t left = count; code == 0 && left > 0; left--) {
+		uint64_t id = ids[left - 1];
+		bool resumed = ask_retry(context, id, same_versions) == 0;
+		if (!resumed)
+			code = check_refusal(context, id, &resumed);
+		if (resumed)
+			printf("%" PRIu64 "\n", id);
+		retried += resumed;
+	}
+	mem_free(ids);
+	fprintf(stderr, "retried %zu of %zu failed workflows\n", retried, count);
+	return code == 0 && retried < count ? EXIT_FAILED : code;
 }
 
 int run_retry(struct context *context, const struct arguments *arguments)
@@ -303,5 +336,9 @@ int run_retry(struct context *context, const struct arguments *arguments)
 	}
 	uint64_t id;
 	int code = find_instance(context, arguments->values[0], &id);
-	return code != 0 ? code : retry(context, id, same_versions);
+	if (code == 0)
+		code = need_client(context);
+	if (code == 0 && ask_retry(context, id, same_versions) != 0)
+		code = report(context);
+	return code;
 }
