@@ -254,6 +254,7 @@ struct command {
 		} assigned;
 		struct {
 			uint64_t instance;
+			struct slice warning; /* for the answer, if the instance does not end at once; empty: none */
 		} cancel;
 		struct {
 			uint64_t instance;

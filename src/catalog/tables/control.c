@@ -15,6 +15,31 @@ int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paus
 	return statement_run(catalog, statement);
 }
 
+int catalog_instance_set_key(struct catalog *catalog, uint64_t id, struct slice key)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_INSTANCE_SET_KEY, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, id);
+	bind_name(statement, 2, key);
+	return statement_run(catalog, statement);
+}
+
+int catalog_last_event_detail(struct catalog *catalog, uint64_t id, struct slice kind, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_LAST_EVENT, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, id);
+	result = statement_row(catalog, statement);
+	if (result == 1 && slice_equal(column_text(statement, 0), kind))
+		buffer_append_slice(out, column_text(statement, 1));
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
 int catalog_queue_join(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position)
 {
 	sqlite3_stmt *statement;

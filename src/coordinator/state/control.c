@@ -43,8 +43,17 @@ static int cancel(struct machine *machine, const struct command *command, struct
 {
 	int code = apply_cancel(machine, command, ret_answer, error);
 	struct running *running = machine_find(machine, command->cancel.instance);
-	return code != 0 || running == NULL ? code
-	                                    : catalog_failed(machine, set_paused(machine, running, false), error);
+	if (code != 0 || running == NULL)
+		return code;
+	if (command->cancel.warning.size != 0) {
+		struct json_writer json = {.out = &machine->scratch};
+		buffer_clear(json.out);
+		json_begin_object(&json, NULL);
+		json_write_slice(&json, "warning", command->cancel.warning);
+		json_end_object(&json);
+		ret_answer->text = text_create(buffer_slice(json.out));
+	}
+	return catalog_failed(machine, set_paused(machine, running, false), error);
 }
 
 static int delete_finished(struct machine *machine, uint64_t id, struct answer *ret_answer)

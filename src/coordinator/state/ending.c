@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/instance_keys.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -206,6 +207,11 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	} else if (code == 0) {
 		code = history(machine, running->id, event, 0, SLICE("{}"));
 	}
+	uint64_t successor = 0;
+	if (code == 0)
+		code = instance_key_finished(machine, running->id, &successor);
+	if (code == 0 && successor != 0)
+		code = running_call_up(machine, successor);
 	/* Out of sight at once; its calls are written, and its memory released, by the flush. */
 	running_leave_idle(machine, running);
 	HASH_DELETE(hh, machine->instances, running);
@@ -400,7 +406,7 @@ static int reopen_calls(struct machine *machine, struct running *running, struct
 	code = catalog_calls(machine->catalog, running->id, CATALOG_CALLS_BY_REF, reopen_call, &reopening);
 	if (code == 0 && reopening.early)
 		code = signals_return_early(machine, running, 0);
-	if (code == 0 && running->queue == NULL) /* else it was recorded before the instance joined its queue */
+	if (code == 0 && !running->retry_recorded)
 		code = history(machine, running->id, "retried", 0, SLICE("{}"));
 	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
 }
@@ -429,7 +435,8 @@ int running_resume_failed(struct machine *machine, struct running *running, stru
 	return code != 0 ? code : go_on_after_retry(machine, running, error);
 }
 
-/* An instance with a queue goes to its tail, and keeps its failed calls until it is its turn. */
+/* An instance with a queue goes to its tail, and a run of a schedule may wait for the others. Both keep their failed calls
+ * until it is their turn. */
 static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct error *error)
 {
 	struct running *running = running_create(machine, id, retried->workflow, retried->args);
@@ -445,13 +452,17 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 	buffer_clear(&machine->scratch);
 	limits_print(&running->limits, running->renewed, &machine->scratch);
 	row.limits = buffer_slice(&machine->scratch);
+	bool overlaps = false;
 	int code = catalog_instance_update(machine->catalog, &row);
-	if (code == 0 && running->queue != NULL)
+	if (code == 0)
+		code = instance_key_take_back(machine, id);
+	if (code == 0)
+		code = schedule_adopt_retry(machine, id, text_slice(retried->args), &overlaps);
+	running->retry_recorded = running->queue != NULL || overlaps;
+	if (code == 0 && running->retry_recorded)
 		code = history(machine, id, "retried", 0, SLICE("{}"));
 	if (code == 0)
-		code = schedule_adopt_retry(machine, id, text_slice(retried->args));
-	if (code == 0)
-		code = running_join_queue(machine, running);
+		code = overlaps ? running_hold(machine, running) : running_join_queue(machine, running);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	return running_waits(running) ? 0 : running_resume_failed(machine, running, error);
@@ -464,6 +475,8 @@ static int prepare_retry(struct machine *machine, const struct command *command,
 	int code = machine_flush(machine); /* it may have failed a moment ago */
 	if (code == 0)
 		code = schedule_check_retry(machine, command->retry.instance, ret_answer);
+	if (code == 0 && ret_answer->code == 0)
+		code = instance_key_check_retry(machine, command->retry.instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = read_retried(machine, command, retried, ret_answer);
 	if (code != 0)

@@ -52,9 +52,12 @@ int schedule_due(struct machine *machine, struct job *job, const struct command 
 /* Call it before `definition` becomes the job's version. The next time stays, unless the schedule itself changes. */
 int schedule_update(struct machine *machine, struct job *job, const struct definition *definition);
 int schedule_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
-/* The retry of an instance that a schedule has started is a new run. It is refused if it would overlap another. */
+/* The retry of an instance that a schedule has started is a new run. If it would overlap another, the run is pending
+ * and sets `ret_waits`; before FEATURE_ORDERED_RETRIES it is refused. */
 int schedule_check_retry(struct machine *machine, uint64_t instance, struct answer *ret_answer);
-int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args);
+int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args, bool *ret_waits);
+/* Lets the oldest pending run begin if it is its turn. */
+int schedule_resume_next(struct machine *machine, struct job *job);
 
 /* job_runs.c */
 /* Starts a run of the job's current version for a scheduled time. */

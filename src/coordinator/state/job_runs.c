@@ -25,7 +25,8 @@ int job_run_ended(struct machine *machine, struct job *run)
 		periodic->failed += run->state == JOB_FAILED;
 		job_changed(machine, periodic);
 	}
-	return job_end_if_done(machine, periodic);
+	int code = schedule_resume_next(machine, periodic);
+	return code != 0 ? code : job_end_if_done(machine, periodic);
 }
 
 int job_runs_stop(struct machine *machine, struct job *periodic)

@@ -2,10 +2,14 @@
  *
  * A time that has to wait for a run to end is queued: those of a backfill, one that replaces a run, and one that finds
  * a backfill's run in progress. The leader starts the next queued time with a command of its own (node/jobs/periodic.c),
- * because a run ends in the middle of its workflow's last step. A regular time goes before those of a backfill. */
+ * because a run ends in the middle of its workflow's last step. A regular time goes before those of a backfill.
+ *
+ * A retry that may not overlap the run in progress is a pending run, whose instance is queued. These runs begin in the
+ * order of their retries, after a regular time that is queued and before the times of a backfill. */
 #include "coordinator/state/internal.h"
 
 #include "catalog/tables/jobs/job_schedules.h"
+#include "coordinator/state/starts.h"
 
 #include <inttypes.h>
 
@@ -74,11 +78,32 @@ static bool is_backfilling(const struct job *job)
 	return run != NULL;
 }
 
+/* A retry that waits for its turn is not in progress. */
+static bool has_run_in_progress(const struct job *job)
+{
+	const struct job *run = LIST_FIRST(&job->runs);
+	while (run != NULL && job_is_workflow_run(run) && run->state == JOB_PENDING)
+		run = LIST_NEXT(run, of_periodic);
+	return run != NULL;
+}
+
+static int stop_runs_in_progress(struct machine *machine, struct job *job)
+{
+	struct job *next;
+	int code = 0;
+	for (struct job *run = LIST_FIRST(&job->runs); run != NULL && code == 0; run = next) {
+		next = LIST_NEXT(run, of_periodic);
+		if (run->state != JOB_STOPPING && !(job_is_workflow_run(run) && run->state == JOB_PENDING))
+			code = job_stop(machine, run, NULL);
+	}
+	return code;
+}
+
 bool schedule_may_dequeue(const struct job *job)
 {
 	if (job->schedule.queued == 0 && job->schedule.next_backfill == 0)
 		return false;
-	return job->definition->job->overlap == JOB_OVERLAP_ALLOW ? !is_backfilling(job) : LIST_EMPTY(&job->runs);
+	return job->definition->job->overlap == JOB_OVERLAP_ALLOW ? !is_backfilling(job) : !has_run_in_progress(job);
 }
 
 static int skip_queued(struct machine *machine, struct job *job, bool backfill, enum skip_reason reason)
@@ -102,15 +127,15 @@ static int take_time(struct machine *machine, struct job *job, msec due, msec ne
 	int code = 0;
 	if (job->schedule.paused)
 		return skip(machine, job, time, SKIP_PAUSED, next);
-	if (overlap == JOB_OVERLAP_SKIP && (job->schedule.queued != 0 || (!LIST_EMPTY(&job->runs) && !backfilling)))
+	if (overlap == JOB_OVERLAP_SKIP && (job->schedule.queued != 0 || (has_run_in_progress(job) && !backfilling)))
 		return skip(machine, job, time, SKIP_OVERLAP, next);
 	if (overlap == JOB_OVERLAP_REPLACE)
 		code = skip_queued(machine, job, false, SKIP_OVERLAP);
 	if (code == 0 && overlap == JOB_OVERLAP_REPLACE && !backfilling)
-		code = job_runs_stop(machine, job);
+		code = stop_runs_in_progress(machine, job);
 	if (code != 0)
 		return code;
-	if (overlap == JOB_OVERLAP_ALLOW || LIST_EMPTY(&job->runs))
+	if (overlap == JOB_OVERLAP_ALLOW || !has_run_in_progress(job))
 		return job_run_for(machine, job, due, &run);
 	code = catalog_schedule_enqueue(machine->catalog, job->id, false, due);
 	return code == 0 ? save(machine, job) : code;
@@ -172,7 +197,8 @@ static int dequeue(struct machine *machine, struct job *job)
 		return code;
 	if (backfill)
 		schedule->backfill_run = run->id;
-	return save(machine, job);
+	code = save(machine, job);
+	return code == 0 ? schedule_resume_next(machine, job) : code; /* the run may have ended already */
 }
 
 static void answer_number(struct machine *machine, const char *key, uint64_t number, struct answer *ret_answer)
@@ -249,7 +275,9 @@ int schedule_control(struct machine *machine, const struct job_control *control,
 	default:
 		job->schedule.paused = control->action == JOB_ACTION_PAUSE;
 		int code = job->schedule.paused ? skip_queued(machine, job, false, SKIP_PAUSED) : 0;
-		return code == 0 ? save(machine, job) : code;
+		if (code == 0)
+			code = save(machine, job);
+		return code == 0 ? schedule_resume_next(machine, job) : code;
 	}
 }
 
@@ -260,7 +288,9 @@ static int schedule_of_failed(struct machine *machine, uint64_t instance, struct
 {
 	uint64_t id = 0;
 	bool controlled = machine->version >= FEATURE_SCHEDULE_CONTROL;
-	int code = controlled ? catalog_schedule_of_failed(machine->catalog, instance, &id) : 0;
+	int code = machine->version >= FEATURE_ORDERED_RETRIES ? jobs_flush(machine) : 0; /* it may just have failed */
+	if (code == 0 && controlled)
+		code = catalog_schedule_of_failed(machine->catalog, instance, &id);
 	struct job *job = job_find(machine, id);
 	*ret_job = job != NULL && job->state == JOB_RUNNING && job->definition->job->workflow.size != 0 ? job : NULL;
 	return code;
@@ -268,14 +298,14 @@ static int schedule_of_failed(struct machine *machine, uint64_t instance, struct
 
 int schedule_check_retry(struct machine *machine, uint64_t instance, struct answer *ret_answer)
 {
-	struct job *job;
-	int code = schedule_of_failed(machine, instance, &job);
+	struct job *job = NULL;
+	int code = machine->version < FEATURE_ORDERED_RETRIES ? schedule_of_failed(machine, instance, &job) : 0;
 	if (job != NULL)
 		refuse_overlap(job, ret_answer);
 	return code;
 }
 
-int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args)
+int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args, bool *ret_waits)
 {
 	struct job *job;
 	struct job *run;
@@ -283,9 +313,32 @@ int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slic
 	if (job == NULL)
 		return code;
 	const struct job_origin origin = {.args = args, .parent = job->id, .call.instance = instance};
+	*ret_waits = job->definition->job->overlap != JOB_OVERLAP_ALLOW && !LIST_EMPTY(&job->runs);
 	code = job_create(machine, job->definition, &origin, &run);
 	job_run_link(job, run);
+	if (*ret_waits) {
+		run->state = JOB_PENDING;
+		run->started_ms = 0;
+		job_changed(machine, run);
+	}
 	return code;
+}
+
+int schedule_resume_next(struct machine *machine, struct job *job)
+{
+	struct job *oldest = NULL;
+	if (job->state != JOB_RUNNING || job->schedule.queued != 0 || has_run_in_progress(job))
+		return 0;
+	for (struct job *run = LIST_FIRST(&job->runs); run != NULL; run = LIST_NEXT(run, of_periodic)) {
+		if (oldest == NULL || run->id < oldest->id)
+			oldest = run;
+	}
+	if (oldest == NULL)
+		return 0;
+	oldest->state = JOB_RUNNING;
+	oldest->started_ms = machine->now;
+	job_changed(machine, oldest);
+	return running_call_up(machine, oldest->call.of.instance);
 }
 
 static const struct definition *find_registered(const struct registration *registration, struct slice name)

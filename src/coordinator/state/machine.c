@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/suggest.h"
 #include "coordinator/state/access.h"
+#include "coordinator/state/cleanup.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/secrets.h"
 #include "coordinator/state/setting_text.h"
@@ -554,7 +555,7 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_RETRY:
 		return apply_retry(machine, command, ret_answer, error);
 	case COMMAND_SIGNAL:
-		return apply_signal(machine, command, ret_answer, error);
+		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_REGISTER:
 		code = apply_register(machine, command, ret_answer);
 		break;

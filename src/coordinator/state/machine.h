@@ -119,6 +119,7 @@ struct running {
 	bool finished;           /* about to be released */
 	bool pending;            /* results were posted that no step has taken: they came while it was failing */
 	bool must_checkpoint;    /* the next step has a cause that no call records */
+	bool retry_recorded;     /* while it resumes: the event `retried` was added before it had to wait */
 	bool dirty;
 	struct call *calls, *last_call; /* open ones, and closed ones until they are written */
 	struct running *next_dirty;

@@ -3,11 +3,16 @@
  * A waiting instance is a row without open calls. The table queue_entry has the unfinished instances of each queue in
  * order, and only the first of them makes steps, so an idle queue takes no space anywhere. When the first one finishes,
  * the next one gets a timer that is due immediately. It does not begin in the same command, because it might finish in
- * its first step too, and one command would then run a whole queue. */
+ * its first step too, and one command would then run a whole queue.
+ *
+ * An instance is queued in the same way while the previous one with its key cleans up (instance_keys.c), and while a
+ * retry waits for other runs of its schedule (job_schedules.c). */
 #include "coordinator/state/starts.h"
 
 #include "catalog/tables/control.h"
+#include "coordinator/state/cleanup.h"
 #include "coordinator/state/control.h"
+#include "coordinator/state/instance_keys.h"
 #include "coordinator/state/signals.h"
 
 #include <inttypes.h>
@@ -33,24 +38,54 @@ bool queue_refuses_child(const struct running *parent, struct slice queue)
 	return parent->queue != NULL && slice_equal(text_slice(parent->queue), queue);
 }
 
-int running_join_queue(struct machine *machine, struct running *running)
+static int stay_queued(struct machine *machine, struct running *running)
 {
-	uint64_t first = 0;
-	running->phase = PHASE_NONE;
-	if (running->queue == NULL)
-		return 0;
-	/* The event's sequence number is the position. */
-	int code = history(machine, running->id, "queued", 0, SLICE("{}"));
-	if (code == 0)
-		code = catalog_queue_first(machine->catalog, text_slice(running->queue), &first);
-	if (code == 0)
-		code = catalog_queue_join(machine->catalog, text_slice(running->queue), running->id,
-		                          machine->history_seq);
-	if (code != 0 || first == 0)
-		return code != 0 ? code : history(machine, running->id, "begin", 0, SLICE("{}"));
 	running->phase = PHASE_QUEUED;
 	running_note_idle(machine, running);
 	return running_flush(machine, running);
+}
+
+int running_hold(struct machine *machine, struct running *running)
+{
+	int code = history(machine, running->id, "queued", 0, SLICE("{}"));
+	return code != 0 ? code : stay_queued(machine, running);
+}
+
+int running_join_queue(struct machine *machine, struct running *running)
+{
+	uint64_t first = 0;
+	uint64_t predecessor = 0;
+	running->phase = PHASE_NONE;
+	int code = instance_key_predecessor(machine, running->id, &predecessor);
+	if (code != 0 || (running->queue == NULL && predecessor == 0))
+		return code;
+	/* The event's sequence number is the position. */
+	code = predecessor != 0
+	               ? history_format(machine, running->id, "queued", 0, "{\"after\":%" PRIu64 "}", predecessor)
+	               : history(machine, running->id, "queued", 0, SLICE("{}"));
+	if (code == 0 && running->queue != NULL)
+		code = catalog_queue_first(machine->catalog, text_slice(running->queue), &first);
+	if (code == 0 && running->queue != NULL)
+		code = catalog_queue_join(machine->catalog, text_slice(running->queue), running->id,
+		                          machine->history_seq);
+	if (code != 0 || (first == 0 && predecessor == 0))
+		return code != 0 ? code : history(machine, running->id, "begin", 0, SLICE("{}"));
+	return stay_queued(machine, running);
+}
+
+int running_call_up(struct machine *machine, uint64_t id)
+{
+	struct catalog_instance row;
+	uint64_t first = id;
+	uint64_t predecessor = 0;
+	int code = catalog_instance_read(machine->catalog, id, &row);
+	if (code != 0 || !slice_equal(row.phase, phase_name(PHASE_QUEUED)))
+		return code;
+	if (row.queue.data != NULL)
+		code = catalog_queue_first(machine->catalog, row.queue, &first);
+	if (code == 0)
+		code = instance_key_predecessor(machine, id, &predecessor);
+	return code == 0 && first == id && predecessor == 0 ? set_timer(machine, id, machine->now) : code;
 }
 
 int running_leave_queue(struct machine *machine, struct running *running)
@@ -68,20 +103,22 @@ int running_leave_queue(struct machine *machine, struct running *running)
 	if (code != 0 || first != running->id)
 		return code;
 	code = catalog_queue_first(machine->catalog, text_slice(running->queue), &first);
-	return code == 0 && first != 0 ? set_timer(machine, first, machine->now) : code;
+	return code == 0 && first != 0 ? running_call_up(machine, first) : code;
 }
 
 /* A timer is never stale: an instance that waits can end only by being cancelled, and then cannot be retried. */
 int running_wake(struct machine *machine, struct running *running, struct error *error)
 {
-	bool joins = running->phase == PHASE_DELAYED && running->queue != NULL;
+	bool delayed = running->phase == PHASE_DELAYED;
 	running->phase = PHASE_NONE;
-	int code = joins ? running_join_queue(machine, running)
-	                 : history(machine, running->id, "begin", 0, SLICE("{}"));
+	int code = delayed ? running_join_queue(machine, running) : 0;
+	if (code == 0 && !running_waits(running) && !(delayed && running->queue != NULL))
+		code = history(machine, running->id, "begin", 0, SLICE("{}"));
 	if (code != 0 || running_waits(running))
 		return catalog_failed(machine, code, error);
 	running_leave_idle(machine, running);
 	if (running->step != 0) {
+		running->retry_recorded = true;
 		code = catalog_failed(machine, running_flush(machine, running), error);
 		return code != 0 ? code : running_resume_failed(machine, running, error);
 	}
@@ -177,7 +214,7 @@ static bool accept_signal(struct machine *machine, const struct command *start, 
 	return true;
 }
 
-/* `previous` is the finished instance whose key the new one takes, or 0. */
+/* `previous` is the finished or ending instance whose key the new one takes, or 0. */
 static int start_new(struct machine *machine, const struct command *command, uint64_t previous,
                      struct first_signal *signal, struct answer *ret_answer, struct error *error)
 {
@@ -202,7 +239,7 @@ static int start_new(struct machine *machine, const struct command *command, uin
 	if (command->start.signal.size != 0 && !accept_signal(machine, command, origin.workflow, signal, ret_answer))
 		return 0;
 	struct running *running = NULL;
-	int code = previous != 0 ? catalog_instance_drop_key(machine->catalog, previous) : 0;
+	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
 	if (code == 0)
 		code = insert_instance(machine, &origin, &running);
 	if (code != 0)
@@ -231,7 +268,7 @@ static int start_or_find(struct machine *machine, const struct command *command,
 		return catalog_failed(machine, found, error);
 	if (command->start.reuse_key) {
 		int code = machine_load(machine, id, &holder, error);
-		if (code != 0 || holder == NULL)
+		if (code != 0 || holder == NULL || running_is_ending(machine, holder, command->start.signal))
 			return code != 0 ? code : start_new(machine, command, id, signal, ret_answer, error);
 	}
 	answer_known(machine, found, key, id, "started another workflow", name, ret_answer);

@@ -7,7 +7,7 @@
 
 struct instance_origin {
 	const struct definition *workflow;
-	struct slice key; /* empty: none. No other instance may have it. */
+	struct slice key; /* empty: none. No other instance may have it; see instance_key_pass_on. */
 	struct slice args;
 	int32_t priority;
 	struct slice queue; /* empty: none */
@@ -19,8 +19,13 @@ int machine_start_instance(struct machine *machine, const struct instance_origin
 /* Whether a child in `queue` could not begin before `parent` has finished, so that the parent must not await it. */
 bool queue_refuses_child(const struct running *parent, struct slice queue);
 
-/* Appends an instance to its queue, if it has one. Afterwards it is PHASE_QUEUED unless it is its turn. */
+/* Appends an instance to its queue, if it has one. Afterwards it is PHASE_QUEUED unless it is its turn, and the
+ * previous instance with its key has finished. */
 int running_join_queue(struct machine *machine, struct running *running);
+/* Holds back an instance that has no queue until running_call_up. */
+int running_hold(struct machine *machine, struct running *running);
+/* Lets a PHASE_QUEUED instance begin with the next timers, unless it still waits for its queue or its key. */
+int running_call_up(struct machine *machine, uint64_t id);
 /* For an instance that finishes: gives up its delay or its place, and lets the next one in its queue begin. */
 int running_leave_queue(struct machine *machine, struct running *running);
 /* Handles an instance's own timer, the one without a call: its delay is over, or its turn has come. */

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "coordinator/state/cleanup.h"
 #include "coordinator/state/signals.h"
 #include "wire/start.h"
 
@@ -42,8 +43,17 @@ static bool accept_signal(const struct request *request, const struct definition
 /* The instance that has the key of a start. */
 struct holder {
 	const struct definition *workflow; /* NULL: there is none, or it does not matter */
-	bool finished;
+	bool finished;                     /* or so nearly that a new instance can take its key */
 };
+
+static bool is_ending(struct node *node, uint64_t id, const char *signal)
+{
+	struct running *running = NULL;
+	bool ending = load_instance(node, id, &running) && running != NULL &&
+	              running_is_ending(node->machine, running, slice_of(signal));
+	machine_trim(node->machine);
+	return ending;
+}
 
 /* It matters only if it can have another version than `workflow`. A failure of the catalog recurs in apply. */
 static struct holder find_holder(const struct request *request, const struct definition *workflow)
@@ -56,8 +66,9 @@ static struct holder find_holder(const struct request *request, const struct def
 	    catalog_instance_by_key(catalog, slice_of(body->key), workflow->name, &id) != 0 ||
 	    catalog_instance_read(catalog, id, &row) != 0)
 		return (struct holder){0};
-	return (struct holder){registry_find(machine_registry(request->node->machine), row.process, row.version),
-	                       row.finished_ms != 0};
+	const struct definition *held = registry_find(machine_registry(request->node->machine), row.process,
+	                                              row.version);
+	return (struct holder){held, row.finished_ms != 0 || is_ending(request->node, id, body->signal)};
 }
 
 /* The signal goes into the log as it was sent, because apply reads it for the version that gets it. */

@@ -178,6 +178,7 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 	case COMMAND_CANCEL:
 		clusterd__log__cancel__init(entry->cancel = arena_alloc(arena, sizeof *entry->cancel));
 		entry->cancel->instance = command->cancel.instance;
+		entry->cancel->warning = to_bytes(command->cancel.warning);
 		break;
 	case COMMAND_RETRY:
 		clusterd__log__retry__init(entry->retry = arena_alloc(arena, sizeof *entry->retry));
@@ -508,6 +509,7 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 	case CLUSTERD__LOG__ENTRY__COMMAND_CANCEL:
 		command->kind = COMMAND_CANCEL;
 		command->cancel.instance = entry->cancel->instance;
+		command->cancel.warning = to_slice(entry->cancel->warning);
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_RETRY:
 		command->kind = COMMAND_RETRY;

@@ -63,7 +63,8 @@ until_true "they run" is a 3 "SELECT completed FROM job WHERE id = $daily"
 same "in order" "$(value_of a "SELECT substr(args ->> 'scheduled', 1, 4) AS y FROM job WHERE parent = $daily" | xargs)" \
 	"2012 2016 2020"
 overlaps="SELECT count(*) AS n FROM job AS x JOIN job AS y ON x.parent = y.parent AND x.id < y.id
-	AND coalesce(x.finished_ms > y.submitted_ms, 1)"
+	AND CASE WHEN y.instance IS NULL THEN coalesce(x.finished_ms > y.submitted_ms, 1)
+	ELSE y.started_ms IS NOT NULL AND coalesce(x.finished_ms > y.started_ms, 1) END"
 
 gate="process Gate() -> () { exec = [\"test\", \"-e\", \"$work/open\"] retries = 0 }"
 run daily "$gate workflow Held() -> () { sleep(1h) after Gate() }
@@ -73,7 +74,8 @@ until_true "two runs fail" is a 2 "SELECT failed FROM job WHERE id = $daily"
 read -r one two < <(value_of a "SELECT instance FROM job WHERE parent = $daily AND state = 'failed'" | xargs)
 touch "$work/open"
 of a workflow retry "$one" >/dev/null || fail "a failed run cannot be retried"
-has "a retry is a run, so a second one is refused" "$(of a workflow retry "$two" 2>&1)" "its runs may not overlap"
+of a workflow retry "$two" >/dev/null || fail "a second failed run cannot be retried"
+is a queued "SELECT phase FROM pi_instance WHERE id = $two" || fail "a retry is a run, so the second one must wait"
 of a job backfill daily --from 2012-01-01 --to 2017-01-01 >/dev/null
 has "only one backfill waits" "$(of a job backfill daily --from 2012-01-01 --to 2017-01-01 2>&1)" "in progress"
 of a job backfill daily --cancel

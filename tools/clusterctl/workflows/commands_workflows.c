@@ -26,7 +26,7 @@
 	{"--queue", NULL, "NAME", "workflows with the same queue run one at a time, in order"}, \
 	{"--at", NULL, "TIME", "do not begin before TIME, such as 2026-03-01T14:30:00Z"}, \
 	{"--delay", NULL, "DURATION", "do not begin before DURATION has passed, such as 90s"}, \
-	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished"}, \
+	{"--reuse-key", NULL, NULL, "start a new workflow if the one with --key has finished or is cleaning up"}, \
 	{"--signal", NULL, "NAME", \
 	"signal the unfinished workflow with --key, starting it if there is none"}, \
 	{"--signal-value", NULL, "JSON", "value of that signal"}, \
@@ -286,7 +286,8 @@ static const struct command_line commands[] = {
 				{"--same-versions", NULL, NULL,
                                  "keep the process versions that the workflow has used so far"},
 				{"--all", NULL, NULL,
-                                 "retry all failed workflows that match the filters, and print their ids"},
+                                 "retry all failed workflows that match the filters, oldest first, and print their "
+                                 "ids"},
 				{"--dry-run", NULL, NULL, "with --all: list the workflows that would be retried"},
 				FILTER_FLAGS,
 			},

@@ -9,6 +9,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void print_warning(struct slice payload)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct slice warning;
+	if (json_check(payload, NULL) == 0 && json_kind(payload) == JSON_OBJECT &&
+	    json_member(payload, SLICE("warning"), &warning) && json_kind(warning) == JSON_STRING) {
+		json_unquote(&text, warning);
+		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&text));
+	}
+	buffer_finish(&text);
+}
+
 int ask_simple(struct context *context, Clusterd__Wire__Request *request, struct slice payload)
 {
 	struct reply reply;
@@ -17,6 +29,7 @@ int ask_simple(struct context *context, Clusterd__Wire__Request *request, struct
 		return code;
 	if (client_ask(context->client, request, payload, &reply, &context->error) != 0)
 		return report(context);
+	print_warning(reply.payload);
 	reply_finish(&reply);
 	return EXIT_DONE;
 }

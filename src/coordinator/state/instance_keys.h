@@ -1,0 +1,22 @@
+/* How a key passes from one instance to another, so that at most one instance with it runs. Private to the state
+ * machine. The functions return the catalog's code. */
+#ifndef CLUSTERD_COORDINATOR_STATE_INSTANCE_KEYS_H
+#define CLUSTERD_COORDINATOR_STATE_INSTANCE_KEYS_H
+
+#include "coordinator/state/internal.h"
+
+/* Takes the key from `holder`, for the instance that is created next. If `holder` has not finished, that instance does
+ * not begin before it has. */
+int instance_key_pass_on(struct machine *machine, uint64_t holder);
+/* The unfinished instance whose key `id` has taken, or 0. */
+int instance_key_predecessor(struct machine *machine, uint64_t id, uint64_t *ret_predecessor);
+/* Call it when the row of `id` says that it has finished. `ret_successor` is the unfinished instance that has waited for
+ * that, or 0. */
+int instance_key_finished(struct machine *machine, uint64_t id, uint64_t *ret_successor);
+
+/* Sets the answer if the failed instance has lost its key to one that has not finished. */
+int instance_key_check_retry(struct machine *machine, uint64_t id, struct answer *ret_answer);
+/* Returns the key that a failed instance has lost, if any. Call it before the retry adds an event. */
+int instance_key_take_back(struct machine *machine, uint64_t id);
+
+#endif
