@@ -54,6 +54,20 @@ for signal in INT TERM HUP; do
 		"$(sqlite3 -readonly clusterd-data/catalog.db "SELECT value FROM kv WHERE key = 'stopped'")" "$signal"
 done
 
+# A task outlives an ordinary node, but not dev. It runs again with the next one.
+echo 'job sleeper { type = service  exec = ["sh", "-c", "echo $$ >>'"$STARTS"'; exec sleep 300"] }' >sleeper.flow
+start_dev
+until_true "a node starts" said "the node is ready"
+"$CLUSTERCTL" job run sleeper.flow >/dev/null || fail "the service is refused"
+until_true "a service starts" has_started 1
+stop_dev
+are_gone "$(worker_pid)" || fail "the task is left"
+start_dev
+until_true "the service starts again with dev" has_started 1
+"$CLUSTERCTL" job stop sleeper >/dev/null || fail "the service cannot be stopped"
+until_true "and stops" are_gone "$(worker_pid)"
+stop_dev
+
 write_worker "$with_children"
 start_dev -- sh worker.sh
 until_true "the worker starts" has_started 1
