@@ -185,7 +185,7 @@ disks_begin() { # MIB
 	local name
 	for name in $names; do
 		mkdir "$work/$name"
-		mount -t tmpfs -o "size=$1m" chaos "$work/$name" 2>/dev/null || { echo "nothing may be mounted here: no full disks"; return; }
+		mount -t tmpfs -o "size=$1m" chaos "$work/$name" 2>/dev/null || { echo "skipped: full disks (no right to mount)"; return; }
 		disks="$disks $name"
 	done
 }

@@ -120,7 +120,8 @@ class Access(NodeTest):
         )
         allocation, state, name, error = until(lambda: self.leader.sql(query))[0]
         if state == "failed":
-            self.skipTest(f"this machine has no sandbox: {error}")
+            print(f"\nskipped: this machine has no sandbox: {error}", flush=True)
+            self.skipTest("no sandbox")
         token = "".join(until(lambda: self.leader.ctl("allocation", "logs", str(allocation)).stdout).split())
         home = next(node for node in self.nodes if node.name == name)
         self.assertEqual([status(node, token) for node in self.nodes], [403 if n is home else 401 for n in self.nodes])

@@ -63,7 +63,10 @@ class Dns(NodeTest):
             cases["[::1]"] = ["::1"]
         if [name for _, name in socket.if_nameindex()] == ["lo"]:  # A wildcard must not open a port to a real network.
             cases["0.0.0.0"] = ["127.0.0.1", "127.0.0.9"]
-            cases.update({"[::]": ["::1", "127.0.0.9"]} if has_ipv6() else {})
+            if has_ipv6():
+                cases["[::]"] = ["::1", "127.0.0.9"]
+            else:
+                print("\nskipped: this machine has no IPv6", flush=True)
         for number, (listen, hosts) in enumerate(cases.items()):
             node = self.start(f"n{number}", "--dns", f"{listen}:0")
             port = port_of(node)

@@ -61,7 +61,7 @@ start_client nginx "$(endpoint proxy port)"
 if command -v traefik >/dev/null; then
 	start_traefik
 else
-	echo "Traefik is not installed, so only nginx is tested"
+	echo "skipped: Traefik is not installed, so only nginx is tested"
 fi
 requests_succeed "at first"
 change web 's/RELEASE: "1"/RELEASE: "2"/'

@@ -47,10 +47,10 @@ ok "the reference pages match the help"
 # An apostrophe in a text must not end it: the shell would take nothing of the whole file.
 ctl completion fish >"$work/clusterctl.fish"
 sed "s/\\\\.//g; s/'[^']*'//g" "$work/clusterctl.fish" | grep "'" && fail "an apostrophe of the completion for fish is left open"
-! command -v fish >/dev/null || fish -n "$work/clusterctl.fish" || fail "fish does not take its completion"
+! installed fish || fish -n "$work/clusterctl.fish" || fail "fish does not take its completion"
 ok "fish takes its completion"
 for shell in bash zsh; do
-	! command -v $shell >/dev/null || ctl completion $shell | $shell -n || fail "$shell does not take its completion"
+	! installed $shell || ctl completion $shell | $shell -n || fail "$shell does not take its completion"
 done
 ok "so do the others"
 

@@ -20,7 +20,7 @@ unset PKG_CONFIG_PATH
 ok "the examples are compiled"
 echo '#include <clusterd_streams.h>' >"$work/alone.c" # which includes the other
 $cc -std=c99 -Wall -Wextra -Wpedantic -Werror -I"$source/../../src/client" -fsyntax-only "$work/alone.c" || fail "the header does not stand alone"
-if command -v c++ >/dev/null; then
+if installed c++; then
 	cp "$work/alone.c" "$work/alone.cpp"
 	c++ -Wall -Wextra -Werror -I"$source/../../src/client" -fsyntax-only "$work/alone.cpp" || fail "the header is not for C++"
 fi

@@ -23,7 +23,7 @@ cat >"$work/not-ours" <<'END'
 	fun:CONF_modules_load
 }
 END
-if command -v valgrind >/dev/null && ! grep -q -a "__[at]san_init" "$tour"; then
+if ! grep -q -a "__[at]san_init" "$tour" && installed valgrind; then
 	same "all of it over TCP, and nothing is left in memory" \
 		"$(valgrind -q --leak-check=full --show-leak-kinds=all --errors-for-leak-kinds=all --error-exitcode=9 \
 			--suppressions="$work/not-ours" "$tour" "$address" "$here/flows/tour.flow" 2>&1)" "all is as it should be"

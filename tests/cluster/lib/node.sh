@@ -85,4 +85,6 @@ until_true() {
 	done
 	ok "$what"
 }
+# Whether an optional program is installed. If not, reports the checks that need it as skipped.
+installed() { command -v "$1" >/dev/null || { echo "skipped: $1 is not installed" && false; }; }
 finish() { echo "$passed passed, 0 failed"; }

@@ -31,7 +31,7 @@ status_of() { ctl status -o json | grep -oE "\"$1\":[0-9]+" | head -n 1 | cut -d
 
 # Clients over TCP show a token; the socket is its owner's anyway.
 same "mode of the token" "$(stat -c %a "$data/token")" 600
-if command -v openssl >/dev/null; then # others can make it, too
+if installed openssl; then # others can make it, too
 	same "the token" "$(cat "$data/token")" "$(printf 'client token' | openssl dgst -sha256 -hmac "$secret" | sed 's/.*= *//')"
 fi
 message=$("$CLUSTERCTL" --address "$address" status 2>&1) && fail "no token is asked for over TCP"
@@ -120,7 +120,12 @@ interfaces() {
 		"$2" --data-dir "$3" status --wait >/dev/null && "$2" --data-dir "$3" status -o json | grep -oE "\"address\":\"[^\"]+:"
 		kill $! && wait' interfaces "$CLUSTERD" "$CLUSTERCTL" "$work/out" "$1" "$work/secret" 2>/dev/null
 }
-if [ -n "$(interfaces 0.0.0.0)" ]; then
+has_network() { # WHAT NEEDS IT
+	unshare -n ip link add out type veth peer name in 2>/dev/null && return
+	echo "skipped: $1 (no right to create a network)"
+	return 1
+}
+if has_network "the advertised address"; then
 	same "the address that others are told" "$(interfaces 0.0.0.0)" '"address":"10.9.8.7:'
 	same "the same with IPv6" "$(interfaces '[::]')" '"address":"10.9.8.7:'
 fi
@@ -183,7 +188,7 @@ asked_at() { # ADDRESS
 		"$2" --data-dir "$3" status --wait >/dev/null && "$2" --address "$5:$(sed "s/.*://" "$3/endpoint")" status -o json 2>&1
 		kill $! && wait' asked "$CLUSTERD" "$CLUSTERCTL" "$work/asked" "$own" "$1" 2>/dev/null
 }
-if [ -n "$(asked_at 127.0.0.1)" ]; then
+if has_network "which addresses get the token"; then
 	has "the token is shown to this machine" "$(asked_at 127.0.0.1)" '"state":"primary"'
 	has "and to no other address" "$(asked_at 10.9.8.7)" "10.9.8.7:"
 	has "where one has to be named" "$(asked_at 10.9.8.7)" "authentication failed: a token is required"

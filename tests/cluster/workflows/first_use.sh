@@ -131,7 +131,7 @@ stop_node
 "$CLUSTERCTL" man >clusterctl.1
 for page in clusterd.8 clusterctl.1; do
 	grep -q '^\.SH OPTIONS' "$page" && ! grep -q '^\.[^A-Z]' "$page" || fail "$page is no manual page"
-	! command -v groff >/dev/null || same "$page is right" "$(groff -man -Kutf8 -Tutf8 -ww "$page" 2>&1 >/dev/null)" ""
+	! installed groff || same "$page is right" "$(groff -man -Kutf8 -Tutf8 -ww "$page" 2>&1 >/dev/null)" ""
 done
 has "an option of the node is in its page" "$(cat clusterd.8)" '.B \-\-drain\-timeout DURATION'
 

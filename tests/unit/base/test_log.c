@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "base/error.h"
 #include "base/log.h"
 
@@ -169,7 +171,7 @@ static void terminal_that_nobody_reads_holds_nothing_up(void **state)
 	const char *name = reader >= 0 && grantpt(reader) == 0 && unlockpt(reader) == 0 ? ptsname(reader) : NULL;
 	int terminal = name != NULL ? open(name, O_RDWR | O_NOCTTY) : -1;
 	if (terminal < 0)
-		skip(); /* there are none here */
+		skip_because("there are no pseudo-terminals");
 	int saved = write_unread(terminal);
 	assert_true(dup2(saved, STDERR_FILENO) >= 0);
 	close(saved);

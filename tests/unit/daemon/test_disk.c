@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "daemon/storage/disk.h"
@@ -327,7 +329,7 @@ static void log_that_cannot_be_cut_takes_no_more_entries(void **state)
 	disk_close(scene.disk);
 	scene.disk = NULL;
 	if (mount("none", scene.directory, "tmpfs", 0, "size=2m") != 0)
-		skip(); /* not allowed here */
+		skip_because("no right to mount a small disk");
 	open_disk(&scene, &recovery);
 	run(60, 1);
 	fill_up();

@@ -5,6 +5,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "base/log.h"
 #include "base/memory.h"
 #include "catalog/catalog.h"
@@ -420,7 +422,7 @@ static char *move_to_small_disk(struct place *place)
 	assert_int_equal(mkdir(path, 0700), 0);
 	if (mount("none", path, "tmpfs", 0, "size=30m") != 0) {
 		mem_free(path);
-		skip(); /* not allowed here */
+		skip_because("no right to mount a small disk");
 	}
 	close_place(place);
 	open_place(place, "small");

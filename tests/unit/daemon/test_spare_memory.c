@@ -5,6 +5,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "daemon/spare_memory.h"
 #include "process/resident.h"
 
@@ -42,7 +44,7 @@ static void memory_is_given_back_only_when_idle(void **state)
 	uint64_t idle = resident();
 	free(blocks[BLOCKS - 1]);
 #if !defined(__GLIBC__) || defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-	skip(); /* another allocator is in use */
+	skip_because("the allocator is not glibc's");
 #endif
 	assert_true(busy > full - HALF);
 	assert_true(idle < full - HALF);

@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "base/memory.h"
 #include "net/address.h"
 #include "net/datagram.h"
@@ -164,7 +166,7 @@ static void socket_for_all_addresses_speaks_with_ipv4(void **state)
 {
 	(void)state;
 	if (!open_socket(0, "[::]", AF_INET6))
-		skip(); /* a system without IPv6 */
+		skip_because("this machine has no IPv6");
 	assert_true(open_socket(1, "127.0.0.1", AF_INET));
 	assert_true(datagram_send(sockets[0], &addresses[1], SLICE("hello")));
 	await(1);

@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "net/stream.h"
 #include "silent_address.h"
 
@@ -206,7 +208,7 @@ static void connection_by_ipv6_carries_bytes_both_ways(void **state)
 	struct listener *listener;
 	struct error error;
 	if (listener_create(loop, "[::1]:0", 10, accepted, NULL, &listener, &error) != 0)
-		skip(); /* this host has no IPv6 */
+		skip_because("this machine has no IPv6");
 	char address[64];
 	snprintf(address, sizeof address, "[::1]:%u", listener_port(listener));
 	exchange(address, "[::1]:");

@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "base/memory.h"
 #include "net/stream.h"
 
@@ -570,7 +572,7 @@ static void idle_streams_keep_no_buffers(void **state)
 	limit.rlim_cur = limit.rlim_max;
 	setrlimit(RLIMIT_NOFILE, &limit);
 	if (limit.rlim_cur < 2 * COUNT + 100)
-		skip();
+		skip_because("the limit on open files is too low");
 	for (int i = 0; i < COUNT; i++) {
 		others[i] = end_init(&ends[i]);
 		ends[i].until = 5;

@@ -4,6 +4,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "skipping.h"
+
 #include "store/lock.h"
 
 #include <fcntl.h>
@@ -176,7 +178,7 @@ static void a_directory_that_cannot_be_written_is_named(void **state)
 	assert_int_equal(waitpid(child, &status, 0), child);
 	assert_true(WIFEXITED(status));
 	if (WEXITSTATUS(status) == 2)
-		skip();
+		skip_because("cannot become the user nobody");
 	assert_int_equal(WEXITSTATUS(status), 0);
 }
 
