@@ -9,3 +9,9 @@ list(REMOVE_DUPLICATES directories)
 foreach(directory ${directories})
   add_subdirectory(${directory})
 endforeach()
+
+# The tests of pure code, which start no node and wait for no clock: tools/test --quick.
+foreach(directory trace property unit/base unit/lang unit/cron unit/workflow unit/election unit/membership unit/catalog
+    unit/coordinator unit/node unit/wire unit/sim)
+  set_property(DIRECTORY ${directory} APPEND PROPERTY LABELS quick)
+endforeach()
