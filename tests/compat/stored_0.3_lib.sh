@@ -13,8 +13,8 @@ can_run_images() {
 
 starts_are() { [ "$(ctl volume export "$1" data --live 2>/dev/null | tar -xO ./starts 2>/dev/null | xargs)" = "$2" ]; } # JOB WORDS
 
-run_jobs_with_volumes() {
-	mkdir "$work/layer"
+run_jobs_with_volumes() { # The image also gets what is in $work/layer.
+	mkdir -p "$work/layer"
 	# shellcheck disable=SC2016 # the image's shell expands it
 	echo 'echo "$WORD" >>/data/starts; exec /usr/bin/busybox sleep 100000' >"$work/layer/main.sh"
 	python3 "$compat/../cluster/images/make_image.py" "$work/image.tar" '{"platforms": ["amd64", "arm64"],

@@ -4,13 +4,16 @@
 #   upgrade.sh RELEASE NEW_BUILD OLD_BUILD
 # Servers compare table hashes only with servers of the same schema version, so this script also compares the rows itself.
 release=$1 new=$2 old=$3
-declare -A machine_version_of=([0.1]=2 [0.2]=3)
+declare -A machine_version_of=([0.1]=2 [0.2]=3 [0.3]=4)
 old_version=${machine_version_of[$release]}
 CLUSTERD=$new/src/daemon/clusterd CLUSTERCTL=$new/tools/clusterctl/clusterctl
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/../cluster/lib/nodes.sh"
 . "$(dirname "$0")/../cluster/lib/job_words.sh"
 . "$(dirname "$0")/compat_lib.sh"
+! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
+shown_as=$release
+! since 0.3 || shown_as+=.0
 patience=120
 all=$(nodes_from a)
 open_gate
@@ -24,7 +27,7 @@ fail() {
 
 # Sends requests until stop_load, and records each acknowledged one with its expected outcome.
 load() { # BUILD PREFIX
-	local n=0 id key client=("$1/tools/clusterctl/clusterctl" --address "$all" --timeout 20s)
+	local n=0 id key language client=("$1/tools/clusterctl/clusterctl" --address "$all" --timeout 20s)
 	workflow() { # OUTCOME WORKFLOW [ARGUMENT...]
 		id=$("${client[@]}" workflow start "${@:2}") && echo "$id|$1" >>"$work/workflows"
 	}
@@ -41,9 +44,17 @@ load() { # BUILD PREFIX
 		2) id=$("${client[@]}" job dispatch finished) && echo "$id|completed" >>"$work/jobs.acknowledged" ;;
 		3) id=$("${client[@]}" job dispatch failing) && echo "$id|failed" >>"$work/jobs.acknowledged" ;;
 		esac
-		if [ "$release" != 0.1 ]; then
+		if since 0.2; then
 			workflow 'completed|"undone"' Undoing
 			[ $((n % 8)) != 0 ] || workflow 'completed|"text"' Stored
+		fi
+		if since 0.3; then
+			language=${languages[n % 2]}
+			case $((n % 6)) in
+			0 | 1) workflow "completed|${result_of[Parent]}" "${language}Parent" --key "$key" --signal go ;;
+			*) workflow "completed|$((n + 1))" "${language}Child" --args - --queue "$2" --key "$key" --signal add \
+				--signal-value 1 <<<"{\"n\": $n}" ;;
+			esac
 		fi
 		sleep 0.05
 	done
@@ -96,10 +107,13 @@ compare_servers() { # COUNT: the number of servers that are certain to have the 
 	same_rows "a and b have the same rows" "$work/a.rows" "$work/b.rows"
 	same_rows "a and c have the same rows" "$work/a.rows" "$work/c.rows"
 }
+load_has_finished() { is a 0 "SELECT count(*) AS n FROM pi_instance WHERE state = 'running' AND key LIKE '%-client/%'"; }
 version_is() { [ "$(status_field a machine_version)$(status_field b machine_version)$(status_field c machine_version)" = "$1$1$1" ]; }
 upgrade() { # NAME
+	local http=()
+	! since 0.3 || http=(--http "$(sed -n '1s|^http://||p' "$work/$1/http-endpoint")") # where the workers expect it
 	stop_member "$1" || fail "server $1 did not stop cleanly"
-	CLUSTERD=$new/src/daemon/clusterd restart "$1"
+	CLUSTERD=$new/src/daemon/clusterd restart "$1" "${http[@]}"
 	timeout=60s of "$1" status --wait >/dev/null || fail "server $1 does not become ready after the upgrade"
 }
 
@@ -113,7 +127,7 @@ CLUSTERD=$old/src/daemon/clusterd three_nodes
 until_true "the released cluster uses state machine version $old_version" version_is "$old_version"
 of a setting set compare_every 1s >/dev/null || fail "cannot set compare_every"
 of a process register "$compat/fixture.flow" >/dev/null || fail "cannot register the definitions"
-if [ "$release" != 0.1 ]; then
+if since 0.2; then
 	echo 'workflow Stored() -> Text { Read(Make("text")) }' | cat "$compat/fixture_0.2.flow" - >"$work/later.flow"
 	of a process register "$work/later.flow" >/dev/null || fail "cannot register the definitions of $release"
 fi
@@ -122,6 +136,18 @@ service=$(run_job a service)
 until_true "a service runs" running_are a "$service" 1
 signalled=$(of a workflow start Signalled)
 of a workflow signal "$signalled" first '"before"' >/dev/null
+if since 0.3; then
+	can_run_images || fail "this machine cannot run images"
+	data=$work/a
+	CLUSTERD_URL=$(head -qn 1 "$work"/[abc]/http-endpoint | paste -sd ,) CLUSTERD_TOKEN=$(cat "$work/a/token")
+	export CLUSTERD_URL CLUSTERD_TOKEN
+	install_sdks released
+	install_sdks current
+	mkdir -p "$work/layer/bin" && ln -s /usr/bin/busybox "$work/layer/bin/sh" # for allocation exec
+	run_jobs_with_volumes
+	begin_functions released
+	start_workers released first
+fi
 
 for name in a b; do
 	echo "# upgrading $name"
@@ -129,14 +155,19 @@ for name in a b; do
 	lead_under_load $name
 	upgrade $name
 	lead_under_load c
+	if since 0.3 && [ $name = b ]; then
+		kill_workers
+		start_workers current first
+	fi
 	lead_under_load $name
 	stop_load
+	! since 0.3 || until_true "the functions of the load finish" load_has_finished
 	compare_servers 2
 	version_is "$old_version" || fail "the state machine version rose while an old server was left"
-	has "$name shows the old server's version" "$(of $name member list -o jsonl | grep '"name":"c"')" "\"version\":\"$release\""
+	has "$name shows the old server's version" "$(of $name member list -o jsonl | grep '"name":"c"')" "\"version\":\"$shown_as\""
 	[ "$release" != 0.1 ] || same "$name still accepts nodes without TLS" "$(status_field $name plaintext_peers_allowed)" true
 done
-has "the status counts the versions" "$(of a status -o json)" "\"$release\":1"
+has "the status counts the versions" "$(of a status -o json)" "\"$shown_as\":1"
 has "a new client finds a job on an old server" "$(of c job status service -o json)" '"state":"running"'
 has "and lists its nodes" "$(of c node status c -o json)" '"tasks":'
 has "and its definitions" "$(of c process list)" Signalled
@@ -178,6 +209,21 @@ if [ "$release" = 0.1 ]; then
 	of a setting set require_tls true >/dev/null
 	shut_out() { [[ $(over_tcp "$old" a status) == *"requires TLS"* ]]; }
 	until_true "require_tls shuts it out" shut_out
+fi
+
+if since 0.3; then
+	until_true "the functions of the load finish" load_has_finished
+	kill_workers
+	start_workers current second
+	finish_functions
+	check_clients released
+	kill_workers
+	same "the tasks with a volume and an image were never restarted" "$(sql "SELECT group_concat(a.state) FROM allocation a
+		JOIN job ON job.id = a.job WHERE name IN ('keeper', 'boxed')")" running,running
+	same "a command runs in the image" "$(ctl allocation exec "$(sql "SELECT a.id FROM allocation a JOIN job ON job.id = a.job
+		WHERE name = 'boxed'")" -- /usr/bin/busybox cat /data/starts </dev/null)" image
+	for job in keeper boxed; do ctl job restart $job >/dev/null; done
+	check_volumes
 fi
 
 of a workflow signal "$signalled" second '"after"' >/dev/null
