@@ -112,8 +112,8 @@ outcome_of() { # KEY
 finish_functions() {
 	local language name
 	for language in "${languages[@]}"; do
-		for name in Values Operations Errors Parent Cancelled; do signal "$language$name" go; done
 		signal "${language}Operations" keyed 7 --key '{"b":1,"a":2}'
+		for name in Values Operations Errors Parent Cancelled; do signal "$language$name" go; done
 		ctl workflow retry "${language}Failed" >/dev/null || fail "cannot retry ${language}Failed"
 	done
 	wait_for go 1
