@@ -25,6 +25,11 @@ static inline bool call_is_paused(const struct call *call)
 	return call->owner->paused && (call->process == NULL || call->process->duty != DUTY_STARTED);
 }
 
+/* Whether the function has been cancelled, so that this step may be part of its cleanup. */
+bool code_call_is_cleanup(const struct call *call);
+/* Whether the step must not start until the function has answered its cancellation, which may cancel the step. */
+bool code_call_awaits_answer(const struct call *call);
+
 /* Which worker should get an activation or a run. */
 struct code_affinity {
 	uint64_t worker; /* the one that probably has the function in its cache; 0: none */

@@ -84,6 +84,15 @@ static void note_idle(struct machine *machine, struct running *running)
 		running_note_idle(machine, running);
 }
 
+static int raise_cancel_in_turn(struct machine *machine, struct code_state *state)
+{
+	int code = messages_deliver(machine, state, messages_seen(state));
+	if (code != 0 || messages_precede_cancel(state))
+		return code;
+	effect_add(machine, EFFECT_PAUSE_CHANGED, state->owner->id); /* see code_call_awaits_answer */
+	return journal_raise_cancel(machine, state);
+}
+
 int code_continue(struct machine *machine, struct running *running)
 {
 	struct code_state *state = running->code;
@@ -92,7 +101,7 @@ int code_continue(struct machine *machine, struct running *running)
 	if (state->is.cancel == CANCEL_PENDING) {
 		if (has_active_run(running))
 			return 0;
-		int code = journal_raise_cancel(machine, state);
+		int code = raise_cancel_in_turn(machine, state);
 		if (code != 0)
 			return code;
 	}
@@ -128,23 +137,31 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	if (code != 0)
 		return code;
 	code = history(machine, running->id, "cancelling", 0, SLICE("{}"));
+	if (machine->version >= FEATURE_MESSAGE_ORDER)
+		state->is.cancel_seq = machine->history_seq;
 	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
+}
+
+/* A cancellation waits for the result of a running run. Repeating the attempt gives the function that result, so that it
+ * knows what to clean up. */
+int code_attempt_lost(struct machine *machine, struct call *run)
+{
+	if (machine->version < FEATURE_CLEANUP_WAITS || run->process->duty == DUTY_CALL ||
+	    run->owner->code->is.cancel != CANCEL_PENDING)
+		return 0;
+	int code = catalog_timer_delete(machine->catalog, run->due_ms, run->owner->id, run->ref);
+	return code != 0 ? code : call_ready(machine, run);
 }
 
 int code_fire(struct machine *machine, struct call *call, msec due)
 {
-	struct running *running = call->owner;
-	int code = 0;
 	/* A clock correction may have moved the timer of an activation, whose own time is in the checkpoint. */
 	if (ref_is_activation(call->ref))
 		return call->state == CALL_BACKOFF ? activation_offer(machine, call) : 0;
 	if (call->due_ms != due)
 		return 0;
-	if (call->kind == INSTANCE_CALL_SLEEP)
-		code = code_call_returned(machine, call, text_create(SLICE("null")), SLICE(""));
-	else
-		code = code_call_failed(machine, call, "timeout", SLICE("no signal came in time"), SLICE(""));
-	return code != 0 ? code : code_continue(machine, running);
+	int code = message_timer_fired(machine, call);
+	return code != 0 ? code : code_continue(machine, call->owner);
 }
 
 /* --- what the dispatcher needs --- */
@@ -158,6 +175,18 @@ struct code_affinity code_affinity_of(const struct call *call)
 		return (struct code_affinity){call->worker, 0};
 	return (struct code_affinity){state->is.worker,
 	                              call == state->activation ? (uint32_t)state->is.failures : call->lost};
+}
+
+bool code_call_is_cleanup(const struct call *call)
+{
+	const struct code_state *state = call->owner->code;
+	return state->is.cancel == CANCEL_RAISED && call != state->activation && call->process->duty != DUTY_STARTED;
+}
+
+bool code_call_awaits_answer(const struct call *call)
+{
+	const struct code_state *state = call->owner->code;
+	return state != NULL && state->is.cancel_seq > state->is.answered && code_call_is_cleanup(call);
 }
 
 struct text *code_call_input(const struct call *call)
@@ -246,12 +275,38 @@ static int block(struct machine *machine, struct call *activation, uint64_t atte
 	return code != 0 ? code : note_obstacle(machine, state, reason, message);
 }
 
+/* --- runs that ended within an answer --- */
+
+/* Their outcomes are recorded after the answer's waits have got their messages, which arrived earlier. Otherwise a quick
+ * run would win every race against a signal. */
+static bool is_quick_run(const struct machine *machine, const struct code_command *command)
+{
+	return machine->version >= FEATURE_MESSAGE_ORDER && command->op == CODE_RUN &&
+	       (command->value.data != NULL || command->failed);
+}
+
+static int record_quick_runs(struct machine *machine, struct code_state *state)
+{
+	struct error ignored; /* Only the catalog can fail here. */
+	int code = 0;
+	for (; state->unrecorded < state->applying && code == 0; state->unrecorded++) {
+		const struct code_command *command = state->unrecorded;
+		struct call *call = machine_call(machine, state->owner->id, command->ref);
+		if (is_quick_run(machine, command) && call != NULL && call->state == CALL_READY)
+			code = operation_begin(machine, call, command, &ignored);
+	}
+	return code;
+}
+
 /* --- commands other than operations --- */
 
 /* A retry replays the function from before this answer, and keeps every outcome. */
 static int fail_by_limit(struct machine *machine, struct running *running, const struct error *why)
 {
 	struct buffer *text = &machine->scratch;
+	int code = record_quick_runs(machine, running->code);
+	if (code != 0)
+		return code;
 	running->code->is.settled = machine->history_seq;
 	running->code->is.compensated = false;
 	buffer_clear(text);
@@ -286,6 +341,13 @@ static int fail(struct machine *machine, struct running *running, const struct c
 	running->code->is.settled = command->settled;
 	running->code->is.compensated = command->compensated;
 	buffer_clear(text);
+	if (command->error.details.size != 0 || command->error.caused_by.size != 0) {
+		code_error_write((struct code_error){.details = command->error.details,
+		                                     .caused_by = command->error.caused_by},
+		                 &(struct json_writer){.out = text});
+		running->code->exception = text_create(buffer_slice(text));
+		buffer_clear(text);
+	}
 	code_error_print(command->error, text);
 	running->code->is.type_size = command->error.type.size;
 	running->code->is.summary_size = text->size;
@@ -358,6 +420,7 @@ static int apply_operation(struct machine *machine, struct running *running, con
 {
 	struct code_numbers *numbers = &running->code->is;
 	uint64_t count = numbers->next_ref - numbers->first_ref;
+	struct call *call = NULL;
 	struct error why;
 	int code = 0;
 	if (count >= JOURNAL_OPERATIONS_MAX || numbers->next_ref >= INT32_MAX - 1) {
@@ -372,7 +435,11 @@ static int apply_operation(struct machine *machine, struct running *running, con
 		                      "use restart or child workflows\"}",
 		                      JOURNAL_OPERATIONS_WARNING, JOURNAL_OPERATIONS_MAX);
 	numbers->next_ref++;
-	return code != 0 ? code_catalog_error(machine, code, error) : operation_open(machine, running, command, error);
+	if (code == 0)
+		code = operation_open(machine, running, command, &call);
+	if (code != 0 || is_quick_run(machine, command))
+		return code_catalog_error(machine, code, error);
+	return operation_begin(machine, call, command, error);
 }
 
 static int apply_commands(struct machine *machine, struct running *running, const struct code_answer *answer,
@@ -380,9 +447,14 @@ static int apply_commands(struct machine *machine, struct running *running, cons
 {
 	/* What a failing function cancels is left to the failure, so that a retry opens it again. */
 	bool fails = answer->count > 0 && answer->commands[answer->count - 1].op == CODE_FAIL;
+	struct code_state *state = running->code;
 	int code = 0;
-	for (uint32_t i = 0; i < answer->count && code == 0 && !running->finished; i++) {
-		const struct code_command *command = &answer->commands[i];
+	state->unrecorded = state->applying = answer->commands;
+	for (; state->applying < answer->commands + answer->count && code == 0 && !running->finished;
+	     state->applying++) {
+		const struct code_command *command = state->applying;
+		if (command->op >= CODE_RETURN && (code = record_quick_runs(machine, state)) != 0)
+			return code_catalog_error(machine, code, error);
 		if (command->op <= CODE_CHANGED)
 			code = apply_operation(machine, running, command, error);
 		else if (command->op != CODE_CANCEL || !fails)
@@ -441,12 +513,19 @@ static int apply_answer(struct machine *machine, struct code_state *state, const
 	advance(state, answer->more);
 	/* A failure saves the earlier position, so that a retry treats these outcomes as new. */
 	uint64_t advanced = state->is.answered;
+	uint64_t seen = messages_seen(state);
 	state->is.answered = answered;
 	int code = apply_commands(machine, running, answer, error);
 	if (code != 0 || running->finished)
 		return code;
 	state->is.answered = advanced;
-	return code_catalog_error(machine, close_activation(machine, state), error);
+	if (state->is.cancel == CANCEL_RAISED && answered < state->is.cancel_seq)
+		effect_add(machine, EFFECT_PAUSE_CHANGED, running->id); /* see code_call_awaits_answer */
+	if (!answer->more)
+		code = messages_deliver(machine, state, seen);
+	if (code == 0)
+		code = record_quick_runs(machine, state);
+	return code_catalog_error(machine, code != 0 ? code : close_activation(machine, state), error);
 }
 
 int code_take_answer(struct machine *machine, struct call *activation, const struct command_returned *returned,
@@ -461,7 +540,8 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
 		bool lost = returned->cause == CAUSE_ERROR || returned->cause == CAUSE_TIMEOUT;
 		code = block(machine, activation, returned->attempt, lost ? SLICE("lost") : SLICE("invalid"),
 		             returned->value);
-	} else if (answer_read(&arena, returned->value, (uint32_t)state->is.next_ref, &answer, &why) != 0) {
+	} else if (answer_read(&arena, machine->version, returned->value, (uint32_t)state->is.next_ref, &answer,
+	                       &why) != 0) {
 		error_prefix(&why, "a worker's answer is invalid");
 		code = block(machine, activation, returned->attempt, SLICE("invalid"), slice_of(why.text));
 	} else if (answer.blocked.size != 0) {

@@ -283,20 +283,25 @@ static int child_failed(struct machine *machine, struct call *call, const struct
 {
 	struct code_numbers child = {0};
 	struct buffer metadata = BUFFER_EMPTY;
+	struct buffer exception = BUFFER_EMPTY;
 	struct slice summary = text_slice(news->error);
 	int found = news->cancelled ? 0 : code_read_numbers(machine, news->link.child, &child);
+	if (found == 1)
+		found = code_read_exception(machine, news->link.child, &exception);
 	if (found < 0)
 		return found;
 	if (child.summary_size != 0 && child.summary_size <= summary.size) {
 		size_t skip = child.summary_size + (child.summary_size < summary.size);
-		const struct code_error parts = {.type = {summary.data, child.type_size},
-		                                 .traceback = {summary.data + skip, summary.size - skip}};
+		struct code_error parts = {.type = {summary.data, child.type_size},
+		                           .traceback = {summary.data + skip, summary.size - skip}};
+		code_error_read_details(buffer_slice(&exception), &parts);
 		code_error_write(parts, &(struct json_writer){.out = &metadata});
 		summary.size = child.summary_size;
 	}
 	int code = code_call_failed(machine, call, news->cancelled ? "cancelled" : "error", summary,
 	                            buffer_slice(&metadata));
 	buffer_finish(&metadata);
+	buffer_finish(&exception);
 	return code;
 }
 

@@ -40,12 +40,16 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
                      struct error *error);
 int code_fire(struct machine *machine, struct call *call, msec due); /* one of its timers, which has been deleted */
 int code_cancel(struct machine *machine, struct running *running, struct error *error);
+/* For a run in backoff whose worker has not reported the end of its attempt. */
+int code_attempt_lost(struct machine *machine, struct call *run);
 
 /* code_operations.c */
 /* Restores the name of an open call, and the definition of a run. */
 void code_call_loaded(struct call *call, const struct catalog_call *row);
 struct retry_policy call_retry_policy(const struct call *call); /* of any call of a process */
-int code_signal_arrived(struct machine *machine, struct call *wait, struct slice value);
+
+/* code_messages.c */
+int code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value);
 
 /* code_journal.c: these two close a call and add its outcome to the journal. */
 int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata);

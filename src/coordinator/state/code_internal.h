@@ -10,6 +10,7 @@
  *   code_state.c        that state, between memory and the catalog
  *   code_activations.c  sending activations and applying their answers
  *   code_operations.c   runs, calls, sleeps and signal waits
+ *   code_messages.c     the order of signals, timers and the cancellation
  *   code_children.c     operations on other instances
  *   code_journal.c      recording outcomes, and reading them back
  *   code_retry.c        retrying a failed instance */
@@ -45,6 +46,9 @@ struct code_numbers {
 	uint64_t is_open, attempt, due_ms;
 	/* If an exception has failed the instance, its error is "TYPE: MESSAGE\nTRACEBACK". These tell the parts. */
 	uint64_t type_size, summary_size;
+	/* The numbers from here on came with version 5. A checkpoint leaves them out while they are 0. */
+	uint64_t last_message; /* the last outcome that is a signal or the cancellation */
+	uint64_t cancel_seq;   /* of the request while it is pending, and then of the outcome */
 };
 
 struct code_state {
@@ -53,6 +57,12 @@ struct code_state {
 	char token[ANSWER_TOKEN_MAX + 1];
 	struct text *obstacle; /* "REASON: MESSAGE" of the last attempt that got nowhere, or NULL */
 	struct call *activation;
+	struct text *exception; /* of a failed instance: an object with `details` or `caused_by`, or NULL */
+
+	/* While an answer is applied: the current command, and the first that may be a run without its outcome. */
+	const struct code_command *applying, *unrecorded;
+
+	bool may_hold_messages; /* false: no open call has a queued signal or a fired timer */
 
 	/* Not replicated: the entries of the outcomes after `answered`, which spare the worker a read of the journal. */
 	struct buffer inbox;
@@ -74,6 +84,8 @@ struct code_state *code_create(struct running *running);
 void code_dirty(struct machine *machine, struct code_state *state);
 /* From memory or the checkpoint. Returns 1, 0 if the instance has neither, or an ERR_. */
 int code_read_numbers(struct machine *machine, uint64_t id, struct code_numbers *ret_numbers);
+/* Appends the `exception` of a failed instance, if it has one. */
+int code_read_exception(struct machine *machine, uint64_t id, struct buffer *out);
 /* Writes or deletes the checkpoint of an instance that finishes. */
 int code_save_finished(struct machine *machine, struct code_state *state, bool failed);
 
@@ -86,7 +98,7 @@ msec delay_after(uint64_t failures); /* of an attempt that got nowhere, after th
 /* code_operations.c */
 /* Creates the call of an operation, and adds it to the journal. */
 int operation_open(struct machine *machine, struct running *running, const struct code_command *command,
-                   struct error *error);
+                   struct call **ret_call);
 struct call *operation_create(struct machine *machine, struct running *running, uint32_t ref, enum code_op op,
                               struct slice name);
 /* Carries out an operation whose call exists. */
@@ -102,6 +114,16 @@ int value_check_size(const struct machine *machine, const char *what, struct sli
 int operation_read(struct machine *machine, struct arena *arena, uint64_t instance, uint32_t ref,
                    struct catalog_call *ret_row);
 enum code_op operation_of_kind(struct slice kind);
+
+/* code_messages.c */
+/* Records the next messages, if the function is ready for them. It has answered all outcomes before `seen`. */
+int messages_deliver(struct machine *machine, struct code_state *state, uint64_t seen);
+uint64_t messages_seen(const struct code_state *state);
+/* Whether the function has yet to answer a signal that arrived before the pending cancellation. */
+bool messages_precede_cancel(struct code_state *state);
+int message_look_up(struct machine *machine, struct call *wait); /* in the queue, for an open wait */
+int message_timer_fired(struct machine *machine, struct call *call);
+int messages_load(struct machine *machine, struct code_state *state);
 
 /* code_children.c */
 int child_operation_begin(struct machine *machine, struct call *call, const struct code_command *command,

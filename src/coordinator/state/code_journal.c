@@ -41,7 +41,7 @@ static void write_start(struct json_writer *json, uint64_t id, const struct code
 	buffer_finish(&seed);
 }
 
-/* Without a reference it is the cancellation. */
+/* Without a reference it is the cancellation, and the value is the list of interrupted steps, if there are any. */
 static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uint32_t ref, bool failed,
                           struct slice value)
 {
@@ -49,6 +49,8 @@ static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uin
 	if (ref != 0) {
 		json_write_uint(json, "ref", ref);
 		json_write_raw(json, failed ? "error" : "value", value);
+	} else if (value.size != 0) {
+		json_write_raw(json, "interrupted", value);
 	}
 	json_end_object(json);
 }
@@ -64,14 +66,21 @@ void journal_start(struct code_state *state, struct slice args)
 	write_start(&(struct json_writer){.out = &state->inbox}, state->owner->id, &state->is, args);
 }
 
+static struct slice interrupted_of(struct slice detail)
+{
+	struct slice names = SLICE("");
+	json_member(detail, SLICE("interrupted"), &names);
+	return names;
+}
+
 /* `detail` is an open object in the machine's scratch buffer. */
 static int record(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
                   struct json_writer *detail)
 {
 	uint32_t ref = call != NULL ? call->ref : 0;
-	struct slice value = call != NULL ? text_slice(call->result) : SLICE("");
 	json_write_int(detail, "now", machine->now);
 	json_end_object(detail);
+	struct slice value = call != NULL ? text_slice(call->result) : interrupted_of(buffer_slice(detail->out));
 	int code = history(machine, state->owner->id, event, ref, buffer_slice(detail->out));
 	state->is.latest = machine->history_seq;
 	code_dirty(machine, state);
@@ -147,6 +156,11 @@ int code_call_failed(struct machine *machine, struct call *call, const char *cau
 		json_write_raw(&json, "type", type);
 	if (text_member(metadata, "traceback", &traceback))
 		json_write_raw(&json, "traceback", traceback);
+	if (machine->version >= FEATURE_ERROR_DETAILS) {
+		struct code_error exception = {0};
+		code_error_read_details(metadata, &exception);
+		code_error_write_details(exception, &json);
+	}
 	json_end_object(&json);
 	close_call(machine, call, CALL_FAILED, text_create(buffer_slice(json.out)));
 	struct json_writer detail = begin_detail(machine);
@@ -156,11 +170,32 @@ int code_call_failed(struct machine *machine, struct call *call, const char *cau
 	return record(machine, call->owner->code, "call_failed", call, &detail);
 }
 
+/* The steps that have had an attempt but no result may have taken effect. */
+static void write_interrupted(const struct running *running, struct json_writer *detail)
+{
+	bool any = false;
+	for (const struct call *call = running->calls; call != NULL; call = call->next) {
+		if (call->kind != INSTANCE_CALL_PROCESS || call->state >= CALL_DONE || call->attempts == 0)
+			continue;
+		if (!any)
+			json_begin_array(detail, "interrupted");
+		any = true;
+		json_write_slice(detail, NULL, call->name);
+	}
+	if (any)
+		json_end_array(detail);
+}
+
 int journal_raise_cancel(struct machine *machine, struct code_state *state)
 {
 	struct json_writer detail = begin_detail(machine);
 	state->is.cancel = CANCEL_RAISED;
-	return record(machine, state, "cancel_raised", NULL, &detail);
+	if (machine->version >= FEATURE_CLEANUP_WAITS)
+		write_interrupted(state->owner, &detail);
+	int code = record(machine, state, "cancel_raised", NULL, &detail);
+	if (machine->version >= FEATURE_MESSAGE_ORDER)
+		state->is.last_message = state->is.cancel_seq = state->is.latest;
+	return code;
 }
 
 /* --- reading --- */
@@ -206,7 +241,7 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 		json_end_object(&page->json);
 	} else if (!cancelled) { /* A cancelled wait has given its signal back. */
 		write_outcome(&page->json, row->seq, recorded_time(row), row->ref, slice_is(row->event, "call_failed"),
-		              row->value);
+		              row->ref != 0 ? row->value : interrupted_of(row->detail));
 	}
 	return true;
 }

@@ -238,43 +238,16 @@ static int begin_sleep(struct machine *machine, struct call *call, const struct 
 	return set_timer(machine, call, due);
 }
 
-/* A wait keeps the position of its signal in place of an attempt's number, so that it can give the signal back. */
-static int give_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value)
-{
-	int code = wait->due_ms != 0 ? catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref)
-	                             : 0;
-	wait->attempt = seq;
-	int recorded = code_call_returned(machine, wait, take_value, SLICE(""));
-	return code != 0 ? code : recorded;
-}
-
-int code_signal_arrived(struct machine *machine, struct call *wait, struct slice value)
-{
-	struct running *running = wait->owner;
-	int code = give_signal(machine, wait, machine->history_seq, text_create(value));
-	return code != 0 ? code : code_continue(machine, running);
-}
-
-/* Sets `ret_taken` if a signal was queued for the wait. */
-static int take_queued(struct machine *machine, struct call *wait, bool *ret_taken)
-{
-	int code = signal_peek(machine, wait);
-	uint64_t seq = wait->queued_seq;
-	wait->queued_seq = 0;
-	if (code == 0 && seq != 0)
-		code = signal_take(machine, wait, ret_taken);
-	return code == 0 && *ret_taken ? give_signal(machine, wait, seq, wait->result) : code;
-}
-
 static int begin_wait(struct machine *machine, struct call *call, const struct code_command *command)
 {
 	struct error why;
-	bool taken = false;
 	if (value_check_size(machine, "the key", command->key, &why) != 0)
 		return operation_refuse(machine, call, &why);
 	keep_args(machine, call, command->key);
-	int code = take_queued(machine, call, &taken);
-	return code != 0 || taken || command->ms < 0 ? code : set_timer(machine, call, machine->now + command->ms);
+	int code = message_look_up(machine, call);
+	if (code != 0 || call->state != CALL_RUNNING || command->ms < 0)
+		return code;
+	return set_timer(machine, call, machine->now + command->ms);
 }
 
 /* --- opening and cancelling --- */
@@ -302,16 +275,15 @@ int operation_begin(struct machine *machine, struct call *call, const struct cod
 }
 
 int operation_open(struct machine *machine, struct running *running, const struct code_command *command,
-                   struct error *error)
+                   struct call **ret_call)
 {
 	struct json_writer detail = {.out = &machine->detail};
-	struct call *call = operation_create(machine, running, command->ref, command->op, command->name);
+	*ret_call = operation_create(machine, running, command->ref, command->op, command->name);
 	buffer_clear(detail.out);
 	json_begin_object(&detail, NULL);
 	json_write_slice(&detail, "process", command->name);
 	json_end_object(&detail);
-	int code = history(machine, running->id, "call", call->ref, buffer_slice(detail.out));
-	return code != 0 ? code_catalog_error(machine, code, error) : operation_begin(machine, call, command, error);
+	return history(machine, running->id, "call", command->ref, buffer_slice(detail.out));
 }
 
 struct row_copy {
@@ -364,8 +336,10 @@ static int give_signal_back(struct machine *machine, struct running *running, co
 	bool taken = false;
 	for (struct call *other = running->calls; other != NULL && code == 0 && !taken; other = other->next) {
 		if (other->kind == INSTANCE_CALL_SIGNAL && other->state == CALL_RUNNING &&
-		    slice_equal(other->name, wait->name))
-			code = take_queued(machine, other, &taken);
+		    slice_equal(other->name, wait->name)) {
+			code = message_look_up(machine, other);
+			taken = other->state != CALL_RUNNING;
+		}
 	}
 	return code;
 }

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 
 #define NUMBER_COUNT (sizeof(struct code_numbers) / sizeof(uint64_t))
+#define NUMBERS_ALWAYS_WRITTEN (offsetof(struct code_numbers, last_message) / sizeof(uint64_t))
 
 struct code_state *code_create(struct running *running)
 {
@@ -42,12 +43,13 @@ void code_release(struct running *running)
 	mark_clean(state);
 	buffer_finish(&state->inbox);
 	text_release(state->obstacle);
+	text_release(state->exception);
 	mem_free(state);
 }
 
 /* --- writing --- */
 
-/* A JSON array: the token, the obstacle, and the numbers. */
+/* A JSON array: the token, the obstacle, the numbers, and the exception if there is one. */
 static void print_state(struct code_state *state, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
@@ -60,8 +62,13 @@ static void print_state(struct code_state *state, struct buffer *out)
 	json_begin_array(&json, NULL);
 	json_write_string(&json, NULL, state->token);
 	json_write_string(&json, NULL, state->obstacle != NULL ? state->obstacle->data : NULL);
-	for (size_t i = 0; i < NUMBER_COUNT; i++)
+	size_t count = NUMBER_COUNT;
+	while (count > NUMBERS_ALWAYS_WRITTEN && numbers[count - 1] == 0)
+		count--;
+	for (size_t i = 0; i < count; i++)
 		json_write_uint(&json, NULL, numbers[i]);
+	if (state->exception != NULL)
+		json_write_raw(&json, NULL, text_slice(state->exception));
 	json_end_array(&json);
 }
 
@@ -144,7 +151,7 @@ static bool parse_state(struct slice json, struct code_state *state)
 	    !json_next(&items, &key, &obstacle))
 		return false;
 	memcpy(state->token, token.data + 1, token.size - 2);
-	for (size_t i = 0; i < NUMBER_COUNT && json_next(&items, &key, &item); i++) {
+	for (size_t i = 0; i < NUMBER_COUNT && json_next(&items, &key, &item) && json_kind(item) != JSON_OBJECT; i++) {
 		long long number;
 		if (json_integer(item, 0, INT64_MAX, &number) != 0)
 			return false;
@@ -187,6 +194,25 @@ int code_read_numbers(struct machine *machine, uint64_t id, struct code_numbers 
 	return found;
 }
 
+int code_read_exception(struct machine *machine, uint64_t id, struct buffer *out)
+{
+	struct buffer saved = BUFFER_EMPTY;
+	struct json_iterator items;
+	struct slice key;
+	struct slice item;
+	uint32_t step;
+	int code = catalog_saved_state_read(machine->catalog, id, &step, &saved);
+	if (code == 0 && step != 0 && json_check(buffer_slice(&saved), NULL) == 0) {
+		json_iterate(&items, buffer_slice(&saved));
+		while (json_next(&items, &key, &item)) {
+			if (json_kind(item) == JSON_OBJECT)
+				buffer_append_slice(out, item);
+		}
+	}
+	buffer_finish(&saved);
+	return code;
+}
+
 int code_load(struct machine *machine, struct running *running, struct error *error)
 {
 	struct code_state *state = code_create(running);
@@ -204,5 +230,5 @@ int code_load(struct machine *machine, struct running *running, struct error *er
 		activation->due_ms = (msec)state->is.due_ms;
 		activation->state = activation->due_ms != 0 ? CALL_BACKOFF : CALL_READY;
 	}
-	return 0;
+	return code_catalog_error(machine, messages_load(machine, state), error);
 }

@@ -374,9 +374,12 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 		call->lost++;
 		returned.final = false;
 	}
+	bool attempted = open && call->state == CALL_RUNNING;
 	int code = take_returned(machine, running, &returned);
 	if (open && call->state == CALL_BACKOFF && call->process->duty == DUTY_STARTED)
 		call->process = &running->workflow->duties[DUTY_RUN]; /* Nobody has begun the next attempt. */
+	if (code == 0 && attempted && call->state == CALL_BACKOFF && returned.metadata.size == 0)
+		code = code_attempt_lost(machine, call); /* What a worker reports has metadata. */
 	return catalog_failed(machine, code, error);
 }
 
@@ -584,11 +587,11 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 	if (call == NULL)
 		code = catalog_signal_push(machine->catalog, id, command->signal.name, key, machine->history_seq,
 		                           command->signal.value);
+	else if (runs_code(running))
+		code = code_signal_arrived(machine, call, key, command->signal.value);
 	buffer_finish(&own);
-	if (call == NULL)
+	if (call == NULL || runs_code(running))
 		return catalog_failed(machine, code, error);
-	if (runs_code(running))
-		return catalog_failed(machine, code_signal_arrived(machine, call, command->signal.value), error);
 	code = running_need_engine(machine, running, error);
 	if (code != 0)
 		return code;

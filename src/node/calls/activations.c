@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "workflow/code/answer.h"
 
-#define EXCEPTION_METADATA_MAX (80u << 10) /* a type and a traceback in which every byte is escaped */
+#define EXCEPTION_METADATA_MAX (112u << 10) /* with details, a cause, and every byte of the traceback escaped */
 
 static bool is_object(const struct text *json)
 {

@@ -4,6 +4,7 @@
 
 #include "base/utf8.h"
 #include "workflow/code/members.h"
+#include "workflow/version.h"
 
 #define NAME_SIZE_MAX 256
 #define TIME_MAX (INT64_C(1) << 53)
@@ -18,17 +19,18 @@ const char *const code_op_names[CODE_OP_COUNT + 1] = {
 /* clang-format off */
 enum {
 	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
-	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED, MEMBERS
+	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
+	DETAILS, CAUSED_BY, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
 	"op", "ref", "name", "output", "value", "args", "key", "ms", "until_ms", "timeout_ms", "delay_ms", "queue",
 	"priority", "detached", "child", "instance", "retries", "backoff_ms", "backoff_max_ms", "started", "error",
-	"type", "traceback", "retry", "timed_out", "settled", "compensated", NULL,
+	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", NULL,
 };
 
 #define HAS(member) (1u << (member))
-#define EXCEPTION (HAS(ERROR) | HAS(TYPE) | HAS(TRACEBACK))
+#define EXCEPTION (HAS(ERROR) | HAS(TYPE) | HAS(TRACEBACK) | HAS(DETAILS) | HAS(CAUSED_BY))
 
 /* The members of each command. It needs at least one of `either`. */
 static const struct {
@@ -63,6 +65,10 @@ struct code_error code_error_cut(struct code_error error)
 		error.traceback = (struct slice){error.traceback.data + skip, error.traceback.size - skip};
 	error.message = utf8_cut(error.message, ERROR_MESSAGE_MAX);
 	error.type = utf8_cut(error.type, ERROR_TYPE_MAX);
+	if (error.details.size > ERROR_DETAILS_MAX)
+		error.details = SLICE("\"the details were larger than 16 KiB\"");
+	if (error.caused_by.size > ERROR_DETAILS_MAX)
+		error.caused_by = SLICE("{\"type\":\"Error\",\"message\":\"the cause was larger than 16 KiB\"}");
 	return error;
 }
 
@@ -81,7 +87,24 @@ void code_error_write(struct code_error error, struct json_writer *json)
 		json_write_slice(json, "type", error.type);
 	if (error.traceback.size != 0)
 		json_write_slice(json, "traceback", error.traceback);
+	code_error_write_details(error, json);
 	json_end_object(json);
+}
+
+void code_error_write_details(struct code_error error, struct json_writer *json)
+{
+	if (error.details.size != 0)
+		json_write_raw(json, "details", error.details);
+	if (error.caused_by.size != 0)
+		json_write_raw(json, "caused_by", error.caused_by);
+}
+
+void code_error_read_details(struct slice metadata, struct code_error *error)
+{
+	if (metadata.size == 0 || json_check(metadata, NULL) != 0 || json_kind(metadata) != JSON_OBJECT)
+		return;
+	json_member(metadata, SLICE("details"), &error->details);
+	json_member(metadata, SLICE("caused_by"), &error->caused_by);
 }
 
 static int check_shape(enum code_op op, const struct slice *values, struct error *error)
@@ -157,6 +180,8 @@ static int read_texts(struct arena *arena, const struct slice *values, struct co
 		*texts[i] = SLICE("");
 		code = member_text(arena, member_names[members[i]], values[members[i]], texts[i], error);
 	}
+	command->error.details = values[DETAILS];
+	command->error.caused_by = values[CAUSED_BY];
 	command->error = code_error_cut(command->error);
 	if ((shapes[command->op].required & HAS(NAME)) == 0)
 		command->name = slice_of(code_op_names[command->op]);
@@ -181,9 +206,11 @@ static int read_values(const struct slice *values, struct code_command *command,
 	return 0;
 }
 
-int answer_read_command(struct arena *arena, struct slice json, struct code_command *ret_command, struct error *error)
+static int read_command(struct arena *arena, uint64_t version, struct slice json, struct code_command *ret_command,
+                        struct error *error)
 {
-	struct slice values[MEMBERS];
+	const char *names[MEMBERS + 1];
+	struct slice values[MEMBERS] = {0};
 	struct slice op = SLICE("");
 	struct code_command command = {.json = json,
 	                               .ms = -1,
@@ -192,7 +219,10 @@ int answer_read_command(struct arena *arena, struct slice json, struct code_comm
 	                               .backoff_ms = -1,
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
-	int code = members_read(json, member_names, values, error);
+	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_ERROR_DETAILS)
+		names[DETAILS] = NULL;
+	int code = members_read(json, names, values, error);
 	if (code != 0 || (code = member_text(arena, "op", values[OP], &op, error)) != 0)
 		return code;
 	while (command.op < CODE_OP_COUNT && !slice_is(op, code_op_names[command.op]))
@@ -208,6 +238,11 @@ int answer_read_command(struct arena *arena, struct slice json, struct code_comm
 	return 0;
 }
 
+int answer_read_command(struct arena *arena, struct slice json, struct code_command *ret_command, struct error *error)
+{
+	return read_command(arena, MACHINE_VERSION, json, ret_command, error);
+}
+
 static int check_place(const struct code_command *command, bool is_last, uint32_t *next_ref, struct error *error)
 {
 	if (command->child >= *next_ref || (command->op == CODE_CANCEL && command->ref >= *next_ref))
@@ -220,8 +255,8 @@ static int check_place(const struct code_command *command, bool is_last, uint32_
 	return 0;
 }
 
-static int read_commands(struct arena *arena, struct slice json, uint32_t next_ref, struct code_answer *answer,
-                         struct error *error)
+static int read_commands(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
+                         struct code_answer *answer, struct error *error)
 {
 	struct json_iterator items;
 	struct slice key;
@@ -238,7 +273,7 @@ static int read_commands(struct arena *arena, struct slice json, uint32_t next_r
 	json_iterate(&items, json);
 	while (json_next(&items, &key, &item)) {
 		struct code_command *command = &answer->commands[answer->count++];
-		if (answer_read_command(arena, item, command, error) != 0 ||
+		if (read_command(arena, version, item, command, error) != 0 ||
 		    check_place(command, answer->count == count && !answer->more, &next_ref, error) != 0)
 			return error_prefix(error, "command %u", answer->count);
 	}
@@ -271,8 +306,8 @@ static bool is_valid_token(struct slice token)
 	return valid;
 }
 
-int answer_read(struct arena *arena, struct slice json, uint32_t next_ref, struct code_answer *ret_answer,
-                struct error *error)
+int answer_read(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
+                struct code_answer *ret_answer, struct error *error)
 {
 	enum { TOKEN, COMMANDS, MORE, BLOCKED, COUNT };
 	static const char *const names[] = {"token", "commands", "more", "blocked", NULL};
@@ -289,5 +324,5 @@ int answer_read(struct arena *arena, struct slice json, uint32_t next_ref, struc
 	if (!is_valid_token(ret_answer->token))
 		return error_set(error, ERR_INVALID, "token must have at most %d letters, digits, - and _",
 		                 ANSWER_TOKEN_MAX);
-	return read_commands(arena, values[COMMANDS], next_ref, ret_answer, error);
+	return read_commands(arena, version, values[COMMANDS], next_ref, ret_answer, error);
 }

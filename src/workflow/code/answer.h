@@ -14,6 +14,7 @@
 #define ERROR_MESSAGE_MAX 4096
 #define ERROR_TYPE_MAX 256
 #define ERROR_TRACEBACK_MAX (12u << 10)
+#define ERROR_DETAILS_MAX (16u << 10) /* of `details`, and of `caused_by` */
 
 enum code_op {
 	/* Operations, which take a reference. */
@@ -39,11 +40,13 @@ enum code_op {
 
 extern const char *const code_op_names[CODE_OP_COUNT + 1];
 
-/* An exception in a worker. All three are plain text, within the limits above, and may be empty. */
+/* An exception in a worker. All parts are within the limits above, and may be empty. */
 struct code_error {
 	struct slice message;
 	struct slice type;
 	struct slice traceback;
+	struct slice details;   /* JSON; the members above are plain text */
+	struct slice caused_by; /* JSON */
 };
 
 struct code_command {
@@ -78,16 +81,20 @@ struct code_answer {
 };
 
 /* Checks the whole answer, including that its operations are numbered from `next_ref` on. The result points into the
- * arena and into `json`. ERR_INVALID. */
-int answer_read(struct arena *arena, struct slice json, uint32_t next_ref, struct code_answer *ret_answer,
-                struct error *error);
+ * arena and into `json`. `version` is that of the state machine. ERR_INVALID. */
+int answer_read(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
+                struct code_answer *ret_answer, struct error *error);
 /* Reads one command from valid JSON. */
 int answer_read_command(struct arena *arena, struct slice json, struct code_command *ret_command, struct error *error);
-/* Applies the limits: keeps the start of the message and the end of the traceback. */
+/* Applies the limits: keeps the start of the message and the end of the traceback. Details that are too
+ * large are replaced by a note. */
 struct code_error code_error_cut(struct code_error error);
 /* Appends "TYPE: MESSAGE", which is how an exception is shown. */
 void code_error_print(struct code_error error, struct buffer *out);
-/* Writes the type and the traceback as an object, the metadata of a failed result. */
+/* Writes all but the message as an object, the metadata of a failed result. */
 void code_error_write(struct code_error error, struct json_writer *json);
+/* These two handle only the members `details` and `caused_by` of such an object. `metadata` may be any text. */
+void code_error_write_details(struct code_error error, struct json_writer *json);
+void code_error_read_details(struct slice metadata, struct code_error *error);
 
 #endif

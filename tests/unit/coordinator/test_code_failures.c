@@ -1,0 +1,92 @@
+/* What a workflow function learns about failed and interrupted steps. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "code_fixture.h"
+
+#include "workflow/version.h"
+
+#define RUN "{'op':'run','ref':1,'name':'charge'}"
+#define DETAILS "'details':{'code':402},'caused_by':{'type':'OSError','message':'reset'}"
+
+static void reports(struct machine_fixture *fixture, bool final, const char *metadata)
+{
+	const struct command_returned returned = {.ref = 1,
+	                                          .attempt = assigns(fixture, 1, 1),
+	                                          .failed = true,
+	                                          .final = final,
+	                                          .value = SLICE("declined"),
+	                                          .metadata = slice_of(metadata)};
+	results(fixture, 1, &returned, 1);
+}
+
+static void a_run_that_is_lost_during_a_cancellation_is_repeated_first(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, RUN);
+	uint64_t attempt = assigns(*state, 1, 1);
+	cancels(*state, 1);
+	fails(*state, 1, 1, attempt, "the connection to its worker was lost");
+	assert_gets(*state, "");
+	completes(*state, 1, 1, "5");
+	assert_gets(*state, "1=5 cancel");
+}
+
+static void a_cancellation_names_the_steps_that_may_have_taken_effect(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, RUN ",{'op':'call','ref':2,'name':'Step'},{'op':'call','ref':3,'name':'Step'}");
+	reports(*state, false, "{}");
+	assigns(*state, 1, 2);
+	cancels(*state, 1);
+	assert_gets(*state, "cancel['charge','Step']");
+}
+
+static void a_failed_run_brings_its_details_and_cause(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, "{'op':'run','ref':1,'name':'r','error':'no','retry':false," DETAILS "}");
+	assert_non_null(strstr(function_journal(*state), DETAILS));
+}
+
+static void a_failed_result_brings_its_details(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, RUN);
+	reports(*state, true, "{\"details\":[1]}");
+	assert_non_null(strstr(function_journal(*state), "'message':'declined','details':[1]"));
+}
+
+static void a_failed_child_brings_its_details_and_cause(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, "{'op':'start','ref':1,'name':'Child'}");
+	instance_answers(*state, 2, "{'op':'fail','error':'no','type':'Declined'," DETAILS "}");
+	assert_non_null(strstr(function_journal(*state), "'message':'no','type':'Declined'," DETAILS));
+}
+
+static void an_older_cluster_refuses_details_as_it_did(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_ERROR_DETAILS - 1;
+	function_starts(fixture);
+	function_answers(fixture, "{'op':'fail','error':'no'," DETAILS "}");
+	assert_tells(fixture, "SELECT detail ->> 'message' FROM pi_history WHERE kind = 'blocked'",
+	             "a worker's answer is invalid: command 1: unknown member \"details\"");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		MACHINE_TEST(a_run_that_is_lost_during_a_cancellation_is_repeated_first),
+		MACHINE_TEST(a_cancellation_names_the_steps_that_may_have_taken_effect),
+		MACHINE_TEST(a_failed_run_brings_its_details_and_cause),
+		MACHINE_TEST(a_failed_result_brings_its_details),
+		MACHINE_TEST(a_failed_child_brings_its_details_and_cause),
+		MACHINE_TEST(an_older_cluster_refuses_details_as_it_did),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
