@@ -342,9 +342,9 @@ static int fail(struct machine *machine, struct running *running, const struct c
 	running->code->is.compensated = command->compensated;
 	buffer_clear(text);
 	if (command->error.details.size != 0 || command->error.caused_by.size != 0) {
-		code_error_write((struct code_error){.details = command->error.details,
-		                                     .caused_by = command->error.caused_by},
-		                 &(struct json_writer){.out = text});
+		code_error_write(
+			(struct code_error){.details = command->error.details, .caused_by = command->error.caused_by},
+			&(struct json_writer){.out = text});
 		running->code->exception = text_create(buffer_slice(text));
 		buffer_clear(text);
 	}

@@ -41,7 +41,14 @@ static void write_start(struct json_writer *json, uint64_t id, const struct code
 	buffer_finish(&seed);
 }
 
-/* Without a reference it is the cancellation, and the value is the list of interrupted steps, if there are any. */
+static void copy_member(struct json_writer *json, struct slice object, const char *name)
+{
+	struct slice value;
+	if (json_member(object, slice_of(name), &value))
+		json_write_raw(json, name, value);
+}
+
+/* Without a reference it is the cancellation, and the value is the detail of its event. */
 static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uint32_t ref, bool failed,
                           struct slice value)
 {
@@ -49,8 +56,9 @@ static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uin
 	if (ref != 0) {
 		json_write_uint(json, "ref", ref);
 		json_write_raw(json, failed ? "error" : "value", value);
-	} else if (value.size != 0) {
-		json_write_raw(json, "interrupted", value);
+	} else {
+		copy_member(json, value, "interrupted");
+		copy_member(json, value, "since");
 	}
 	json_end_object(json);
 }
@@ -66,13 +74,6 @@ void journal_start(struct code_state *state, struct slice args)
 	write_start(&(struct json_writer){.out = &state->inbox}, state->owner->id, &state->is, args);
 }
 
-static struct slice interrupted_of(struct slice detail)
-{
-	struct slice names = SLICE("");
-	json_member(detail, SLICE("interrupted"), &names);
-	return names;
-}
-
 /* `detail` is an open object in the machine's scratch buffer. */
 static int record(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
                   struct json_writer *detail)
@@ -80,7 +81,7 @@ static int record(struct machine *machine, struct code_state *state, const char 
 	uint32_t ref = call != NULL ? call->ref : 0;
 	json_write_int(detail, "now", machine->now);
 	json_end_object(detail);
-	struct slice value = call != NULL ? text_slice(call->result) : interrupted_of(buffer_slice(detail->out));
+	struct slice value = call != NULL ? text_slice(call->result) : buffer_slice(detail->out);
 	int code = history(machine, state->owner->id, event, ref, buffer_slice(detail->out));
 	state->is.latest = machine->history_seq;
 	code_dirty(machine, state);
@@ -192,6 +193,10 @@ int journal_raise_cancel(struct machine *machine, struct code_state *state)
 	state->is.cancel = CANCEL_RAISED;
 	if (machine->version >= FEATURE_CLEANUP_WAITS)
 		write_interrupted(state->owner, &detail);
+	/* Outcomes that have delayed the cancellation may begin a cleanup, which the worker must not let it interrupt. */
+	uint64_t since = state->is.cancel_seq > state->is.answered ? state->is.cancel_seq : state->is.answered;
+	if (state->is.cancel_seq != 0 && state->is.latest > since)
+		json_write_uint(&detail, "since", since);
 	int code = record(machine, state, "cancel_raised", NULL, &detail);
 	if (machine->version >= FEATURE_MESSAGE_ORDER)
 		state->is.last_message = state->is.cancel_seq = state->is.latest;
@@ -241,7 +246,7 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 		json_end_object(&page->json);
 	} else if (!cancelled) { /* A cancelled wait has given its signal back. */
 		write_outcome(&page->json, row->seq, recorded_time(row), row->ref, slice_is(row->event, "call_failed"),
-		              row->ref != 0 ? row->value : interrupted_of(row->detail));
+		              row->ref != 0 ? row->value : row->detail);
 	}
 	return true;
 }

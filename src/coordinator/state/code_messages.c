@@ -6,7 +6,8 @@
  * stays in the instance's queue, and timers and the cancellation wait behind it. A signal that no wait matches delays
  * nothing.
  *
- * A wait has the position of its next signal in `queued_seq`. A timer that has fired keeps its position in `attempt`. */
+ * A wait has the position of its next signal in `queued_seq`. That is not stored: `started_ms` marks the waits for which
+ * loading must look it up. A timer that has fired keeps its position in `attempt`. */
 #include "coordinator/state/code_internal.h"
 
 #include "base/memory.h"
@@ -167,8 +168,12 @@ int message_look_up(struct machine *machine, struct call *wait)
 	int code = signal_peek(machine, wait);
 	if (code != 0 || wait->queued_seq == 0)
 		return code;
+	if (!is_ordered(machine))
+		return give_queued_signal(machine, wait);
 	wait->owner->code->may_hold_messages = true;
-	return is_ordered(machine) ? 0 : give_queued_signal(machine, wait);
+	wait->started_ms = machine->now;
+	call_dirty(machine, wait);
+	return 0;
 }
 
 int messages_load(struct machine *machine, struct code_state *state)
@@ -176,7 +181,7 @@ int messages_load(struct machine *machine, struct code_state *state)
 	int code = 0;
 	state->may_hold_messages = true;
 	for (struct call *call = state->owner->calls; call != NULL && code == 0; call = call->next) {
-		if (is_open_wait(call))
+		if (is_open_wait(call) && call->started_ms != 0)
 			code = signal_peek(machine, call);
 	}
 	return code;
@@ -185,14 +190,14 @@ int messages_load(struct machine *machine, struct code_state *state)
 static int hold_signal(struct machine *machine, struct call *wait, struct slice key, struct slice value)
 {
 	struct buffer own = BUFFER_EMPTY;
-	wait->owner->code->may_hold_messages = true;
-	for (struct call *call = wait->owner->calls; call != NULL; call = call->next) {
+	int code = catalog_signal_push(machine->catalog, wait->owner->id, wait->name, key, machine->history_seq, value);
+	for (struct call *call = wait->owner->calls; call != NULL && code == 0; call = call->next) {
 		if (is_open_wait(call) && call->queued_seq == 0 && slice_equal(call->name, wait->name) &&
 		    slice_equal(signal_key(machine, text_slice(call->args), &own), key))
-			call->queued_seq = machine->history_seq;
+			code = message_look_up(machine, call);
 	}
 	buffer_finish(&own);
-	return catalog_signal_push(machine->catalog, wait->owner->id, wait->name, key, machine->history_seq, value);
+	return code;
 }
 
 int code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value)

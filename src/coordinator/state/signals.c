@@ -3,11 +3,13 @@
 #include "coordinator/state/signals.h"
 
 #include "base/json.h"
+#include "base/memory.h"
 #include "catalog/tables/replay.h"
 #include "coordinator/state/internal.h"
 #include "workflow/types/number.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 const struct signal_type *signal_find(const struct definition *workflow, struct slice name)
 {
@@ -124,11 +126,66 @@ static struct slice number_key(struct slice json, struct buffer *own)
 	return own->size != 0 ? buffer_slice(own) : json;
 }
 
+static void append_key(struct slice json, struct buffer *out);
+
+static int by_text(const void *left, const void *right)
+{
+	return slice_compare(buffer_slice(left), buffer_slice(right));
+}
+
+/* The members of an object are sorted. The depth of valid JSON is limited. */
+static void append_items(struct slice json, struct buffer *out) /* NOLINT(misc-no-recursion) */
+{
+	bool is_object = json_kind(json) == JSON_OBJECT;
+	struct buffer *items = mem_array(json_count(json) + 1, sizeof *items);
+	struct buffer name = BUFFER_EMPTY;
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	size_t count = 0;
+	for (json_iterate(&iterator, json); json_next(&iterator, &key, &item); count++) {
+		if (is_object) {
+			buffer_append_slice(&items[count],
+			                    string_key((struct slice){key.data - 1, key.size + 2}, &name));
+			buffer_append_char(&items[count], ':');
+		}
+		append_key(item, &items[count]);
+	}
+	if (is_object)
+		qsort(items, count, sizeof *items, by_text);
+	buffer_append_char(out, is_object ? '{' : '[');
+	for (size_t i = 0; i < count; i++) {
+		buffer_format(out, "%s%.*s", i != 0 ? "," : "", SLICE_ARGS(buffer_slice(&items[i])));
+		buffer_finish(&items[i]);
+	}
+	buffer_append_char(out, is_object ? '}' : ']');
+	buffer_finish(&name);
+	mem_free(items);
+}
+
+static void append_key(struct slice json, struct buffer *out) /* NOLINT(misc-no-recursion) */
+{
+	struct buffer own = BUFFER_EMPTY;
+	enum json_kind kind = json_kind(json);
+	if (kind == JSON_OBJECT || kind == JSON_ARRAY)
+		append_items(json, out);
+	else if (kind == JSON_NUMBER)
+		buffer_append_slice(out, number_key(json, &own));
+	else
+		buffer_append_slice(out, kind == JSON_STRING ? string_key(json, &own) : json);
+	buffer_finish(&own);
+}
+
 struct slice signal_key(const struct machine *machine, struct slice json, struct buffer *own)
 {
 	enum json_kind kind = json_kind(json);
 	if (kind == JSON_NUMBER && machine->version >= FEATURE_SIGNAL_KEY_VALUES)
 		return number_key(json, own);
+	if ((kind == JSON_OBJECT || kind == JSON_ARRAY) && machine->version >= FEATURE_STRUCTURED_KEYS) {
+		buffer_clear(own);
+		append_key(json, own);
+		return buffer_slice(own);
+	}
 	return kind == JSON_STRING ? string_key(json, own) : json;
 }
 
@@ -137,8 +194,8 @@ struct slice signal_stored_key(struct machine *machine, const struct call *wait,
 	struct slice written = text_slice(wait->args);
 	struct slice key = signal_key(machine, written, own);
 	uint64_t seq = 0;
-	/* Earlier versions stored a number as it was written. A failure of the catalog recurs in the caller's lookup. */
-	if (json_kind(written) == JSON_NUMBER && !slice_equal(key, written) &&
+	/* Earlier versions stored such a key as it was written. A failure of the catalog recurs in the caller's lookup. */
+	if (json_kind(written) != JSON_STRING && !slice_equal(key, written) &&
 	    catalog_signal_peek(machine->catalog, wait->owner->id, wait->name, written, &seq) == 0 && seq != 0)
 		return written;
 	return key;

@@ -33,6 +33,7 @@ static void a_run_that_is_lost_during_a_cancellation_is_repeated_first(void **st
 	assert_gets(*state, "");
 	completes(*state, 1, 1, "5");
 	assert_gets(*state, "1=5 cancel");
+	assert_non_null(strstr(function_journal(*state), "'type':'cancel','since':3}"));
 }
 
 static void a_cancellation_names_the_steps_that_may_have_taken_effect(void **state)

@@ -72,6 +72,16 @@ static void a_signal_that_no_wait_matches_holds_nothing_back(void **state)
 	assert_gets(*state, "1=2");
 }
 
+static void a_structured_key_is_compared_by_its_value(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, "{'op':'signal','ref':1,'name':'s','key':{'b':[1],'a':2}}");
+	signals(*state, 1, "s", "{\"a\": 2, \"b\": [ 1 ]}", "5");
+	assert_gets(*state, "1=5");
+	signals(*state, 1, "s", "{\"\\u0062\": [2.0], \"a\": \"x\"}", "6");
+	assert_tells(*state, "SELECT key FROM signal", "{\"a\":\"x\",\"b\":[2]}");
+}
+
 static void a_signal_that_came_in_time_beats_its_timeout(void **state)
 {
 	function_starts(*state);
@@ -170,6 +180,7 @@ int main(void)
 		MACHINE_TEST(a_race_that_begins_late_gets_the_oldest_signal),
 		MACHINE_TEST(waits_of_one_name_get_one_signal_each),
 		MACHINE_TEST(a_signal_that_no_wait_matches_holds_nothing_back),
+		MACHINE_TEST(a_structured_key_is_compared_by_its_value),
 		MACHINE_TEST(a_signal_that_came_in_time_beats_its_timeout),
 		MACHINE_TEST(a_timer_takes_its_place_among_the_signals),
 		MACHINE_TEST(a_cancellation_takes_its_place_among_the_signals),
