@@ -634,7 +634,7 @@ struct clusterd_offer {
 
 /* A call to be done. It is valid until it is answered, or abandoned. */
 typedef void clusterd_called(void *context, struct clusterd_call *call);
-/* Its result is no longer wanted; it is gone when this returns, without an answer. */
+/* Its result is no longer wanted; it is gone when this returns, without an answer, unless clusterd_call_keep is called. */
 typedef void clusterd_abandoned(void *context, struct clusterd_call *call);
 /* The connection: `error` NULL, it serves; else it was lost or cannot be made, and is tried again. */
 typedef void clusterd_worker_told(void *context, const struct clusterd_error *error);
@@ -683,6 +683,9 @@ void clusterd_call_set_metadata(struct clusterd_call *call, const char *json, si
 void clusterd_call_complete(struct clusterd_call *call, const char *output, size_t size);
 /* It failed. `final`: another attempt is of no use. */
 void clusterd_call_fail(struct clusterd_call *call, const char *reason, bool final);
+/* For the `abandoned` callback, if the work takes time to stop. The call stays valid, and the workflow's cleanup waits,
+ * until the call is completed or failed. That answer is discarded. */
+void clusterd_call_keep(struct clusterd_call *call);
 
 #ifdef __cplusplus
 }

@@ -30,6 +30,8 @@ struct clusterd_call {
 	bool done;
 	bool failed;
 	bool final;
+	bool abandoned, kept;
+	bool confirms; /* the node waits for the end of the abandoned call */
 	struct buffer value;
 	struct buffer metadata;
 	UT_hash_handle hh;
@@ -93,8 +95,28 @@ static int send_result(const struct clusterd_call *call)
 	return link_send(call->worker->link, FRAME_RESULT, 0, &message.base, buffer_slice(&call->value));
 }
 
+static void end_abandoned(struct clusterd_call *call)
+{
+	call->failed = true;
+	buffer_clear(&call->metadata);
+	buffer_clear(&call->value);
+	buffer_append_string(&call->value, "it was stopped");
+	if (call->confirms)
+		send_result(call);
+	call_forget(call);
+}
+
+void clusterd_call_keep(struct clusterd_call *call)
+{
+	call->kept = true;
+}
+
 static void call_end(struct clusterd_call *call, struct slice value, bool failed, bool final)
 {
+	if (call->abandoned) {
+		end_abandoned(call);
+		return;
+	}
 	call->worker->open -= !call->done;
 	call->done = true;
 	call->failed = failed;
@@ -208,13 +230,19 @@ static void take_assignment(struct clusterd_worker *worker, const Clusterd__Wire
 static void take_abandon(struct clusterd_worker *worker, const Clusterd__Wire__Abandon *abandon)
 {
 	struct clusterd_call *call = call_find(worker, abandon->instance, abandon->ref, abandon->attempt);
-	if (call == NULL)
+	if (call == NULL || call->abandoned)
 		return;
+	call->confirms = !call->done && abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM;
 	if (!call->done && worker->abandoned != NULL)
 		worker->abandoned(worker->context, call);
 	/* It may have been answered, or all be destroyed, in the call. */
-	if (!worker->destroyed)
+	if (worker->destroyed)
+		return;
+	call->abandoned = true;
+	if (call->done)
 		call_forget(call);
+	else if (!call->kept)
+		end_abandoned(call);
 }
 
 static void take_taken(struct clusterd_worker *worker, const Clusterd__Wire__Taken *taken)
@@ -283,9 +311,12 @@ static void send_offer(struct clusterd_worker *worker)
 	}
 	message.credit = leader_link(worker->leader) != NULL ? 0 : worker->credit;
 	message.worker = worker->id;
+	message.reports_stops = true;
 	message.held = arena_alloc(&arena, (HASH_COUNT(worker->calls) + 1) * sizeof *message.held);
 	for (const struct clusterd_call *call = worker->calls; call != NULL && message.n_held < CREDIT_MAX;
 	     call = call->hh.next) {
+		if (call->abandoned)
+			continue;
 		Clusterd__Wire__Held *held = arena_alloc(&arena, sizeof *held);
 		clusterd__wire__held__init(held);
 		held->instance = call->key.instance;
@@ -453,7 +484,7 @@ void clusterd_worker_destroy(struct clusterd_worker *worker)
 	if (worker->calls != NULL && link_is_open(worker->link))
 		send_offer(worker);
 	HASH_ITER (hh, worker->calls, call, next) {
-		if (!call->done)
+		if (!call->done && !call->abandoned)
 			clusterd_call_fail(call, "its worker was stopped", false);
 		call_forget(call);
 	}

@@ -145,7 +145,12 @@ static int call_fetch(void *context, struct slice hash, struct buffer *ret_conte
 	return node_file(((struct host *)context)->node, hash, ret_content, error);
 }
 
-const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch, call_renew};
+static void call_stopped(void *context, struct executor_key key)
+{
+	node_call_stopped(((struct host *)context)->node, call_of(key));
+}
+
+const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch, call_renew, call_stopped};
 
 /* The node only notes it: it may have asked for it just now. */
 static void task_report(void *context, const struct allocation_report *report)

@@ -1,22 +1,18 @@
 /* Workers that poll over HTTP. The node sees each as a connected worker, and this file stands in for the connection:
  * it turns a poll into an offer, results and heartbeats, and holds the node's frames until a poll can take them. A
  * response may be lost, so a call is delivered again unless a later poll lists it as held. */
-#include "http/workers.h"
+#include "http/worker_poll.h"
+
 #include "base/utf8.h"
 #include "wire/content.h"
 #include "wire/message.h"
-#include "workflow/code/answer.h"
-
-#include <stdlib.h>
 
 #define WORKERS_MAX 1024
-#define NAME_MAX_BYTES 64
-#define CONCURRENCY_MAX 2000
-#define POLL_MAX_MS 60000
 #define SILENCE_MS 10000   /* without a poll, after which the worker is gone */
 #define BROKEN_MS 2000     /* the same, after the connection of a poll has closed */
 #define REDELIVER_MS 2000  /* without confirmation of a call */
 #define ACKNOWLEDGE_MS 100 /* acknowledgements wait this long for a call to share a response with */
+#define STOPPING_MS 250    /* between responses, while the node waits for cancelled calls to end */
 #define REVIEW_MS 1000     /* between comparisons of its offers with the definitions */
 
 struct worker_call {
@@ -45,7 +41,8 @@ struct worker {
 	struct buffer taken;
 	bool broken; /* it has no poll, and its connection has closed */
 	bool is_new;
-	bool changed; /* it is in the list of changed workers */
+	bool reports_stops; /* its polls have `stopping` */
+	bool changed;       /* it is in the list of changed workers */
 	struct exchange *poll;
 	msec notify_at; /* when `cancel` and `taken` are due */
 	msec gone_at;   /* while there is no poll */
@@ -77,33 +74,6 @@ static void write_name(struct json_writer *json, const char *key, struct call_na
 static void add_name(struct buffer *list, struct call_name name)
 {
 	write_name(&(struct json_writer){.out = list, .comma = list->size != 0}, NULL, name);
-}
-
-/* The text is followed by a NUL or a quote, which ends the last number. */
-bool call_name_parse(struct exchange *exchange, struct slice text, struct call_name *ret_name)
-{
-	uint64_t *const fields[] = {&ret_name->instance, &ret_name->ref, &ret_name->attempt, &ret_name->receipt};
-	char *at = (char *)(uintptr_t)text.data;
-	bool valid = text.size != 0;
-	for (size_t i = 0; i < 4 && valid; i++) {
-		valid = *at >= '0' && *at <= '9';
-		*fields[i] = strtoull(at, &at, 10);
-		valid = valid && (i < 3 ? *at++ == '-' : at == text.data + text.size);
-	}
-	if (valid && ret_name->ref <= UINT32_MAX)
-		return true;
-	reply_invalid(exchange, "\"%.*s\" is not the id of a call", text.size < 100 ? (int)text.size : 100, text.data);
-	return false;
-}
-
-/* Returns NULL if it has responded with an error. */
-static void *read_name(struct exchange *exchange, struct slice json)
-{
-	struct call_name *name = arena_alloc(&exchange->arena, sizeof *name);
-	if (json_kind(json) == JSON_STRING)
-		return call_name_parse(exchange, (struct slice){json.data + 1, json.size - 2}, name) ? name : NULL;
-	reply_invalid(exchange, "%.*s is not the id of a call", json.size < 100 ? (int)json.size : 100, json.data);
-	return NULL;
 }
 
 uint64_t worker_id_of(const char *name)
@@ -183,6 +153,8 @@ static void respond(struct worker *worker)
 	write_list(json, "cancel", &worker->cancel);
 	write_list(json, "taken", &worker->taken);
 	json_write_bool(json, "reset", worker->is_new);
+	if (node_worker_protocol(worker->http->node) > 1)
+		json_write_uint(json, "protocol", node_worker_protocol(worker->http->node));
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->is_new = false;
@@ -333,137 +305,14 @@ void http_send_frame(struct http *http, uint64_t connection, int frame_type, con
 		const Clusterd__Wire__Abandon *abandon = (const Clusterd__Wire__Abandon *)message;
 		end_call(worker, &worker->cancel,
 		         (struct call_name){abandon->instance, abandon->ref, abandon->attempt, 0}, 0);
+		if (worker->reports_stops) /* Its next poll says whether the call has ended. */
+			worker->notify_at = 0;
 	} else if (frame_type == FRAME_RESULT_TAKEN) {
 		const Clusterd__Wire__Taken *taken = (const Clusterd__Wire__Taken *)message;
 		end_call(worker, &worker->taken, (struct call_name){taken->instance, taken->ref, taken->attempt, 0},
 		         ACKNOWLEDGE_MS);
 	}
 	mark_changed(worker);
-}
-
-/* --- reading a poll ----------------------------------------------------------------------------------------------- */
-
-struct result {
-	struct call_name name;
-	Clusterd__Wire__Result message;
-	struct slice payload;
-	struct slice traceback;
-};
-
-struct log_text {
-	struct call_name name;
-	uint32_t ref;
-	struct slice text;
-};
-
-struct poll {
-	struct log_text **logs;
-	struct call_name **held;
-	struct call_name **heartbeats;
-	struct result **results;
-	size_t log_count, held_count, heartbeat_count, result_count;
-};
-
-enum {
-	RESULT_CALL,
-	RESULT_OUTPUT,
-	RESULT_ERROR,
-	RESULT_RETRY,
-	RESULT_METADATA,
-	RESULT_TYPE,
-	RESULT_TRACEBACK,
-	RESULT_TIMED_OUT,
-	RESULT_MEMBERS,
-};
-
-static const struct parameter *const result_members = PARAMETERS(
-	MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""), MEMBER("error", AS_TEXT, ""),
-	MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""), MEMBER("type", AS_TEXT, ""),
-	MEMBER("traceback", AS_TEXT, ""), MEMBER("timed_out", AS_BOOL, ""));
-
-/* The message begins with the type. The type and the traceback also travel as the metadata, for a workflow function. */
-static void read_exception(struct exchange *exchange, const struct parameter_value *members, struct result *result)
-{
-	struct code_error error = code_error_cut((struct code_error){
-		members[RESULT_ERROR].text, members[RESULT_TYPE].text, members[RESULT_TRACEBACK].text});
-	struct buffer text = BUFFER_EMPTY;
-	struct json_writer json = {.out = &text};
-	code_error_print(error, &text);
-	result->payload = (struct slice){arena_string(&exchange->arena, buffer_slice(&text)), text.size};
-	result->traceback = members[RESULT_TRACEBACK].text;
-	result->message.timed_out = members[RESULT_TIMED_OUT].number != 0;
-	buffer_clear(&text);
-	code_error_write(error, &json);
-	result->message.metadata = (ProtobufCBinaryData){
-		text.size, (uint8_t *)arena_string(&exchange->arena, buffer_slice(&text))};
-	buffer_finish(&text);
-}
-
-static void *read_result(struct exchange *exchange, struct slice object)
-{
-	struct parameter_value members[RESULT_MEMBERS] = {0};
-	if (!parameters_of_object(exchange, result_members, object, members))
-		return NULL;
-	const struct call_name *name = read_name(exchange, members[RESULT_CALL].text);
-	if (name == NULL)
-		return NULL;
-	if (members[RESULT_OUTPUT].given == members[RESULT_ERROR].given) {
-		reply_invalid(exchange, "a result needs either an output or an error");
-		return NULL;
-	}
-	struct result *result = arena_alloc(&exchange->arena, sizeof *result);
-	struct slice metadata = members[RESULT_METADATA].text;
-	*result = (struct result){.name = *name, .message = CLUSTERD__WIRE__RESULT__INIT};
-	result->message.instance = name->instance;
-	result->message.ref = (uint32_t)name->ref;
-	result->message.attempt = name->attempt;
-	result->message.receipt = name->receipt;
-	result->message.failed = members[RESULT_ERROR].given;
-	result->message.final = result->message.failed && members[RESULT_RETRY].given && !members[RESULT_RETRY].number;
-	if (!slice_is(metadata, "null"))
-		result->message.metadata = (ProtobufCBinaryData){metadata.size, (uint8_t *)(uintptr_t)metadata.data};
-	result->payload = members[RESULT_OUTPUT].text;
-	if (result->message.failed)
-		read_exception(exchange, members, result);
-	if (message_fits(FRAME_RESULT, &result->message.base, result->payload))
-		return result;
-	reply_error(exchange, ERR_LIMIT, "a result is too large to be passed between nodes");
-	return NULL;
-}
-
-static const struct parameter *const log_members = PARAMETERS(MEMBER("call", AS_JSON, "", .required = true),
-                                                              MEMBER("ref", AS_NUMBER, ""),
-                                                              MEMBER("text", AS_TEXT, "", .required = true));
-
-static void *read_log(struct exchange *exchange, struct slice object)
-{
-	struct parameter_value members[3] = {0};
-	const struct call_name *name = NULL;
-	if (!parameters_of_object(exchange, log_members, object, members) ||
-	    (name = read_name(exchange, members[0].text)) == NULL)
-		return NULL;
-	struct log_text *log = arena_alloc(&exchange->arena, sizeof *log);
-	*log = (struct log_text){*name, (uint32_t)(members[1].number & INT32_MAX), members[2].text};
-	return log;
-}
-
-/* Returns false if it has responded with an error. Nothing of such a poll takes effect. */
-static bool read_poll(struct exchange *exchange, struct poll *poll)
-{
-	size_t name_size = strlen(parameter_text(exchange, "worker"));
-	if (name_size == 0 || name_size > NAME_MAX_BYTES)
-		reply_invalid(exchange, "worker must be 1 to %d bytes", NAME_MAX_BYTES);
-	else if (parameter_number(exchange, "concurrency") > CONCURRENCY_MAX)
-		reply_invalid(exchange, "concurrency must be at most %d", CONCURRENCY_MAX);
-	else if (parameter_number(exchange, "wait") > POLL_MAX_MS)
-		reply_invalid(exchange, "wait must be at most 60s");
-	poll->logs = parameter_array(exchange, "logs", read_log, &poll->log_count);
-	poll->held = parameter_array(exchange, "held", read_name, &poll->held_count);
-	poll->heartbeats = parameter_array(exchange, "heartbeats", read_name, &poll->heartbeat_count);
-	poll->results = parameter_array(exchange, "results", read_result, &poll->result_count);
-	if (poll->result_count != 0 && node_workers_wait(exchange->http->node))
-		reply_error(exchange, ERR_BUSY, "too many results are waiting to be committed; try again later");
-	return exchange->request != NULL;
 }
 
 /* --- handling a poll ---------------------------------------------------------------------------------------------- */
@@ -581,6 +430,21 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 	}
 }
 
+/* A call that is still in `held` may be one whose cancellation the worker has yet to see. */
+static void take_stopping(struct exchange *exchange, struct worker *worker, const struct poll *poll)
+{
+	size_t count = poll->held_count + poll->stopping_count;
+	struct call_id *calls = arena_alloc(&exchange->arena, (count + 1) * sizeof *calls);
+	for (size_t i = 0; i < count; i++) {
+		const struct call_name *name = i < poll->held_count ? poll->held[i]
+		                                                    : poll->stopping[i - poll->held_count];
+		calls[i] = (struct call_id){name->instance, (uint32_t)name->ref, name->attempt};
+	}
+	worker->reports_stops = true;
+	if (node_worker_still_runs(worker->http->node, worker->connection, calls, count))
+		worker->notify_at = msec_earlier(worker->notify_at, loop_now(worker->http->loop) + STOPPING_MS);
+}
+
 static void poll_abandoned(struct exchange *exchange)
 {
 	struct worker *worker = exchange->state;
@@ -593,7 +457,7 @@ static void handle_poll(struct exchange *exchange)
 	struct http *http = exchange->http;
 	struct poll poll = {0};
 	struct worker *worker;
-	if (!read_poll(exchange, &poll))
+	if (!poll_read(exchange, &poll))
 		return;
 	uint64_t id = worker_id_of(parameter_text(exchange, "worker"));
 	HASH_FIND(hh, http->workers->by_id, &id, sizeof id, worker);
@@ -611,6 +475,8 @@ static void handle_poll(struct exchange *exchange)
 	take_reports(worker, &poll);
 	if (worker->poll != NULL)
 		respond(worker);
+	if (parameter_find(exchange, "stopping") != NULL)
+		take_stopping(exchange, worker, &poll);
 	worker->poll = exchange;
 	worker->broken = false;
 	connection_set_worker(exchange->connection, id);
@@ -674,7 +540,7 @@ const struct route worker_routes[] = {
 	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer}],cancel:[string],taken:[string],reset:boolean,"
-	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
+	             "protocol?:integer,warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
 		MEMBER("processes", AS_ARRAY, "What it serves: names, or objects with a name and a signature", .required = true,
@@ -683,10 +549,11 @@ const struct route worker_routes[] = {
 		MEMBER("concurrency", AS_NUMBER, "The number of calls that it may run in total", .required = true),
 		MEMBER("wait", AS_DURATION, "How long to wait for something to respond with; at most 60s"),
 		MEMBER("held", AS_ARRAY, "The calls received and not yet taken or cancelled", .shape = "[string]"),
+		MEMBER("stopping", AS_ARRAY, "The cancelled calls that have not ended yet", .shape = "[string]"),
 		MEMBER("heartbeats", AS_ARRAY, "The calls that are making progress", .shape = "[string]"),
 		MEMBER("results", AS_ARRAY, "The calls that have finished",
 		       .shape = "[Result{call:string,output?:any,metadata?:object,error?:string,retry?:boolean,type?:string,"
-		                "traceback?:string,timed_out?:boolean}]"),
+		                "traceback?:string,timed_out?:boolean,details?:any,caused_by?:any}]"),
 		MEMBER("logs", AS_ARRAY, "What its calls have logged", .shape = "[{call:string,ref?:integer,text:string}]"),
 		MEMBER("host", AS_TEXT, "Where it runs, for the list of workers"),
 		MEMBER("pid", AS_NUMBER, "Its process id there"),

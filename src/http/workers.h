@@ -19,6 +19,8 @@ struct call_name {
 
 /* workers.c */
 uint64_t worker_id_of(const char *name);
+
+/* worker_poll.c */
 /* Returns false if it has responded with an error. */
 bool call_name_parse(struct exchange *exchange, struct slice text, struct call_name *ret_name);
 

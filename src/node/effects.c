@@ -6,6 +6,13 @@
 
 /* What follows a transaction, in the order in which the state machine wished for it (INVARIANTS, 11). */
 
+static void job_has_changed(struct node *node, const struct effect *effect)
+{
+	jobs_changed(node, effect);
+	stops_job_changed(node, effect->job);
+	placing_effect(node, effect);
+}
+
 static void carry_out(struct node *node, const struct effect *effect)
 {
 	struct call_id call = {effect->instance, effect->ref, effect->attempt};
@@ -72,8 +79,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		leases_changed(node, effect);
 		break;
 	case EFFECT_JOB_CHANGED:
-		jobs_changed(node, effect);
-		placing_effect(node, effect);
+		job_has_changed(node, effect);
 		break;
 	case EFFECT_ALLOCATION_PLACED:
 	case EFFECT_ALLOCATION_CHANGED:

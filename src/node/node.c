@@ -234,6 +234,8 @@ static void lead(struct node *node)
 	node_calls_expire(node);
 	if (!node->failed)
 		node_calls_pump(node);
+	for (uint64_t instance; (instance = stops_next_changed(node)) != 0;)
+		placing_pause_changed(node, instance);
 	if (!node->failed)
 		placing_turn(node);
 	if (!node->failed)

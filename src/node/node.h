@@ -164,7 +164,7 @@ struct node_host {
 		/* `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 		void (*start)(void *context, struct call_id call, const struct definition *process, struct text *args,
 		              enum word_form words, struct slice secrets);
-		void (*abandon)(void *context, struct call_id call);
+		void (*abandon)(void *context, struct call_id call); /* followed by node_call_stopped, perhaps at once */
 		/* After `start`: enforce these limits (node_call_renew, node_call_timed_out). NULL: the leader does. */
 		void (*limit)(void *context, struct call_id call, msec timeout, msec heartbeat);
 		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. NULL: no files. */
@@ -339,6 +339,10 @@ int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wi
 int node_worker_result(struct node *node, uint64_t connection, const Clusterd__Wire__Result *result,
                        struct slice payload, struct error *error);
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat);
+/* Of the worker's abandoned calls, all have ended but these. Returns whether the node waits for any of them to end. */
+bool node_worker_still_runs(struct node *node, uint64_t connection, const struct call_id *calls, size_t count);
+/* The version of the protocol for workers that the whole cluster supports. */
+uint32_t node_worker_protocol(const struct node *node);
 /* Whether this node knows of a step or workflow that a worker has declared. */
 bool node_has_functions(struct node *node);
 /* A number that rises when definitions are added. On an agent it also asks the leader for new ones. */
@@ -351,6 +355,7 @@ bool node_workers_wait(const struct node *node);
 /* From this machine's executor. */
 void node_call_finished(struct node *node, struct call_id call, bool failed, bool final, struct slice value,
                         struct slice metadata);
+void node_call_stopped(struct node *node, struct call_id call); /* an abandoned call has ended */
 /* Before node_call_finished: the call's pool now accepts this number of calls. */
 void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool_calls);
 /* The call never left its pool's queue. The leader dispatches the same attempt again. */

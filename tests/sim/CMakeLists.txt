@@ -16,6 +16,7 @@ add_executable(clusterd-sim
   sim_bugs.c
   sim_job_bugs.c
   sim_calls.c
+  sim_cart.c
   sim_checks.c
   sim_clients.c
   sim_clock.c
@@ -62,7 +63,7 @@ target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd
 # What sim_bugs.c and pages.c come between. Nothing does where calls are optimized across files (-flto): this one is linked without.
 target_link_options(clusterd-sim PRIVATE -fno-lto)
 foreach(function raft_step configuration_quorum cluster_number replica_applicable node_propose clock_raise clocks_heard
-    node_calls_offer catalog_queue_first catalog_queue_join
+    node_calls_offer code_signal_arrived stops_hold catalog_queue_first catalog_queue_join
     machine_time_before machine_jumped_since
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set

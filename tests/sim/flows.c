@@ -43,7 +43,7 @@ static const char source[] =
 
 static const char *const names[FLOW_COUNT] = {
 	"Pair", "Choice", "Loop", "Each", "Slowly", "Sleep", "Signal", "Letters", "Turns", "Nested", "Brittle", "Jobs", "Versioned",
-	"Saga", "Race", "Rounds", "Function",
+	"Saga", "Race", "Rounds", "Function", "Cart",
 };
 
 const char *flow_name(enum flow flow)
@@ -53,11 +53,15 @@ const char *flow_name(enum flow flow)
 
 uint32_t flow_signal_count(enum flow flow)
 {
+	if (flow == FLOW_CART)
+		return CART_ITEMS + 1;
 	return flow == FLOW_SIGNAL ? 1 : flow == FLOW_LETTERS || flow == FLOW_TURNS || flow == FLOW_FUNCTION ? 2 : 0;
 }
 
-const char *flow_signal_name(enum flow flow)
+const char *flow_signal_name(enum flow flow, uint32_t number)
 {
+	if (flow == FLOW_CART)
+		return number < CART_ITEMS ? "add" : "checkout";
 	return flow == FLOW_SIGNAL ? "word" : flow == FLOW_LETTERS ? "letter" : "turn";
 }
 
@@ -91,6 +95,8 @@ void flows_scoped_source(struct buffer *out)
 		"type N = Number\n"
 		"process Book(x: N) -> N    { exec = [\"book\", x]" STUBBORN "}\n"
 		"process Release(n: N) -> N { pool = [\"release\"]" STUBBORN "}\n"
+		"process Pack(x: N) -> N    { exec = [\"pack\", x]  retries = 500  backoff = 20ms  backoff_max = 300ms }\n"
+		"process Tidy(x: N) -> N    { exec = [\"tidy\", x]" STUBBORN "}\n"
 		"workflow Saga(x: N) -> Text {\n"
 		"  try {\n"
 		"    a = Book(x) undo Release(a)\n"
@@ -207,6 +213,9 @@ void flow_expected(enum flow flow, uint64_t x, uint32_t depth, struct buffer *ou
 		buffer_format(out, "[%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", x, 2 * x, 2 * x,
 		              2 * x + 1, x, x);
 		break;
+	case FLOW_CART:
+		buffer_format(out, "[%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", 2 * x, 2 * x + 1, 2 * x + 2);
+		break;
 	case FLOW_COUNT:
 		break;
 	}
@@ -247,7 +256,8 @@ bool flows_compute(struct slice process, struct slice args, struct buffer *out)
 		buffer_format(out, "%" PRIu64, 2 * x);
 	else if (slice_is(process, "Fourfold") || slice_is(process, "Hasty"))
 		buffer_format(out, "%" PRIu64, 4 * x);
-	else if (slice_is(process, "Book") || slice_is(process, "Release"))
+	else if (slice_is(process, "Book") || slice_is(process, "Release") || slice_is(process, "Pack") ||
+	         slice_is(process, "Tidy"))
 		buffer_format(out, "%" PRIu64, x);
 	else if (slice_is(process, "Fragile"))
 		buffer_format(out, "\"fragile %" PRIu64 "\"", x);

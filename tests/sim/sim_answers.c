@@ -79,7 +79,7 @@ static void note_finished(struct sim *sim, struct flow_run *run, const Clusterd_
 	note_started(sim, run, finished->instance);
 	sim_trace(sim, "workflow %" PRIu64 " is %s: %.*s %s", run->id, finished->state, SLICE_ARGS(result), finished->error);
 	if (slice_is(state, "completed")) {
-		if (run->cancelled && run->flow != FLOW_FUNCTION) /* whose last answer may have been on its way */
+		if (run->cancelled && !flow_is_function(run->flow)) /* whose last answer may have been on its way */
 			sim_fail(sim, "workflow %" PRIu64 " was cancelled, and then completed", run->id);
 		check_result(sim, run, result);
 		run->ended = true;

@@ -101,7 +101,8 @@ static const char *const always[] = {
 	" WHERE c.instance IS NULL AND t.ref BETWEEN 1 AND 2147483647", /* the others are those of activations */
 	"SELECT 'call ' || c.ref || ' of workflow ' || c.instance || ' waits for no timer' FROM pi_call AS c"
 	" LEFT JOIN timer AS t ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
-	" WHERE (c.state = 'backoff' OR c.kind = 'sleep' AND c.state = 'running') AND t.instance IS NULL",
+	" WHERE (c.state = 'backoff' OR c.kind = 'sleep' AND c.state = 'running' AND coalesce(c.attempt, 0) = 0)"
+	" AND t.instance IS NULL", /* A function's timer that has fired waits for its turn. */
 	"SELECT 'a signal is kept for workflow ' || s.instance || ', which has completed' FROM signal AS s"
 	" LEFT JOIN pi_instance AS i ON i.id = s.instance WHERE i.state IS NULL OR i.state = 'completed'",
 	"SELECT 'workflow ' || min(id) || ' and ' || max(id) || ' have the same key' FROM pi_instance"
@@ -121,7 +122,7 @@ static const char *const when_done[] = {
 	 " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"),
 	("SELECT 'call ' || c.ref || ' of workflow ' || i.id || ' is ' || c.state FROM pi_call AS c"
 	 " JOIN pi_instance AS i ON i.id = c.instance WHERE i.state = 'completed' AND c.state <> 'done'"
-	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds', 'Function')"),
+	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds', 'Function', 'Cart')"),
 	(BOOKINGS "SELECT 'call ' || ref || ' of workflow ' || id || ' is ' || iif(undo IS NULL, 'not ', '') || 'undone'"
 	 " FROM booking JOIN pi_instance AS i ON id = instance"
 	 " WHERE (booking.state IS 'done') = (i.process = 'Rounds' AND i.state = 'completed')"),
@@ -143,7 +144,7 @@ static void check_run(struct sim *sim, const struct flow_run *run, sqlite3_stmt 
 		sim_fail(sim, "x %" PRIu64 " was acknowledged as workflow %" PRIu64 ", and is %" PRIu64, run->x, run->id, id);
 	if (!slice_is(audit_text(found, 1), run->key) || !slice_is(audit_text(found, 2), flow_name(run->flow)))
 		sim_fail(sim, "workflow %" PRIu64 " is not what was started", id);
-	bool too_late = run->flow == FLOW_FUNCTION && slice_is(state, "completed");
+	bool too_late = flow_is_function(run->flow) && slice_is(state, "completed");
 	if (!too_late && run->cancelled != slice_is(state, "cancelled"))
 		sim_fail(sim, "workflow %" PRIu64 " is %.*s, though its cancellation was%s acknowledged", id, SLICE_ARGS(state),
 		         run->cancelled ? "" : " not");

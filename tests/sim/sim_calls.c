@@ -23,6 +23,7 @@ struct sim_call {
 	struct text *args;
 	bool pool;
 	bool abandoned;
+	bool stopped; /* some time after it was abandoned */
 	bool ended;
 	bool beats;
 	enum ending ending;
@@ -121,7 +122,10 @@ static void plan(struct server *server, size_t which)
 	msec takes = sim_chance(sim, 70) ? (msec)sim_below(sim, 60) : (msec)sim_below(sim, 700);
 	call->ending = END_RESULT;
 	call->beats = true;
-	if (!sim_faulty(sim, SIM_CALLS)) {
+	if (slice_is(text_slice(call->process), "Pack")) { /* It has no timeout, and is often running when it is cancelled. */
+		takes = (msec)sim_below(sim, 1500);
+		dice = dice < 40 ? 0 : 100;
+	} else if (!sim_faulty(sim, SIM_CALLS)) {
 		takes = (msec)sim_below(sim, 60);
 		dice = 100;
 	}
@@ -177,6 +181,31 @@ static void check_files(struct server *server, const struct definition *process)
 	buffer_finish(&content);
 }
 
+/* Attempts on other nodes may have been given up as lost, but the leader is evidently in contact with this one. */
+static void check_cleanup(struct server *server, const struct sim_call *call)
+{
+	bool packs = slice_is(text_slice(call->process), "Pack");
+	if (!packs && !slice_is(text_slice(call->process), "Tidy"))
+		return;
+	for (size_t i = 0; i < server->call_count; i++) {
+		const struct sim_call *other = server->calls[i];
+		if (other->id.instance != call->id.instance || other->id.ref == call->id.ref)
+			continue;
+		if (packs)
+			server_fail(server, "a step of workflow %" PRIu64 " starts after its cleanup", call->id.instance);
+		if (!other->ended && !other->stopped)
+			server_fail(server, "the cleanup of workflow %" PRIu64 " starts while its step is running", call->id.instance);
+	}
+}
+
+static void tell_stopped(void *subject, uint64_t which, uint64_t unused)
+{
+	struct server *server = subject;
+	(void)unused;
+	server->calls[which]->stopped = true;
+	node_call_stopped(server->node, server->calls[which]->id);
+}
+
 void calls_start(struct server *server, struct call_id id, const struct definition *process, struct text *args)
 {
 	struct sim_call *call = mem_zero(sizeof *call);
@@ -191,6 +220,7 @@ void calls_start(struct server *server, struct call_id id, const struct definiti
 	server_trace(server, "call %" PRIu64 "/%u attempt %" PRIu64 ": %.*s %.*s", id.instance, id.ref, id.attempt,
 	          SLICE_ARGS(process->name), SLICE_ARGS(text_slice(args)));
 	check_slots(server, call);
+	check_cleanup(server, call);
 	check_files(server, process);
 	plan(server, server->call_count - 1);
 }
@@ -202,6 +232,7 @@ void calls_abandon(struct server *server, struct call_id id)
 		if (call->id.instance == id.instance && call->id.ref == id.ref && call->id.attempt == id.attempt) {
 			server_trace(server, "call %" PRIu64 "/%u attempt %" PRIu64 ": abandoned", id.instance, id.ref, id.attempt);
 			call->abandoned = true;
+			server_after(server, (msec)sim_below(server->sim, 400), tell_stopped, i, 0);
 			return;
 		}
 	}

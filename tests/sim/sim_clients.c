@@ -126,7 +126,7 @@ void client_session_lost(struct sim *sim, struct sim_client *client)
 static void send_signal(struct sim *sim, const struct client_request *request, Clusterd__Wire__Signal *body)
 {
 	body->instance = request->run->id;
-	body->name = (char *)(uintptr_t)flow_signal_name(request->run->flow);
+	body->name = (char *)(uintptr_t)flow_signal_name(request->run->flow, request->number);
 	body->key = (char *)(uintptr_t)"\"k\"";
 	flow_signal_value(request->run->flow, request->run->x, request->number, &sim->scratch);
 }
@@ -320,11 +320,13 @@ static void want_start(struct sim *sim, struct sim_client *client)
 		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_FUNCTION : FLOW_SAGA);
 		if (sim->has_functions && sim_chance(sim, 20))
 			run->flow = FLOW_FUNCTION;
+		else if (cart_can_start(sim) && sim_chance(sim, 15))
+			run->flow = FLOW_CART;
 	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
 	run->x = 1000 + sim->next_x++;
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
 		snprintf(run->key, sizeof run->key, "key-%" PRIu64, run->x);
-	run->cancel_wanted = !sim->sessions_short && sim_chance(sim, 12);
+	run->cancel_wanted = !sim->sessions_short && sim_chance(sim, run->flow == FLOW_CART ? 40 : 12);
 	queues_choose(sim, run);
 	run->next = sim->runs;
 	sim->runs = run;

@@ -28,31 +28,32 @@ struct model {
 	} operations[OPERATIONS];
 };
 
-static struct slice member(struct slice object, const char *name)
+struct slice entry_member(struct slice object, const char *name)
 {
 	struct slice value = {NULL, 0};
 	json_member(object, slice_of(name), &value);
 	return value;
 }
 
-static uint64_t number(struct slice object, const char *name)
+uint64_t entry_number(struct slice object, const char *name)
 {
 	long long value = 0;
-	if (member(object, name).data != NULL)
-		json_integer(member(object, name), 0, INT64_MAX, &value);
+	if (entry_member(object, name).data != NULL)
+		json_integer(entry_member(object, name), 0, INT64_MAX, &value);
 	return (uint64_t)value;
 }
 
 static void take_entry(struct model *model, struct slice entry, uint64_t until)
 {
-	struct slice type = member(entry, "type");
-	uint64_t index = number(entry, "ref") - model->first_ref;
+	struct slice type = entry_member(entry, "type");
+	uint64_t index = entry_number(entry, "ref") - model->first_ref;
 	bool is_operation = slice_is(type, "\"operation\"");
-	if (!is_operation && number(entry, "seq") > until)
+	if (!is_operation && entry_number(entry, "seq") > until)
 		return;
 	if (slice_is(type, "\"start\"")) {
-		model->first_ref = number(entry, "first_ref");
-		model->x = number(member(entry, "args"), "x") + number(member(entry, "args"), "y");
+		model->first_ref = entry_number(entry, "first_ref");
+		model->x = entry_number(entry_member(entry, "args"), "x") +
+		           entry_number(entry_member(entry, "args"), "y");
 	} else if (slice_is(type, "\"cancel\"")) {
 		model->cancelled = true;
 	} else if (index >= OPERATIONS || model->operations[index].recorded == is_operation ||
@@ -60,13 +61,13 @@ static void take_entry(struct model *model, struct slice entry, uint64_t until)
 		sim_fail(model->sim, "a journal has the unexpected entry %.*s", SLICE_ARGS(entry));
 	} else if (is_operation) {
 		model->operations[index].recorded = true;
-		model->operations[index].cancelled = member(entry, "cancelled").data != NULL;
+		model->operations[index].cancelled = entry_member(entry, "cancelled").data != NULL;
 	} else {
-		model->operations[index].value = member(entry, "value");
+		model->operations[index].value = entry_member(entry, "value");
 		model->failed = model->failed || slice_is(type, "\"failure\"");
 	}
 	if (!is_operation && !model->failed)
-		model->settled = number(entry, "seq");
+		model->settled = entry_number(entry, "seq");
 }
 
 /* What a cached function would be told must be what a replay is told. */
@@ -75,21 +76,21 @@ static void check_entries(const struct model *model, struct slice activation, st
 	struct json_iterator items;
 	struct slice key;
 	struct slice entry;
-	struct slice sent = member(activation, "entries");
+	struct slice sent = entry_member(activation, "entries");
 	if (sent.data == NULL)
 		return;
 	json_iterate(&items, sent);
 	while (json_next(&items, &key, &entry)) {
-		bool given_back = number(entry, "ref") == model->first_ref + LOSER &&
+		bool given_back = entry_number(entry, "ref") == model->first_ref + LOSER &&
 		                  model->operations[LOSER].cancelled;
 		if (!given_back && memmem(entries.data, entries.size, entry.data, entry.size) == NULL)
 			sim_fail(model->sim, "an activation has %.*s, which its journal lacks", SLICE_ARGS(entry));
 	}
 	json_iterate(&items, entries);
 	while (json_next(&items, &key, &entry)) {
-		bool is_new = number(entry, "seq") > number(activation, "after") &&
-		              number(entry, "seq") <= number(activation, "until");
-		if (is_new && member(entry, "op").data == NULL &&
+		bool is_new = entry_number(entry, "seq") > entry_number(activation, "after") &&
+		              entry_number(entry, "seq") <= entry_number(activation, "until");
+		if (is_new && entry_member(entry, "op").data == NULL &&
 		    memmem(sent.data, sent.size, entry.data, entry.size) == NULL)
 			sim_fail(model->sim, "a journal has %.*s, which its activation lacks", SLICE_ARGS(entry));
 	}
@@ -180,13 +181,13 @@ void code_model_answer(struct sim *sim, struct slice workflow, struct slice inpu
                        struct buffer *out)
 {
 	struct model model = {.sim = sim, .out = out};
-	struct slice activation = member(input, "activation");
-	struct slice entries = member(journal, "entries");
+	struct slice activation = entry_member(input, "activation");
+	struct slice entries = entry_member(journal, "entries");
 	struct json_iterator items;
 	struct slice key;
 	struct slice entry;
 	/* Another attempt has been answered meanwhile, so this answer must be ignored. */
-	if (number(journal, "answered") != number(activation, "after")) {
+	if (entry_number(journal, "answered") != entry_number(activation, "after")) {
 		buffer_append_string(out, "{\"commands\":[{\"op\":\"return\",\"value\":\"stale\"}]}");
 		return;
 	}
@@ -196,10 +197,16 @@ void code_model_answer(struct sim *sim, struct slice workflow, struct slice inpu
 		                                  : "{\"commands\":[{\"op\":\"return\"},{\"op\":\"fly\"}]}");
 		return;
 	}
+	if (slice_is(workflow, "Cart")) {
+		buffer_append_string(out, "{\"commands\":[");
+		cart_answer(entries, entry_number(activation, "until"), out);
+		buffer_append_string(out, "]}");
+		return;
+	}
 	json_iterate(&items, entries);
 	while (json_next(&items, &key, &entry))
-		take_entry(&model, entry, number(activation, "until"));
-	if (member(activation, "token").data != NULL)
+		take_entry(&model, entry, entry_number(activation, "until"));
+	if (entry_member(activation, "token").data != NULL)
 		check_entries(&model, activation, entries);
 	buffer_append_string(out, "{\"token\":\"t\",\"commands\":[");
 	if (model.cancelled)
@@ -215,6 +222,6 @@ void code_model_answer(struct sim *sim, struct slice workflow, struct slice inpu
 
 void code_model_run(struct slice input, struct buffer *out)
 {
-	struct slice name = member(member(input, "run"), "name");
+	struct slice name = entry_member(entry_member(input, "run"), "name");
 	buffer_append(out, name.data + 1, name.size - 2);
 }

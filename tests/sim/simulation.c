@@ -29,7 +29,8 @@ const char *const sim_fault_names[] = {"power",   "kill",    "stop",      "io", 
 
 const char *const sim_plant_names[PLANT_COUNT] = {
 	"none",           "synced-early",  "sync-ignored",   "vote-lost",       "result-astray",
-	"catalog-unsynced", "log-rewritten", "entry-repeated", "sequence-renewed", "queue-ignored", "queue-reordered",
+	"catalog-unsynced", "log-rewritten", "entry-repeated", "sequence-renewed", "queue-ignored", "signal-overtakes",
+	"cleanup-early", "queue-reordered",
 	"votes-twice", "old-term-committed", "prev-not-checked", "quorum-small", "two-changes", "no-first-entry",
 	"read-unconfirmed", "lease-outlived", "applied-unsynced", "stamps-not-heard", "clock-believed", "copy-without-sessions",
 	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",

@@ -41,6 +41,8 @@ enum sim_plant {
 	PLANT_ENTRY_REPEATED,  /* an entry that is read from the log is given twice */
 	PLANT_SEQUENCE_RENEWED, /* a request that is sent again gets a new sequence number */
 	PLANT_QUEUE_IGNORED,   /* an instance begins although its queue is busy */
+	PLANT_SIGNAL_OVERTAKES, /* a wait gets its signal although the function has not answered an earlier one */
+	PLANT_CLEANUP_EARLY,   /* a cleanup does not wait for cancelled attempts */
 	PLANT_QUEUE_REORDERED, /* the newest instance in a queue is next */
 	/* Of several servers (sim_bugs.c). */
 	PLANT_FIRST_OF_SEVERAL,

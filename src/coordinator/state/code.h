@@ -27,6 +27,20 @@ static inline bool call_is_paused(const struct call *call)
 
 /* Whether the function has been cancelled, so that this step may be part of its cleanup. */
 bool code_call_is_cleanup(const struct call *call);
+/* The same for any step: in a .flow workflow, those of an `undo` or a `finally`. */
+static inline bool call_is_cleanup(const struct call *call)
+{
+	const struct running *owner = call->owner;
+	if (owner->code != NULL)
+		return code_call_is_cleanup(call);
+	return owner->engine != NULL && instance_call_purpose(owner->engine, call->ref) != NULL;
+}
+
+static inline bool running_may_clean_up(const struct running *running)
+{
+	return running->workflow->scoped || running->phase == PHASE_CANCELLING;
+}
+
 /* Whether the step must not start until the function has answered its cancellation, which may cancel the step. */
 bool code_call_awaits_answer(const struct call *call);
 

@@ -26,6 +26,7 @@ struct call {
 	struct text *args;
 	struct secret_values *secrets; /* NULL: none */
 	bool abandoned;          /* not in by_key any more; `finished` is not called */
+	bool stopping;           /* `stopped` is still to be called */
 	bool failed;             /* it has failed or timed out, so its log is evidence */
 	bool isolated;           /* it has a user or a sandbox */
 	bool dying;              /* in the executor's `dying` */

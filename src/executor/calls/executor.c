@@ -29,9 +29,18 @@ void call_init(struct call *call, struct executor *executor, enum call_kind kind
 	HASH_ADD(hh, executor->by_key, key, sizeof call->key, call);
 }
 
+static void tell_stopped(struct executor *executor, struct executor_key key)
+{
+	if (executor->handler.stopped != NULL)
+		executor->handler.stopped(executor->context, key);
+}
+
 void call_forget(struct call *call)
 {
 	struct executor *executor = call->executor;
+	if (call->stopping)
+		tell_stopped(executor, call->key);
+	call->stopping = false;
 	call_clock_stop(call);
 	step_log_close(call->log, call->failed);
 	call->log = NULL;
@@ -247,6 +256,7 @@ void executor_destroy(struct executor *executor)
 	struct call *call;
 	if (executor == NULL)
 		return;
+	executor->handler.stopped = NULL;
 	exec_destroy_all(executor);
 	pool_destroy_all(executor);
 	while ((call = TAILQ_FIRST(&executor->moving)) != NULL)
@@ -316,8 +326,11 @@ struct call *call_find(const struct executor *executor, struct executor_key key)
 void executor_abandon(struct executor *executor, struct executor_key key)
 {
 	struct call *call = call_find(executor, key);
-	if (call == NULL)
+	if (call == NULL) {
+		tell_stopped(executor, key);
 		return;
+	}
+	call->stopping = true;
 	call_clock_stop(call);
 	if (call->transfer != NULL) {
 		call_drop_moving(call);

@@ -41,6 +41,8 @@ struct executor_handler {
 	int (*fetch)(void *context, struct slice hash, struct buffer *ret_content, struct error *error);
 	/* The executor still has a call that was given to executor_limit. Called three times within its shorter limit. */
 	void (*renew)(void *context, struct executor_key key);
+	/* Nothing runs any more of a call that was given to executor_abandon, which may call this itself. May be NULL. */
+	void (*stopped)(void *context, struct executor_key key);
 };
 
 #define POOL_DEPTH_DEFAULT 1 /* a child answers one call before it reads the next, unless it is said to take more */

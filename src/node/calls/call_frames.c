@@ -41,9 +41,10 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	send(node, member, FRAME_ASSIGNMENT, &message.base, text_slice(order->args));
 }
 
-void frames_send_abandon(struct node *node, uint64_t member, struct call_id call)
+void frames_send_abandon(struct node *node, uint64_t member, struct call_id call, Clusterd__Wire__Abandon__Stage stage)
 {
 	Clusterd__Wire__Abandon message = CLUSTERD__WIRE__ABANDON__INIT;
+	message.stage = stage;
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
@@ -256,6 +257,17 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 	text_release(args);
 }
 
+static void take_abandon(struct node *node, uint64_t member, const Clusterd__Wire__Abandon *abandon)
+{
+	struct call_id call = {abandon->instance, abandon->ref, abandon->attempt};
+	if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOP)
+		runner_abandon(node, call);
+	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM)
+		runner_stop(node, call);
+	else
+		stops_report(node, member, call, abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOPPED);
+}
+
 void frames_take(struct node *node, uint64_t member, int frame_type, const ProtobufCMessage *message,
                  struct slice payload)
 {
@@ -274,11 +286,9 @@ void frames_take(struct node *node, uint64_t member, int frame_type, const Proto
 	case FRAME_RESULT:
 		take_result(node, member, (const Clusterd__Wire__Result *)message, payload);
 		break;
-	case FRAME_ABANDON: {
-		const Clusterd__Wire__Abandon *abandon = (const Clusterd__Wire__Abandon *)message;
-		runner_abandon(node, (struct call_id){abandon->instance, abandon->ref, abandon->attempt});
+	case FRAME_ABANDON:
+		take_abandon(node, member, (const Clusterd__Wire__Abandon *)message);
 		break;
-	}
 	case FRAME_RESULT_TAKEN: {
 		const Clusterd__Wire__Taken *taken = (const Clusterd__Wire__Taken *)message;
 		runner_close(node, (struct call_id){taken->instance, taken->ref, taken->attempt});

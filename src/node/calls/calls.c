@@ -74,6 +74,7 @@ void node_calls_lead(struct node *node)
 	node->calls->scanning = true;
 	node->calls->scan_after = 0;
 	sites_lead(node);
+	stops_lead(node);
 }
 
 void node_calls_unlead(struct node *node)
@@ -163,8 +164,8 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 		sites_need_pool(node, call->process);
 	load_rate_window(node, call->process);
 	struct code_affinity affinity = code_affinity_of(call);
-	struct ready_options options = {sites_before(node, call), call->owner->priority, call_is_paused(call), refused,
-	                                affinity.worker, affinity.turn};
+	struct ready_options options = {sites_before(node, call), call->owner->priority, call_is_paused(call) || stops_hold(node, call),
+	                                refused, affinity.worker, affinity.turn};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
 }
 
@@ -180,7 +181,7 @@ void node_calls_pause_changed(struct node *node, uint64_t instance)
 	const struct running *running = machine_find(node->machine, instance);
 	msec now = node->host->clock.now(node->context);
 	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next)
-		dispatch_pause(node->calls->dispatch, now, instance, call->ref, call_is_paused(call));
+		dispatch_pause(node->calls->dispatch, now, instance, call->ref, call_is_paused(call) || stops_hold(node, call));
 }
 
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
@@ -621,7 +622,7 @@ void node_calls_stop_at(struct node *node, const struct site *site, struct call_
 	if (site->own)
 		runner_abandon(node, call);
 	else
-		frames_send_abandon(node, site->member, call);
+		frames_send_abandon(node, site->member, call, CLUSTERD__WIRE__ABANDON__STAGE__STOP);
 }
 
 static void stop_call(struct node *node, struct call_id call)
@@ -633,7 +634,10 @@ static void stop_call(struct node *node, struct call_id call)
 
 void node_calls_abandoned(struct node *node, struct call_id call)
 {
-	stop_call(node, call);
+	const struct place *place = dispatch_close(node->calls->dispatch, call);
+	struct site *site = place != NULL ? ((const struct spot *)dispatch_place_context(place))->site : orphan_site(node, call);
+	if (site != NULL)
+		stops_request(node, site, call);
 	sites_forget(node, call);
 	runner_abandon(node, call);
 }

@@ -108,6 +108,13 @@ void sites_peer_down(struct node *node, uint64_t member);
  * are asked again. */
 void sites_turn(struct node *node);
 
+/* stops.c, on the leader */
+/* Whether the step must not start yet, because its instance is being cancelled or has attempts that are stopping. */
+bool stops_hold(const struct node *node, const struct call *call);
+/* An instance for which that may have changed since the last call, or 0. */
+uint64_t stops_next_changed(struct node *node);
+void stops_job_changed(struct node *node, uint64_t job);
+
 /* supply.c */
 void supply_turn(struct node *node, msec now);
 void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetch *fetch);

@@ -55,7 +55,14 @@ void calls_destroy(struct node *node)
 
 void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref)
 {
+	struct call_id id = {instance, ref, 0};
 	dispatch_withdraw(node->calls->dispatch, instance, ref);
+	if (ref_is_activation(ref) || !dispatch_knows(node->calls->dispatch, instance, ref, &id.attempt))
+		return;
+	/* The call was closed after it had been dispatched, but before the log recorded that. */
+	const struct call *call = machine_call(node->machine, instance, ref);
+	if (call == NULL || call->state == CALL_CANCELLED)
+		node_calls_abandoned(node, id);
 }
 
 void calls_results_applied(struct node *node, uint64_t instance)
@@ -135,7 +142,7 @@ msec calls_deadline(const struct node *node, msec now)
 	const struct calls *calls = node->calls;
 	msec deadline = msec_earlier(dispatch_deadline(calls->dispatch), runner_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(sites_deadline(node), supply_deadline(node)));
-	deadline = msec_earlier(deadline, node_calls_next_start(node));
+	deadline = msec_earlier(deadline, msec_earlier(node_calls_next_start(node), stops_deadline(node)));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
 	if (may_fire_timers(node) && calls->next_timer != MSEC_NEVER) {

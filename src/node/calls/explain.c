@@ -57,6 +57,14 @@ static void explain_limit_by(const struct process_settings *settings, struct buf
 		buffer_format(message, " for this %.*s", SLICE_ARGS(settings->limit_by));
 }
 
+static const char *explain_hold(const struct call *call, struct buffer *message)
+{
+	buffer_append_string(message, code_call_awaits_answer(call)
+	                                      ? "waiting for the function to handle its cancellation"
+	                                      : "waiting for cancelled steps to stop before the cleanup begins");
+	return "stopping";
+}
+
 static const char *explain_dispatch(const struct node *node, const struct call *call, struct buffer *message)
 {
 	const struct process_settings *settings = &machine_limiting_version(node->machine, call->process)->settings;
@@ -74,6 +82,8 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		buffer_append_string(message, "the workflow is paused");
 		return "paused";
 	}
+	if (stops_hold(node, call))
+		return explain_hold(call, message);
 	if (machine_settings(node->machine)->paused) {
 		buffer_append_string(message, "the cluster is paused (setting paused)");
 		return "paused";
@@ -139,6 +149,8 @@ static const char *explain_call(const struct node *node, const struct call *call
 	}
 	if (call->started_ms != 0)
 		return NULL;
+	if (job->live == 0 && stops_hold(node, call))
+		return explain_hold(call, message);
 	const char *secrets = secrets_explain_call(node, call, message);
 	if (secrets != NULL)
 		return secrets;

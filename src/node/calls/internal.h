@@ -8,6 +8,7 @@
 #include "node/replication/replication.h"
 #include "node/calls/runner.h"
 #include "node/calls/sites.h"
+#include "node/calls/stops.h"
 #include "node/calls/supply.h"
 #include "workflow/engine/sequencer.h"
 
@@ -31,6 +32,7 @@ struct calls {
 	struct sequencer *sequencer;
 	struct dispatch *dispatch;
 	struct sites sites;
+	struct stops stops;
 	struct report *reports;
 	struct unrecorded *unrecorded;
 	size_t assigned_count; /* assignments not yet proposed; each site has its own list */
@@ -53,7 +55,7 @@ struct calls {
 /* call_frames.c */
 void frames_send_survey(struct node *node, uint64_t member, uint64_t term, uint64_t number);
 void frames_send_order(struct node *node, uint64_t member, const struct call_order *order);
-void frames_send_abandon(struct node *node, uint64_t member, struct call_id call);
+void frames_send_abandon(struct node *node, uint64_t member, struct call_id call, Clusterd__Wire__Abandon__Stage stage);
 void frames_send_taken(struct node *node, uint64_t member, struct call_id call);
 void frames_send_report(struct node *node, uint64_t member, const struct node_report *report);
 void frames_send_result(struct node *node, uint64_t member, const struct call_result *result);

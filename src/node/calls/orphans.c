@@ -13,6 +13,19 @@ struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t 
 	return orphan;
 }
 
+struct site *orphan_site(const struct node *node, struct call_id id)
+{
+	const struct orphan *orphan = orphan_find(node, id.instance, id.ref);
+	struct site *site;
+	if (orphan == NULL || orphan->attempt != id.attempt)
+		return NULL;
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
+		if (orphan->list == &site->orphans || orphan->list == &site->worker_orphans)
+			return site;
+	}
+	return NULL;
+}
+
 void orphan_remove(struct node *node, struct orphan *orphan)
 {
 	if (orphan->share != NULL)

@@ -75,6 +75,7 @@ void runner_finish(struct node *node)
 	struct run *next;
 	HASH_ITER(hh, runner->runs, run, next)
 		run_forget(runner, run);
+	runner_release_stops(node);
 	workers_release(runner);
 	mem_free(runner->gone);
 }
@@ -266,6 +267,7 @@ static void tell(struct node *node)
 	bool answer = runner->answer_due;
 	runner->answer_due = runner->changed = runner->lost = false;
 	if (answer) {
+		runner_list_stops(node);
 		give_report(node, true);
 		untell_results(runner);
 	} else if (!lost) {
@@ -368,6 +370,7 @@ static void run_stop(struct node *node, struct run *run)
 {
 	if (run->state != RUN_RUNS)
 		return;
+	runner_stop_begun(node, run->call, run->worker);
 	if (run->worker == NULL)
 		node->host->calls.abandon(node->context, run->call);
 	else

@@ -70,6 +70,8 @@ struct worker {
 	uint32_t credit;
 	uint32_t running;      /* calls that it has, and that are not done */
 	bool changed;          /* the leader does not know */
+	bool reports_stops;    /* it says when an abandoned call has ended */
+	uint32_t stop_count;   /* of those that have not */
 	struct run_list runs;
 	UT_hash_handle hh;     /* by place */
 	UT_hash_handle by_connection;
@@ -77,6 +79,7 @@ struct worker {
 
 struct runner {
 	struct run *runs;
+	struct local_stop *stops; /* see stops.h */
 	struct run_list waiting;
 	struct worker *workers;
 	struct worker *connected;
@@ -130,6 +133,7 @@ struct worker_origin worker_origin_of(uint64_t id, const char *host, uint32_t pi
 void workers_release(struct runner *runner);
 /* Those that did not come back in time are gone for good. */
 void workers_expire(struct node *node, msec now);
+struct worker *worker_of(const struct runner *runner, uint64_t connection);
 struct worker *worker_at(const struct runner *runner, uint64_t place);
 /* Whether it is there, offers the process, and has credit left. */
 bool worker_takes(const struct worker *worker, struct slice process);

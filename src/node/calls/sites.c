@@ -202,6 +202,7 @@ static void site_take_name(struct node *node, struct site *site, struct slice na
 		orphan->list = &site->worker_orphans;
 		TAILQ_INSERT_TAIL(&site->worker_orphans.head, orphan, link);
 	}
+	stops_move(node, other, site);
 	TAILQ_REMOVE(&node->calls->sites.all, other, link);
 	site_free(other);
 }
@@ -301,7 +302,7 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 		return; /* nobody knows whether it is wanted */
 	struct place *place = call != NULL ? place_of_run(node, site, run->place, call->process) : NULL;
 	if (place == NULL || !attempt_is_wanted(node, call, run->call)) {
-		node_calls_stop_at(node, site, run->call);
+		stops_request(node, site, run->call);
 		return;
 	}
 	const struct place *before = dispatch_where(node->calls->dispatch, run->call);
@@ -529,6 +530,7 @@ void sites_unlead(struct node *node)
 		site->assigned_count = 0;
 	}
 	forget_orphans(node);
+	stops_clear(node);
 	dispatch_clear(calls->dispatch);
 	HASH_ITER(hh, calls->sites.pools, pool, next_pool) {
 		HASH_DELETE(hh, calls->sites.pools, pool);
@@ -591,6 +593,7 @@ void sites_turn(struct node *node)
 	if (!sites->leading)
 		return;
 	take_runs(node);
+	stops_turn(node, now);
 	if (!sites->settled)
 		sites->settled = (now >= sites->settle_until && sites->run_count == 0) || all_have_answered(node);
 	TAILQ_FOREACH(site, &sites->all, link) {

@@ -143,6 +143,7 @@ const struct place_site *sites_before(const struct node *node, const struct call
 /* orphans.c */
 struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t ref);
 struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id id);
+struct site *orphan_site(const struct node *node, struct call_id id); /* where it may still run, or NULL */
 void orphan_remove(struct node *node, struct orphan *orphan);
 /* Gives up the attempt, and dispatches its call again. */
 void orphan_offer(struct node *node, struct orphan *orphan);

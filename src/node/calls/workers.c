@@ -17,7 +17,7 @@
 #define HELD_MAX 5000
 #define CREDIT_MAX 100000u
 
-static struct worker *worker_of(const struct runner *runner, uint64_t connection)
+struct worker *worker_of(const struct runner *runner, uint64_t connection)
 {
 	struct worker *worker;
 	HASH_FIND(by_connection, runner->connected, &connection, sizeof connection, worker);
@@ -138,6 +138,8 @@ void worker_send_abandon(struct node *node, const struct worker *worker, struct 
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
+	if (worker->reports_stops)
+		message.stage = CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM;
 	node->host->clients.send(node->context, worker->connection, FRAME_ABANDON, &message.base, SLICE(""));
 }
 
@@ -230,6 +232,7 @@ static struct worker *worker_arrives(struct node *node, uint64_t connection, con
 	else
 		runner->away_count--;
 	worker_connect(runner, worker, connection);
+	runner_end_stops(node, worker); /* Their confirmations may have been lost with the connection. */
 	take_held(node, worker, offer);
 	return worker;
 }
@@ -253,6 +256,7 @@ int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__O
 		                                   {mem_copy(signature.data, signature.size), signature.size}};
 	}
 	worker->credit = offer->credit;
+	worker->reports_stops = worker->reports_stops || offer->reports_stops;
 	worker->origin = worker_origin_of(worker->origin.id, offer->host, offer->pid);
 	worker_changed(runner, worker);
 	return 0;
@@ -270,6 +274,10 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 	struct run *run = run_find(runner, call);
 	if (worker == NULL)
 		return error_set(error, ERR_INVALID, "the worker sent a result before its offer");
+	if (runner_take_stop(node, worker, call) && result->failed) {
+		send_taken(node, connection, call);
+		return 0;
+	}
 	if (run != NULL && run->worker != worker && run->state != RUN_DONE)
 		return error_set(error, ERR_DENIED,
 		                 "call %u of workflow %" PRIu64 " (attempt %" PRIu64 ") is not assigned to this worker",
@@ -316,6 +324,7 @@ static void worker_end(struct node *node, struct worker *worker)
 		if (run->state != RUN_DONE)
 			run_done(node, run, true, false, SLICE("the connection to its worker was lost"), SLICE(""));
 	}
+	runner_end_stops(node, worker);
 	mem_grow(runner->gone, runner->gone_capacity, runner->gone_count + 1);
 	runner->gone[runner->gone_count++] = worker->place;
 	runner->changed = true;
@@ -331,7 +340,7 @@ void worker_gone(struct node *node, uint64_t connection)
 	if (worker == NULL)
 		return;
 	worker_disconnect(runner, worker);
-	if (worker->origin.id == 0 || TAILQ_EMPTY(&worker->runs)) {
+	if (worker->origin.id == 0 || (TAILQ_EMPTY(&worker->runs) && worker->stop_count == 0)) {
 		worker_end(node, worker);
 		return;
 	}

@@ -1,6 +1,8 @@
 /* Decides whether the scheduler may place the tasks of a job. It may not while the job lacks a secret, or while the
- * workflow whose step it runs is paused. A task that was placed just before the pause still starts. */
+ * workflow whose step it runs is paused or must delay its cleanup. A task that was placed just before the pause still starts. */
 #include "node/jobs/placing_internal.h"
+
+#include "node/calls/calls.h"
 
 bool job_is_paused_step(const struct node *node, const struct job *job)
 {
@@ -13,11 +15,18 @@ bool job_is_paused_step(const struct node *node, const struct job *job)
 	return catalog_instance_read(node->catalog, job->call.of.instance, &row) == 0 && slice_is(row.state, "paused");
 }
 
+bool job_is_held_cleanup(const struct node *node, const struct job *job)
+{
+	const struct call *call = machine_call(node->machine, job->call.of.instance, (uint32_t)job->call.of.ref);
+	return call != NULL && stops_hold(node, call);
+}
+
 void job_review_hold(struct node *node, const struct job *job)
 {
 	templates_watch(node, job);
 	scheduler_job_hold(node->placing->scheduler, job->id,
-	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job) || job_order_holds(node, job));
+	                   job_lacks_secrets(node, job) || job_is_paused_step(node, job) ||
+	                           job_is_held_cleanup(node, job) || job_order_holds(node, job));
 }
 
 void placing_pause_changed(struct node *node, uint64_t instance)

@@ -266,6 +266,7 @@ void stop_if_unwanted(struct placing *placing, const struct allocation *allocati
 
 /* job_secrets.c */
 bool job_is_paused_step(const struct node *node, const struct job *job);
+bool job_is_held_cleanup(const struct node *node, const struct job *job);
 void job_review_hold(struct node *node, const struct job *job);
 bool job_lacks_secrets(const struct node *node, const struct job *job); /* no new task of it may be placed */
 void task_order_add_secrets(const struct node *node, const struct allocation *allocation,

@@ -221,6 +221,10 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 			reason = "paused";
 			buffer_append_string(&why, "its workflow is paused");
 		}
+		if (reason == NULL && waiting > 0 && job_is_held_cleanup(node, job)) {
+			reason = "stopping";
+			buffer_append_string(&why, "its workflow waits for cancelled steps to stop");
+		}
 		bool needed = waiting > 0 || job->rollout.state == ROLLOUT_RUNNING;
 		if (reason == NULL && needed && job_awaits_others(node, job, &why))
 			reason = "other_job";

@@ -147,6 +147,7 @@ void instance_print_open(const struct instance *instance, struct buffer *out);
 /* The options of an open call, and whether it is being stopped. Returns false if it is not open. */
 bool instance_describe_call(const struct instance *instance, uint32_t ref, const struct call_options **ret_options,
                             enum instance_stop_kind *ret_stop);
+const char *instance_call_purpose(const struct instance *instance, uint32_t ref); /* as in instance_call */
 bool instance_call_open(const struct instance *instance, uint32_t ref);
 uint32_t instance_open_count(const struct instance *instance);
 /* The result as JSON; one reference, the caller's. Only when COMPLETED. */

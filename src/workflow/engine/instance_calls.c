@@ -375,6 +375,12 @@ bool instance_describe_call(const struct instance *instance, uint32_t ref, const
 	return true;
 }
 
+const char *instance_call_purpose(const struct instance *instance, uint32_t ref)
+{
+	const struct task *task = calls_find(instance, ref);
+	return task != NULL ? purpose_of(task) : NULL;
+}
+
 bool instance_handles_failure(const struct instance *instance, uint32_t ref)
 {
 	const struct task *task = calls_find(instance, ref);

@@ -91,6 +91,7 @@ struct node_fixture {
 	struct handed_out *calls;
 	size_t call_count;
 	size_t call_capacity;
+	bool stops_slowly;    /* the test calls node_call_stopped */
 	uint32_t cpu;         /* for tasks; 0: there are to be none */
 	struct given_task *tasks;
 	size_t task_count;

@@ -272,7 +272,10 @@ static void host_call_start(void *context, struct call_id call, const struct def
 
 static void host_call_abandon(void *context, struct call_id call)
 {
-	node_fixture_forget_calls(context, 0, &call);
+	struct node_fixture *fixture = context;
+	node_fixture_forget_calls(fixture, 0, &call);
+	if (!fixture->stops_slowly)
+		node_call_stopped(fixture->node, call);
 }
 
 static struct given_task *task_given(struct node_fixture *fixture, uint64_t allocation)

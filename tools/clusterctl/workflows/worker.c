@@ -103,7 +103,12 @@ static int no_files(void *context, struct slice hash, struct buffer *ret_content
 	return error_set(error, ERR_UNSUPPORTED, "a worker cannot fetch files; its command must provide them");
 }
 
-static const struct executor_handler handler = {call_finished, call_heartbeat, no_files, NULL};
+static void call_stopped(void *context, struct executor_key key)
+{
+	call_finished(context, &(struct executor_result){.key = key, .failed = true, .value = SLICE("it was stopped")});
+}
+
+static const struct executor_handler handler = {call_finished, call_heartbeat, no_files, NULL, call_stopped};
 
 /* --- what the cluster wants ---------------------------------------------------------------------------------------- */
 
@@ -130,8 +135,8 @@ static void abandoned(void *context, struct clusterd_call *call)
 {
 	struct worker *worker = context;
 	struct running *running = clusterd_call_data(call);
+	clusterd_call_keep(call);
 	executor_abandon(worker->executor, running->key);
-	running_forget(worker, running);
 }
 
 static void told(void *context, const struct clusterd_error *error)

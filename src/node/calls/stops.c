@@ -1,0 +1,201 @@
+/* The leader's record of the attempts that have been told to stop and have not ended yet. See stops.h. */
+#include "node/calls/internal.h"
+
+#include "base/memory.h"
+#include "coordinator/state/jobs.h"
+
+#define ASK_AGAIN_MS 1000
+
+/* Hashed as bytes. */
+struct stop_key {
+	uint64_t instance, ref, attempt;
+	uint64_t job; /* If this is not 0, the others are. */
+};
+
+struct awaited_stop {
+	struct stop_key key;
+	uint64_t instance;
+	struct site *site; /* NULL for a job */
+	UT_hash_handle hh;
+};
+
+struct stopping_instance {
+	uint64_t id;
+	uint32_t count;
+	UT_hash_handle hh;
+};
+
+static struct stopping_instance *find_instance(const struct node *node, uint64_t id)
+{
+	struct stopping_instance *instance;
+	HASH_FIND(hh, node->calls->stops.instances, &id, sizeof id, instance);
+	return instance;
+}
+
+static struct awaited_stop *find_stop(const struct node *node, const struct stop_key *key)
+{
+	struct awaited_stop *stop;
+	HASH_FIND(hh, node->calls->stops.awaited, key, sizeof *key, stop);
+	return stop;
+}
+
+static void review_instance(struct node *node, uint64_t id)
+{
+	struct stops *stops = &node->calls->stops;
+	const struct running *running = machine_find(node->machine, id);
+	if (running == NULL || !running_may_clean_up(running))
+		return;
+	node_calls_pause_changed(node, id);
+	mem_grow(stops->changed, stops->changed_capacity, stops->changed_count + 1);
+	stops->changed[stops->changed_count++] = id;
+}
+
+static void add_stop(struct node *node, struct stop_key key, uint64_t id, struct site *site)
+{
+	struct stops *stops = &node->calls->stops;
+	if (find_stop(node, &key) != NULL)
+		return;
+	if (stops->awaited == NULL)
+		stops->ask_at = node->host->clock.now(node->context) + ASK_AGAIN_MS;
+	struct awaited_stop *stop = mem_zero(sizeof *stop);
+	*stop = (struct awaited_stop){.key = key, .instance = id, .site = site};
+	HASH_ADD(hh, stops->awaited, key, sizeof stop->key, stop);
+	struct stopping_instance *instance = find_instance(node, id);
+	if (instance == NULL) {
+		instance = mem_zero(sizeof *instance);
+		instance->id = id;
+		HASH_ADD(hh, stops->instances, id, sizeof instance->id, instance);
+	}
+	if (instance->count++ == 0)
+		review_instance(node, id);
+}
+
+static void remove_stop(struct node *node, struct awaited_stop *stop)
+{
+	struct stops *stops = &node->calls->stops;
+	struct stopping_instance *instance = find_instance(node, stop->instance);
+	HASH_DELETE(hh, stops->awaited, stop);
+	mem_free(stop);
+	if (--instance->count != 0)
+		return;
+	HASH_DELETE(hh, stops->instances, instance);
+	if (node->calls->sites.leading)
+		review_instance(node, instance->id);
+	mem_free(instance);
+}
+
+/* --- attempts on nodes --- */
+
+static struct stop_key key_of(struct call_id call)
+{
+	return (struct stop_key){call.instance, call.ref, call.attempt, 0};
+}
+
+static void ask(struct node *node, const struct site *site, struct call_id call)
+{
+	if (site->own)
+		runner_stop(node, call);
+	else if (site->member != 0)
+		frames_send_abandon(node, site->member, call, CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM);
+}
+
+void stops_request(struct node *node, struct site *site, struct call_id call)
+{
+	if (ref_is_activation(call.ref) || versions_current(node) < FEATURE_CLEANUP_WAITS ||
+	    (site->reported && site->on.machine_version < FEATURE_CLEANUP_WAITS)) {
+		node_calls_stop_at(node, site, call);
+		return;
+	}
+	add_stop(node, key_of(call), call.instance, site);
+	ask(node, site, call);
+}
+
+void stops_report(struct node *node, uint64_t member, struct call_id call, bool ended)
+{
+	struct stop_key key = key_of(call);
+	struct awaited_stop *stop = find_stop(node, &key);
+	struct site *site = node->calls->sites.leading ? site_of(node, member) : NULL;
+	if (site != NULL && !ended)
+		add_stop(node, key, call.instance, site);
+	else if (site != NULL && stop != NULL && stop->site == site)
+		remove_stop(node, stop);
+}
+
+void stops_move(struct node *node, const struct site *from, struct site *to)
+{
+	for (struct awaited_stop *stop = node->calls->stops.awaited; stop != NULL; stop = stop->hh.next) {
+		if (stop->site == from)
+			stop->site = to;
+	}
+}
+
+static bool is_lost(const struct site *site, msec now)
+{
+	return site->reported ? site->on.machine_version < FEATURE_CLEANUP_WAITS : site->wait_until <= now;
+}
+
+void stops_turn(struct node *node, msec now)
+{
+	struct stops *stops = &node->calls->stops;
+	struct awaited_stop *next;
+	if (stops_deadline(node) > now)
+		return;
+	stops->ask_at = now + ASK_AGAIN_MS;
+	for (struct awaited_stop *stop = stops->awaited; stop != NULL; stop = next) {
+		const struct call_id call = {stop->key.instance, (uint32_t)stop->key.ref, stop->key.attempt};
+		next = stop->hh.next;
+		if (stop->site != NULL && is_lost(stop->site, now))
+			remove_stop(node, stop);
+		else if (stop->site != NULL && stop->site->reported)
+			ask(node, stop->site, call);
+	}
+}
+
+msec stops_deadline(const struct node *node)
+{
+	return node->calls->stops.awaited != NULL ? node->calls->stops.ask_at : MSEC_NEVER;
+}
+
+/* --- jobs --- */
+
+void stops_job_changed(struct node *node, uint64_t id)
+{
+	const struct stop_key key = {.job = id};
+	const struct job *job = node->calls->sites.leading ? machine_job(node->machine, id) : NULL;
+	struct awaited_stop *stop = find_stop(node, &key);
+	if (job != NULL && job->call.of.ref != 0 && job->state == JOB_STOPPING)
+		add_stop(node, key, job->call.of.instance, NULL);
+	else if (stop != NULL)
+		remove_stop(node, stop);
+}
+
+uint64_t stops_next_changed(struct node *node)
+{
+	struct stops *stops = &node->calls->stops;
+	return stops->changed_count != 0 ? stops->changed[--stops->changed_count] : 0;
+}
+
+/* --- the leader's decision --- */
+
+bool stops_hold(const struct node *node, const struct call *call)
+{
+	if (call->kind != INSTANCE_CALL_PROCESS || call->state >= CALL_DONE)
+		return false;
+	return code_call_awaits_answer(call) || (find_instance(node, call->owner->id) != NULL && call_is_cleanup(call));
+}
+
+void stops_lead(struct node *node)
+{
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next)
+		stops_job_changed(node, job->id);
+}
+
+void stops_clear(struct node *node)
+{
+	struct stops *stops = &node->calls->stops;
+	while (stops->awaited != NULL)
+		remove_stop(node,
+		            stops->awaited); /* NOLINT(clang-analyzer-unix.Malloc): it does not see through uthash */
+	mem_free(stops->changed);
+	*stops = (struct stops){0};
+}

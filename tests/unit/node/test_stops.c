@@ -1,0 +1,176 @@
+/* A cleanup waits until the attempts that were cancelled before it have ended. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "call_messages.h"
+#include "node/calls/internal.h"
+
+static const char source[] = "process Here() -> () { exec = [\"use\"] }\n"
+			     "process There() -> () { exec = [\"use\"]  on = \"far\" }\n"
+			     "process Next() -> () { exec = [\"next\"]  on = \"!far\" }\n"
+			     "workflow Local() -> () { Here() finally Next() }\n"
+			     "workflow Remote() -> () { There() finally Next() }\n"
+			     "workflow Loser() -> () { race { Here() finally Next() -> ()  sleep(1s) -> () } }\n"
+			     "workflow Deadline() -> () { race { Here() -> ()  sleep(1s) -> Next() } }\n";
+
+enum { CLIENT = 1, FAR = 8, OTHER = 9 };
+
+struct world {
+	struct node_fixture fixture;
+	struct arena arena;
+	uint64_t session;
+};
+
+static int setup(void **state)
+{
+	struct world *world = *state = mem_zero(sizeof *world);
+	node_fixture_init_group(&world->fixture);
+	world->fixture.stops_slowly = true;
+	replica_raise_version(world->fixture.node, MACHINE_VERSION);
+	world->session = node_fixture_open_session(&world->fixture, CLIENT);
+	node_fixture_register(&world->fixture, CLIENT, world->session, 1, source);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	struct world *world = *state;
+	node_fixture_finish(&world->fixture);
+	arena_finish(&world->arena);
+	mem_free(world);
+	return 0;
+}
+
+static void start(struct world *world, const char *workflow)
+{
+	node_fixture_start(&world->fixture, CLIENT, world->session, 2, workflow, "{}");
+}
+
+static void cancel(struct world *world)
+{
+	node_propose(world->fixture.node, &(struct command){.kind = COMMAND_CANCEL, .cancel = {.instance = 1}}, true);
+	node_fixture_pass(&world->fixture, 50);
+}
+
+static bool next_has_started(struct world *world)
+{
+	node_fixture_settle(&world->fixture);
+	return world->fixture.call_count == 1 && slice_is(text_slice(world->fixture.calls[0].process), "Next");
+}
+
+static void far_node_reports(struct world *world)
+{
+	Clusterd__Wire__Places places = CLUSTERD__WIRE__PLACES__INIT;
+	places.term = world->fixture.term;
+	places.survey = site_of(world->fixture.node, FAR)->survey;
+	places.answer = true;
+	places.node = (char *)(uintptr_t) "far";
+	places.tags = (char *)(uintptr_t) "{\"far\":\"\"}";
+	places.exec_slots = 1;
+	places.machine_version = MACHINE_VERSION;
+	node_fixture_hear(&world->fixture, FAR, FRAME_PLACES, 0, &places.base, SLICE(""));
+	node_fixture_settle(&world->fixture);
+}
+
+static Clusterd__Wire__Abandon cancel_on_far_node(struct world *world)
+{
+	node_peer_up(world->fixture.node, FAR);
+	node_fixture_settle(&world->fixture);
+	far_node_reports(world);
+	start(world, "Remote");
+	node_fixture_pass(&world->fixture, 50);
+	cancel(world);
+	Clusterd__Wire__Abandon abandon = *(const Clusterd__Wire__Abandon *)expect_frame(
+		&world->fixture, FAR, FRAME_ABANDON, &world->arena, NULL, 0);
+	assert_int_equal(abandon.stage, CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM);
+	assert_false(next_has_started(world));
+	return abandon;
+}
+
+static void far_node_says(struct world *world, Clusterd__Wire__Abandon abandon, Clusterd__Wire__Abandon__Stage stage)
+{
+	abandon.stage = stage;
+	node_fixture_hear(&world->fixture, FAR, FRAME_ABANDON, 0, &abandon.base, SLICE(""));
+}
+
+static void expect_cleanup_after_stop(struct world *world, struct call_id call)
+{
+	assert_false(next_has_started(world));
+	node_call_stopped(world->fixture.node, call);
+	assert_true(next_has_started(world));
+}
+
+static void a_cleanup_waits_for_an_attempt_that_the_log_does_not_have_yet(void **state)
+{
+	struct world *world = *state;
+	start(world, "Local");
+	struct call_id call = world->fixture.calls[0].id;
+	cancel(world);
+	expect_cleanup_after_stop(world, call);
+}
+
+static void the_cleanup_of_a_lost_race_waits(void **state)
+{
+	struct world *world = *state;
+	start(world, "Loser");
+	struct call_id call = world->fixture.calls[0].id;
+	node_fixture_pass(&world->fixture, 3000);
+	expect_cleanup_after_stop(world, call);
+}
+
+static void an_ordinary_step_does_not_wait_for_the_loser_of_a_race(void **state)
+{
+	struct world *world = *state;
+	start(world, "Deadline");
+	node_fixture_pass(&world->fixture, 1500);
+	assert_true(next_has_started(world));
+}
+
+static void a_cleanup_waits_for_another_node(void **state)
+{
+	far_node_says(*state, cancel_on_far_node(*state), CLUSTERD__WIRE__ABANDON__STAGE__STOPPED);
+	assert_true(next_has_started(*state));
+}
+
+static void a_new_leader_learns_of_attempts_that_are_stopping(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Abandon abandon = cancel_on_far_node(world);
+	node_fixture_follow(&world->fixture, OTHER, world->fixture.term + 3);
+	node_fixture_lead(&world->fixture);
+	far_node_says(world, abandon, CLUSTERD__WIRE__ABANDON__STAGE__STOPPING);
+	far_node_reports(world);
+	node_fixture_pass(&world->fixture, 3000);
+	assert_false(next_has_started(world));
+	far_node_says(world, abandon, CLUSTERD__WIRE__ABANDON__STAGE__STOPPED);
+	assert_true(next_has_started(world));
+}
+
+static void an_attempt_on_a_node_that_stays_away_is_lost(void **state)
+{
+	struct world *world = *state;
+	cancel_on_far_node(world);
+	node_peer_down(world->fixture.node, FAR);
+	node_fixture_pass(&world->fixture, SITE_WAIT_MS / 2);
+	assert_false(next_has_started(world));
+	node_fixture_pass(&world->fixture, SITE_WAIT_MS);
+	assert_true(next_has_started(world));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_cleanup_waits_for_an_attempt_that_the_log_does_not_have_yet),
+		TEST(the_cleanup_of_a_lost_race_waits),
+		TEST(an_ordinary_step_does_not_wait_for_the_loser_of_a_race),
+		TEST(a_cleanup_waits_for_another_node),
+		TEST(a_new_leader_learns_of_attempts_that_are_stopping),
+		TEST(an_attempt_on_a_node_that_stays_away_is_lost),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
