@@ -638,6 +638,7 @@ void node_calls_abandoned(struct node *node, struct call_id call)
 	struct site *site = place != NULL ? ((const struct spot *)dispatch_place_context(place))->site : orphan_site(node, call);
 	if (site != NULL)
 		stops_request(node, site, call);
+	activation_closed(node, call);
 	sites_forget(node, call);
 	runner_abandon(node, call);
 }

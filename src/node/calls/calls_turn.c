@@ -57,9 +57,10 @@ void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref)
 {
 	struct call_id id = {instance, ref, 0};
 	dispatch_withdraw(node->calls->dispatch, instance, ref);
-	if (ref_is_activation(ref) || !dispatch_knows(node->calls->dispatch, instance, ref, &id.attempt))
+	if (!dispatch_knows(node->calls->dispatch, instance, ref, &id.attempt))
 		return;
-	/* The call was closed after it had been dispatched, but before the log recorded that. */
+	/* The call was closed after it had been dispatched, but before the log recorded that. The log never does
+	 * for an activation. */
 	const struct call *call = machine_call(node->machine, instance, ref);
 	if (call == NULL || call->state == CALL_CANCELLED)
 		node_calls_abandoned(node, id);

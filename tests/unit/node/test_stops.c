@@ -7,6 +7,7 @@
 
 #include "call_messages.h"
 #include "node/calls/internal.h"
+#include "workflow/code/declaration.h"
 
 static const char source[] = "process Here() -> () { exec = [\"use\"] }\n"
 			     "process There() -> () { exec = [\"use\"]  on = \"far\" }\n"
@@ -16,7 +17,7 @@ static const char source[] = "process Here() -> () { exec = [\"use\"] }\n"
 			     "workflow Loser() -> () { race { Here() finally Next() -> ()  sleep(1s) -> () } }\n"
 			     "workflow Deadline() -> () { race { Here() -> ()  sleep(1s) -> Next() } }\n";
 
-enum { CLIENT = 1, FAR = 8, OTHER = 9 };
+enum { CLIENT = 1, WORKER = 2, FAR = 8, OTHER = 9 };
 
 struct world {
 	struct node_fixture fixture;
@@ -160,6 +161,33 @@ static void an_attempt_on_a_node_that_stays_away_is_lost(void **state)
 	assert_true(next_has_started(world));
 }
 
+/* Otherwise the worker would go on, and start the function's first run. */
+static void terminating_a_function_abandons_its_activation(void **state)
+{
+	struct world *world = *state;
+	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"workflows\":[{\"name\":\"Main\"}]}")};
+	Clusterd__Wire__OfferedProcess process = CLUSTERD__WIRE__OFFERED_PROCESS__INIT;
+	Clusterd__Wire__OfferedProcess *processes[] = {&process};
+	Clusterd__Wire__Offer offer = CLUSTERD__WIRE__OFFER__INIT;
+	node_propose(world->fixture.node,
+	             &(struct command){.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}},
+	             true);
+	node_fixture_settle(&world->fixture);
+	process.name = (char *)(uintptr_t) "Main";
+	process.signature = (char *)(uintptr_t) "{\"workflow\":true}";
+	offer.processes = processes;
+	offer.n_processes = offer.credit = 1;
+	assert_int_equal(node_worker_offer(world->fixture.node, WORKER, &offer, NULL), 0);
+	start(world, "Main");
+	assert_int_equal(world->fixture.call_count, 1);
+	node_propose(
+		world->fixture.node,
+		&(struct command){.kind = COMMAND_CONTROL, .control = {.instance = 1, .action = CONTROL_TERMINATE}},
+		true);
+	node_fixture_settle(&world->fixture);
+	assert_int_equal(world->fixture.call_count, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -171,6 +199,7 @@ int main(void)
 		TEST(a_cleanup_waits_for_another_node),
 		TEST(a_new_leader_learns_of_attempts_that_are_stopping),
 		TEST(an_attempt_on_a_node_that_stays_away_is_lost),
+		TEST(terminating_a_function_abandons_its_activation),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
