@@ -1,6 +1,7 @@
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_retries.h"
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -148,6 +149,9 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 	case REQUEST_SETTING:
 		if (code != 0)
 			sim_fail(sim, "a setting is refused: %s", response->error->text);
+		break;
+	case REQUEST_RETRIES:
+		retries_answer(sim, response, payload);
 		break;
 	default:
 		jobs_answer(sim, request, response, payload);

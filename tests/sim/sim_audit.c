@@ -1,6 +1,7 @@
 #include "sim/sim_audit.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_queues.h"
+#include "sim/sim_retries.h"
 #include "sim/sim_topics.h"
 
 #include <inttypes.h>
@@ -119,7 +120,8 @@ static const char *const always[] = {
 static const char *const when_done[] = {
 	("SELECT 'workflow ' || id || ' (' || process || ') is ' || state || ', its calls: ' || (SELECT coalesce(group_concat("
 	 "ref || ' ' || process || ' ' || state, ', '), 'none') FROM pi_call WHERE instance = id AND state <> 'done')"
-	 " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"),
+	 " FROM pi_instance WHERE state NOT IN ('completed', 'cancelled')"
+	 " AND NOT (state = 'failed' AND process IN (" RETRIES_WORKFLOWS "))"),
 	("SELECT 'call ' || c.ref || ' of workflow ' || i.id || ' is ' || c.state FROM pi_call AS c"
 	 " JOIN pi_instance AS i ON i.id = c.instance WHERE i.state = 'completed' AND c.state <> 'done'"
 	 " AND i.process NOT IN ('Saga', 'Race', 'Rounds', 'Function', 'Cart')"),
@@ -130,7 +132,7 @@ static const char *const when_done[] = {
 	 " AND id NOT IN (SELECT instance FROM pi_checkpoint)"),
 	"SELECT 'timers are left' FROM timer",
 	("SELECT 'signals are left for workflow ' || instance FROM signal"
-	 " WHERE instance NOT IN (SELECT id FROM pi_instance WHERE state = 'cancelled')"),
+	 " WHERE instance NOT IN (SELECT id FROM pi_instance WHERE state = 'cancelled' OR process IN (" RETRIES_WORKFLOWS "))"),
 };
 
 /* --- against what the clients know --------------------------------------------------------------------------------- */
@@ -177,7 +179,8 @@ static void check_runs(struct sim *sim, sqlite3 *database)
 		sqlite3_reset(statement);
 	}
 	sqlite3_finalize(statement);
-	statement = audit_prepare(sim, database, "SELECT count(*) FROM pi_instance WHERE process NOT IN ('Tick', 'Child')");
+	statement = audit_prepare(sim, database,
+		"SELECT count(*) FROM pi_instance WHERE process NOT IN ('Tick', 'Child', " RETRIES_WORKFLOWS ")");
 	audit_row(sim, database, statement);
 	if ((uint64_t)sqlite3_column_int64(statement, 0) != count)
 		sim_fail(sim, "there are %" PRIu64 " workflows, and %" PRIu64 " were started",
@@ -211,6 +214,7 @@ void audit_catalog(struct server *server)
 	audit_expect_nothing(server->sim, database, always, COUNT(always));
 	check_calls(server->sim, database);
 	queues_audit(server->sim, database);
+	retries_audit(server->sim, database);
 	jobs_audit_always(server->sim, database);
 	topics_audit_always(server->sim, database);
 	sqlite3_close(database);

@@ -1,6 +1,7 @@
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
 #include "sim/sim_queues.h"
+#include "sim/sim_retries.h"
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
@@ -224,6 +225,9 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 		message->set_setting->name = (char *)(uintptr_t)request->setting;
 		message->set_setting->value = request->text != NULL ? (char *)(uintptr_t)request->text : bodies->value;
 		break;
+	case REQUEST_RETRIES:
+		retries_fill(sim, request, message);
+		break;
 	default:
 		jobs_fill(sim, request, message);
 		break;
@@ -232,8 +236,8 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
-	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "register job", "run job",
-	                                    "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
+	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "register job",
+	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	struct request_bodies bodies;
 	buffer_clear(&sim->scratch);
@@ -405,7 +409,7 @@ static void want(struct sim *sim, struct sim_client *client)
 		request_add(client, REQUEST_REGISTER, NULL)->number = FLOWS_SCOPED_SOURCE;
 		return;
 	}
-	if (sim_chance(sim, 40) && jobs_want(sim, client))
+	if (retries_want(sim, client) || (sim_chance(sim, 40) && jobs_want(sim, client)))
 		return;
 	for (struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
 		if (want_about(sim, client, run))
@@ -425,7 +429,8 @@ static void want(struct sim *sim, struct sim_client *client)
 
 static bool all_done(const struct sim *sim, const struct sim_client *client)
 {
-	if (client->runs_wanted > 0 || client->session == 0 || open_requests(client) > 0 || jobs_wait(sim, client))
+	if (client->runs_wanted > 0 || client->session == 0 || open_requests(client) > 0 || jobs_wait(sim, client) ||
+	    retries_busy(client))
 		return false;
 	for (const struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
 		if (!run->ended)

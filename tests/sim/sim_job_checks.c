@@ -1,4 +1,5 @@
 #include "sim/sim_jobs.h"
+#include "sim/sim_retries.h"
 
 #include "base/memory.h"
 #include "coordinator/state/jobs.h"
@@ -334,7 +335,8 @@ static void check_jobs(struct sim *sim, sqlite3 *database)
 		count++;
 	}
 	sqlite3_finalize(statement);
-	statement = audit_prepare(sim, database, "SELECT count(*) FROM job WHERE parent IS NULL AND instance IS NULL");
+	statement = audit_prepare(sim, database,
+		"SELECT count(*) FROM job WHERE parent IS NULL AND instance IS NULL AND name <> '" RETRIES_SCHEDULE "'");
 	audit_row(sim, database, statement);
 	if ((uint64_t)sqlite3_column_int64(statement, 0) != count) /* beside runs of periodic ones, and calls */
 		sim_fail(sim, "there are %" PRIu64 " jobs, and %" PRIu64 " were begun", (uint64_t)sqlite3_column_int64(statement, 0),

@@ -44,7 +44,8 @@ static const char *const checks[] = {
 	("SELECT 'workflow ' || id || ' did not join its queue when it was started or retried'"
          " FROM pi_instance JOIN pi_history AS h ON instance = id WHERE queue IS NOT NULL"
          " AND (kind = 'retried' OR kind = 'start' AND due_ms IS NULL) AND NOT EXISTS"
-         " (SELECT 1 FROM pi_history WHERE instance = id AND seq = h.seq + 1 AND kind = 'queued')"),
+         " (SELECT 1 FROM pi_history WHERE instance = id AND kind = 'queued'"
+         " AND seq = h.seq + 1 + (process = 'Keyed' AND h.kind = 'start'))"), /* whose start has a signal */
 	("SELECT 'workflow ' || id || ' began before its delay was over' FROM pi_instance"
          " JOIN pi_history ON instance = id WHERE kind IN ('queued', 'begin', 'call') AND time_ms < due_ms"),
 	("SELECT 'workflow ' || id || ' waits, but its call ' || ref || ' is open' FROM pi_instance JOIN pi_call AS c"

@@ -31,6 +31,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"none",           "synced-early",  "sync-ignored",   "vote-lost",       "result-astray",
 	"catalog-unsynced", "log-rewritten", "entry-repeated", "sequence-renewed", "queue-ignored", "signal-overtakes",
 	"cleanup-early", "queue-reordered",
+	"start-swallowed", "retry-ignores-key", "retries-overlap",
 	"votes-twice", "old-term-committed", "prev-not-checked", "quorum-small", "two-changes", "no-first-entry",
 	"read-unconfirmed", "lease-outlived", "applied-unsynced", "stamps-not-heard", "clock-believed", "copy-without-sessions",
 	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",

@@ -44,6 +44,9 @@ enum sim_plant {
 	PLANT_SIGNAL_OVERTAKES, /* a wait gets its signal although the function has not answered an earlier one */
 	PLANT_CLEANUP_EARLY,   /* a cleanup does not wait for cancelled attempts */
 	PLANT_QUEUE_REORDERED, /* the newest instance in a queue is next */
+	PLANT_START_SWALLOWED, /* a start that reuses a key goes to an instance that is cleaning up */
+	PLANT_RETRY_IGNORES_KEY, /* an instance is retried while another one runs with its key */
+	PLANT_RETRIES_OVERLAP, /* a retried run does not wait for the other runs of its schedule */
 	/* Of several servers (sim_bugs.c). */
 	PLANT_FIRST_OF_SEVERAL,
 	PLANT_VOTES_TWICE = PLANT_FIRST_OF_SEVERAL, /* a vote that was given is forgotten */
