@@ -9,6 +9,11 @@
 
 #include <inttypes.h>
 
+#define SIGNAL_WARNING                                                                              \
+	"workflow %" PRIu64                                                                         \
+	" is cleaning up before it ends, and does not wait for this signal; the signal is stored, " \
+	"but may never be received"
+
 /* Until a function has answered its cancellation, its open waits are those that it is about to cancel. */
 static bool cleanup_waits_for(const struct running *running, struct slice signal)
 {
@@ -46,10 +51,12 @@ int apply_signal_or_warn(struct machine *machine, const struct command *command,
 	if (code != 0 || !ending || ret_answer->code != 0)
 		return code;
 	buffer_clear(&machine->scratch);
-	buffer_format(&machine->scratch,
-	              "{\"warning\":\"workflow %" PRIu64 " is cleaning up before it ends, and does not wait for this "
-	              "signal; the signal is stored, but may never be received\"}",
-	              command->signal.instance);
+	buffer_format(&machine->scratch, "{\"warning\":\"" SIGNAL_WARNING "\"}", command->signal.instance);
 	ret_answer->text = text_create(buffer_slice(&machine->scratch));
 	return 0;
+}
+
+int warn_of_signal_to_cleanup(struct machine *machine, uint64_t sender, uint64_t target)
+{
+	return history_format(machine, sender, "signal_warning", 0, "{\"message\":\"" SIGNAL_WARNING "\"}", target);
 }

@@ -6,8 +6,9 @@
 
 #include "base/memory.h"
 #include "catalog/tables/code.h"
-#include "catalog/tables/control.h"
+#include "coordinator/state/cleanup.h"
 #include "coordinator/state/control.h"
+#include "coordinator/state/instance_keys.h"
 #include "coordinator/state/signals.h"
 #include "coordinator/state/starts.h"
 
@@ -157,7 +158,9 @@ static int send_signal(struct machine *machine, struct call *call, const struct 
 	else if (value_check_size(machine, "the key", command->key, &why) == 0)
 		signal_accept(machine, target->workflow, command->name, command->key, command->value, &key, &value,
 		              &why);
-	if (why.code == 0) {
+	if (why.code == 0 && running_is_ending(machine, target, command->name))
+		code = code_catalog_error(machine, warn_of_signal_to_cleanup(machine, call->owner->id, id), error);
+	if (why.code == 0 && code == 0) {
 		const struct command signal = {
 			.kind = COMMAND_SIGNAL,
 			.signal = {.instance = id,
@@ -235,8 +238,7 @@ int child_resume(struct machine *machine, struct call *call, bool *ret_done, str
 	}
 	if (owned && was_cancelled)
 		return row.key.data != NULL
-		               ? code_catalog_error(machine, catalog_instance_drop_key(machine->catalog, link.child),
-		                                    error)
+		               ? code_catalog_error(machine, instance_key_pass_on(machine, link.child), error)
 		               : 0;
 	*ret_done = true;
 	return code_catalog_error(machine, await_existing(machine, &link), error);

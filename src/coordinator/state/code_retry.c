@@ -106,7 +106,7 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled, &refs);
 	if (code == 0)
 		code = catalog_failures_forget(machine->catalog, running->id, settled);
-	if (code == 0 && running->queue == NULL) /* Otherwise this was recorded before it joined its queue. */
+	if (code == 0 && !running->retry_recorded)
 		code = history(machine, running->id, "retried", 0, SLICE("{}"));
 	code = code != 0 ? code_catalog_error(machine, code, error)
 	                 : reopen_all(machine, running, buffer_slice(&refs), error);

@@ -195,8 +195,17 @@ void request_signal(const struct request *request)
 void request_cancel(const struct request *request)
 {
 	struct command command = {.kind = COMMAND_CANCEL};
+	struct buffer warning = BUFFER_EMPTY;
+	struct running *running;
 	command.cancel.instance = request->message->cancel->instance;
+	if (!load_instance(request->node, command.cancel.instance, &running))
+		return;
+	if (running != NULL && versions_current(request->node) >= FEATURE_ORDERED_RETRIES)
+		node_calls_cancel_warning(request->node, running, &warning);
+	machine_trim(request->node->machine);
+	command.cancel.warning = buffer_slice(&warning);
 	request_propose(request, &command);
+	buffer_finish(&warning);
 }
 
 void request_control(const struct request *request)

@@ -54,6 +54,9 @@ bool calls_all_proposed(const struct node *node);
 bool calls_scanning(const struct node *node); /* a new leader is still loading the open instances */
 msec calls_deadline(const struct node *node, msec now);
 
+/* cancellation.c: on the leader, appends a warning if no worker can replay the instance now, and nothing otherwise. */
+void node_calls_cancel_warning(const struct node *node, const struct running *running, struct buffer *out);
+
 /* explain.c */
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
 void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out);

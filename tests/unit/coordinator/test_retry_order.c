@@ -308,6 +308,32 @@ static void start_waits_for_a_cancelled_function(void **state)
 	assert_tells(fixture, "SELECT result FROM pi_call WHERE instance = 2", "\"lamp\"");
 }
 
+#define FAIL "{\"op\":\"fail\",\"error\":\"broken\",\"settled\":0}"
+
+static void new_child_waits_for_the_cleanup_of_the_old_one(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	declares_function(fixture);
+	function_answers(fixture, starts(fixture, "Function", "{}"),
+	                 "{\"op\":\"start\",\"ref\":1,\"name\":\"Cart\",\"key\":\"k\"}," FAIL);
+	retries(fixture, 1);
+	assert_tells(fixture, INSTANCES, "-|running|-,-|running|cancelling,k|running|queued");
+	completes(fixture, 2, 2, "null");
+	passes(fixture, 1);
+	assert_tells(fixture, INSTANCES, "-|running|-,-|cancelled|-,k|running|-");
+}
+
+static void function_is_warned_of_its_signal_to_a_cleanup(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	cancels_cart(fixture, NULL);
+	declares_function(fixture);
+	function_answers(fixture, starts(fixture, "Function", "{}"),
+	                 "{\"op\":\"send\",\"ref\":1,\"instance\":1,\"name\":\"add\",\"value\":\"lamp\"}");
+	assert_string_equal(history_after(fixture, 2, 0), "start,call 1,signal_warning,return 1");
+}
+
 /* --- schedules --- */
 
 #define NIGHTLY(workflow, overlap) \
@@ -407,6 +433,25 @@ static void run_that_has_just_failed_is_a_run_again(void **state)
 	assert_tells(fixture, ACTIVE_RUNS, "1|running|-");
 }
 
+static void failed_runs_of_a_function_resume_in_turn(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares_function(fixture);
+	assert_int_equal(runs(fixture, NIGHTLY("Function", "skip")), 1);
+	is_due(fixture, 0);
+	for (uint64_t run = 1; run <= 2; run++) {
+		is_due(fixture, (msec)run);
+		function_answers(fixture, run, FAIL);
+	}
+	retries(fixture, 1);
+	retries(fixture, 2);
+	assert_tells(fixture, ACTIVE_RUNS, "1|running|-,2|pending|queued");
+	function_answers(fixture, 1, "{\"op\":\"return\",\"value\":1}");
+	passes(fixture, 1);
+	function_answers(fixture, 2, "{\"op\":\"return\",\"value\":2}");
+	assert_string_equal(history_after(fixture, 2, 0), "start,failed,retried,queued,begin,result");
+}
+
 static void version_4_refuses_an_overlapping_retry(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -433,11 +478,14 @@ int main(void)
 		MACHINE_TEST(retry_takes_its_key_back),
 		MACHINE_TEST(version_4_keeps_its_rules),
 		MACHINE_TEST(start_waits_for_a_cancelled_function),
+		MACHINE_TEST(new_child_waits_for_the_cleanup_of_the_old_one),
+		MACHINE_TEST(function_is_warned_of_its_signal_to_a_cleanup),
 		MACHINE_TEST(failed_runs_resume_in_turn),
 		MACHINE_TEST(failed_runs_that_may_overlap_resume_together),
 		MACHINE_TEST(regular_time_replaces_no_waiting_retry),
 		MACHINE_TEST(stopping_a_schedule_cancels_its_waiting_retries),
 		MACHINE_TEST(run_that_has_just_failed_is_a_run_again),
+		MACHINE_TEST(failed_runs_of_a_function_resume_in_turn),
 		MACHINE_TEST(version_4_refuses_an_overlapping_retry),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

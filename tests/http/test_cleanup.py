@@ -1,0 +1,68 @@
+"""What clients are told when they cancel, signal, start and retry workflow functions, by HTTP and by clusterctl."""
+
+from __future__ import annotations
+
+import unittest
+
+from harness import until
+from test_code import CodeTest, op
+
+
+class Cleanup(CodeTest):
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.node = cls.start("n")
+        cls.node.await_ready()
+
+    def test_a_cancellation_without_a_worker_names_terminate(self) -> None:
+        name = self.declare()
+        instance = self.node.post(f"/v1/workflows/{name}/start", {})["id"]
+        expected = f"stays pending .* no worker serves {name}.* terminate {instance}"
+        self.assertRegex(self.node.post(f"/v1/instances/{instance}/cancel")["warning"], expected)
+        self.assertRegex(self.node.ctl("workflow", "cancel", str(instance)).stderr, f"warning: .*{expected}")
+        self.node.post(f"/v1/instances/{instance}/terminate")
+        self.assertEqual(self.end(f"/v1/instances/{instance}"), ("cancelled", "terminated"))
+
+    def test_a_cancellation_of_a_blocked_instance_names_terminate(self) -> None:
+        worker, path = self.begin()
+        worker.report(worker.next(), output={"blocked": {"reason": "mismatch", "message": "at 1"}})
+        self.assertRegex(self.node.post(f"{path}/cancel")["warning"], r"blocked \(mismatch\).* terminate")
+
+    def test_requests_during_a_cleanup(self) -> None:
+        worker, path = self.begin(query="?key=cart")
+        worker.turn(op("signal", 1, "add"))
+        self.assertEqual(self.node.post(f"{path}/cancel"), {})
+        worker.turn(op("cancel", 1), op("signal", 2, "released"))
+        self.assertIn("may never be received", self.node.post(f"{path}/signals/add", "1")["warning"])
+        self.assertIn("may never be received", self.node.ctl("workflow", "signal", "cart", "add", "2").stderr)
+        second = self.node.post(f"/v1/workflows/{self.name}/signals/add?key=cart", {"args": {"n": 2}, "value": 3})
+        self.assertEqual(second, {"id": self.instance + 1, "started": True})
+        self.assertEqual(self.node.post(f"{path}/signals/released", "null"), {})
+        worker.turn(op("cancelled"))
+        self.assertEqual(worker.turn(op("signal", 1, "add")), [("start", {"n": 2})])
+        self.assertEqual(worker.turn(op("return")), [(1, 3)])
+
+    def test_a_new_version_starts_during_the_cleanup_of_an_old_one(self) -> None:
+        name = self.declare()
+        start = f"/v1/workflows/{name}/start?key={name}&reuse_key=true"
+        first = self.node.post(start, {})["id"]
+        self.node.post(f"/v1/instances/{first}/cancel")
+        parameter = {"name": "n", "default": 1}
+        self.node.post("/v1/declarations", {"workflows": [{"name": name, "parameters": [parameter]}]})
+        second = self.node.get(f"/v1/instances/{self.node.post(start, {})['id']}")
+        self.assertEqual((second["version"], second["phase"]), (2, "queued"))
+
+    def test_retry_all_counts_a_child_that_its_parent_has_resumed(self) -> None:
+        worker, path = self.begin()
+        worker.turn(op("start", 1, self.name, args={"n": 2}))
+        worker.turn(op("fail", error="the child", settled=0))
+        worker.turn(op("fail", error="the parent", settled=0))
+        until(lambda: self.node.get(path)["state"] == "failed")
+        retried = self.node.ctl("workflow", "retry", "--all", "--process", self.name)
+        self.assertEqual(retried.stdout.split(), [str(self.instance), str(self.instance + 1)])
+        self.assertEqual((retried.returncode, retried.stderr), (0, "retried 2 of 2 failed workflows\n"))
+
+
+if __name__ == "__main__":
+    unittest.main()
