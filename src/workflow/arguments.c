@@ -69,9 +69,12 @@ static bool is_by_name(const struct definition *definition, struct slice word)
 int arguments_from_words(const struct definition *definition, const char *const *words, size_t count,
                          struct buffer *out, struct buffer *warning, struct error *error)
 {
-	if (definition->open && count > 1)
-		return error_set(error, ERR_INVALID, "%.*s takes its arguments as one JSON object",
-		                 SLICE_ARGS(definition->name));
+	if (definition->open && (count > 1 || (count == 1 && !starts_like_json(slice_of(words[0])))))
+		return error_set(
+			error, ERR_INVALID,
+			"%.*s takes its arguments as one JSON object, such as '{\"name\": \"value\"}', because "
+			"it declares no parameters",
+			SLICE_ARGS(definition->name));
 	if (count == 1 && (definition->open || is_by_name(definition, slice_of(words[0])))) {
 		buffer_append_string(out, words[0]);
 		return 0;

@@ -53,6 +53,9 @@ class Cleanup(CodeTest):
         second = self.node.get(f"/v1/instances/{self.node.post(start, {})['id']}")
         self.assertEqual((second["version"], second["phase"]), (2, "queued"))
 
+    def test_a_bare_word_for_a_function_without_parameters_is_explained(self) -> None:
+        self.assertIn("as one JSON object, such as", self.node.ctl("workflow", "start", self.declare(), "tea").stderr)
+
     def test_retry_all_counts_a_child_that_its_parent_has_resumed(self) -> None:
         worker, path = self.begin()
         worker.turn(op("start", 1, self.name, args={"n": 2}))
