@@ -78,11 +78,15 @@ static bool is_backfilling(const struct job *job)
 	return run != NULL;
 }
 
-/* A retry that waits for its turn is not in progress. */
+static bool is_waiting_retry(const struct job *run)
+{
+	return job_is_workflow_run(run) && run->state == JOB_PENDING;
+}
+
 static bool has_run_in_progress(const struct job *job)
 {
 	const struct job *run = LIST_FIRST(&job->runs);
-	while (run != NULL && job_is_workflow_run(run) && run->state == JOB_PENDING)
+	while (run != NULL && is_waiting_retry(run))
 		run = LIST_NEXT(run, of_periodic);
 	return run != NULL;
 }
@@ -93,7 +97,7 @@ static int stop_runs_in_progress(struct machine *machine, struct job *job)
 	int code = 0;
 	for (struct job *run = LIST_FIRST(&job->runs); run != NULL && code == 0; run = next) {
 		next = LIST_NEXT(run, of_periodic);
-		if (run->state != JOB_STOPPING && !(job_is_workflow_run(run) && run->state == JOB_PENDING))
+		if (run->state != JOB_STOPPING && !is_waiting_retry(run))
 			code = job_stop(machine, run, NULL);
 	}
 	return code;
@@ -327,10 +331,11 @@ int schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slic
 int schedule_resume_next(struct machine *machine, struct job *job)
 {
 	struct job *oldest = NULL;
-	if (job->state != JOB_RUNNING || job->schedule.queued != 0 || has_run_in_progress(job))
+	bool may_overlap = job->definition->job->overlap == JOB_OVERLAP_ALLOW; /* since an update of the job */
+	if (job->state != JOB_RUNNING || (!may_overlap && (job->schedule.queued != 0 || has_run_in_progress(job))))
 		return 0;
 	for (struct job *run = LIST_FIRST(&job->runs); run != NULL; run = LIST_NEXT(run, of_periodic)) {
-		if (oldest == NULL || run->id < oldest->id)
+		if (is_waiting_retry(run) && (oldest == NULL || run->id < oldest->id))
 			oldest = run;
 	}
 	if (oldest == NULL)

@@ -410,6 +410,17 @@ static void regular_time_replaces_no_waiting_retry(void **state)
 	assert_tells(fixture, ACTIVE_RUNS, "2|running|-,3|pending|queued");
 }
 
+static void waiting_retry_is_not_starved_once_runs_may_overlap(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	retries_three_failed_runs(fixture, NIGHTLY("Plain", "skip"));
+	runs(fixture, NIGHTLY("Plain", "allow"));
+	schedule_does(fixture, JOB_ACTION_RUN_NOW);
+	completes(fixture, 1, 1, "null");
+	passes(fixture, 1);
+	assert_tells(fixture, ACTIVE_RUNS, "2|running|-,3|pending|queued,4|running|-");
+}
+
 static void stopping_a_schedule_cancels_its_waiting_retries(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -483,6 +494,7 @@ int main(void)
 		MACHINE_TEST(failed_runs_resume_in_turn),
 		MACHINE_TEST(failed_runs_that_may_overlap_resume_together),
 		MACHINE_TEST(regular_time_replaces_no_waiting_retry),
+		MACHINE_TEST(waiting_retry_is_not_starved_once_runs_may_overlap),
 		MACHINE_TEST(stopping_a_schedule_cancels_its_waiting_retries),
 		MACHINE_TEST(run_that_has_just_failed_is_a_run_again),
 		MACHINE_TEST(failed_runs_of_a_function_resume_in_turn),
