@@ -6,6 +6,8 @@ import contextlib
 import os
 import shutil
 import subprocess
+import sys
+import sysconfig
 import tempfile
 import threading
 import time
@@ -18,6 +20,14 @@ from ..worker import Worker
 START_SECONDS = 60.0
 
 
+def _installed_program() -> str | None:
+    """The server's wheel puts it beside this environment's scripts, which need not be in PATH."""
+    directories = [sysconfig.get_path("scripts"), os.path.dirname(sys.executable)]
+    if f"{os.name}_user" in sysconfig.get_scheme_names():
+        directories.append(sysconfig.get_path("scripts", f"{os.name}_user"))
+    return shutil.which("clusterd", path=os.pathsep.join(directories))
+
+
 class Node:
     """Starts a node on loopback with a temporary data directory. `close`, or the end of a `with` block, removes it.
 
@@ -25,16 +35,18 @@ class Node:
 
     Args:
         options: More command-line options for the node.
-        program: The daemon. Default: the variable CLUSTERD_PROGRAM, or `clusterd` in PATH.
+        program: The daemon. Default: the variable CLUSTERD_PROGRAM, or `clusterd` in PATH or in this environment.
 
     Raises:
         Error: The daemon is not installed or does not start.
     """
 
     def __init__(self, *options: str, program: str | None = None) -> None:
-        found = shutil.which(program or os.environ.get("CLUSTERD_PROGRAM") or "clusterd")
+        program = program or os.environ.get("CLUSTERD_PROGRAM")
+        found = shutil.which(program) if program else shutil.which("clusterd") or _installed_program()
         if found is None:
-            raise Error("cannot find the program clusterd; add its directory to PATH, or set CLUSTERD_PROGRAM")
+            name = program or "clusterd"
+            raise Error(f"cannot find the program {name}; add its directory to PATH, or set CLUSTERD_PROGRAM")
         with contextlib.ExitStack() as stack:
             root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="clusterd-")))
             self.directory = root / "data"
