@@ -42,6 +42,8 @@ async def checkout(ctx: clusterd.Context, order: Order) -> str:
     child = ctx.start(checkout, order, key="again")
     await child.signal("approve", approved)
     receipt += await child + await ctx.call("Other", {"grams": grams})
+    receipt += await ctx.run("charge", charge, order) + str(await ctx.run("weigh", weigh, order, 5) + 1)
+    await ctx.run("charge", charge, order.id)  # wrong
     await ctx.call(charge, order.id)  # wrong
     await ctx.call(weigh, order, kilos=1)  # wrong
     cents = await ctx.call(charge, order)  # wrong

@@ -1,6 +1,10 @@
 """What the Python tests share."""
 
+import json
 import time
+
+from clusterd.definitions import definition_of
+from clusterd.execution import replay
 
 
 def until(condition, seconds=60):
@@ -10,3 +14,34 @@ def until(condition, seconds=60):
         assert time.monotonic() < deadline, f"the condition was still false after {seconds} s"
         time.sleep(0.02)
     return result
+
+
+class Journal:
+    """A journal that is written by hand."""
+
+    def __init__(self, args=None):
+        self.entries, self.refs = [], 0
+        self.add(type="start", args=args or {}, first_ref=1, seed="")
+
+    def add(self, **entry):
+        self.entries.append({**entry, "seq": len(self.entries) + 1, "time_ms": 1})
+        return self
+
+    def operation(self, op, name):
+        self.refs += 1
+        return self.add(type="operation", ref=self.refs, op=op, name=name)
+
+    def result(self, ref, value=None):
+        return self.add(type="result", ref=ref, value=value)
+
+    def replay(self, function, after=None):
+        """Returns the new commands. By default, only the last entry is new."""
+        after = len(self.entries) - 1 if after is None else after
+        execution, outcomes = replay(definition_of(function, "workflow"), 1, self.entries, after)
+        try:
+            for outcome in outcomes:
+                execution.deliver(outcome)
+            execution.conclude()
+            return [json.loads(command.text) for command in execution.commands]
+        finally:
+            execution.drop()

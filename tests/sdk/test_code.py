@@ -379,7 +379,7 @@ def test_logs_and_tracebacks_reach_the_cluster(client):
     with serving(worker):
         instance = client.start(noisy)
         until(lambda: "slow line" in logs(client, instance))
-        assert [call["state"] for call in client.calls(instance)] == ["done", "running"]
+        until(lambda: [call["state"] for call in client.calls(instance)] == ["done", "running"])
         proceed.set()
         with pytest.raises(clusterd.WorkflowError, match="Lookup failed: ValueError: no such customer"):
             client.wait(instance, 60)
@@ -607,21 +607,6 @@ def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
         assert "in misbehave" in reason(client, instance, "stalled")
         assert client.run(misbehave, "fine", timeout=60) == "fine"
         client.terminate(instance)
-
-
-def test_a_worker_exits_if_a_function_blocks_outside_python(node, client, tmp_path):
-    blocking = PROGRAM.replace("broken", "blocks").replace('await ctx.run("renamed", lambda: 1 / 0)', "time.sleep(600)")
-    impatient = "import time, clusterd.watchdog as dog\ndog.TICKS, dog.EXIT_TICKS = 1, 2\n"
-    (tmp_path / "app.py").write_text(impatient + blocking)
-    with command(node, tmp_path / "app.py") as worker:
-        try:
-            until(lambda: "Blocks" in str(client.workers()))
-            instance = client.start("Blocks")
-            assert worker.wait(60) == 70
-        finally:
-            worker.kill()
-    assert client.instance(instance)["state"] == "running"
-    client.terminate(instance)
 
 
 def test_invalid_commands_and_a_second_answer_change_nothing(client):

@@ -4,6 +4,7 @@ from .async_client import AsyncClient
 from .calls import Call, current_call
 from .client import Client, Entry, File, Key, Signal
 from .context import Context
+from .converters import register_converter
 from .errors import (
     APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, StepError, UnavailableError,
     WorkflowError,
@@ -35,4 +36,5 @@ __all__ = [
     "Worker",
     "WorkflowError",
     "current_call",
+    "register_converter",
 ]

@@ -1,7 +1,8 @@
 """Serves the activations and runs of workflow functions, and keeps suspended functions in a bounded cache.
 
 An activation takes its function out of the cache and puts it back with a new token, so a function whose answer was not
-recorded is never continued. Only one activation or replay of an instance proceeds at a time.
+recorded is never continued. Only one activation or replay of an instance proceeds at a time. The functions run in a
+thread of their own, so that one that loops or blocks does not stop the worker's polls.
 """
 
 from __future__ import annotations
@@ -14,22 +15,25 @@ import itertools
 import uuid
 from typing import Any, AsyncIterator, Callable, Mapping
 
+from . import failures
 from .calls import Call, Runner, failure
 from .client import Client
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, storable
 from .execution import Blocked, Command, Entry, Execution, replay
-from .logs import Log, log
+from .logs import Log, log, warn
 from .operations import Operation
-from .threads import in_thread
+from .roundtrip import is_plain, to_checked_json, to_checked_tags
+from .threads import SerialThread, in_thread
 from .transport import encode, encode_value, with_query
-from .values import to_json
+from .values import from_json
 
 INLINE_SECONDS = 0.02
 UNCLAIMED_SECONDS = 30.0
 ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
 OUTCOMES_PER_TURN = 100
+STALL_CHECK_SECONDS = 1.0
 JournalReader = Callable[[Mapping[str, Any], int], Any]
 
 
@@ -43,14 +47,32 @@ class _Attempt:
         self.expiry: asyncio.TimerHandle | None = None
 
 
-def encode_result(operation: Operation[Any], value: Any) -> bytes:
-    return encode_value(to_json(value, operation.tagged))
+def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[Any], bytes]:
+    """Gives the call the context of its `ctx.run`. Returns the function that encodes its result."""
+    call._variables = operation.variables
+    call._scope = scope = execution.definition.scope
+
+    def warn_once(text: str) -> None:
+        if execution.is_new_warning(f"{operation.name} {text}"):
+            warn(text)
+
+    def convert(value: Any) -> bytes:
+        if operation.hint is Any:
+            return encode_value(to_checked_tags(value, scope, "the result", warn_once))
+        if is_plain(value):
+            from_json(value, operation.hint, "the result")
+        return encode_value(to_checked_json(value, operation.hint, "the result"))
+
+    return convert
 
 
 class Workflows:
     def __init__(self, runner: Runner, client: Client, read_journal: JournalReader, cache: int) -> None:
         self.unclaimed: dict[tuple[int, int], _Attempt] = {}
+        self.takes_details = False  # The cluster takes the details and causes of errors.
         self._runner = runner
+        self._thread = SerialThread()
+        self._stuck: dict[int, str] = {}  # The instances whose functions still block a thread, and where.
         self._client = client
         self._read_journal = read_journal
         self._capacity = cache
@@ -91,6 +113,50 @@ class Workflows:
         while len(self._cache) > max(self._capacity, bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
+    async def _in_function(self, execution: Execution, work: Callable[[], None]) -> None:
+        """Raises Blocked, and leaves the thread behind, if the watchdog cannot interrupt the function."""
+        instance = execution.instance
+        if instance in self._stuck:
+            raise Blocked("stalled", self._stuck[instance])
+        loop = asyncio.get_running_loop()
+        waiter: asyncio.Future[BaseException | None] = loop.create_future()
+        timer: asyncio.TimerHandle
+
+        def ended(error: BaseException | None) -> None:
+            timer.cancel()
+            self._stuck.pop(instance, None)
+            execution.release()
+            if not waiter.done():
+                waiter.set_result(error)
+
+        def check(interrupted: bool) -> None:
+            nonlocal timer
+            watch = execution.stretch
+            if interrupted and watch:
+                self._stuck[instance] = watch.describe()
+                if not waiter.done():
+                    waiter.set_result(Blocked("stalled", watch.describe()))
+            else:
+                timer = loop.call_later(STALL_CHECK_SECONDS, check, bool(watch and watch.stack))
+
+        execution.schedule, execution.takes_details = self._thread.call, self.takes_details
+        execution.retain()
+        timer = loop.call_later(STALL_CHECK_SECONDS, check, False)
+        self._thread.call(work, ended)
+        if error := await waiter:
+            raise error if isinstance(error, Exception) else Blocked("error", f"the function raised {error!r}")
+
+    async def _deliver(self, execution: Execution, outcomes: list[Entry], last: Callable[[], None]) -> None:
+        """Other instances get a turn between the parts of a long replay."""
+        def deliver(first: int) -> None:
+            for outcome in outcomes[first:first + OUTCOMES_PER_TURN]:
+                execution.deliver(outcome)
+            if first + OUTCOMES_PER_TURN >= len(outcomes):
+                last()
+
+        for first in range(0, len(outcomes) or 1, OUTCOMES_PER_TURN):
+            await self._in_function(execution, functools.partial(deliver, first))
+
     # Activations
 
     async def _activate(self, definition: Definition, assignment: Mapping[str, Any], output: Log) -> bytes:
@@ -108,9 +174,10 @@ class Workflows:
             elif outcomes is None:
                 outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
             execution.log = output
-            await _deliver(execution, [each for each in outcomes if each["seq"] <= activation["until"]])
-            execution.conclude()
-            answer = await self._answer(execution, assignment["call"], may_start=assignment["attempt"] == 1)
+            due = [each for each in outcomes if each["seq"] <= activation["until"]]
+            await self._deliver(execution, due, execution.conclude)
+            may_start = assignment["attempt"] == 1 and execution.may_start
+            answer = await self._answer(execution, assignment["call"], may_start)
             if execution.commands or not execution.ended:
                 self._keep(execution)
                 execution = None
@@ -163,6 +230,8 @@ class Workflows:
         if not attempt.task.done():
             return command.text[:-1] + b',"started":true}', False
         result = attempt.task.result()
+        if isinstance(result, dict) and not self.takes_details:
+            result = failures.for_old_cluster(result, attempt.call.log.write)
         members = b'"output":%b}' % result if isinstance(result, bytes) else encode(result)[1:]
         return command.text[:-1] + b"," + members, True
 
@@ -180,8 +249,8 @@ class Workflows:
     def _attempt(
         self, execution: Execution, operation: Operation[Any], call: Call, has_slot: bool
     ) -> asyncio.Task[Any]:
-        convert = functools.partial(encode_result, operation)
-        task = self._runner.attempt(call, operation.function, convert, operation.timeout, has_slot)
+        convert = prepare_run(execution, operation, call)
+        task = self._runner.attempt(call, operation.capture.function, convert, operation.timeout, has_slot)
         execution.retain()
         task.add_done_callback(lambda _: execution.release())
         return task
@@ -217,15 +286,18 @@ class Workflows:
             operation = execution.open.get(call.ref) if execution else None
             return operation if operation and (operation.op, operation.name) == ("run", call.process) else None
 
-        if operation := find(self._cache.get(call.instance)):
-            return self._attempt(self._cache[call.instance], operation, call, has_slot=False)
-        journal, answered = await self._journal(assignment, 0)
-        execution, outcomes = replay(definition, call.instance, journal, answered)
-        try:
-            await _deliver(execution, [each for each in outcomes if each["seq"] <= answered])
+        def go_on() -> None:
             for outcome in outcomes:
                 if not find(execution):
                     execution.deliver(outcome)
+
+        cached = self._cache.get(call.instance)
+        if cached and not cached.unconfirmed and (operation := find(cached)):
+            return self._attempt(cached, operation, call, has_slot=False)
+        journal, answered = await self._journal(assignment, 0)
+        execution, outcomes = replay(definition, call.instance, journal, answered)
+        try:
+            await self._deliver(execution, [each for each in outcomes if each["seq"] <= answered], go_on)
             operation = find(execution)
             if operation is None:
                 raise Blocked("mismatch", f"the function does not reach the run \"{call.process}\" in this worker")
@@ -237,13 +309,6 @@ class Workflows:
             self._cache.pop(call.instance).drop()
         self._keep(execution)  # Without a token it serves only the instance's other runs.
         return task
-
-
-async def _deliver(execution: Execution, outcomes: list[Entry]) -> None:
-    for count, outcome in enumerate(outcomes, 1):
-        execution.deliver(outcome)
-        if count % OUTCOMES_PER_TURN == 0:
-            await asyncio.sleep(0)  # Lets heartbeats and other instances through.
 
 
 def read_journal(request: Callable[[str], Any], path: str, after: int, **query: Any) -> tuple[list[Entry], int]:

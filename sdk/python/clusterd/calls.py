@@ -8,22 +8,29 @@ import contextvars
 import functools
 import inspect
 import logging
+import math
 import shutil
 import tempfile
 import threading
+import time
 from pathlib import Path
 from typing import Any, Awaitable, Callable, Mapping, Union
 
+from . import failures
 from .client import Client, File, StrPath
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, NondeterminismError, NonRetryableError, describe, leaves, storable
 from .logs import Log, Outbox, current_log, log, step_logger
+from .pauses import Pauses
+from .roundtrip import is_plain, to_checked_json
+from .step_loop import StepLoop
 from .threads import in_thread
 from .transport import VALUE_BYTES, encode
-from .values import to_json
+from .values import from_json
 
 SLOT_WAIT_SECONDS = 0.1
 SLOT_WAITS = 10
+STUCK_SECONDS = 2.0
 
 Result = Union[bytes, "dict[str, Any]"]  # The output as JSON, or the members that describe a failure.
 
@@ -48,6 +55,10 @@ class Call:
         self._given_directory: str | None = assignment.get("directory")
         self._scratch: contextlib.ExitStack = contextlib.ExitStack()
         self._directory: str | None = None
+        self._timeout: float = assignment.get("timeout_ms", 0) / 1000 or math.inf
+        # Only a run has these: the context variables of its `ctx.run`, and the globals of its workflow function.
+        self._variables: Mapping[contextvars.ContextVar[Any], Any] = {}
+        self._scope: Mapping[str, Any] | None = None
 
     @property
     def logger(self) -> logging.LoggerAdapter[logging.Logger]:
@@ -77,7 +88,12 @@ class Call:
             return str(Path(path).resolve())
         return str(shutil.copy(path, tempfile.mkdtemp(dir=self.directory)))
 
+    def _describe(self) -> str:
+        return f"the step {self.process} of workflow {self.instance}"
+
     def enter(self) -> None:
+        for variable, value in self._variables.items():
+            variable.set(value)
         _current.set(self)
         current_log.set(self.log)
 
@@ -97,10 +113,11 @@ def failure(message: str, retry: bool = True) -> dict[str, Any]:
     return {"error": storable(message, MESSAGE_CHARACTERS), "retry": retry}
 
 
-def failure_of(error: BaseException) -> dict[str, Any]:
+def failure_of(error: BaseException, scope: Mapping[str, Any] | None = None) -> dict[str, Any]:
     found = describe(error)
     final = any(isinstance(leaf, (NonRetryableError, NondeterminismError)) for leaf in leaves(error))
-    return {"error": found["message"], "type": found["type"], "traceback": found["traceback"], "retry": not final}
+    described = {"error": found["message"], "type": found["type"], "traceback": found["traceback"], "retry": not final}
+    return {**described, **failures.members_of(error, scope)}
 
 
 def render(call_id: Any, result: Result, detailed: bool) -> bytes:
@@ -116,19 +133,30 @@ def render(call_id: Any, result: Result, detailed: bool) -> bytes:
 def convert_output(convert: Callable[[Any], bytes], output: Any) -> Result:
     try:
         text = convert(output)
-    except (TypeError, ValueError, RecursionError) as error:
+    except Exception as error:  # The step has had its effect, so nothing here may lead to another attempt.
         return failure(f"the result cannot be sent as JSON: {error}", retry=False)
     if len(text) > VALUE_BYTES:
         return failure(f"the result has {len(text)} bytes, more than any value_max allows; return a file", retry=False)
     return text
 
 
-def encode_step_result(output: Any) -> bytes:
-    return encode(to_json(output))
+def encode_step_result(definition: Definition | None, output: Any) -> bytes:
+    hint = definition.hints.get("return", object) if definition else Any
+    if not is_plain(output):
+        return encode(to_checked_json(output, hint, "the result"))
+    if hint not in (str, bool, float, type(None)) and (hint is not int or type(output) is float):
+        from_json(output, hint, "the result")  # The cluster checks the simplest types.
+    return encode(output)
 
 
 class Runner:
-    """Runs at most `concurrency` functions at a time. `finished` gets the id and the result of every call."""
+    """Runs at most `concurrency` functions at a time. `finished` gets the id and the result of every call.
+
+    Attributes:
+        deadlines: The attempts whose code is running, with the time at which each times out.
+        abandoned: Those of them that were cancelled or have timed out. They keep their slots until their code ends.
+        on_change: Is called when the code of an abandoned attempt has ended, or a slot was added.
+    """
 
     serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Awaitable[Result]]
 
@@ -138,13 +166,22 @@ class Runner:
         concurrency: int,
         client: Client | None,
         finished: Callable[[Any, Result], None],
+        steps: StepLoop,
+        pauses: Pauses | None = None,
     ) -> None:
+        self.deadlines: dict[Call, float] = {}
+        self.abandoned: set[Call] = set()
+        self.on_change: Callable[[], None] = lambda: None
+        self._steps = steps
+        self._pauses = pauses
         self.running: dict[Any, tuple[Call, asyncio.Task[Result]]] = {}
         self.outbox = Outbox() if client else None
         self._definitions = definitions
         self._slots = asyncio.Semaphore(concurrency)
         self._concurrency = concurrency
         self._releases = 0
+        self._stuck: set[Call] = set()
+        self._spare = 0  # Slots that were added because all others were stuck.
         self._client = client
         self._finished = finished
 
@@ -185,7 +222,8 @@ class Runner:
             function = functools.partial(definition.function, **definition.decode(assignment["input"]))
         except Exception as error:
             return {**failure_of(error), "retry": False}
-        result = await self.attempt(call, function, encode if definition.kind == "process" else encode_step_result)
+        convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
+        result = await self.attempt(call, function, encode if definition.kind == "process" else convert)
         if definition.kind == "process" and isinstance(result, dict) and result.get("type") == "NonRetryableError":
             del result["type"]  # A .flow workflow sees the message as it was given.
         return result
@@ -195,9 +233,11 @@ class Runner:
 
         A run without a slot costs two more round trips, and two replays if its function leaves the cache meanwhile.
         """
+        if self._pauses and not self._pauses.may_start():
+            return False
         if not self._slots.locked():
             return await self._slots.acquire()
-        if not patient:
+        if not patient or not self.slots:
             return False
         taking = asyncio.ensure_future(self._slots.acquire())
         try:
@@ -212,21 +252,34 @@ class Runner:
             raise
         return not taking.cancel()
 
+    @property
+    def slots(self) -> int:
+        """The number of attempts that it can run now or after those in progress."""
+        return max(self._concurrency + self._spare - len(self.abandoned), 0)
+
     def attempt(
         self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], timeout: float | None = None,
         has_slot: bool = False,
     ) -> asyncio.Task[Result]:
-        """Cancelling the task ends it at once. A thread cannot be stopped, and keeps its slot until it returns."""
+        """Cancelling the task ends it at once. Its code may go on, and keeps its slot until it returns."""
         loop = asyncio.get_running_loop()
-        thread: asyncio.Future[Any] | None = None
+        code: asyncio.Future[Any] | None = None
         expired = False
 
-        def work() -> tuple[Any, Result | None]:
+        def work() -> Any:
             try:
                 output = function()
-                return output, None if inspect.isawaitable(output) else convert_output(convert, output)
+                return output if inspect.isawaitable(output) else convert_output(convert, output)
             except BaseException as error:
-                return None, self._failed(call, error)
+                return self._failed(call, error)
+
+        async def work_async(begin: Callable[[], Any]) -> Result:
+            try:
+                return convert_output(convert, await begin())
+            except (asyncio.CancelledError, KeyboardInterrupt, GeneratorExit):
+                raise
+            except BaseException as error:
+                return self._failed(call, error)
 
         def expire() -> None:
             nonlocal expired
@@ -235,44 +288,80 @@ class Runner:
             task.cancel()
 
         async def run() -> Result:
-            nonlocal has_slot, thread
+            nonlocal has_slot, code
             has_slot = has_slot or await self._slots.acquire()
+            if self._pauses and not self._pauses.may_start():
+                await self._pauses.confirmed.wait()
             call.enter()
+            self.deadlines[call] = time.monotonic() + (call._timeout if timeout is None else timeout)
             timer = None if timeout is None else loop.call_later(timeout, expire)
+            begin = function
             try:
-                if inspect.iscoroutinefunction(function):
-                    return convert_output(convert, await function())
-                thread = in_thread(work)
-                output, result = await asyncio.shield(thread)
-                return convert_output(convert, await output) if result is None else result
+                if not inspect.iscoroutinefunction(function):
+                    code = in_thread(work)
+                    output: Any = await asyncio.shield(code)
+                    if isinstance(output, (bytes, dict)):
+                        return output
+                    begin = functools.partial(_identity, output)
+                code = self._steps.start(call, lambda: work_async(begin), failure("the call was cancelled"))
+                result: Result = await asyncio.shield(code)
+                return result
             except asyncio.CancelledError:
                 call.cancelled.set()
-                if expired:
-                    return {**failure(f"the attempt took longer than {timeout:g} s"), "timed_out": True}
-                return failure("the call was cancelled")
-            except (KeyboardInterrupt, GeneratorExit):
-                raise
-            except BaseException as error:
-                return self._failed(call, error)
+                self._steps.cancel(call)
+                self.abandoned.add(call)
+                if not expired:
+                    return failure("the call was cancelled")
+                blocked = self._steps.blocked_by
+                why = f", while the event loop was blocked by {blocked}" if blocked else ""
+                return {**failure(f"the attempt took longer than {timeout:g} s{why}"), "timed_out": True}
             finally:
                 if timer is not None:
                     timer.cancel()
 
         def clean_up(_: object) -> None:
-            if thread is not None and not thread.done():
-                thread.add_done_callback(clean_up)
+            if code is not None and not code.done():
+                code.add_done_callback(clean_up)
+                loop.call_later(STUCK_SECONDS, self._check_stuck, call)
                 return
-            if has_slot:
+            if call in self._stuck and self._spare:
+                self._spare -= 1
+            elif has_slot:
                 self._releases += 1
                 self._slots.release()
+            self.deadlines.pop(call, None)
+            self._stuck.discard(call)
+            if call in self.abandoned:
+                self.abandoned.remove(call)
+                self.on_change()
             call.close()
 
         task = loop.create_task(run())
         task.add_done_callback(clean_up)
         return task
 
+    def _check_stuck(self, call: Call) -> None:
+        """One slot always remains. A worker without any would get no activations either, and stop every instance."""
+        if call in self.abandoned:
+            self._stuck.add(call)
+            if len(self._stuck) >= self._concurrency + self._spare:
+                self._spare += 1
+                self._slots.release()
+                self.on_change()
+            text = (
+                f"{call._describe()} has timed out or was cancelled, but its code still runs; this worker has "
+                f"{len(self._stuck)} such steps, and offers {self.slots} of its {self._concurrency} slots. "
+                "Give blocking calls a timeout, or check current_call().cancelled"
+            )
+            log.warning("%s", text)
+            call.log.warn(text)
+
     @staticmethod
     def _failed(call: Call, error: BaseException) -> Result:
         if not isinstance(error, NonRetryableError):
             log.error("%s failed in workflow %d", call.process, call.instance, exc_info=error)
-        return failure_of(error)
+        return failure_of(error, call._scope)
+
+
+def _identity(value: Any) -> Any:
+    return value

@@ -21,6 +21,8 @@ from typing import (
 from .definitions import Arguments, target_of
 from .errors import APIError, DefinitionWarning, Error, WorkflowError
 from .lock import Lock
+from .logs import log
+from .roundtrip import to_checked_json
 from .transport import (
     FAILURES, Node, Pinned, Seconds, Transport, backoff, duration, encode, is_temporary, quote, timestamp, with_query
 )
@@ -40,6 +42,7 @@ EVENT_SILENCE_SECONDS = 40.0  # A node sends a comment every 15 s.
 FILE_SECONDS = 120.0
 CHUNK_BYTES = 1 << 20
 PART_BYTES = 8 << 20
+SERVICE_DIRECTORY = Path("/var/lib/clusterd")
 
 
 class File(TypedDict):
@@ -72,6 +75,13 @@ class Signal(NamedTuple):
     key: Any = None
 
 
+class Started(NamedTuple):
+    """An instance, and whether the request has started it."""
+
+    id: int
+    started: bool
+
+
 Instance = Union[int, Key]
 
 
@@ -99,15 +109,31 @@ def warn_about(response: Mapping[str, Any]) -> None:
         warnings.warn(f"{place}: {found['message']}", DefinitionWarning, stacklevel=3)
 
 
+def _pass_on_warning(response: Any) -> Any:
+    """The cluster warns about a request that has less effect than its sender may expect."""
+    if isinstance(response, dict) and response.get("warning"):
+        log.warning("%s", response["warning"])
+    return response
+
+
 def _once(idempotency_key: str | None) -> dict[str, str]:
     return {} if idempotency_key is None else {"Idempotency-Key": idempotency_key}
 
 
 def _from_data_dir(data_dir: StrPath | None, name: str) -> str:
-    path = Path(data_dir or os.environ.get("CLUSTERD_DATA_DIR") or "clusterd-data", name)
+    """Without a directory, it looks where clusterctl does: in ./clusterd-data, and then in that of the service."""
+    given = data_dir or os.environ.get("CLUSTERD_DATA_DIR")
+    path = Path(given or "clusterd-data", name)
+    if not given and not os.path.exists(path.with_name("http-endpoint")):
+        if os.path.exists(SERVICE_DIRECTORY / "http-endpoint"):
+            path = SERVICE_DIRECTORY / name
     try:
         return path.read_text().partition("\n")[0]
     except OSError as error:
+        if isinstance(error, PermissionError) and name == "token":
+            raise Error(
+                f"cannot read {path}: {error.strerror}; set CLUSTERD_TOKEN to a token from `clusterctl token create`"
+            ) from error
         raise Error(
             f"cannot read {path}: {error.strerror}; start a node there, or set CLUSTERD_URL and CLUSTERD_TOKEN"
         ) from error
@@ -150,7 +176,7 @@ class Client:
     Args:
         urls: The addresses of some nodes. Default: CLUSTERD_URL (comma-separated), or that of the local node.
         token: Default: CLUSTERD_TOKEN, or that of the local node.
-        data_dir: The local node's data directory. Default: CLUSTERD_DATA_DIR or ./clusterd-data.
+        data_dir: The local node's data directory. Default: CLUSTERD_DATA_DIR, ./clusterd-data or /var/lib/clusterd.
         retry_for: For how many seconds a request is retried while no node is available.
         ssl_context: For HTTPS with your own certificate authority.
 
@@ -221,7 +247,7 @@ class Client:
         self, workflow: Any, values: Sequence[Any], wait: float, *, named: Arguments | None = None, key: str = "",
         version: int | None = None, priority: int | None = None, queue: str | None = None,
         delay: Seconds | None = None, at: datetime.datetime | None = None, reuse_key: bool = False,
-        signal: Signal | None = None,
+        signal: Signal | None = None, idempotency_key: str | None = None,
     ) -> tuple[dict[str, Any], Any]:
         """Returns the instance's row and the type of its result."""
         name, arguments, hint, _ = target_of(workflow, "workflow", values, named)
@@ -233,13 +259,29 @@ class Client:
         if signal is None:
             options.update(wait=duration(wait) if wait > 0 else None, reuse_key="true" if reuse_key else None)
             path = with_query(f"/v1/workflows/{quote(name)}/start", **options)
-            return self.transport.write("POST", path, encode(arguments), wait=max(wait, 0)), hint
+            row = self.transport.write("POST", path, encode(arguments), _once(idempotency_key), max(wait, 0))
+            return _pass_on_warning(row), hint
         if not key:
             raise ValueError("a start with a signal needs a key")
         options["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
         path = with_query(f"/v1/workflows/{quote(name)}/signals/{quote(signal.name)}", **options)
-        started = self.transport.write("POST", path, encode({"args": arguments, "value": to_json(signal.value)}))
-        return {"id": started["id"], "state": "running"}, hint
+        body = {"args": arguments, "value": to_checked_json(signal.value, Any, f"the signal {signal.name}")}
+        row = self.transport.write("POST", path, encode(body), _once(idempotency_key))
+        return {**_pass_on_warning(row), "state": "running"}, hint
+
+    def signal_with_start(
+        self, /, workflow: str | Callable[..., Awaitable[Any]], *args: Any, key: str, signal: Signal,
+        idempotency_key: str | None = None, **options: Any,
+    ) -> Started:
+        """Signals the unfinished instance with this key, or starts one and signals it.
+
+        The arguments are as for `start`, and `idempotency_key` is as for `signal`.
+
+        Returns:
+            The instance's `id`, and whether it was `started` now.
+        """
+        row = self._start(workflow, args, 0, key=key, signal=signal, idempotency_key=idempotency_key, **options)[0]
+        return Started(row["id"], row["started"])
 
     @overload
     def start(
@@ -430,7 +472,7 @@ class Client:
     def instances(
         self, *, workflow: str | None = None, state: str | None = None, queue: str | None = None,
         parent: int | None = None, since: datetime.datetime | None = None, until: datetime.datetime | None = None,
-        limit: int | None = None,
+        limit: int | None = None, key: str | None = None, phase: str | None = None,
     ) -> Iterator[dict[str, Any]]:
         """Lists instances, newest first.
 
@@ -442,12 +484,21 @@ class Client:
             since: Only those started at or after this time.
             until: Only those started before this time.
             limit: At most this many. Default: all.
+            key: Only the one with this key.
+            phase: Only those that are "delayed", "queued" or "cancelling".
 
         Yields:
             The same rows as `instance`.
         """
         times = {"since": since and timestamp(since), "until": until and timestamp(until)}
-        return self._pages("/v1/instances", limit, process=workflow, state=state, queue=queue, parent=parent, **times)
+        return self._pages(
+            "/v1/instances", limit, process=workflow, state=state, queue=queue, parent=parent, key=key, phase=phase,
+            **times,
+        )
+
+    def history(self, instance: Instance) -> Iterator[dict[str, Any]]:
+        """Yields an instance's events so far. Unlike `events`, it does not wait for more."""
+        yield from self._pages(self._path(instance, "/history"))
 
     def calls(self, instance: Instance) -> Iterator[dict[str, Any]]:
         """Yields an instance's calls in order, with `ref`, `process`, `state`, `result`, `error` and `attempts`."""
@@ -494,11 +545,12 @@ class Client:
         """
         path = self._path(instance, f"/signals/{quote(name)}")
         path = with_query(path, key=None if key is None else encode(to_json(key)))
-        self.transport.write("POST", path, encode(to_json(value)), _once(idempotency_key))
+        body = encode(to_checked_json(value, Any, f"the signal {name}"))
+        _pass_on_warning(self.transport.write("POST", path, body, _once(idempotency_key)))
 
     def cancel(self, instance: Instance) -> None:
         """Cancels an instance, which then compensates. Raises APIError "conflict" if it has finished."""
-        self.transport.write("POST", self._path(instance, "/cancel"))
+        _pass_on_warning(self.transport.write("POST", self._path(instance, "/cancel")))
 
     def terminate(self, instance: Instance) -> None:
         """Ends an instance without running any more of it. Raises APIError "conflict" if it has finished."""
@@ -514,7 +566,7 @@ class Client:
 
     def retry(self, instance: Instance) -> None:
         """Continues a failed instance. Raises APIError "conflict" if it has not failed, or has compensated."""
-        self.transport.write("POST", self._path(instance, "/retry"))
+        _pass_on_warning(self.transport.write("POST", self._path(instance, "/retry")))
 
     def delete_instance(self, instance: Instance) -> None:
         """Deletes a finished instance with its history. Raises APIError "conflict" if it has not finished."""
@@ -611,10 +663,10 @@ class Client:
         return row
 
     def jobs(
-        self, *, name: str | None = None, state: str | None = None, limit: int | None = None
+        self, *, name: str | None = None, state: str | None = None, type: str | None = None, limit: int | None = None
     ) -> Iterator[dict[str, Any]]:
-        """Yields at most `limit` jobs with this `name` and `state`, newest first, as the same rows as `job`."""
-        return self._pages("/v1/jobs", limit, name=name, state=state)
+        """Yields at most `limit` jobs with this `name`, `state` and `type`, newest first, as the rows of `job`."""
+        return self._pages("/v1/jobs", limit, name=name, state=state, type=type)
 
     def scale_job(self, job: int | str, count: int) -> None:
         """Sets the number of a service's tasks to `count`."""

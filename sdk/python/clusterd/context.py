@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextvars
 import datetime
 import functools
+import inspect
 import uuid
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NoReturn, Type, TypeVar, overload
 
+from .closures import Capture
 from .definitions import Arguments, Target, target_of
 from .operations import Child, Pending
 from .transport import Seconds, milliseconds, timestamp
@@ -50,12 +54,17 @@ class Context:
         """The id of the instance."""
         return self._execution.instance
 
+    @property
+    def interrupted(self) -> list[str]:
+        """After a cancellation, the names of the steps with an attempt but no result. They may have taken effect."""
+        return list(self._execution.interrupted)
+
     def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Any:
         given = {key: value for key, value in members.items() if value is not None}
         operation = self._execution.issue(op, name, given, Child if op == "start" else Pending)
         if hint is not Any:
             where = f"the signal {name}" if op == "signal" else "the result"
-            operation.convert = functools.partial(from_json, hint=hint, where=where)
+            operation.hint, operation.convert = hint, functools.partial(from_json, hint=hint, where=where)
         return operation
 
     def _invoke(self, op: str, target: Target, **members: Any) -> Any:
@@ -77,15 +86,69 @@ class Context:
     ) -> Pending[T]:
         ...
 
+    @overload
     def run(
-        self, name: str, function: Callable[[], Any], *, retries: int | None = None, timeout: Seconds = 3600,
+        self, name: str, function: Callable[[A], Awaitable[T]], a: A, /, *, retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[A], T], a: A, /, *, retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[A, B], Awaitable[T]], a: A, b: B, /, *, retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[A, B], T], a: A, b: B, /, *, retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *,
+        retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[[A, B, C], T], a: A, b: B, c: C, /, *,
+        retries: int | None = ...,
+        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[T]:
+        ...
+
+    @overload
+    def run(
+        self, name: str, function: Callable[..., Any], a: Any, b: Any, c: Any, d: Any, /, *more: Any,
+        retries: int | None = ..., timeout: Seconds = ..., backoff: Seconds | None = ...,
+        backoff_max: Seconds | None = ..., type: Any = ...
+    ) -> Pending[Any]:
+        ...
+
+    def run(
+        self, name: str, function: Callable[..., Any], *args: Any, retries: int | None = None, timeout: Seconds = 3600,
         backoff: Seconds | None = None, backoff_max: Seconds | None = None, type: Any = Any,
     ) -> Any:
         """Runs a function in this worker, at least once, and records its result.
 
         Args:
             name: Identifies the step in listings and in replays. It need not be unique.
-            function: Takes no arguments, and may be a closure. It runs in a thread unless it is async.
+            function: It runs in a thread unless it is async. A closure sees the values that its variables and the
+                context variables have now.
+            args: Its arguments. They are not recorded, and lists, dictionaries and sets among them are copied.
             retries: The number of attempts after the first. Default: 2.
             timeout: The longest time for one attempt, in seconds or as a timedelta.
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
@@ -97,10 +160,12 @@ class Context:
         if not callable(function):
             raise TypeError(f"ctx.run({name!r}, ...) needs a function, not its result; put `lambda:` before the call")
         seconds = milliseconds(timeout) / 1000
+        capture = Capture(function, args)
         operation = self._issue(
             "run", name, type, retries=retries, backoff_ms=optional_ms(backoff), backoff_max_ms=optional_ms(backoff_max)
         )
-        operation.function, operation.timeout, operation.tagged = function, seconds, type is Any
+        operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds
+        self._execution.watch(operation)
         if type is Any:
             scope = self._execution.definition.scope
             operation.convert = functools.partial(from_tagged, scope=scope)
@@ -127,7 +192,7 @@ class Context:
         Returns:
             An operation that gives the result, or raises StepError after the last attempt.
         """
-        return self._invoke("call", target_of(step, "step", args, named))
+        return self._invoke("call", target_of(step, "step", args, named, self._execution.refuses))
 
     @overload
     def start(
@@ -187,8 +252,8 @@ class Context:
         if not all(isinstance(text, (str, type(None))) for text in (key, queue)):
             raise TypeError("the key and the queue of a child must be text")
         return self._invoke(
-            "start", target_of(workflow, "workflow", (args, *more), named), key=key, queue=queue,
-            delay_ms=optional_ms(delay), priority=priority, detached=bool(detached) or None,
+            "start", target_of(workflow, "workflow", (args, *more), named, self._execution.refuses), key=key,
+            queue=queue, delay_ms=optional_ms(delay), priority=priority, detached=bool(detached) or None,
         )
 
     def sleep(self, length: Seconds) -> Pending[None]:
@@ -236,8 +301,41 @@ class Context:
         """
         if not isinstance(instance, int):
             raise TypeError(f"ctx.send needs the id of an instance, not {instance!r:.100}; look it up in ctx.run")
-        sent: Pending[None] = self._issue("send", name, instance=instance, value=to_json(value), key=to_json(key))
+        data = self._execution.signal_value(name, value)
+        sent: Pending[None] = self._issue("send", name, instance=instance, value=data, key=to_json(key))
         return sent
+
+    def race(self, *racers: Awaitable[Any]) -> asyncio.Future[Any]:
+        """Waits for the first of several operations, tasks or coroutines, and cancels the others.
+
+        Returns:
+            A future that gives the winner's result or raises its error. A losing wait consumes no signal.
+        """
+        if not racers or not all(map(inspect.isawaitable, racers)):
+            raise TypeError("ctx.race needs one or more operations or coroutines, as separate arguments")
+        loop = self._execution.loop
+        futures = [asyncio.ensure_future(each, loop=loop) for each in racers]
+        winner = loop.create_future()
+
+        def decide(first: asyncio.Future[Any]) -> None:
+            for each in futures:
+                each.cancel()
+            if winner.done():
+                return
+            if first.cancelled():
+                winner.cancel()
+            elif error := first.exception():
+                winner.set_exception(error)
+            else:
+                winner.set_result(first.result())
+
+        for each in (*futures, winner):
+            each.add_done_callback(decide)
+        return winner
+
+    def log(self, *values: object) -> None:
+        """Writes a line, joined as by print, to the instance's log. A replay does not repeat it."""
+        self._execution.write(" ".join(map(str, values)))
 
     def now(self) -> datetime.datetime:
         """Returns the time, in UTC, at which the cluster recorded the latest outcome that the function has received."""
@@ -273,4 +371,4 @@ class Context:
         Returns:
             Something to await, which never returns. Operations in `finally` blocks have no effect after this.
         """
-        return self._execution.restart(self._execution.definition.bind(args, named))
+        return self._execution.restart(self._execution.definition.bind(args, named, self._execution.refuses))

@@ -1,7 +1,7 @@
 """Describes the functions of a worker to the cluster, and converts their arguments.
 
-The decorators of Worker return the function itself, so that it can still be called and pickled. Its Definition is
-attached to it, which is how a client or a workflow function finds the name and the types.
+The decorators of Worker return a function that can still be called and pickled. Its Definition is attached to it, which
+is how a client or a workflow function finds the name and the types.
 """
 
 from __future__ import annotations
@@ -16,6 +16,11 @@ import typing
 from typing import Any, Callable, Mapping, NamedTuple, Sequence
 
 from . import values
+from .converters import converter_for
+from .logs import warn
+from .loop import in_workflow
+from .records import is_model
+from .roundtrip import always, to_checked_json
 from .values import from_json, to_json
 
 Arguments = Mapping[str, Any]
@@ -56,7 +61,9 @@ class Definition:
         self.parameters = [each for each in found if each.kind not in (Parameter.VAR_KEYWORD, Parameter.VAR_POSITIONAL)]
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Definition, (self.kind, self.name, self.function, self.settings)
+        named = self.scope.get(getattr(self.function, "__qualname__", ""))  # Pickle finds a function by its name.
+        function = named if getattr(named, "__wrapped__", None) is self.function else self.function
+        return Definition, (self.kind, self.name, function, self.settings)
 
     @functools.cached_property
     def hints(self) -> dict[str, Any]:
@@ -71,14 +78,14 @@ class Definition:
     def result(self) -> Any:
         return self.hints.get("return", Any)
 
-    def bind(self, positional: Sequence[Any], named: Arguments) -> dict[str, Any]:
-        """Returns the JSON arguments of a call."""
+    def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
+        """Returns the JSON arguments of a call. `refuses` is as for to_checked_json."""
         try:
             self.signature.bind(*positional, **named)
         except TypeError as error:
             raise TypeError(f"cannot call {self.name}: {error}") from None
         given = {**{each.name: value for each, value in zip(self.parameters, positional)}, **named}
-        return {name: to_json(value) for name, value in given.items()}
+        return _arguments(given, self.hints, object, refuses)
 
     def decode(self, arguments: Arguments) -> dict[str, Any]:
         """Returns the keyword arguments for the function."""
@@ -123,6 +130,35 @@ class Definition:
         return offered
 
 
+def _arguments(given: Arguments, hints: Arguments, default: Any, refuses: Callable[[], bool]) -> dict[str, Any]:
+    return {
+        name: to_checked_json(value, hints.get(name, default), f"the argument {name}", refuses)
+        for name, value in given.items()
+    }
+
+
+def guarded(function: Any) -> Any:
+    """Wraps a step, so that it warns when a workflow function calls it like any other function."""
+    if not inspect.isfunction(function):
+        return function
+
+    def check() -> None:
+        if in_workflow():
+            name = function.__name__
+            warn(f"the step {name} was called directly, so it is not recorded and runs again in every replay; "
+                 f"use `await ctx.call({name}, ...)`")
+
+    def call(*args: Any, **named: Any) -> Any:
+        check()
+        return function(*args, **named)
+
+    async def call_async(*args: Any, **named: Any) -> Any:
+        check()
+        return await function(*args, **named)
+
+    return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
+
+
 def definition_of(function: Any, kind: str) -> Definition:
     """A function that no worker has decorated gets the name that a decorator would give it."""
     if not callable(function):
@@ -141,16 +177,18 @@ class Target(NamedTuple):
     definition: Definition | None
 
 
-def target_of(target: Any, kind: str, positional: Sequence[Any], named: Arguments | None) -> Target:
+def target_of(
+    target: Any, kind: str, positional: Sequence[Any], named: Arguments | None, refuses: Callable[[], bool] = always
+) -> Target:
     """Prepares a call of a function or a name. An Ellipsis stands for an argument that was not given."""
     positional = [value for value in positional if value is not ...]
     if not isinstance(target, str):
         definition = definition_of(target, kind)
-        return Target(definition.name, definition.bind(positional, named or {}), definition.result, definition)
+        return Target(definition.name, definition.bind(positional, named or {}, refuses), definition.result, definition)
     given = positional[0] if positional else None
     if len(positional) > 1 or not (given is None or isinstance(given, Mapping)):
         raise TypeError(f"after the name {target}, give the arguments as one dictionary")
-    return Target(target, to_json({**(given or {}), **(named or {})}), Any, None)
+    return Target(target, _arguments({**(given or {}), **(named or {})}, {}, Any, refuses), Any, None)
 
 
 def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
@@ -160,6 +198,8 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):
         return _type(getattr(hint, "__supertype__", None) or hint.__value__, (*enclosing, hint))
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if converter_for(kind):
+        return "json"
     if kind in SCALARS or kind in values.TEXTS:
         return SCALARS.get(kind, "text")
     if kind is typing.Literal or (isinstance(kind, type) and issubclass(kind, enum.Enum)):
@@ -172,9 +212,10 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
         return {"optional": inner[0]} if len(inner) == 1 and inner[0] != "json" else "json"
     if kind in values.SEQUENCES or kind in (set, frozenset) or (kind is tuple and Ellipsis in parts):
         return {"list": inner[0] if inner else "json"}
-    if kind is tuple or kind in values.MAPPINGS or values.is_model(kind):
+    if kind is tuple or kind in values.MAPPINGS or is_model(kind):
         return "json"
-    raise TypeError(f"{getattr(hint, '__name__', hint)} has no JSON form; use a dataclass or plain data")
+    name = getattr(hint, "__name__", hint)
+    raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")
 
 
 def _record(kind: Any, enclosing: tuple[Any, ...]) -> Any:

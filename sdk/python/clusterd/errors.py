@@ -51,15 +51,25 @@ class StepError(Error):
 
     `type`, `message` and `traceback` describe the exception of the last attempt. `step` is the name of the step.
     `cause` is "error", "timeout", "type", "limit", "not_found" or "cancelled", and is the `type` if nothing raised.
+    `details` is the exception's attribute of that name, or None. `__cause__` is a StepError for the exception's cause.
     """
 
-    def __init__(self, step: str, type: str, message: str, traceback: str | None = None, cause: str = "error") -> None:
+    def __init__(
+        self, step: str, type: str, message: str, traceback: str | None = None, cause: str = "error",
+        details: Any = None,
+    ) -> None:
         super().__init__(f"{step} failed: {message}" if type == "error" else f"{step} failed: {type}: {message}")
         self.step = step
         self.type = type
         self.message = message
         self.traceback = traceback or ""
         self.cause = cause
+        self.details = details
+
+    @property
+    def reason(self) -> str:
+        """The same as `cause`."""
+        return self.cause
 
 
 class NondeterminismError(Error):
@@ -67,7 +77,12 @@ class NondeterminismError(Error):
 
 
 class NonRetryableError(Exception):
-    """Raise this in a step to fail the call without further attempts."""
+    """Raise this in a step to fail the call without further attempts. `details` become those of the StepError."""
+
+    def __init__(self, *args: object, details: Any = None) -> None:
+        super().__init__(*args)
+        if details is not None or not hasattr(self, "details"):  # A subclass may have its own.
+            self.details = details
 
 
 class DefinitionWarning(UserWarning):
@@ -92,7 +107,7 @@ def storable(text: str, limit: int) -> str:
     return text.replace("\0", "\ufffd").encode(errors="replace").decode()
 
 
-def _message(error: BaseException) -> str:
+def message_of(error: BaseException) -> str:
     try:
         return str(error)
     except Exception:
@@ -101,10 +116,10 @@ def _message(error: BaseException) -> str:
 
 def describe(error: BaseException) -> dict[str, str]:
     """Returns the `type`, `message` and `traceback` of an exception. The traceback includes the causes."""
-    message = _message(error)
+    message = message_of(error)
     members = leaves(error)
     if members[0] is not error:
-        message += ": " + "; ".join(f"{type(leaf).__name__}: {_message(leaf)}" for leaf in members)
+        message += ": " + "; ".join(f"{type(leaf).__name__}: {message_of(leaf)}" for leaf in members)
     frames = error.__traceback__
     while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
         frames = frames.tb_next

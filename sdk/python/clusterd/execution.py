@@ -10,23 +10,28 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import hashlib
+import itertools
 import json
 import sys
 import traceback
-from typing import Any, Callable, Iterable, Mapping, NamedTuple
+from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
 
+from . import defaults, failures
+from .closures import Snapshot
 from .context import Context
 from .definitions import Definition
-from .errors import NondeterminismError, SignalTimeout, StepError, describe, leaves
+from .errors import NondeterminismError, SignalTimeout, describe, leaves
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, note_handling
 from .operations import Operation
+from .roundtrip import to_checked_json
 from .transport import encode, encode_value, milliseconds
-from .values import to_json
-from .watchdog import TICK_SECONDS, TICKS, Interrupted, Watch
+from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
 
+WATCHED_RUNS = 4
+WARNINGS = 100
 FAILED_AT = "_clusterd_failed_at"
 # The cluster refuses a whole answer for a number beyond these, which would leave the instance waiting.
 RANGES = {
@@ -58,12 +63,17 @@ def _line_of(frames: Iterable[Any]) -> str:
     return "an unknown line"
 
 
+def _is_optional(operation: Entry) -> bool:
+    """Whether a replay may skip it."""
+    return bool(operation["op"] == "changed" or (operation["op"], operation["name"]) == ("run", defaults.RUN_NAME))
+
+
 def _label(operation: Entry) -> str:
     return str(operation["op"]) + ("" if operation["name"] == operation["op"] else f" \"{operation['name']}\"")
 
 
 class Execution:
-    def __init__(self, definition: Definition, instance: int, journal: Iterable[Entry] = ()) -> None:
+    def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
         self.definition = definition
         self.instance = instance
         self.loop = Loop(lambda seconds: self.issue("sleep", "sleep", {"ms": milliseconds(seconds)}), instance * 40503)
@@ -76,13 +86,28 @@ class Execution:
         self.token: str | None = None
         self.log = Log(None)
         self.ended = False
+        self.takes_details = True  # The cluster takes the details and causes of an error.
+        self.cancelled = False
+        self.interrupted: list[str] = []
+        self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
+        self.unconfirmed: set[int] = set()  # The refs of defaults that the cluster may not have recorded.
+        self.stretch: Watch | None = None  # The latest stretch of its execution.
+        self.schedule: Callable[[Callable[[], None]], object] = lambda unwind: unwind()
         self._recorded = {entry["ref"]: entry for entry in journal if entry["type"] == "operation"}
+        self._optional = {ref for ref, entry in self._recorded.items() if _is_optional(entry)}
+        self._defaults = {
+            entry["value"]["for"]: entry["value"]["filled"]
+            for entry in journal if entry["type"] == "result" and entry["ref"] in self._optional
+        }
         self._first_ref = self._next_ref = self._started_ms = self._settled = self._draws = self._users = 0
         self._seed = self._source = ""
         self._changes: dict[str, bool] = {}
         self._main: asyncio.Task[None] | None = None
         self._blocked: Blocked | None = None
-        self._cancel_requested = False
+        self._snapshots: dict[Any, tuple[Operation[Any], Snapshot]] = {}
+        self._failed: list[Operation[Any]] = []
+        self._warned: set[str] = set()
+        self._finished = False  # The function itself has ended, in a new outcome.
         self._dropped = False
 
     # For the driver
@@ -95,26 +120,39 @@ class Execution:
         self._source = str(outcome.get("ref", outcome["type"]))
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
+        if outcome.get("ref") in self._optional:
+            self.unconfirmed.discard(outcome["ref"])
+            if outcome["type"] == "failure":
+                self.warn(f"defaults were not recorded, and may differ in a replay: {outcome['error']['message']}")
+            return
+        self._run(lambda: self._advance(outcome))
+        if self._blocked:
+            raise self._blocked
+        if self.loop.errors:
+            self._fail(self.loop.errors[0]["exception"])
+
+    def _advance(self, outcome: Entry) -> None:
         if outcome["type"] == "start":
             self._begin(outcome)
         elif outcome["type"] == "cancel":
-            self._cancel_requested = True
+            self.cancelled, self.may_start, self.interrupted = True, False, outcome.get("interrupted", [])
             if self._main is not None:
                 self._main.cancel()
         elif outcome["ref"] >= self._next_ref:
             raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {self._waiting_line()}")
         elif outcome["ref"] in self.open:
             self._resolve(self.open.pop(outcome["ref"]), outcome)
-        self._run(self.loop.run_until_idle)
-        if self._blocked:
-            raise self._blocked
-        if self.loop.errors:
-            self._fail(self.loop.errors[0]["exception"])
+        for operation in itertools.islice(reversed(self.open.values()), WATCHED_RUNS):
+            if operation.op == "run":
+                self._take_snapshot(operation)
+        self.loop.run_until_idle()
+        self._check_snapshots()
+        self._report_tasks()
 
     def conclude(self) -> None:
         """To be called after the last outcome. Raises Blocked."""
         for recorded in self._recorded.values():
-            if recorded["op"] != "changed":
+            if not _is_optional(recorded):
                 raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
             self._next_ref = max(self._next_ref, recorded["ref"] + 1)
         self._recorded = {}
@@ -132,6 +170,7 @@ class Execution:
         """Forgets the first commands, which have been put in an answer."""
         self._settled = max([self._settled] + [each.seq for each in self.commands[:count] if each.op == "cancel"])
         del self.commands[:count]
+        self.may_start = not self.cancelled and (self.may_start or not self.commands)
 
     def retain(self) -> None:
         """Delays the effect of `drop` until `release`, because a run's closure shares the function's variables."""
@@ -146,19 +185,23 @@ class Execution:
         """Unwinds the function. What it does meanwhile has no effect."""
         self._dropped = self.ended = True
         if not self._users:
-            self.loop.halted = False
-            self._run(self.loop.unwind)
-            self.open.clear()
+            self._users = -1  # It is unwound only once.
+            if self.loop.has_tasks():
+                self.schedule(self._unwind)
+            else:
+                self.open.clear()
+
+    def _unwind(self) -> None:
+        self.loop.halted = False
+        self._run(self.loop.unwind)
+        self._report_tasks()
+        self.open.clear()
 
     def _run(self, function: Callable[[], None]) -> None:
-        watch = Watch(self._halt)
+        self.stretch = watch = Watch(self._halt)
         watch.run(function)
         if watch.stack is not None:
-            lines = "".join(watch.stack.format()[-3:])
-            self._blocked = Blocked("stalled", (
-                f"the function did not yield for {TICKS * TICK_SECONDS:g} s; do long work inside ctx.run. "
-                f"It was at:\n{lines.rstrip()}"
-            ))
+            self._blocked = Blocked("stalled", watch.describe())
 
     def _halt(self) -> None:
         self.ended = self.loop.halted = True
@@ -168,13 +211,76 @@ class Execution:
         if self.seq > self.after and not self.ended:
             self.log.write(line)
 
+    def is_new_warning(self, text: str) -> bool:
+        is_new = text not in self._warned and len(self._warned) < WARNINGS
+        if is_new:
+            self._warned.add(text)
+        return is_new
+
+    def warn(self, text: str) -> None:
+        if self.is_new_warning(text) and self.seq > self.after and (self._finished or not self.ended):
+            self.log.write(f"warning: {text}")
+
+    # Mistakes that would otherwise go unnoticed
+
+    def watch(self, run: Operation[Any]) -> None:
+        for name in run.capture.assigned:
+            self.warn(f"the step {run.name} assigns the variable {name}, so it shares it with the function, and a "
+                      "replay, which skips the step, loses the assignment; return the value instead")
+        self._take_snapshot(run)
+
+    def _take_snapshot(self, run: Operation[Any]) -> None:
+        if run.capture.objects and self.seq > self.after:
+            key = run.name, *[id(value) for _, value in run.capture.objects]  # One serves a whole fan-out.
+            if key not in self._snapshots:
+                self._snapshots[key] = run, Snapshot(run.capture)
+
+    def _check_snapshots(self) -> None:
+        snapshots, self._snapshots = self._snapshots, {}
+        for run, snapshot in snapshots.values():
+            if not run.done() and (name := snapshot.changed()):
+                self.warn(f"{name} was changed after ctx.run(\"{run.name}\", ...) was called, and the step may see "
+                          "the change; give it a copy, as in ctx.run(name, function, list(items))")
+
+    def _report_tasks(self) -> None:
+        for error in self.loop.unnoticed_errors():
+            if self._finished or not self.ended:
+                self.warn(f"a task failed, and nothing has awaited it so far:\n{describe(error)['traceback'].rstrip()}")
+
+    def _report_operations(self, returns: bool) -> None:
+        for operation in self._failed:
+            if operation._log_traceback:
+                self.warn(f"nothing awaited {operation.name}, and {operation.exception()}")
+        for operation in self.open.values() if returns else ():
+            if operation.op in ("run", "call") and not operation._callbacks:
+                self.warn(f"the function ended without awaiting the step {operation.name}, which is cancelled")
+
     # The function's life
+
+    def _decode(self, data: Any, decode: Callable[[Any], Any]) -> Any:
+        """Decodes the current outcome, with the same defaults as when it was first delivered."""
+        value, scope = decode(data), self.definition.scope
+        if self._source in self._defaults:
+            defaults.restore(value, self._defaults.pop(self._source), scope)
+        elif self.seq > self.after and self._optional.issuperset(self._recorded):
+            if filled := defaults.filled_in(value, data, decode, scope, self.warn):
+                self._record_defaults(filled)
+        return value
+
+    def _record_defaults(self, filled: list[Any]) -> None:
+        ref = max([self._next_ref - 1, *self._recorded]) + 1
+        output = {"for": self._source, "filled": filled}
+        text = encode_value({"ref": ref, "op": "run", "name": defaults.RUN_NAME, "output": output})
+        self.commands.append(Command("defaults", ref, self.seq, text))
+        self._optional.add(ref)
+        self.unconfirmed.add(ref)
+        self._recorded, self._next_ref, self.may_start = {}, ref + 1, False
 
     def _begin(self, start: Entry) -> None:
         self._first_ref = self._next_ref = start["first_ref"]
         self._seed = start["seed"]
         try:
-            arguments = self.definition.decode(start["args"])
+            arguments = self._decode(start["args"], self.definition.decode)
         except Exception as error:
             if self._recorded:
                 raise Blocked("error", f"cannot convert the recorded arguments: {error}") from error
@@ -186,28 +292,48 @@ class Execution:
 
     async def _call(self, arguments: Mapping[str, Any]) -> None:
         try:
-            result = await self.definition.function(Context(self), **arguments)
             try:
-                self.end("return", {"value": to_json(result)})
-            except (TypeError, ValueError, RecursionError) as error:
-                raise TypeError(f"the result of {self.definition.name} cannot be stored: {error}") from None
+                value = self._encode_result(await self.definition.function(Context(self), **arguments))
+            finally:
+                await self._close_generators()
+            self.end("return", {"value": value})
         except (Interrupted, GeneratorExit):
             pass
         except BaseException as error:
-            if isinstance(error, asyncio.CancelledError) and self._cancel_requested:
+            if isinstance(error, asyncio.CancelledError) and self.cancelled:
                 self.end("cancelled", {})
             else:
                 self._fail(error)
+
+    def _encode_result(self, result: Any) -> Any:
+        """Without an annotation it is for people or other programs, so a masked secret may be intended."""
+        name, hint = self.definition.name, self.definition.result
+        try:
+            value = to_checked_json(result, hint, "the result", lambda: hint not in (Any, type(None)))
+            encode_value(value)
+        except (TypeError, ValueError, RecursionError) as error:
+            raise TypeError(f"the result of {name} cannot be stored: {error}") from None
+        return value
+
+    async def _close_generators(self) -> None:
+        for generator in () if self.ended else self.loop.abandoned_generators():
+            before = self._next_ref
+            await generator.aclose()
+            if self._next_ref != before:
+                note_handling()
+                self.warn(f"the generator {generator.__name__} was left unfinished, so its clean-up waited for the "
+                          "end of the function; call its aclose(), or use contextlib.aclosing")
 
     def _fail(self, error: BaseException) -> None:
         if self.ended:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
         self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self._settled]
-        found = describe(error)
+        found, more = describe(error), failures.members_of(error)
         self.end("fail", {
             "error": found["message"], "type": found["type"], "traceback": found["traceback"],
             "settled": self._settled, "compensated": self._has_compensated(error, set()),
+            **(more if self.takes_details else failures.for_old_cluster(more, self.write)),
         })
 
     def _has_compensated(self, error: BaseException | None, seen: set[int]) -> bool:
@@ -222,15 +348,16 @@ class Execution:
     def end(self, op: str, members: Mapping[str, Any]) -> None:
         if not self.ended:
             self.commands.append(Command(op, 0, self.seq, encode_value({"op": op, **members})))
-            for error in self.loop.unnoticed_errors():
-                self.write(f"a task failed, and nothing awaited it:\n{describe(error)['traceback'].rstrip()}")
+            self._finished = True
+            self._report_operations(op == "return")
             self._halt()
 
     def _resolve(self, operation: Operation[Any], outcome: Entry) -> None:
         error: BaseException
         if outcome["type"] == "result":
             try:
-                operation.set_result(operation.convert(outcome.get("value")))
+                data, convert = outcome.get("value"), operation.convert
+                operation.set_result(convert(data) if operation.hint is Any else self._decode(data, convert))
                 return
             except Exception as mistake:
                 if operation.op != "signal":
@@ -243,8 +370,9 @@ class Execution:
             if operation.op == "signal" and failure["cause"] == "timeout":
                 error = SignalTimeout(f"the signal {operation.name} did not arrive in time")
             else:
-                kind = failure.get("type") or failure["cause"]
-                error = StepError(operation.name, kind, failure["message"], failure.get("traceback"), failure["cause"])
+                scope = self.definition.scope if operation.op == "run" else None
+                error = failures.step_error(operation.name, failure, scope)
+                self._failed = [each for each in self._failed[-WARNINGS:] if each._log_traceback] + [operation]
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
 
@@ -261,6 +389,13 @@ class Execution:
     def check_caller(self) -> None:
         if asyncio.events._get_running_loop() is not self.loop:
             raise NondeterminismError("ctx can be used only by the workflow function itself, not inside a step")
+
+    def refuses(self) -> bool:
+        """Whether a value that would change is refused. Release 0.3 sent it, and its instances must replay."""
+        return not self.ended and self.changed("clusterd:refused")
+
+    def signal_value(self, name: str, value: Any) -> Any:
+        return to_checked_json(value, Any, f"the signal {name}", self.refuses)
 
     def issue(
         self, op: str, name: str, members: Mapping[str, Any], kind: type[Operation[Any]] = Operation
@@ -281,12 +416,14 @@ class Execution:
             operation.members, operation.issued_ms = members, self.time_ms
         if not self.ended:
             self._open(operation, text)
+        elif self._finished and op in ("run", "call", "start", "send"):
+            self.warn(f"{name} did not run, because the function had ended when a task or a `finally` block reached it")
         return operation
 
     def _open(self, operation: Operation[Any], text: bytes) -> None:
         """Gives an operation the next ref, and sends its command unless the journal has it."""
         op, name = operation.op, operation.name
-        while op != "changed" and self._recorded.get(self._next_ref, {"op": op})["op"] == "changed":
+        while op != "changed" and self._next_ref in self._recorded and self._next_ref in self._optional:
             del self._recorded[self._next_ref]
             self._next_ref += 1
         operation.ref = ref = self._next_ref
@@ -309,6 +446,7 @@ class Execution:
         if operation.recorded.get("cancelled"):
             self._settled = self.seq
         else:
+            self.may_start = self.may_start and operation.op not in ("run", "call")
             text = encode({"op": "cancel", "ref": operation.ref})
             self.commands.append(Command("cancel", operation.ref, self.seq, text))
 
@@ -331,7 +469,7 @@ class Execution:
     def changed(self, name: str) -> bool:
         if name not in self._changes:
             ref = self._next_ref
-            while ref in self._recorded and self._recorded[ref]["op"] == "changed":
+            while ref in self._recorded and ref in self._optional:
                 if self._recorded[ref]["name"] == name:
                     break
                 ref += 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import contextvars
+import functools
 import logging
 import os
 from typing import Any, Iterator
@@ -22,6 +23,20 @@ step_logger.setLevel(logging.DEBUG)
 current_log: contextvars.ContextVar[Any] = contextvars.ContextVar("clusterd_log", default=None)
 
 
+def warn(text: str) -> None:
+    """Writes to the log of the running step or workflow function, or else to the program's."""
+    target = current_log.get()
+    if target is None:
+        _warn_once(text)
+    else:
+        target.warn(text)
+
+
+@functools.lru_cache(maxsize=256)
+def _warn_once(text: str) -> None:
+    log.warning("%s", text)
+
+
 class Log:
     """The unsent lines of one attempt or activation. Any thread may write.
 
@@ -34,6 +49,14 @@ class Log:
         self._lines: collections.deque[str] = collections.deque()
         self._characters = 0
         self._skipped = 0
+        self._warned: set[str] = set()
+
+    def warn(self, text: str) -> None:
+        if self._outbox is None:
+            log.warning("%s", text)
+        elif text not in self._warned:
+            self._warned.add(text)
+            self.write(f"warning: {text}")
 
     def write(self, line: str) -> None:
         if self._outbox is None or self._outbox.process != os.getpid():

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import contextvars
 import sys
 import weakref
@@ -20,8 +21,11 @@ from .errors import NondeterminismError
 T = TypeVar("T")
 
 DROP_ROUNDS = 20
-FAILED_TASKS = 20
 HANDLED = "_clusterd_handled"
+
+
+def in_workflow() -> bool:
+    return isinstance(asyncio.events._get_running_loop(), Loop)
 
 
 def note_handling() -> None:
@@ -65,6 +69,11 @@ async def _await(future: asyncio.Future[T]) -> T:
     return await future
 
 
+async def _close(generator: Any) -> None:
+    with contextlib.suppress(RuntimeError):  # It yields again.
+        await generator.aclose()
+
+
 if TYPE_CHECKING:
     _Base = Any  # The abstract methods that are missing here raise NotImplementedError.
 else:
@@ -92,7 +101,9 @@ class Loop(_Base):  # type: ignore[misc]
         self._ready: collections.deque[asyncio.Handle] = collections.deque()
         self._timers: dict[int, asyncio.Future[Any]] = {}
         self._tasks: dict[asyncio.Task[Any], None] = {}
-        self._failed: collections.deque[asyncio.Task[Any]] = collections.deque(maxlen=FAILED_TASKS)
+        self._failed: list[asyncio.Task[Any]] = []
+        # Holding them keeps the garbage collector from closing one at a time that a replay could not repeat.
+        self._generators: dict[Any, asyncio.Task[Any] | None] = {}
         self._ordered: weakref.WeakKeyDictionary[Any, asyncio.Task[Any]] | None = None
 
     def next_age(self) -> int:
@@ -106,19 +117,41 @@ class Loop(_Base):  # type: ignore[misc]
         if outer_task:
             asyncio.tasks._leave_task(outer_task.get_loop(), outer_task)
         asyncio.events._set_running_loop(self)
+        hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(self._add_generator, lambda _: None)
         try:
             while self._ready and not self.halted:
                 handle = self._ready.popleft()
                 if not handle.cancelled():
                     handle._run()
         finally:
+            sys.set_asyncgen_hooks(*hooks)
             asyncio.events._set_running_loop(outer)
             if outer_task:
                 asyncio.tasks._enter_task(outer_task.get_loop(), outer_task)
 
+    def _add_generator(self, generator: Any) -> None:
+        count = len(self._generators)
+        if count & (count - 1) == 0:
+            self._generators = {each: task for each, task in self._generators.items() if each.ag_frame}
+        self._generators[generator] = asyncio.current_task(self)
+
+    def abandoned_generators(self) -> list[Any]:
+        """Returns the unfinished async generators of this task and of those that have ended, oldest first."""
+        return [
+            each for each, task in self._generators.items()
+            if each.ag_frame and each.ag_await is None and (not task or task.done() or task is asyncio.current_task())
+        ]
+
+    def has_tasks(self) -> bool:
+        return any(not task.done() for task in self._tasks) or any(each.ag_frame for each in self._generators)
+
     def unwind(self) -> None:
         """Ends the tasks by cancelling them, so that the garbage collector finds no suspended coroutine."""
         for _ in range(DROP_ROUNDS):
+            while self._generators and not self._tasks:
+                self._new_task(_close(self._generators.popitem()[0]))
+                self.run_until_idle()
             if not self._tasks:
                 break
             for task in list(self._tasks):
@@ -193,8 +226,9 @@ class Loop(_Base):  # type: ignore[misc]
             self._failed.append(task)
 
     def unnoticed_errors(self) -> list[BaseException]:
-        """Returns the exceptions of the latest failed tasks that nobody has awaited."""
-        return [error for task in self._failed if task._log_traceback and (error := task.exception())]
+        """Returns the exceptions of the tasks that have failed since the last call, and that nobody has awaited."""
+        failed, self._failed = self._failed, []
+        return [error for task in failed if task._log_traceback and (error := task.exception())]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""

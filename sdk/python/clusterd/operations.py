@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextvars
 import types
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Mapping, TypeVar
 
+from .closures import Capture
 from .loop import Future
 from .values import to_json
 
@@ -22,10 +24,11 @@ class Operation(Future[T]):
 
     recorded: Mapping[str, Any] = types.MappingProxyType({})
     ref = 0
+    hint: Any = Any  # The type of its result.
     # Only a run has these:
-    function: Callable[[], Any]
+    capture: Capture
+    variables: contextvars.Context
     timeout: float
-    tagged: bool
     # Only a wait for a signal has these, so that it can be repeated:
     members: Mapping[str, Any]
     issued_ms: int
@@ -67,7 +70,7 @@ class Child(Pending[T]):
         Returns:
             An operation that ends when the signal is stored, or raises StepError if the child has finished.
         """
-        members = {"child": self.ref, "value": to_json(value), "key": to_json(key)}
+        members = {"child": self.ref, "value": self._execution.signal_value(name, value), "key": to_json(key)}
         return self._execution.issue("send", name, members)  # type: ignore[return-value]
 
     def stop(self) -> Pending[None]:

@@ -6,6 +6,9 @@ poll, so that heartbeats and small results do not wait behind them.
 
 To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
+
+The worker offers only the slots that abandoned attempts do not occupy, and lists the cancelled calls whose code still
+runs, so that the cluster holds back their clean-up.
 """
 
 from __future__ import annotations
@@ -19,12 +22,15 @@ import time
 import uuid
 from typing import Any, Mapping, NamedTuple
 
+from . import failures
 from .activations import Workflows, read_journal
 from .calls import Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
 from .errors import APIError
-from .logs import log
+from .logs import Log, log
+from .pauses import Pauses
+from .step_loop import StepLoop
 from .threads import in_thread
 from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary
 
@@ -32,11 +38,15 @@ WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
 LINGER_SECONDS = 0.003  # After new calls, the next poll waits this long for a result, which saves a request.
 BATCH_BYTES = 1 << 18
+# How long a stopping worker with nothing left to run tries to report, without and with a node that responds.
+UNREACHABLE_SECONDS = 5.0
+UNTAKEN_SECONDS = 20.0
 SLOWEST_BYTES_PER_SECOND = 1 << 16
 
 
 @dataclasses.dataclass
 class _Held:
+    step: tuple[int, int]  # Its instance and ref.
     heartbeat_every: float  # Infinite if the process needs no heartbeats.
     heartbeat_at: float
     result: Result | None = None
@@ -51,6 +61,7 @@ class _Poll(NamedTuple):
     may_be_last: bool
     large: bool
     detailed: bool
+    pauses: int
 
 
 def _size(result: Result) -> int:
@@ -58,8 +69,11 @@ def _size(result: Result) -> int:
 
 
 class Poller:
-    def __init__(self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client) -> None:
-        self._runner = Runner(definitions, concurrency, client, self._finished)
+    def __init__(
+        self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop
+    ) -> None:
+        self._pauses = Pauses()
+        self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._pauses)
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
         self._transport = client.transport
@@ -71,10 +85,18 @@ class Poller:
         }
         processes = [definition.offer() for definition in definitions.values()]
         self._details = {"processes": processes, "host": socket.gethostname(), "pid": os.getpid()}
+        # Every release takes the bare name of a process, but none takes that of a workflow.
+        self._leaving: list[Any] = [each.name for each in definitions.values() if each.kind != "workflow"]
+        self._leaving = self._leaving or processes
         self._old_node: Node | None = None  # It runs a release that refuses the details.
         self._held: dict[str, _Held] = {}
         self._polls: dict[asyncio.Future[Any], _Poll] = {}
         self._wake = asyncio.Event()
+        self._runner.on_change = self._wake.set
+        self._protocol: int | None = None  # That of its node, once the node has responded.
+        self._stopping: dict[str, tuple[int, int]] = {}  # The steps of cancelled calls, whose code may still run.
+        self._reported: tuple[int, list[str]] = concurrency, []  # What _capacity gave for the last poll.
+        self._busy_at = 0.0
         self._offer_changed = False
         self._stops = 0
         self._drained = False  # It is stopping, and no call can be on its way.
@@ -89,6 +111,7 @@ class Poller:
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
         self._stops += 1
+        self._busy_at = time.monotonic()
         self._offer["concurrency"] = 0
         self._offer_changed = True
         self._wake.set()
@@ -104,7 +127,23 @@ class Poller:
         return read_journal(request, "/v1/workers/journal", after, **query)
 
     def _has_work(self) -> bool:
-        return bool(self._held or self._workflows.unclaimed or not self._drained)
+        now = time.monotonic()
+        if any(until > now for call, until in self._runner.deadlines.items() if call not in self._runner.abandoned):
+            self._busy_at = now
+        elif any(poll.large for poll in self._polls.values()) and not self._failures:
+            self._busy_at = now
+        elif now - self._busy_at > (UNREACHABLE_SECONDS if self._failures else UNTAKEN_SECONDS) and not self._stopping:
+            log.warning("stopping, although no node has taken the results of %d calls; they run again", len(self._held))
+            return False
+        return bool(self._held or self._workflows.unclaimed or self._stopping or not self._drained)
+
+    def _capacity(self) -> tuple[int, list[str]]:
+        """Returns the slots to offer, and the cancelled calls that have neither ended nor timed out."""
+        if self._stopping:
+            now = time.monotonic()
+            running = {(call.instance, call.ref) for call, until in self._runner.deadlines.items() if until > now}
+            self._stopping = {call_id: step for call_id, step in self._stopping.items() if step in running}
+        return 0 if self._stops else self._runner.slots, list(self._stopping)
 
     async def serve(self) -> None:
         try:
@@ -123,7 +162,8 @@ class Poller:
             await asyncio.wait([self._leave(self._node)])
 
     def _leave(self, node: Node) -> asyncio.Future[Any]:
-        leave = self._post(node, encode({**self._offer, "concurrency": 0, "leave": True}), 2.0)
+        body = encode({**self._offer, "processes": self._leaving, "concurrency": 0, "leave": True})
+        leave = self._post(node, body, 2.0)
         leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
         return leave
 
@@ -152,6 +192,8 @@ class Poller:
         for call_id, held in self._held.items():
             if held.result is None or held.sent or (_size(held.result) > BATCH_BYTES) != large:
                 continue
+            if self._protocol is None and isinstance(held.result, dict) and held.result.keys() & failures.MEMBERS:
+                continue  # The first response will tell whether this node takes them.
             size += _size(held.result)
             if batch and (held.alone or size > BATCH_BYTES):
                 break
@@ -163,6 +205,10 @@ class Poller:
     def _send_if_needed(self) -> float:
         """Returns the seconds until a heartbeat is due."""
         now = time.monotonic()
+        self._pauses.count()
+        slots, stopping = self._capacity()
+        if slots != self._reported[0] or (self._protocol == 2 and stopping != self._reported[1]):
+            self._offer_changed = True
         if not any(poll.large for poll in self._polls.values()) and (batch := self._next_batch(large=True)):
             self._send(batch, now, large=True)
         if sum(not poll.large for poll in self._polls.values()) >= 2:
@@ -188,21 +234,33 @@ class Poller:
             self._held[call_id].sent = True
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
         # The node responds to a large poll at once, which frees its place for the next large result.
-        wait = 0 if large or draining or self._next_batch(large=False) else WAIT_SECONDS
+        at_once = large or draining or self._protocol is None or self._next_batch(large=False)
+        wait = 0 if at_once else WAIT_SECONDS
         members = dict(self._offer, wait=duration(wait), held=list(self._held), heartbeats=heartbeats)
+        members["concurrency"], stopping = self._capacity()
+        self._reported = members["concurrency"], stopping if self._protocol == 2 else []
+        if self._protocol == 2:
+            members["stopping"] = stopping
         detailed = self._node is not self._old_node
         logs = self._runner.outbox.take() if self._runner.outbox else []
         if detailed:
             members.update(self._details, **({"logs": logs} if logs else {}))
         if self._target:
             members["concurrency"] = 0
-        results = b",".join(render(call_id, self._held[call_id].result or b"", detailed) for call_id in batch)
+        results = b",".join(render(call_id, self._result(call_id), detailed) for call_id in batch)
         body = b'%b,"results":[%b]}' % (encode(members)[:-1], results)
         poll = self._post(self._node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
         poll.add_done_callback(lambda _: self._wake.set())
-        self._polls[poll] = _Poll(self._node, batch, draining and not self._polls, large, detailed)
+        may_be_last = draining and not self._polls
+        self._polls[poll] = _Poll(self._node, batch, may_be_last, large, detailed, self._pauses.count())
         self._offer_changed = self._offer_changed and large
         self._logs_at = now + CHECK_SECONDS / 2
+
+    def _result(self, call_id: str) -> Result:
+        held = self._held[call_id]
+        if isinstance(held.result, dict) and self._protocol != 2:
+            held.result = failures.for_old_cluster(held.result, Log(self._runner.outbox, {"call": call_id}).write)
+        return held.result or b""
 
     def _forget_polls(self) -> None:
         for poll in self._polls:
@@ -217,7 +275,7 @@ class Poller:
     async def _handle(self, poll: asyncio.Future[Any]) -> None:
         if poll not in self._polls:
             return
-        node, batch, may_be_last, _, detailed = self._polls.pop(poll)
+        node, batch, may_be_last, _, detailed, pauses = self._polls.pop(poll)
         try:
             response = poll.result()
         except FAILURES as error:
@@ -230,17 +288,27 @@ class Poller:
                 raise
             return
         self._failures = 0
+        if node is self._node:
+            self._protocol = min(response.get("protocol", 1), 2)
+            self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], warning["message"])
         if response["reset"]:
             self._send_results_again()
         for call_id in response["taken"] + response["cancel"]:
-            self._held.pop(call_id, None)
+            held = self._held.pop(call_id, None)
+            if held and held.result is None:
+                self._stopping[call_id] = held.step
             self._runner.cancel(call_id)
+        if pauses != self._pauses.count():
+            return  # The response may be old. The node sends its calls again if they are still this worker's.
+        if not response["reset"]:
+            self._pauses.confirmed.set()
         for assignment in response["calls"]:
             if assignment["call"] not in self._held and assignment["call"] not in self._runner.running:
                 every = assignment["heartbeat_ms"] / 3000 or float("inf")
-                self._held[assignment["call"]] = _Held(every, time.monotonic() + every)
+                step = assignment["instance"], assignment["ref"]
+                self._held[assignment["call"]] = _Held(step, every, time.monotonic() + every)
                 self._runner.start(assignment)
                 self._linger_until = time.monotonic() + LINGER_SECONDS
         if may_be_last and not self._polls and not response["calls"]:
@@ -251,7 +319,7 @@ class Poller:
         target, self._target = self._target, None
         if target and target is self._transport.leader:
             self._leave(self._node)
-            self._pinned = Pinned(self._transport, target)
+            self._pinned, self._protocol = Pinned(self._transport, target), None
             self._send_results_again()
 
     async def _recover(self, node: Node, error: Exception) -> None:
@@ -261,7 +329,7 @@ class Poller:
             self._transport.fail_over(node)
             self._forget_polls()
             self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
-            self._old_node = None  # It may come back upgraded.
+            self._old_node = self._protocol = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()
         await asyncio.sleep(backoff(self._failures))

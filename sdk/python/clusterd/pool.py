@@ -10,6 +10,7 @@ from typing import Any, Mapping
 
 from .calls import Runner, render
 from .definitions import Definition
+from .step_loop import StepLoop
 from .threads import in_thread
 from .transport import encode
 
@@ -17,8 +18,10 @@ HEARTBEAT_SECONDS = 0.2  # A pool program is not told the process's heartbeat se
 
 
 class PoolServer:
-    def __init__(self, definitions: Mapping[str, Definition], concurrency: int) -> None:
-        self._runner = Runner(definitions, concurrency, None, lambda call, done: self._send(render(call, done, False)))
+    def __init__(self, definitions: Mapping[str, Definition], concurrency: int, steps: StepLoop) -> None:
+        self._runner = Runner(
+            definitions, concurrency, None, lambda call, done: self._send(render(call, done, False)), steps
+        )
         del os.environ["CLUSTERD_POOL"]  # A worker in a child process is not the pool program.
         # The protocol gets private descriptors, so that the functions and their child processes cannot disturb it.
         sys.stdout.flush()

@@ -5,26 +5,48 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import sys
 import threading
 from typing import Any, Callable, Iterator
 
+EXIT_SECONDS = 5.0
 STOPPING = (signal.SIGTERM, signal.SIGINT)
 _replaced: dict[int, Any] = {}
 _forking = threading.local()
 
 
 @contextlib.contextmanager
-def stopping(stop: Callable[[], None]) -> Iterator[None]:
-    """Has no effect outside the main thread."""
+def stopping(stop: Callable[[], None]) -> Iterator[Callable[[], None]]:
+    """Has no effect outside the main thread.
+
+    Yields a function to call when the worker has stopped. If a signal was the cause, and abandoned steps then keep the
+    block from ending, the process exits.
+    """
     if threading.current_thread() is not threading.main_thread():
-        yield
+        yield lambda: None
         return
+    received: list[int] = []
+    timer = threading.Timer(EXIT_SECONDS, _exit)
+    timer.daemon = True
+
+    def handle(number: int, _: object) -> None:
+        received.append(number)
+        stop()
+
     for number in STOPPING:
-        _replaced[number] = signal.signal(number, lambda *_: stop()) or signal.SIG_DFL
+        _replaced[number] = signal.signal(number, handle) or signal.SIG_DFL
     try:
-        yield
+        yield lambda: timer.start() if received else None
     finally:
+        timer.cancel()
         _restore()
+
+
+def _exit() -> None:
+    with contextlib.suppress(Exception):
+        os.write(2, b"clusterd: exiting without waiting for steps that have timed out or were cancelled\n")
+        sys.stdout.flush()
+    os._exit(0)
 
 
 def _restore() -> None:

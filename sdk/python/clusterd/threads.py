@@ -7,16 +7,22 @@ alive. A thread that has finished waits a while for more work, because starting 
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextlib
 import contextvars
 import os
 import queue
 import threading
-from typing import Any, Callable, TypeVar
+from typing import Any, Callable, Optional, TypeVar
+
+from .errors import NondeterminismError
+from .loop import in_workflow
 
 T = TypeVar("T")
+Ended = Callable[[Optional[BaseException]], None]
 
 IDLE_SECONDS = 10.0
+PATIENCE_SECONDS = 0.25
 _idle: list[queue.SimpleQueue[Callable[[], Callable[[], None]]]] = []
 
 if hasattr(os, "register_at_fork"):
@@ -38,8 +44,48 @@ def _work(inbox: queue.SimpleQueue[Callable[[], Callable[[], None]]]) -> None:
         del report
 
 
+def _start(job: Callable[[], Callable[[], None]]) -> None:
+    try:
+        inbox = _idle.pop()
+    except IndexError:
+        inbox = queue.SimpleQueue()
+        threading.Thread(target=_work, args=(inbox,), name="clusterd", daemon=True).start()
+    inbox.put(job)
+
+
+def notify(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *args: Any) -> None:
+    """Calls back on the event loop of another thread, unless that loop is closed."""
+    with contextlib.suppress(RuntimeError):
+        loop.call_soon_threadsafe(callback, *args)
+
+
+class Mailbox:
+    """Like `notify`, but callbacks that arrive together wake the loop only once."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._callbacks: collections.deque[tuple[Callable[..., object], tuple[Any, ...]]] = collections.deque()
+        self._woken = False
+
+    def send(self, callback: Callable[..., object], *args: Any) -> None:
+        self._callbacks.append((callback, args))
+        if not self._woken:
+            self._woken = True
+            notify(self._loop, self._receive)
+
+    def _receive(self) -> None:
+        self._woken = False
+        while self._callbacks:
+            callback, args = self._callbacks.popleft()
+            callback(*args)
+
+
 def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
     """Calls `function` in another thread, with the caller's context variables."""
+    if in_workflow():
+        raise NondeterminismError(
+            "a workflow function cannot use a client, because a replay would repeat the request; do this inside ctx.run"
+        )
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
     context = contextvars.copy_context()
@@ -53,17 +99,56 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
             if not isinstance(error, Exception) or isinstance(error, StopIteration):  # A future cannot carry these.
                 outcome = future.set_exception, RuntimeError(repr(error))
                 outcome[1].__cause__ = error
+        return lambda: notify(loop, lambda: None if future.done() else outcome[0](outcome[1]))
 
-        def report() -> None:
-            with contextlib.suppress(RuntimeError):  # The loop is closed.
-                loop.call_soon_threadsafe(lambda: None if future.done() else outcome[0](outcome[1]))
-
-        return report
-
-    try:
-        inbox = _idle.pop()
-    except IndexError:
-        inbox = queue.SimpleQueue()
-        threading.Thread(target=_work, args=(inbox,), name="clusterd", daemon=True).start()
-    inbox.put(run)
+    _start(run)
     return future
+
+
+class SerialThread:
+    """Calls functions one after another in one thread. If one takes long, the rest continue in a new thread."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._mailbox = Mailbox(self._loop)
+        self._jobs: collections.deque[tuple[Callable[[], None], Ended]] = collections.deque()
+        self._lock = threading.Lock()
+        self._owner: object = None  # Identifies the thread that may take the next job.
+        self._taken = 0
+        self._timer: asyncio.TimerHandle | None = None
+
+    def call(self, function: Callable[[], None], ended: Ended = lambda _: None) -> None:
+        """`ended` is called on the event loop, with the function's exception or None."""
+        with self._lock:
+            self._jobs.append((function, ended))
+            if self._owner is None:
+                self._owner = object()
+                self._loop.call_soon(self._begin)  # The functions of one response then share one wake-up.
+        self._timer = self._timer or self._loop.call_later(PATIENCE_SECONDS, self._check, self._taken)
+
+    def _begin(self) -> None:
+        with self._lock:
+            self._owner = owner = object()
+
+        def work() -> Callable[[], None]:
+            while True:
+                with self._lock:
+                    if self._owner is owner and not self._jobs:
+                        self._owner = None
+                    if self._owner is not owner:
+                        return lambda: None
+                    function, ended = self._jobs.popleft()
+                    self._taken += 1
+                try:
+                    function()
+                except BaseException as error:
+                    self._mailbox.send(ended, error)
+                else:
+                    self._mailbox.send(ended, None)
+
+        _start(work)
+
+    def _check(self, taken: int) -> None:
+        if self._jobs and self._taken == taken:
+            self._begin()
+        self._timer = self._loop.call_later(PATIENCE_SECONDS, self._check, self._taken) if self._jobs else None

@@ -19,6 +19,8 @@ import weakref
 from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
 
 from .errors import APIError, UnavailableError
+from .logs import warn
+from .loop import in_workflow
 from .values import to_json
 
 T = TypeVar("T")
@@ -247,6 +249,8 @@ class Transport:
             self.node = self._nodes[(self._nodes.index(failed) + 1) % len(self._nodes)]
 
     def _note_use(self) -> None:
+        if in_workflow():
+            warn("the function uses a client, so every replay repeats the request; do this inside ctx.run")
         self.notice_fork()
         with self._lock:
             self._used = True

@@ -3,12 +3,14 @@
 `to_json` gives plain JSON, which any language can read, and `from_json` rebuilds the value with the help of a type
 annotation. The result of `ctx.run` usually has no annotation, and only the function that recorded it reads it.
 For that, `to_json` wraps each value that JSON lacks in {"$python": TYPE, "value": ...}, which `from_tagged` undoes.
+Both rebuild a record through its constructor. If that changes it, the form EXACT records its attributes instead.
 """
 
 from __future__ import annotations
 
 import base64
 import collections.abc
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -22,9 +24,14 @@ import types
 import typing
 import uuid
 import zoneinfo
-from typing import Any, Callable, Mapping
+from typing import Any, Callable, Iterator, Mapping
+
+from . import records
+from .converters import converter_for, converter_named
+from .records import ATOMS, is_model
 
 TAG = "$python"
+TAGGED, EXACT = 1, 2
 NONE = type(None)
 MILLISECOND = datetime.timedelta(milliseconds=1)
 UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
@@ -49,12 +56,6 @@ TEXTS: dict[Any, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
     bytes: (lambda data: base64.b64encode(data).decode(), lambda text: base64.b64decode(text, validate=True)),
     pathlib.Path: (str, pathlib.Path),
 }
-
-
-def is_model(kind: Any) -> bool:
-    return isinstance(kind, type) and any(
-        base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__
-    )
 
 
 def _is_named_tuple(kind: Any) -> bool:
@@ -100,7 +101,7 @@ def fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
     return _fields(kind) if isinstance(kind, type) else None
 
 
-def to_json(value: Any, tagged: bool = False) -> Any:
+def to_json(value: Any, tagged: int = 0) -> Any:
     """Raises TypeError or ValueError for a value that has no JSON form."""
     kind = type(value)
     if value is None or kind is str or kind is int or kind is bool:
@@ -114,17 +115,40 @@ def to_json(value: Any, tagged: bool = False) -> Any:
     if kind is dict and all(type(key) is str for key in value) and not (tagged and TAG in value):
         return {key: to_json(item, tagged) for key, item in value.items()}
     name, content = _convert(value, tagged)
-    return {TAG: name, "value": content} if tagged and name else content
+    if not (tagged and name):
+        return content
+    unset = _unset_fields(value) if is_model(kind) and name != "converted" else None
+    return {TAG: name, "value": content, **({"unset": unset} if unset else {})}
 
 
-def _class_name(kind: type, tagged: bool) -> str:
+def _unset_fields(model: Any) -> list[Any]:
+    """A model's JSON does not say which fields had their defaults, but `exclude_unset` depends on it."""
+    found = [
+        [list(path), sorted(records.model_fields(type(part)).keys() - records.given_fields(part))]
+        for path, part in records.walk(model) if is_model(type(part))
+    ]
+    return [each for each in found if each[1]]
+
+
+def _class_name(kind: type, tagged: int) -> str:
     if tagged and "<locals>" in kind.__qualname__:
         raise TypeError(f"a replay cannot find the class {kind.__qualname__}; define it at the top level of a module")
     return f"{kind.__module__}:{kind.__qualname__}"
 
 
-def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
+def _convert(value: Any, tagged: int) -> tuple[str, Any]:
     kind = type(value)
+    if converter := converter_for(kind):
+        encoded = converter.encode(value)
+        if type(encoded) is kind:
+            raise TypeError(f"the converter for {kind.__qualname__} must give plain data")
+        return "converted", [converter.name, to_json(encoded, tagged)] if tagged else to_json(encoded)
+    if tagged == EXACT and records.is_record(value):
+        try:
+            return "attributes", _attributes(value)
+        except TypeError:
+            if not is_model(kind):  # A model can write more types than this module, such as URLs.
+                raise
     if isinstance(value, enum.Enum):
         return _class_name(kind, tagged), to_json(value.value, tagged)
     if is_model(kind):
@@ -144,7 +168,7 @@ def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
         return "timedelta", value / MILLISECOND if rest else whole
     if isinstance(value, collections.abc.Mapping):
         if tagged:
-            return _convert_dictionary(value)
+            return _convert_dictionary(value, tagged)
         members = {_key(key): to_json(item) for key, item in value.items()}
         if len(members) < len(value):
             raise ValueError("two keys of a dictionary have the same JSON form")
@@ -156,11 +180,52 @@ def _convert(value: Any, tagged: bool) -> tuple[str, Any]:
         return "tuple" if isinstance(value, tuple) else "", [to_json(item, tagged) for item in value]
     if isinstance(value, (str, int, float)):
         return "", json.loads(json.dumps(value, allow_nan=False))
-    raise TypeError(f"a value of type {kind.__qualname__} has no JSON form; use a dataclass or plain data")
+    raise TypeError(
+        f"a value of type {kind.__qualname__} has no JSON form; use a dataclass, plain data or register_converter"
+    )
 
 
-def _convert_dictionary(value: Mapping[Any, Any]) -> tuple[str, Any]:
-    pairs = [[to_json(key, True), to_json(item, True)] for key, item in value.items()]
+def _class_path(kind: Any) -> list[Any]:
+    """A class's name, followed by the paths of its type arguments if they are all classes."""
+    origin, arguments = records.generic_parts(kind)
+    named = all(isinstance(each, type) and not typing.get_args(each) for each in arguments)
+    return [_class_name(origin, TAGGED), *map(_class_path, arguments if named else ())]
+
+
+def _attributes(record: Any) -> list[Any]:
+    found, excluded = records.field_values(record), records.excluded_fields(type(record))
+    others = {}
+    for name, value in records.other_attributes(record, found).items():
+        with contextlib.suppress(TypeError, ValueError, RecursionError):  # Such as a lock, which it creates itself.
+            others[name] = to_json(value, EXACT)
+    members = {name: to_json(value, EXACT) for name, value in found.items() if name not in excluded}
+    return [_class_path(type(record)), members, others]
+
+
+def _from_attributes(content: list[Any], scope: Mapping[str, Any]) -> Any:
+    path, members, others = content
+    kind = _find_generic(path, _find_class(path[0], scope), scope)
+    if is_model(kind):
+        record, members = records.blank_model(kind, from_tagged(members, scope)), {}
+    else:
+        try:
+            record = _build(kind, from_tagged(members, scope))  # For new fields, and for what was not recorded.
+        except Exception:
+            record = object.__new__(kind)
+    for name, data in {**members, **others}.items():
+        records.assign(record, name, from_tagged(data, scope))
+    return record
+
+
+def _find_generic(path: list[Any], kind: Any, scope: Mapping[str, Any]) -> Any:
+    if kind is None or len(path) == 1:
+        return kind
+    arguments = tuple(_find_generic(each, next(_classes(each[0], scope), None), scope) for each in path[1:])
+    return kind if None in arguments else kind[arguments]
+
+
+def _convert_dictionary(value: Mapping[Any, Any], tagged: int) -> tuple[str, Any]:
+    pairs = [[to_json(key, tagged), to_json(item, tagged)] for key, item in value.items()]
     if isinstance(value, collections.defaultdict) and value.default_factory is not None:
         if value.default_factory not in FACTORIES.values():
             raise TypeError("a replay cannot rebuild the factory of this defaultdict; return dict(...) of it")
@@ -214,22 +279,35 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
     for base in (*TEXTS, datetime.timedelta):
         if name == base.__name__:
             return from_json(content, base)
-    kind = _find_class(name, scope)
-    if is_model(kind):
-        return _load_model(kind, content)
-    return kind(from_tagged(content, scope)) if _is_enum(kind) else _build(kind, from_tagged(content, scope))
+    if name == "converted":
+        return converter_named(content[0]).decode(from_tagged(content[1], scope))
+    if name == "attributes":
+        value = _from_attributes(content, scope)
+    elif is_model(kind := _find_class(name, scope)):
+        value = _load_model(kind, content)
+    else:
+        value = kind(from_tagged(content, scope)) if _is_enum(kind) else _build(kind, from_tagged(content, scope))
+    for path, names in data.get("unset", ()):
+        if is_model(type(model := records.find(value, tuple(path)))):
+            records.given_fields(model).difference_update(names)
+    return value
 
 
-def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
-    """Imports nothing, and finds only classes that hold data."""
+def _classes(name: str, scope: Mapping[str, Any]) -> Iterator[Any]:
     module, _, path = name.partition(":")
     first, *rest = path.split(".")
     for names in (getattr(sys.modules.get(module), "__dict__", {}), scope):
         kind = functools.reduce(lambda outer, inner: getattr(outer, inner, None), rest, names.get(first))
-        if isinstance(kind, type) and (
-            dataclasses.is_dataclass(kind) or _is_enum(kind) or _is_named_tuple(kind) or is_model(kind)
-        ):
+        if isinstance(kind, type):
+            yield kind
+
+
+def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
+    """Imports nothing, and finds only classes that hold data."""
+    for kind in _classes(name, scope):
+        if dataclasses.is_dataclass(kind) or _is_enum(kind) or _is_named_tuple(kind) or is_model(kind):
             return kind
+    module, _, path = name.partition(":")
     raise TypeError(f"the class {path} is no longer in {module}; import it under that name in the workflow's module")
 
 
@@ -240,11 +318,16 @@ def _wrong(data: Any, hint: Any, where: str) -> TypeError:
 
 def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
     """Builds a value of the annotated type. Raises TypeError, with the place of the mistake, if `data` does not fit."""
-    if hint is Any or hint is object or isinstance(hint, typing.TypeVar):
+    if hint is Any or (type(data) is hint and hint in ATOMS) or hint is object or isinstance(hint, typing.TypeVar):
         return data
     if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):  # A NewType, or a `type` statement.
         return from_json(data, getattr(hint, "__supertype__", None) or hint.__value__, where)
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if converter := converter_for(kind):
+        try:
+            return converter.decode(data)
+        except Exception as error:
+            raise TypeError(f"{_wrong(data, kind, where)}: its converter raised {error!r}") from error
     if kind in UNIONS:
         return _from_union(data, hint, where)
     if kind is typing.Literal:
@@ -267,6 +350,9 @@ def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
             return {_from_key(k, key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in data.items()}
     elif kind in SEQUENCES or kind in COLLECTIONS.values():
         fixed = kind is tuple and bool(parts) and parts[-1] is not Ellipsis
+        if kind is list and type(data) is list and parts and parts[0] in (str, int, float, bool):
+            if set(map(type, data)) <= {parts[0]}:
+                return list(data)
         if isinstance(data, list) and (not fixed or len(data) == len(parts)):
             items = [from_json(v, parts[i * fixed] if parts else Any, f"{where}[{i}]") for i, v in enumerate(data)]
             return items if kind in SEQUENCES else kind(items)
@@ -300,7 +386,7 @@ def _from_key(key: str, hint: Any, where: str) -> Any:
             raise error from None
 
 
-def _substitute(hint: Any, variables: Mapping[Any, Any]) -> Any:
+def substitute(hint: Any, variables: Mapping[Any, Any]) -> Any:
     if isinstance(hint, typing.TypeVar):
         return variables.get(hint, Any)
     unknown = getattr(hint, "__parameters__", ()) if typing.get_origin(hint) else ()
@@ -316,7 +402,7 @@ def _from_record(data: Any, kind: Any, variables: Mapping[Any, Any], where: str)
     members = dict(data)
     for name, (hint, required) in known.items():
         if name in data:
-            members[name] = from_json(data[name], _substitute(hint, variables), f"{where}.{name}")
+            members[name] = from_json(data[name], substitute(hint, variables), f"{where}.{name}")
         elif required:
             raise TypeError(f"{where} lacks the field {name} of {kind.__name__}")
     return _build(kind, members)

@@ -1,7 +1,7 @@
 """Interrupts a workflow function that does not yield, so that the worker can go on with other instances.
 
 The interruption is an exception, which Python raises between two statements. It cannot end a call that blocks outside
-Python. The worker then cannot poll, so the cluster gives its work to others, and the program is ended.
+Python. The worker then leaves that thread behind, and runs the other functions in a new one.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ from typing import Callable
 
 TICK_SECONDS = 0.5
 TICKS = 10  # Counting ticks, unlike reading a clock, does not blame the function when the whole process is suspended.
-EXIT_TICKS = 60
 
 
 class Interrupted(BaseException):
@@ -29,6 +28,11 @@ class Watch:
         self.stack: traceback.StackSummary | None = None
         self.ticks = 0
         self.halt = halt
+
+    def describe(self) -> str:
+        lines = "".join(self.stack.format()[-3:]).rstrip() if self.stack else ""
+        seconds = TICKS * TICK_SECONDS
+        return f"the function did not yield for {seconds:g} s; do long work inside ctx.run. It was at:\n{lines}"
 
     def run(self, function: Callable[[], None]) -> None:
         global _thread
@@ -75,13 +79,9 @@ def _watch() -> None:
 
 
 def _interrupt(thread: int, watch: Watch) -> None:
-    stack = traceback.extract_stack(sys._current_frames()[thread])
+    stack = traceback.extract_stack(sys._current_frames().get(thread))
     if any(os.path.basename(frame.filename).startswith(("bdb.py", "pydevd")) for frame in stack):  # A debugger.
         watch.ticks = 0
-    elif watch.ticks > EXIT_TICKS:
-        lines = "".join(stack.format())
-        os.write(2, f"clusterd: exiting, because a workflow function blocks and cannot be stopped:\n{lines}".encode())
-        os._exit(70)
     else:
         watch.stack = watch.stack or stack
         watch.halt()

@@ -13,12 +13,13 @@ from . import logs, signals
 from .activations import read_journal
 from .client import Client, warn_about
 from .context import optional_ms
-from .definitions import ATTRIBUTE, Definition, derive_name
+from .definitions import ATTRIBUTE, Definition, derive_name, guarded
 from .errors import APIError, Error, UnavailableError
 from .execution import Blocked, replay
 from .poller import Poller
 from .pool import PoolServer
-from .threads import in_thread
+from .step_loop import StepLoop, serve_beside
+from .threads import in_thread, notify
 from .transport import Seconds, encode
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -79,7 +80,7 @@ class Worker:
             self.definitions[name] = Definition(kind, name, function, settings)
             with contextlib.suppress(AttributeError):  # A bound method takes no attributes.
                 setattr(function, ATTRIBUTE, self.definitions[name])
-            return function
+            return function if kind == "workflow" else guarded(function)
 
         return register(target) if callable(target) else register
 
@@ -183,6 +184,10 @@ class Worker:
         warn_about(response)
         return list(response["processes"])
 
+    def declare(self) -> list[dict[str, Any]]:
+        """The same as `register`."""
+        return self.register()
+
     def check(self) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
 
@@ -213,11 +218,17 @@ class Worker:
             return
         if Loaded.expected:
             raise Loaded(self)
-        with contextlib.nullcontext() if _in_pool() else signals.stopping(self.stop):
+        if _in_pool():
             asyncio.run(self.serve())
+        else:
+            with signals.stopping(self.stop) as stopped:
+                asyncio.run(self._serve(stopped))
 
     async def serve(self) -> None:
-        """Like `run`, but on the caller's event loop and without signal handlers."""
+        """Like `run`, but with async steps on the caller's event loop, and without signal handlers."""
+        await self._serve(lambda: None)
+
+    async def _serve(self, stopped: Callable[[], None]) -> None:
         if Loaded.expected:
             raise Loaded(self)
         if not self.definitions:
@@ -225,12 +236,15 @@ class Worker:
         if _in_pool():
             if any(each.kind == "workflow" for each in self.definitions.values()):
                 raise Error("a pool program cannot run workflow functions; start it as a worker of its own")
-            await PoolServer(self.definitions, self._concurrency).serve()
-            return
+        await serve_beside(self._serve_pool if _in_pool() else self._poll, stopped)
+
+    async def _serve_pool(self, steps: StepLoop) -> None:
+        await PoolServer(self.definitions, self._concurrency, steps).serve()
+
+    async def _poll(self, steps: StepLoop) -> None:
         declared = await self._declare(warn=True)
-        poller = Poller(self.definitions, self._concurrency, self._cache, self._connect())
-        loop = asyncio.get_running_loop()
-        self._stop = lambda: loop.call_soon_threadsafe(poller.stop)
+        poller = Poller(self.definitions, self._concurrency, self._cache, self._connect(), steps)
+        self._stop = functools.partial(notify, asyncio.get_running_loop(), poller.stop)
         declaring = asyncio.ensure_future(self._declare_after_upgrade(declared, poller))
         try:
             if not self._stopped:
@@ -277,8 +291,7 @@ class Worker:
         self._stopped = True
         stop = self._stop
         if stop is not None:
-            with contextlib.suppress(RuntimeError):  # It has just ended, and its loop is closed.
-                stop()
+            stop()
 
 
 def _in_pool() -> bool:

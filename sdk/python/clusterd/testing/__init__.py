@@ -4,6 +4,6 @@ With `pytest_plugins = ["clusterd.testing.fixtures"]` in conftest.py, both are a
 """
 
 from .node import Node
-from .simulation import Simulation
+from .simulation import Simulation, TestInstance
 
-__all__ = ["Node", "Simulation"]
+__all__ = ["Node", "Simulation", "TestInstance"]

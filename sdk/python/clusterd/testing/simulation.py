@@ -13,15 +13,20 @@ import heapq
 import inspect
 import itertools
 import json
+import math
 import random
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, TypeVar, cast
+import weakref
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Generic, TypeVar, cast
 
-from ..activations import encode_result
+from ..activations import prepare_run
 from ..calls import Call, Result, convert_output, encode_step_result, failure_of
 from ..context import EPOCH
+from ..defaults import RUN_NAME
 from ..definitions import Definition, definition_of
 from ..errors import Error, NondeterminismError, WorkflowError
 from ..execution import Blocked, Entry, Execution, replay
+from ..logs import Log, collecting, log
+from ..roundtrip import to_checked_json
 from ..transport import Seconds, milliseconds, timestamp
 from ..values import MILLISECOND, from_json, to_json
 from ..worker import Worker
@@ -39,6 +44,22 @@ START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
 EVENTS_MAX = 1_000_000
 
 
+class _Log(Log):
+    """Keeps the lines. Warnings also go to the test's own log."""
+
+    def __init__(self) -> None:
+        super().__init__(None)
+        self.lines: list[str] = []
+
+    def warn(self, text: str) -> None:
+        self.write(f"warning: {text}")
+
+    def write(self, line: str) -> None:
+        self.lines.append(line + "\n")
+        if line.startswith("warning: "):
+            log.warning("%s", line.removeprefix("warning: "))
+
+
 @dataclasses.dataclass(eq=False)
 class _Instance:
     id: int
@@ -52,9 +73,65 @@ class _Instance:
     owned: dict[int, _Instance] = dataclasses.field(default_factory=dict)  # The children that end with it.
     waiters: list[tuple[_Instance, int]] = dataclasses.field(default_factory=list)
     running: set[int] = dataclasses.field(default_factory=set)  # The runs with an attempt in progress.
+    attempted: set[int] = dataclasses.field(default_factory=set)
     published: dict[str, Any] = dataclasses.field(default_factory=dict)
+    log: _Log = dataclasses.field(default_factory=_Log)
     cancel: str = ""  # "asked", and then "delivered".
     end: Entry | None = None
+
+
+class TestInstance(Generic[T]):
+    """An instance in a Simulation. It runs while the test calls `result` or the simulation's `advance`."""
+
+    __test__ = False  # Keeps pytest from collecting it.
+
+    def __init__(self, simulation: Simulation, instance: _Instance) -> None:
+        self._simulation = simulation
+        self._instance = instance
+
+    @property
+    def id(self) -> int:
+        """Its id."""
+        return self._instance.id
+
+    @property
+    def state(self) -> str:
+        """One of "running", "completed", "failed" and "cancelled"."""
+        end = self._instance.end
+        return {"return": "completed", "fail": "failed", "cancelled": "cancelled"}[end["op"]] if end else "running"
+
+    @property
+    def published(self) -> dict[str, Any]:
+        """The latest published value of each name."""
+        return self._instance.published
+
+    @property
+    def log(self) -> str:
+        """What the function and its steps have logged."""
+        return "".join(self._instance.log.lines)
+
+    def signal(self, name: str, value: Any = None, *, key: Any = None, after: Seconds = 0) -> None:
+        """Sends a signal, as Client.signal does, now or `after` this time."""
+        signal = _encode_signal(name, key, value)
+        self._simulation._later(milliseconds(after), lambda: self._simulation._signal(self._instance, signal))
+
+    def cancel(self, *, after: Seconds = 0) -> None:
+        """Cancels it, now or `after` this time."""
+        self._simulation._later(milliseconds(after), lambda: self._simulation._cancel(self._instance))
+
+    def result(self) -> T:
+        """Lets time pass until it has ended. Returns and raises what Simulation.run does."""
+        instance, definition = self._instance, self._instance.execution.definition
+        self._simulation._proceed(math.inf, instance)
+        if instance.end is None:
+            names = ", ".join(f"{each['op']} {each.get('name', '')}".strip() for each in instance.open.values())
+            raise Error(f"{definition.name} never ends; it waits for: {names}")
+        if instance.end["op"] == "cancelled":
+            raise WorkflowError(instance.id, "cancelled", None)
+        if instance.end["op"] == "fail":
+            error = WorkflowError(instance.id, "failed", f"{instance.end['type']}: {instance.end['error']}")
+            raise error from Error(instance.end["traceback"])
+        return cast(T, from_json(instance.end["value"], definition.result, "the result"))
 
 
 class Simulation:
@@ -91,6 +168,14 @@ class Simulation:
         self._instances: dict[int, _Instance] = {}
         self._keys: dict[str, _Instance] = {}
         self._queues: dict[str, collections.deque[Callable[[], None]]] = collections.defaultdict(collections.deque)
+        self._absences: list[tuple[int, int]] = []
+        self._shared = False  # The test has started instances that outlast a `run`.
+        weakref.finalize(self, _drop, self._instances)
+
+    @property
+    def attempts(self) -> list[str]:
+        """The same as `steps`."""
+        return self.steps
 
     @property
     def now(self) -> datetime.datetime:
@@ -115,12 +200,39 @@ class Simulation:
 
     def signal(self, name: str, value: Any = None, *, key: Any = None, after: Seconds = 0) -> None:
         """Sends the next instance given to `run` a signal, as Client.signal does, `after` this time from its start."""
-        signal = name, to_json(key), to_json(value)
+        signal = _encode_signal(name, key, value)
         self._script.append((milliseconds(after), lambda instance: self._signal(instance, signal)))
 
     def cancel(self, *, after: Seconds = 0) -> None:
         """Cancels the next instance given to `run`, `after` this time from its start."""
         self._script.append((milliseconds(after), self._cancel))
+
+    def away(self, length: Seconds, *, after: Seconds = 0) -> None:
+        """Has no worker for `length`, from now or `after` this time. Signals, timers and cancellations queue up."""
+        begin = self._now_ms + milliseconds(after)
+        self._absences = sorted([*self._absences, (begin, begin + milliseconds(length))])
+
+    def advance(self, length: Seconds = 0) -> None:
+        """Lets this much time pass. With 0, it runs every function as far as it gets now."""
+        until = self._now_ms + milliseconds(length)
+        self._proceed(until, None)
+        self._now_ms = until
+
+    def start(
+        self, workflow: Callable[Concatenate[Context, P], Awaitable[T]], /, *args: P.args, **named: P.kwargs
+    ) -> TestInstance[T]:
+        """Starts a workflow function with these arguments, and returns the instance without running it yet."""
+        self._shared = True
+        return self._start(workflow, args, named)
+
+    def _start(self, workflow: Any, args: Any, named: Any) -> TestInstance[Any]:
+        definition = definition_of(workflow, "workflow")
+        instance = self._create(definition, definition.bind(args, named), {})
+        self.published = instance.published
+        for after, action in self._script:
+            self._later(after, functools.partial(action, instance))
+        self._script = []
+        return TestInstance(self, instance)
 
     def run(self, workflow: Callable[Concatenate[Context, P], Awaitable[T]], /, *args: P.args, **named: P.kwargs) -> T:
         """Runs a workflow function with these arguments until it ends.
@@ -133,32 +245,26 @@ class Simulation:
             NondeterminismError: A replay did something else than the first run.
             Error: It waits for a signal that never comes, or calls a name that has no function.
         """
-        definition = definition_of(workflow, "workflow")
-        instance = self._create(definition, definition.bind(args, named), {})
-        self.published = instance.published
-        for after, action in self._script:
-            self._later(after, functools.partial(action, instance))
-        self._script = []
         try:
-            for _ in range(EVENTS_MAX):
-                if not self._events or instance.end is not None:
-                    break
-                self._now_ms, _, event = heapq.heappop(self._events)
-                event()
+            return cast(T, self._start(workflow, args, named).result())
         finally:
-            self._events.clear()
-            self._queues.clear()
-            for each in self._instances.values():
-                each.execution.drop()
-        if instance.end is None:
-            names = ", ".join(f"{each['op']} {each.get('name', '')}".strip() for each in instance.open.values())
-            raise Error(f"{definition.name} never ends; it waits for: {names}")
-        if instance.end["op"] == "cancelled":
-            raise WorkflowError(instance.id, "cancelled", None)
-        if instance.end["op"] == "fail":
-            error = WorkflowError(instance.id, "failed", f"{instance.end['type']}: {instance.end['error']}")
-            raise error from Error(instance.end["traceback"])
-        return cast(T, from_json(instance.end["value"], definition.result, "the result"))
+            if not self._shared:
+                self._events.clear()
+                self._queues.clear()
+                _drop(self._instances)
+
+    def _proceed(self, until: float, awaited: _Instance | None) -> None:
+        with collecting():
+            for _ in range(EVENTS_MAX):
+                if not self._events or (awaited and awaited.end is not None):
+                    return
+                at = max(self._events[0][0], self._now_ms)
+                for begin, end in self._absences:
+                    at = end if begin <= at < end else at
+                if at > until:
+                    return
+                self._now_ms = at
+                heapq.heappop(self._events)[2]()
 
     def _later(self, delay_ms: int, event: Callable[[], object]) -> None:
         heapq.heappush(self._events, (self._now_ms + max(delay_ms, 0), next(self._numbers), event))
@@ -189,19 +295,34 @@ class Simulation:
             self._record(instance, {"type": "start", "args": arguments, "first_ref": first_ref, "seed": seed})
 
     def _record(self, instance: _Instance, outcome: Entry) -> None:
+        """Delivers an outcome, and then the queued signals that the function waits for, oldest first."""
+        following: Entry | None = outcome
+        while following is not None:
+            self._deliver(instance, following)
+            following = self._take_signal(instance)
+
+    def _deliver(self, instance: _Instance, outcome: Entry) -> None:
         execution = instance.execution
-        after = execution.seq
+        after, execution.log = execution.seq, instance.log
         instance.journal.append({**outcome, "seq": next(self._numbers), "time_ms": self._now_ms})
         commands = _commands(execution, instance.journal[-1:])
+        execution.sent(len(commands))
+        if commands and commands[0].get("name") == RUN_NAME:
+            self._record_defaults(instance, commands.pop(0))
         if self._replays:
             again, outcomes = replay(execution.definition, instance.id, list(instance.journal), after)
             try:
                 _compare(commands, _commands(again, outcomes))
             finally:
                 again.drop()
-        execution.sent(len(commands))
         for command in commands:
             self._apply(instance, command)
+
+    def _record_defaults(self, instance: _Instance, command: Entry) -> None:
+        ref = command["ref"]
+        instance.operations[ref] = {"type": "operation", "ref": ref, "op": "run", "name": RUN_NAME}
+        outcome = {"type": "result", "ref": ref, "value": command["output"], "seq": next(self._numbers)}
+        instance.journal += [instance.operations[ref], {**outcome, "time_ms": self._now_ms}]
 
     def _finish(self, instance: _Instance, ref: int, result: Entry) -> None:
         if instance.open.pop(ref, None) is not None:
@@ -236,7 +357,6 @@ class Simulation:
             self._start_child(instance, command)
             return
         if op == "signal":
-            self._later(0, lambda: self._match_signals(instance))
             if "timeout_ms" not in command:
                 return
             result, delay = _error("timeout", "no signal arrived"), command["timeout_ms"]
@@ -306,19 +426,21 @@ class Simulation:
             instance.cancel = "asked"
             if instance.journal and not instance.running:
                 instance.cancel = "delivered"
-                self._record(instance, {"type": "cancel"})
+                names = [each["name"] for ref, each in instance.open.items() if ref in instance.attempted]
+                self._record(instance, {"type": "cancel", "interrupted": names})
 
     def _signal(self, instance: _Instance, signal: tuple[str, Any, Any]) -> None:
         instance.signals.append(signal)
-        self._match_signals(instance)
+        if outcome := self._take_signal(instance):
+            self._record(instance, outcome)
 
-    def _match_signals(self, instance: _Instance) -> None:
-        for signal, (ref, command) in itertools.product(instance.signals, instance.open.items()):
-            if command["op"] == "signal" and _signal_of(command)[:2] == signal[:2]:
-                instance.signals.remove(signal)
-                self._finish(instance, ref, {"value": signal[2]})
-                self._later(0, lambda: self._match_signals(instance))
-                return
+    def _take_signal(self, instance: _Instance) -> Entry | None:
+        waits = [each for each in instance.open.values() if each["op"] == "signal"] if instance.signals else []
+        for (position, signal), wait in itertools.product(enumerate(instance.signals if waits else ()), waits):
+            if _signal_of(wait)[:2] == signal[:2]:
+                del instance.signals[position], instance.open[wait["ref"]]
+                return {"type": "result", "ref": wait["ref"], "value": signal[2]}
+        return None
 
     # Steps
 
@@ -330,11 +452,12 @@ class Simulation:
             self._later(1, lambda: self._attempt(instance, command, number))
             return
         settings: Entry = command
-        convert: Callable[[Any], bytes] = encode_step_result
+        call = Call({"process": name, "instance": instance.id, "ref": ref, "attempt": number}, None, instance.log)
+        convert: Callable[[Any], bytes] = functools.partial(encode_step_result, None)
         if command["op"] == "run":
             operation = instance.execution.open[ref]
-            function = self._replaced.get(name, operation.function)
-            convert = functools.partial(encode_result, operation)
+            function = self._replaced.get(name, operation.capture.function)
+            convert = prepare_run(instance.execution, operation, call)
             instance.running.add(ref)
         elif name in self._replaced and name not in self._known and name not in instance.execution.invoked:
             function = functools.partial(self._replaced[name], **command["args"])
@@ -342,9 +465,10 @@ class Simulation:
             definition = self._definition(instance, command)
             arguments = definition.decode(command["args"])
             function = functools.partial(self._replaced.get(name, definition.function), **arguments)
-            settings = definition.settings
+            settings, convert = definition.settings, functools.partial(encode_step_result, definition)
         self.steps.append(name)
-        call = Call({"process": name, "instance": instance.id, "ref": ref, "attempt": number}, None)
+        if command["op"] != "start":
+            instance.attempted.add(ref)
         result = contextvars.copy_context().run(_invoke, call, function, convert)
 
         def report() -> None:
@@ -362,6 +486,15 @@ class Simulation:
         self._later(0 if self._seed is None else self._random.randrange(1000), report)
 
 
+def _drop(instances: dict[int, _Instance]) -> None:
+    for each in instances.values():
+        each.execution.drop()
+
+
+def _encode_signal(name: str, key: Any, value: Any) -> tuple[str, Any, Any]:
+    return name, to_json(key), to_checked_json(value, Any, f"the signal {name}")
+
+
 def _is_workflow(function: Any) -> bool:
     return getattr(getattr(function, "__clusterd__", None), "kind", "") == "workflow"
 
@@ -375,7 +508,7 @@ def _error(cause: str, message: str) -> Entry:
 
 
 def _failed(found: Entry) -> Entry:
-    details = {"type": found.get("type"), "traceback": found.get("traceback")}
+    details = {name: found.get(name) for name in ("type", "traceback", "details", "caused_by")}
     return {"error": {"cause": "error", "message": found["error"], **details}}
 
 
@@ -392,7 +525,7 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
                 output = pool.submit(asyncio.run, wait()).result()
         return convert_output(convert, output)
     except Exception as error:
-        return failure_of(error)
+        return failure_of(error, call._scope)
     finally:
         call.close()
 

@@ -1,0 +1,153 @@
+"""Gives the function of a `ctx.run` the variables that it had at the call, although it begins later.
+
+The function is copied with variables of its own, and so are the local functions that it calls. The objects in those
+variables stay shared, since a step may have to change them. `Snapshot` notices when the workflow function changes one.
+"""
+
+from __future__ import annotations
+
+import dis
+import functools
+import itertools
+import operator
+import types
+from typing import Any, Callable, Sequence
+
+from .records import ATOMS, is_record
+
+WATCHED_OBJECTS = 16
+WATCHED_ITEMS = 64
+CONTAINERS = (list, dict, set, bytearray)
+
+
+@functools.lru_cache(maxsize=4096)
+def _assigned(code: types.CodeType) -> frozenset[str]:
+    """The variables of enclosing functions that this code assigns with `nonlocal`."""
+    names = {each.argval for each in dis.get_instructions(code) if each.opname in ("STORE_DEREF", "DELETE_DEREF")}
+    for inner in code.co_consts:
+        if isinstance(inner, types.CodeType):
+            names |= _assigned(inner)
+    return frozenset(names.intersection(code.co_freevars))
+
+
+def _is_local(value: Any) -> bool:
+    return issubclass(type(value), types.FunctionType) and "<locals>" in value.__qualname__
+
+
+def _copy_containers(value: Any, copies: dict[int, Any]) -> Any:
+    kind = type(value)
+    if kind is tuple:
+        return tuple(_copy_containers(item, copies) for item in value)
+    if kind in CONTAINERS and id(value) not in copies:
+        copies[id(value)] = copy = value.copy()
+        for key, item in value.items() if kind is dict else enumerate(value) if kind is list else ():
+            if type(item) not in ATOMS:
+                copy[key] = _copy_containers(item, copies)
+    return copies.get(id(value), value)
+
+
+class Capture:
+    """`function` takes no arguments. `assigned` names the variables that it must share, because it assigns them."""
+
+    def __init__(self, function: Callable[..., Any], arguments: Sequence[Any]) -> None:
+        self.assigned: list[str] = []
+        self.objects: list[tuple[str, Any]] = []
+        self.attributes: set[str] = set()  # Those that the code mentions.
+        self._functions: dict[Any, Any] = {}
+        self._cells: dict[int, Any] = {}
+        if arguments:
+            function = functools.partial(function, *_copy_containers(tuple(arguments), {}))
+        self._visit("the function", function, is_step=True)
+        self.function: Callable[[], Any] = self._copy(function)
+        self._functions, self._cells = {}, {}
+
+    def _visit(self, name: str, value: Any, is_step: bool = False) -> None:
+        kind = type(value)  # Unlike isinstance, this does not evaluate a lazy proxy.
+        if kind in ATOMS:
+            return
+        if kind is functools.partial:
+            self._visit(name, value.func, is_step)
+            for label, argument in [*enumerate(value.args, 1), *value.keywords.items()]:
+                self._visit(f"argument {label}", argument)
+        elif issubclass(kind, types.MethodType):
+            self.attributes.update(getattr(getattr(value, "__code__", None), "co_names", ()))
+            self.objects.append(("self", value.__self__))
+        elif not issubclass(kind, types.FunctionType):
+            self.objects.append((name, value))
+        elif (is_step or _is_local(value)) and value not in self._functions:
+            self._visit_function(value)
+
+    def _visit_function(self, function: types.FunctionType) -> None:
+        code = function.__code__
+        self._functions[function] = None
+        self.attributes.update(code.co_names)
+        for name, default in zip(reversed(code.co_varnames[:code.co_argcount]), reversed(function.__defaults__ or ())):
+            self._visit(name, default)
+        if not function.__closure__ or not _is_local(function):
+            return
+        assigned = _assigned(code)
+        for name, cell in zip(code.co_freevars, function.__closure__):
+            if name in assigned:
+                self.assigned.append(name)
+                self._cells[id(cell)] = cell
+            try:
+                self._visit(name, cell.cell_contents)
+            except ValueError:  # It has no value yet.
+                self._cells[id(cell)] = cell
+
+    def _copy(self, value: Any) -> Any:
+        if type(value) is functools.partial:
+            named = {name: self._copy(each) for name, each in value.keywords.items()}
+            return functools.partial(self._copy(value.func), *map(self._copy, value.args), **named)
+        if not _is_local(value) or not value.__closure__ or value not in self._functions:
+            return value
+        if self._functions[value] is None:
+            new = [cell for cell in value.__closure__ if id(cell) not in self._cells]
+            self._cells.update({id(cell): types.CellType() for cell in new})
+            cells = tuple(self._cells[id(cell)] for cell in value.__closure__)
+            copy = types.FunctionType(value.__code__, value.__globals__, value.__name__, value.__defaults__, cells)
+            copy.__kwdefaults__, copy.__dict__ = value.__kwdefaults__, value.__dict__
+            copy.__qualname__, copy.__annotations__ = value.__qualname__, value.__annotations__
+            self._functions[value] = copy
+            for cell in new:
+                self._cells[id(cell)].cell_contents = self._copy(cell.cell_contents)
+        return self._functions[value]
+
+
+class Snapshot:
+    """The contents of the objects that a run shares with its workflow function, up to a fixed size."""
+
+    def __init__(self, capture: Capture) -> None:
+        self._attributes = capture.attributes
+        self._seen: list[tuple[str, Any, int, list[Any]]] = []
+        waiting = list(capture.objects)
+        for name, value in itertools.islice(waiting, WATCHED_OBJECTS):
+            size, items = self._contents(value)
+            self._seen.append((name, value, size, items))
+            if len(waiting) < WATCHED_OBJECTS and not ATOMS.issuperset(map(type, items)):
+                waiting += [(name, item) for item in items if type(item) not in ATOMS]
+
+    def _contents(self, value: Any) -> tuple[int, list[Any]]:
+        try:
+            return self._read(value)
+        except Exception:  # A step is changing it at this moment, or it is a proxy that cannot be used here.
+            return 0, []
+
+    def _read(self, value: Any) -> tuple[int, list[Any]]:
+        if issubclass(type(value), dict):
+            return len(value), list(itertools.chain(*itertools.islice(dict.items(value), WATCHED_ITEMS)))
+        if issubclass(type(value), (*CONTAINERS, tuple)):
+            return len(value), list(itertools.islice(value, WATCHED_ITEMS))
+        members = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
+        if type(members) is not dict:
+            return 0, []
+        whole = is_record(value)
+        return 0, [item for name, item in list(members.items()) if whole or name in self._attributes]
+
+    def changed(self) -> str | None:
+        """Names a variable whose object has changed."""
+        for name, value, size, items in self._seen:
+            size_now, items_now = self._contents(value)
+            if size_now != size or not all(map(operator.is_, items, items_now)):
+                return name
+        return None

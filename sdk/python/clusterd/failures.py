@@ -1,0 +1,73 @@
+"""Carries an exception's `details` and its chain of causes to the workflow function, which gets them in a StepError."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any, Callable, Mapping
+
+from .errors import StepError, message_of, storable
+from .logs import warn
+from .roundtrip import to_checked_json, to_checked_tags
+from .transport import encode_value
+from .values import from_tagged
+
+MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
+MEMBER_BYTES = 16 << 10
+CAUSES = 8
+CAUSE_CHARACTERS = 1000
+
+Scope = Mapping[str, Any]
+
+
+def _details(error: BaseException, scope: Scope | None) -> dict[str, Any]:
+    try:
+        details = getattr(error, "details", None)
+        if details is None or callable(details):
+            return {}
+        data = to_checked_json(details, Any, "details") if scope is None else to_checked_tags(details, scope, "details")
+        if len(encode_value(data)) > MEMBER_BYTES:
+            raise ValueError(f"they have more than {MEMBER_BYTES} bytes")
+        return {"details": data}
+    except Exception as problem:
+        warn(f"the details of {type(error).__name__} are left out: {problem}")
+        return {}
+
+
+def _cause(error: BaseException) -> BaseException | None:
+    return error.__cause__ or (None if error.__suppress_context__ else error.__context__)
+
+
+def members_of(error: BaseException, scope: Scope | None = None) -> dict[str, Any]:
+    """With the `scope` of a workflow function, details keep their classes, as the result of its `ctx.run` does."""
+    members = last = _details(error, scope)
+    cause, room = _cause(error), MEMBER_BYTES
+    for _ in range(CAUSES):
+        if cause is None:
+            break
+        kind, text = (cause.type, cause.message) if isinstance(cause, StepError) else (type(cause).__name__, None)
+        described = {"type": kind, "message": storable(text or message_of(cause), CAUSE_CHARACTERS)}
+        described.update(_details(cause, scope))
+        room -= len(encode_value({"caused_by": described}))
+        if room < 0:
+            warn(f"the cause {kind} of {type(error).__name__} is left out: the causes exceed {MEMBER_BYTES} bytes")
+            break
+        last["caused_by"] = described
+        last, cause = described, _cause(cause)
+    return members
+
+
+def for_old_cluster(members: Mapping[str, Any], write: Callable[[str], None]) -> dict[str, Any]:
+    if "details" in members:
+        write("warning: the details of an error are left out until all servers are upgraded")
+    return {name: value for name, value in members.items() if name not in MEMBERS}
+
+
+def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None) -> StepError:
+    details, cause = failure.get("details"), failure.get("cause", "error")
+    if scope is not None:
+        with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
+            details = from_tagged(details, scope)
+    error = StepError(step, failure.get("type") or cause, failure["message"], failure.get("traceback"), cause, details)
+    if failure.get("caused_by"):
+        error.__cause__ = step_error(step, failure["caused_by"], scope)
+    return error

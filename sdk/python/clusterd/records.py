@@ -1,0 +1,125 @@
+"""Reads and writes the attributes of dataclasses and of pydantic 1 and 2 models, without importing pydantic."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import functools
+import sys
+from typing import Any, Iterator, Mapping, Tuple
+
+Path = Tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
+
+ATOMS = frozenset([type(None), str, int, bool, float])
+
+
+@functools.lru_cache(maxsize=1024)
+def _is_model(kind: Any) -> bool:
+    return any(base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__)
+
+
+def is_model(kind: Any) -> bool:
+    return isinstance(kind, type) and _is_model(kind)
+
+
+def is_record(value: Any) -> bool:
+    return hasattr(type(value), "__dataclass_fields__") or is_model(type(value))
+
+
+def is_secret(value: Any) -> bool:
+    return hasattr(type(value), "get_secret_value")
+
+
+def model_fields(kind: Any) -> Mapping[str, Any]:
+    found: Mapping[str, Any] = kind.model_fields if hasattr(kind, "model_construct") else kind.__fields__
+    return found
+
+
+def given_fields(model: Any) -> set[str]:
+    """The fields that did not get their default. Changing the set changes the model."""
+    found: set[str] = model.model_fields_set if hasattr(model, "model_construct") else model.__fields_set__
+    return found
+
+
+def excluded_fields(kind: Any) -> list[str]:
+    """The fields that a model must never write."""
+    found = model_fields(kind) if is_model(kind) else {}
+    return [name for name, field in found.items() if getattr(field, "field_info", field).exclude is True]
+
+
+def field_values(record: Any) -> dict[str, Any]:
+    kind = type(record)
+    if not is_model(kind):
+        return {field.name: getattr(record, field.name) for field in dataclasses.fields(kind)}
+    known = model_fields(kind)
+    found = {name: value for name, value in vars(record).items() if name in known or name in given_fields(record)}
+    return {**found, **(getattr(record, "__pydantic_extra__", None) or {})}
+
+
+def other_attributes(record: Any, fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The attributes that are not among its `fields`, except for the values of cached properties."""
+    kind = type(record)
+    found = {
+        name: value for name, value in getattr(record, "__dict__", {}).items()
+        if name not in fields and not name.startswith("__") and not hasattr(getattr(kind, name, None), "__get__")
+    }
+    for name in getattr(kind, "__private_attributes__", ()):
+        if hasattr(record, name):
+            found[name] = getattr(record, name)
+    return found
+
+
+def assign(record: Any, name: str, value: Any) -> None:
+    """Sets an attribute without validation, also in a frozen record."""
+    if name in getattr(type(record), "__private_attributes__", ()):
+        setattr(record, name, value)
+    else:
+        object.__setattr__(record, name, value)
+
+
+def blank_model(kind: Any, fields: Mapping[str, Any]) -> Any:
+    """Builds a model without its validators. Fields that the class has gained since get their defaults."""
+    model = (getattr(kind, "model_construct", None) or kind.construct)()
+    extra = getattr(model, "__pydantic_extra__", None)
+    known = model_fields(kind)
+    defaults = {name: vars(model).pop(name) for name in known if name in vars(model)}
+    vars(model).update({name: fields.get(name, defaults.get(name)) for name in known if name in {**defaults, **fields}})
+    (vars(model) if extra is None else extra).update({name: fields[name] for name in fields if name not in known})
+    given_fields(model).update(fields)
+    return model
+
+
+def generic_parts(kind: Any) -> tuple[Any, tuple[Any, ...]]:
+    """Splits a model such as Page[Item] into Page and (Item,). Any other class has no arguments."""
+    metadata = getattr(kind, "__pydantic_generic_metadata__", None)
+    if metadata and metadata["origin"]:
+        return metadata["origin"], metadata["args"]
+    assigned = getattr(sys.modules.get("pydantic.generics"), "__dict__", {}).get("_assigned_parameters", {})
+    if kind in assigned:
+        origin = next(base for base in kind.__mro__ if base not in assigned)
+        return origin, tuple(assigned[kind].values())
+    return kind, ()
+
+
+def parts_of(value: Any) -> Mapping[Any, Any]:
+    """The fields of a record by name, or the items of a sequence or the values of a dictionary by position."""
+    if isinstance(value, (list, tuple, dict)):
+        return dict(enumerate(value.values() if isinstance(value, dict) else value))
+    return field_values(value) if is_record(value) else {}
+
+
+def walk(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
+    """Yields a value and everything inside it, except numbers and text."""
+    yield path, value
+    for key, part in parts_of(value).items():
+        if type(part) not in ATOMS:
+            yield from walk(part, (*path, key))
+
+
+def find(value: Any, path: Path) -> Any:
+    """Returns the part at a path, or None if the classes have changed so that there is none."""
+    with contextlib.suppress(LookupError):
+        for key in path:
+            value = value[key] if type(value) is list and type(key) is int else parts_of(value)[key]
+        return value
+    return None

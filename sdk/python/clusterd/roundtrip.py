@@ -1,0 +1,265 @@
+"""Checks that a value will arrive as it was sent, by decoding it on the sender's side and comparing the two.
+
+A value whose data would change is refused. One that only changes its class gets a warning.
+"""
+
+from __future__ import annotations
+
+import collections.abc
+import contextlib
+import datetime
+import json
+import typing
+from typing import Any, Callable, Iterator, Mapping, NamedTuple
+
+from . import records, values
+from .converters import converter_for
+from .logs import warn
+from .records import ATOMS, Path, is_record, is_secret
+from .values import EXACT, TAG, TAGGED, from_json, from_tagged, to_json
+
+MASK = "*" * 10  # What pydantic writes for a secret.
+SAME: Any = object()  # In place of an annotation: the value is recorded with its classes.
+CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
+
+
+class Difference(NamedTuple):
+    path: Path
+    text: str
+    loses_data: bool
+
+    def describe(self, where: str) -> str:
+        return where + "".join(f".{key}" if isinstance(key, str) else f"[{key[0]}]" for key in self.path) + self.text
+
+
+def is_plain(value: Any) -> bool:
+    """Whether it is made of JSON's own types alone."""
+    kind = type(value)
+    if kind is dict:
+        for key, item in value.items():
+            if type(key) is not str or key == TAG or (type(item) not in ATOMS and not is_plain(item)):
+                return False
+        return True
+    if kind is list:
+        return ATOMS.issuperset(map(type, value)) or all(map(is_plain, value))
+    return kind in ATOMS
+
+
+def always() -> bool:
+    return True
+
+
+def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], bool] = always) -> Any:
+    """Returns plain JSON for a receiver that has the annotation `hint`: object for none, and Any if unknown.
+
+    Raises TypeError if the receiver would get other data, unless `refuses` then returns False.
+    """
+    data = to_json(value)
+    if not is_plain(value):
+        try:
+            found = _worst(_compare(value, from_json(data, hint, where), hint, (), hint is not Any))
+        except Exception as error:
+            found = Difference((), f" cannot be read back: {error}", True)
+        if found and (found.loses_data or hint is not Any):
+            _report(found, where, refuses, warn)
+    return data
+
+
+def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: Callable[[str], None] = warn) -> Any:
+    """Returns JSON for from_tagged, or raises TypeError. It prefers the form that release 0.3 can read too."""
+    if is_plain(value):
+        return value
+    data, found = _try(value, scope, TAGGED)
+    if found:
+        exact, remaining = _try(value, scope, EXACT)
+        if not remaining or (not remaining.loses_data and found.loses_data) or (data is None and exact is not None):
+            data, found = exact, remaining
+    if found:
+        _report(found, where, always, warning)
+    return data
+
+
+def _try(value: Any, scope: Mapping[str, Any], form: int) -> tuple[Any, Difference | None]:
+    try:
+        data = to_json(value, form)
+    except (TypeError, ValueError) as error:
+        return None, Difference((), f": {error}", True)
+    try:
+        return data, _worst(_compare(value, from_tagged(data, scope), SAME, (), True))
+    except Exception as error:
+        return data, Difference((), f" cannot be read back: {error}", True)
+
+
+def _report(found: Difference, where: str, refuses: Callable[[], bool], warning: Callable[[str], None]) -> None:
+    if found.loses_data and refuses():
+        raise TypeError(found.describe(where))
+    warning(found.describe(where))
+
+
+def _worst(differences: Iterator[Difference]) -> Difference | None:
+    first = None
+    for each in differences:
+        if each.loses_data:
+            return each
+        first = first or each
+    return first
+
+
+def is_same(one: Any, other: Any) -> bool:
+    return next(_compare(one, other, SAME, (), True), None) is None
+
+
+def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterator[Difference]:
+    """Without `strict`, the receiver is known to get plain JSON, so only secrets matter."""
+    kind = type(sent)
+    if kind in ATOMS and type(got) in ATOMS and sent == got:
+        return
+    if not strict:
+        yield from _masked(sent, got, path)
+    elif converter := converter_for(kind):
+        if type(got) is not kind:
+            yield from _other_class(sent, got, hint, path)
+        elif not is_same(converter.encode(sent), converter.encode(got)) or _unequal(sent, got):
+            why = "" if hint is SAME else "; with an annotation, its decode function gets plain JSON"
+            yield Difference(path, f" would change: the converter for {kind.__name__} does not restore it{why}", True)
+    elif is_secret(sent):
+        if not is_secret(got) or sent.get_secret_value() != got.get_secret_value():
+            yield _secret(path)
+    elif type(got) is not kind and not (is_record(sent) and _origin(sent) is _origin(got)):
+        yield from _other_class(sent, got, hint, path)
+    elif is_record(sent):
+        yield from _compare_records(sent, got, hint, path)
+    elif isinstance(sent, CONTAINERS):
+        yield from _compare_items(sent, got, hint, path)
+    elif isinstance(sent, datetime.datetime) and sent.isoformat() == got.isoformat():
+        zone = getattr(sent.tzinfo, "key", "UTC")
+        if zone not in ("UTC", getattr(got.tzinfo, "key", None)):
+            yield Difference(path, f" keeps its offset, but not its time zone {zone}", False)
+    elif _unequal(sent, got) and repr(sent) != repr(got):
+        yield Difference(path, f" would arrive as {got!r:.80} instead of {sent!r:.80}", True)
+
+
+def _origin(value: Any) -> Any:
+    return records.generic_parts(type(value))[0]
+
+
+def _unequal(sent: Any, got: Any) -> bool:
+    """Some classes compare by identity, and arrays give no single answer."""
+    kind: Any = type(sent)
+    with contextlib.suppress(Exception):
+        return kind.__eq__ is not object.__eq__ and (sent == got) is False
+    return False
+
+
+def _secret(path: Path) -> Difference:
+    advice = "pass its name and read it inside the step, or send get_secret_value() to store it in the cluster"
+    return Difference(path, f" is a secret, which would arrive masked; {advice}", True)
+
+
+def _masked(sent: Any, got: Any, path: Path) -> Iterator[Difference]:
+    if MASK in json.dumps(got, default=str):
+        for inner, part in records.walk(sent):
+            if is_secret(part) and not converter_for(type(part)):
+                yield _secret((*path, *(key if isinstance(key, str) else [key] for key in inner)))
+
+
+def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
+    kind, other = type(sent), type(got)
+    text = f" would arrive as {other.__name__} instead of {kind.__name__}"
+    choices = [typing.get_origin(each) or each for each in _alternatives(hint)]
+    if got is not None and kind in choices and other in choices:
+        yield Difference(path, text + ", because both have the same JSON form; add a field that tells them apart", True)
+    elif is_record(sent) and is_record(got):
+        kept = records.field_values(got)
+        lost = [name for name in records.field_values(sent) if name not in kept]
+        if hint is SAME or (lost and isinstance(sent, other)):
+            without = f", without {', '.join(lost)}" if lost else ""
+            yield Difference(path, f"{text}{without}; name {kind.__name__} in the annotation", True)
+        elif isinstance(sent, other):
+            yield from _compare_records(sent, got, hint, path)
+        yield Difference(path, text, False)
+    elif isinstance(sent, other) and kind.__module__ != "builtins":
+        members = [name for name in getattr(sent, "__dict__", ()) if not name.startswith("_")]
+        lost = [name for name in members if not (isinstance(sent, dict) and name in sent)]
+        if converter_for(kind) or (lost and isinstance(sent, (list, tuple, set, dict, str))):
+            without = f", without {', '.join(lost)}" if lost else ""
+            yield Difference(path, f"{text}{without}; use a dataclass, or give it a converter of its own", True)
+        elif isinstance(sent, CONTAINERS):
+            yield from _compare_items(sent, got, hint, path)
+        yield Difference(path, text, False)
+    elif isinstance(sent, CONTAINERS) and isinstance(got, CONTAINERS):
+        yield from _compare_items(sent, got, hint, path)
+        if hint is SAME or hint is Any or (hint is object and kind is not tuple):
+            yield Difference(path, text, False)
+    else:
+        yield from _masked(sent, got, path)
+        if hint is SAME or got is None or not is_plain(sent):  # Otherwise the annotation asks for this conversion.
+            yield Difference(path, text, got is None or (hint is SAME and is_plain(sent)))
+
+
+def _alternatives(hint: Any) -> tuple[Any, ...]:
+    return typing.get_args(hint) if typing.get_origin(hint) in values.UNIONS else (hint,)
+
+
+def _type_arguments(kind: Any, hint: Any) -> tuple[Any, ...]:
+    """Those of the alternative that a value of this class belongs to."""
+    choices = [each for each in _alternatives(hint) if typing.get_args(each)]
+    return typing.get_args(next((each for each in choices if typing.get_origin(each) is kind), (*choices, None)[0]))
+
+
+def _field_hint(kind: Any, name: str, hint: Any) -> Any:
+    if hint is SAME:
+        return SAME
+    if records.is_model(kind):
+        field = records.model_fields(kind).get(name)
+        return getattr(field, "outer_type_", None) or getattr(field, "annotation", Any)
+    variables = dict(zip(getattr(kind, "__parameters__", ()), _type_arguments(kind, hint)))
+    return values.substitute((values.fields(kind) or {}).get(name, (Any,))[0], variables)
+
+
+def _has_json_form(value: Any) -> bool:
+    with contextlib.suppress(TypeError, ValueError, RecursionError):
+        to_json(value)
+        return True
+    return False
+
+
+def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
+    fields, arrived = records.field_values(sent), records.field_values(got)
+    for name, value in fields.items():
+        if name not in arrived:
+            yield Difference((*path, name), " would be lost", True)
+        elif type(value) not in ATOMS or type(arrived[name]) not in ATOMS or value != arrived[name]:
+            yield from _compare(value, arrived[name], _field_hint(type(got), name, hint), (*path, name), True)
+    if others := records.other_attributes(sent, fields):
+        rebuilt = records.other_attributes(got, arrived)
+        for name, value in others.items():
+            if name not in rebuilt:
+                yield Difference((*path, name), " is not a field, and would be lost", False)
+            elif _has_json_form(value) and not is_same(value, rebuilt[name]):
+                yield Difference((*path, name), " is not a field, and would change", not name.startswith("_"))
+
+
+def _compare_items(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
+    is_mapping = isinstance(sent, collections.abc.Mapping)
+    if is_mapping != isinstance(got, collections.abc.Mapping):
+        return  # The annotation asks for this conversion.
+    if len(sent) != len(got):
+        yield Difference(path, f" would arrive with {len(got)} items instead of {len(sent)}", True)
+        return
+    parts = tuple(_field_hint(type(got), name, hint) for name in getattr(got, "_fields", ()))
+    parts = parts or _type_arguments(type(got), hint)
+    keyed = next((each for each in _alternatives(hint) if hasattr(each, "__required_keys__")), None)  # A TypedDict.
+    parts = (SAME,) if hint is SAME else tuple(part for part in parts if part is not Ellipsis) or (object,)
+    if is_mapping:
+        for (key, value), position in zip(sent.items(), got):
+            if key not in got:
+                yield Difference(path, f" would arrive with the key {position!r:.80} instead of {key!r:.80}", False)
+            inner = _field_hint(keyed, key, hint) if keyed else parts[-1]
+            yield from _compare(value, got[key if key in got else position], inner, (*path, [repr(key)]), True)
+    elif isinstance(sent, (set, frozenset)) or isinstance(got, (set, frozenset)):
+        if type(sent) is type(got) and sent != got:
+            yield Difference(path, " would arrive with other items", to_json(sent) != to_json(got))
+    else:
+        for index, (value, other) in enumerate(zip(sent, got)):
+            yield from _compare(value, other, parts[min(index, len(parts) - 1)], (*path, [index]), True)

@@ -1,0 +1,113 @@
+"""Runs async steps on the program's own event loop, while the worker has another loop in another thread.
+
+A step that blocks the program's loop therefore holds up only other async steps. Polls, heartbeats, timeouts, workflow
+functions and steps in threads go on, and the worker can say which step is the cause.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import sys
+import threading
+import traceback
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
+
+from .logs import log
+from .threads import Mailbox, in_thread, notify
+
+if TYPE_CHECKING:
+    from .calls import Call
+
+T = TypeVar("T")
+
+TICK_SECONDS = 0.5
+BLOCKED_TICKS = 4
+
+
+class StepLoop:
+    """Create it on the program's loop, and use it on the worker's."""
+
+    def __init__(self, worker_loop: asyncio.AbstractEventLoop) -> None:
+        self.blocked_by: str | None = None
+        self._loop = asyncio.get_running_loop()
+        self._to_program, self._to_worker = Mailbox(self._loop), Mailbox(worker_loop)
+        self._thread = threading.get_ident()
+        self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
+        self._ticks = 0
+
+    def start(self, call: Call, work: Callable[[], Coroutine[Any, Any, T]], cancelled: T) -> asyncio.Future[T]:
+        """The future ends when the step's code has."""
+        future: asyncio.Future[T] = asyncio.get_running_loop().create_future()
+
+        async def run() -> None:
+            result = cancelled
+            try:
+                self._tasks[call] = asyncio.current_task()
+                if not call.cancelled.is_set():
+                    result = await work()
+            finally:
+                del self._tasks[call]
+                self._to_worker.send(future.set_result, result)
+
+        self._tasks[call] = None
+        self._to_program.send(contextvars.copy_context().run, lambda: self._loop.create_task(run()))
+        return future
+
+    def cancel(self, call: Call) -> None:
+        self._to_program.send(lambda: (task := self._tasks.get(call)) and task.cancel())
+
+    async def watch(self) -> None:
+        while True:
+            await asyncio.sleep(TICK_SECONDS)
+            if self._tasks:
+                self._ticks += 1
+                if self._ticks == 1:
+                    notify(self._loop, self._respond)
+                elif self._ticks == BLOCKED_TICKS + 1:
+                    self._report()
+
+    def _respond(self) -> None:
+        self._ticks, self.blocked_by = 0, None
+
+    def _report(self) -> None:
+        current, tasks = asyncio.current_task(self._loop), self._tasks.copy()
+        names = [call._describe() for call, task in tasks.items() if task is not None and task is current]
+        self.blocked_by = names[0] if names else "code outside the steps, or a task that a step has started"
+        place = "".join(traceback.format_stack(sys._current_frames().get(self._thread), 3)).rstrip()
+        text = (
+            f"the event loop is blocked by {self.blocked_by}, so all async steps of this worker wait; "
+            f"use asyncio.to_thread, or make the step a plain function. It is at:\n{place}"
+        )
+        log.warning("%s", text)
+        for call in tasks:
+            call.log.warn(text)
+
+
+async def serve_beside(serve: Callable[[StepLoop], Coroutine[Any, Any, None]], ended: Callable[[], None]) -> None:
+    """Runs `serve` on a new loop in another thread. That calls `ended` afterwards, even if this loop is blocked."""
+    loop = asyncio.new_event_loop()
+    steps = StepLoop(loop)
+    serving = loop.create_task(serve(steps))
+    loop.create_task(steps.watch())
+
+    def run() -> None:
+        asyncio.set_event_loop(loop)
+        try:
+            loop.run_until_complete(serving)
+        finally:
+            rest = asyncio.all_tasks(loop)
+            for task in rest:
+                task.cancel()
+            loop.run_until_complete(asyncio.gather(*rest, return_exceptions=True))
+            asyncio.set_event_loop(None)
+            loop.close()
+            ended()
+
+    thread = in_thread(run)
+    try:
+        await asyncio.shield(thread)
+    except asyncio.CancelledError:
+        notify(loop, serving.cancel)
+        await asyncio.gather(thread, return_exceptions=True)
+        raise

@@ -1,0 +1,37 @@
+"""Where the SDK looks for a local node, and for the program of one."""
+
+import os
+import sysconfig
+
+import clusterd
+import pytest
+from clusterd.testing import Node
+
+
+def test_the_service_is_used_when_nothing_else_is_given(tmp_path, monkeypatch):
+    def write_node(directory, url):
+        (tmp_path / directory).mkdir()
+        (tmp_path / directory / "http-endpoint").write_text(url + "\n")
+        (tmp_path / directory / "token").write_text(directory + "\n")
+
+    for name in "CLUSTERD_URL", "CLUSTERD_TOKEN", "CLUSTERD_DATA_DIR":
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(clusterd.client, "SERVICE_DIRECTORY", tmp_path / "service")
+    with pytest.raises(clusterd.Error, match="clusterd-data"):
+        clusterd.Client()
+    write_node("service", "http://service.invalid")
+    assert clusterd.Client().transport.node.url == "http://service.invalid"
+    with pytest.raises(clusterd.Error, match="elsewhere"):
+        clusterd.Client(data_dir="elsewhere")
+    write_node("clusterd-data", "http://local.invalid")
+    assert clusterd.Client().transport.node.url == "http://local.invalid"
+
+
+def test_a_test_node_is_found_among_the_scripts_of_the_environment(tmp_path, monkeypatch):
+    (tmp_path / "clusterd").symlink_to(os.environ["CLUSTERD_PROGRAM"])
+    monkeypatch.delenv("CLUSTERD_PROGRAM")
+    monkeypatch.setenv("PATH", str(tmp_path / "nothing"))
+    monkeypatch.setattr(sysconfig, "get_path", lambda *_: str(tmp_path))
+    with Node() as node:
+        assert node.client.workers() == []

@@ -1,0 +1,217 @@
+"""On a real node: one bad function or step harms no other instance, and a worker ends when it is told to."""
+
+import asyncio
+import contextlib
+import contextvars
+import dataclasses
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+import uuid
+
+import clusterd
+import pytest
+import test_outcomes
+from clusterd.testing import Node
+from support import until
+from test_code import logs, reason, serving, worker_of
+
+tenant = contextvars.ContextVar("tenant")
+
+
+@dataclasses.dataclass
+class Ticket:
+    id: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Node() as node:
+        yield node
+
+
+@pytest.fixture
+def client(node):
+    return node.client
+
+
+async def healthy(ctx):
+    return await ctx.run("add", lambda: 1 + 1, retries=0)
+
+
+def test_a_function_that_blocks_outside_python_waits_alone(client, monkeypatch):
+    release = threading.Event()
+
+    async def blocks(ctx):
+        release.wait(120)
+
+    monkeypatch.setattr(clusterd.watchdog, "TICKS", 1)
+    with serving(worker_of(client, None, blocks, healthy)):
+        instance = client.start(blocks)
+        assert "in blocks" in reason(client, instance, "stalled")
+        assert client.run(healthy, timeout=60) == 2
+        client.terminate(instance)
+        release.set()
+
+
+def test_a_function_that_uses_a_client_is_told_so(node, client):
+    async def awaits(ctx):
+        client.put("direct", "yes")
+        await clusterd.AsyncClient(data_dir=node.directory).put("awaited", "yes")
+
+    with serving(worker_of(client, None, awaits, healthy)):
+        with pytest.raises(clusterd.WorkflowError, match="cannot use a client") as error:
+            client.run(awaits, timeout=60)
+        assert client.run(healthy, timeout=60) == 2 and client.get("awaited") is None
+        until(lambda: "warning: the function uses a client" in logs(client, error.value.instance))
+
+
+def test_a_step_that_blocks_the_event_loop_is_named_and_others_go_on(client, monkeypatch):
+    release = threading.Event()
+
+    async def ask():
+        return release.wait(120)
+
+    async def question(ctx):
+        return await ctx.run("ask", ask, retries=0)
+
+    monkeypatch.setattr(clusterd.step_loop, "BLOCKED_TICKS", 1)
+    with serving(worker_of(client, None, question, healthy)):
+        instance = client.start(question)
+        until(lambda: f"blocked by the step ask of workflow {instance}" in logs(client, instance))
+        assert client.run(healthy, timeout=60) == 2
+        release.set()
+        assert client.wait(instance, 60)
+
+
+def test_a_thread_that_has_timed_out_is_named_and_its_slot_is_not_offered(client, monkeypatch):
+    release = threading.Event()
+
+    async def hangs(ctx):
+        await ctx.run("fetch", release.wait, 120, timeout=0.1, retries=0)
+
+    def offered():
+        return [each["concurrency"] for each in client.workers()]
+
+    monkeypatch.setattr(clusterd.calls, "STUCK_SECONDS", 0.1)
+    with serving(worker_of(client, None, hangs, healthy, concurrency=2)):
+        instance = client.start(hangs)
+        until(lambda: offered() == [1] and f"the step fetch of workflow {instance} has timed" in logs(client, instance))
+        with pytest.raises(clusterd.WorkflowError, match="took longer"):
+            client.run(hangs, timeout=60)
+        assert client.run(healthy, timeout=60) == 2 and offered() == [1]
+        release.set()
+        until(lambda: offered() == [2])
+    assert not offered()  # It has told the node that it leaves.
+
+
+def test_steps_get_their_own_context_and_the_recorded_defaults(client):
+    async def read():
+        return tenant.get()
+
+    async def bill(ctx, name: str, ticket: Ticket):
+        tenant.set(name)
+        first = await ctx.run("first", lambda: [tenant.get(), ticket.id])
+        return [first, [await ctx.run("second", read), ticket.id]]
+
+    for cache in 0, 1000:
+        with serving(worker_of(client, None, bill, cache=cache)):
+            for name, instance in [(name, client.start("Bill", {"name": name, "ticket": {}})) for name in "abc"]:
+                first, second = client.wait(instance, 60)
+                assert first == second == [name, str(uuid.UUID(first[1]))]
+
+
+def test_details_and_causes_pass_through_the_cluster(client):
+    with serving(worker_of(client, None, test_outcomes.catches)):
+        expected = ["Declined", "{'limit': Decimal('1.10')}", ["KeyError", "'card'", None]]
+        assert client.run(test_outcomes.catches, timeout=60) == expected
+
+
+def test_clean_up_waits_for_the_code_of_a_cancelled_step(client):
+    worker, order = clusterd.Worker(client), []
+
+    @worker.step
+    def reserve():
+        order.append("began")
+        clusterd.current_call().cancelled.wait(60)
+        time.sleep(1)
+        order.append("reserved")
+
+    @worker.workflow
+    async def book(ctx):
+        try:
+            await ctx.call(reserve)
+        except asyncio.CancelledError:
+            await ctx.run("release", order.append, "released")
+            return ctx.interrupted
+
+    with serving(worker):
+        instance = client.start(book)
+        until(lambda: order)
+        client.cancel(instance)
+        assert (client.wait(instance, 60), order) == (["Reserve"], ["began", "reserved", "released"])
+
+
+PROGRAM = """import os, time, types, uuid, clusterd
+clusterd.poller.uuid = types.SimpleNamespace(uuid4=lambda: uuid.UUID(int=os.getpid()))
+clusterd.poller.UNREACHABLE_SECONDS = clusterd.signals.EXIT_SECONDS = clusterd.pauses.PAUSE_SECONDS = 1.5
+worker = clusterd.Worker()
+
+async def block():
+    print("began", flush=True)
+    time.sleep(600)
+
+@worker.workflow
+async def blocked(ctx):
+    await ctx.run("block", block, timeout=1, retries=0)
+
+@worker.workflow
+async def noted(ctx):
+    await ctx.run("note", lambda: print("ran", flush=True))
+
+worker.run()
+"""
+
+
+@contextlib.contextmanager
+def program(node):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
+    environment["CLUSTERD_DATA_DIR"] = str(node.directory)
+    with subprocess.Popen([sys.executable, "-c", PROGRAM], env=environment, stdout=subprocess.PIPE) as process:
+        try:
+            until(lambda: process.pid in [each["pid"] for each in node.client.workers()])
+            yield process
+        finally:
+            process.kill()
+
+
+def test_sigterm_ends_a_worker_whose_node_is_gone_and_whose_loop_is_blocked():
+    with Node() as node, program(node) as process:
+        node.client.start("Blocked")
+        assert process.stdout.readline() == b"began\n"
+        node.close()
+        process.terminate()
+        assert process.wait(60) == 0
+
+
+def test_a_frozen_worker_starts_nothing_from_an_old_response(node, client):
+    async def noted(ctx):
+        await ctx.run("note", int)
+
+    with program(node) as process:
+        time.sleep(0.5)  # Its poll is open.
+        process.send_signal(signal.SIGSTOP)
+        instance = client.start("Noted")
+        time.sleep(2)
+        leave = {"worker": uuid.UUID(int=process.pid).hex, "processes": ["None"], "concurrency": 0, "leave": True}
+        client.transport.request("POST", "/v1/workers/poll", json.dumps(leave).encode())  # Saves 10 s of waiting.
+        with serving(worker_of(client, None, noted)):
+            client.wait(instance, 60)
+        process.send_signal(signal.SIGCONT)
+        client.run("Noted", timeout=60)
+        process.terminate()
+        assert process.stdout.read() == b"ran\n"

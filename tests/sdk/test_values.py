@@ -1,0 +1,334 @@
+"""A value arrives as it was sent, or is refused with the reason. Runs with pydantic 1 or 2, and with SQLAlchemy."""
+
+import dataclasses
+import datetime
+import decimal
+import random
+import threading
+import uuid
+import zoneinfo
+from typing import Any, Dict, Generic, List, NamedTuple, Optional, Set, Tuple, TypeVar, Union
+
+import clusterd
+import pydantic
+import pytest
+import sqlalchemy
+import sqlalchemy.orm
+from clusterd.testing import Simulation
+from support import Journal
+
+T = TypeVar("T")
+V2 = hasattr(pydantic.BaseModel, "model_construct")
+if V2:
+    GenericModel = pydantic.BaseModel
+else:
+    from pydantic.generics import GenericModel
+
+
+class Login(pydantic.BaseModel):
+    password: pydantic.SecretStr
+
+
+class Payment(pydantic.BaseModel):
+    cents: int
+    note: Optional[str] = None
+
+
+class CardPayment(Payment):
+    card: str
+
+
+class WebPayment(Payment):
+    address: pydantic.IPvAnyAddress
+
+
+class Order(pydantic.BaseModel):
+    payment: Payment
+
+
+class Renamed(pydantic.BaseModel):
+    user_id: int = pydantic.Field(0, **{"serialization_alias" if V2 else "alias": "userId"})
+
+
+class Page(GenericModel, Generic[T]):
+    items: List[T]
+
+
+class Loose(pydantic.BaseModel):
+    anything: Any
+    _cache: int = pydantic.PrivateAttr(0)
+
+
+class Hidden(pydantic.BaseModel):
+    pin: str = pydantic.Field("", exclude=True)
+
+
+class Ticket(pydantic.BaseModel):
+    id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+    title: str = "untitled"
+
+
+@dataclasses.dataclass(frozen=True)
+class Price:
+    cents: int
+
+    def __post_init__(self):
+        object.__setattr__(self, "cents", self.cents + self.cents // 5)
+
+
+@dataclasses.dataclass
+class Stamped:
+    id: Optional[str] = None
+
+    def __post_init__(self):
+        self.id = self.id or uuid.uuid4().hex
+        self.path = f"/{self.id}"
+        self._lock = threading.Lock()
+
+
+@dataclasses.dataclass
+class Cat:
+    name: str
+
+
+@dataclasses.dataclass
+class Dog:
+    name: str
+
+
+@dataclasses.dataclass
+class Puppy(Dog):
+    weeks: int
+
+
+class Pair(NamedTuple):
+    day: Union[str, datetime.date]
+
+
+@dataclasses.dataclass
+class Box(Generic[T]):
+    item: T
+
+
+class Rows(list):
+    pass
+
+
+class Name(str):
+    pass
+
+
+Base = sqlalchemy.orm.declarative_base()
+
+
+class User(Base):
+    __tablename__ = "user"
+    id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+    name = sqlalchemy.Column(sqlalchemy.String)
+
+
+class Team(Base):
+    __tablename__ = "team"
+    id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+
+
+clusterd.register_converter(User, lambda user: {"id": user.id, "name": user.name}, lambda data: User(**data))
+clusterd.register_converter(complex, lambda number: number.real, complex)
+
+
+def through_run(value, **options):
+    """Returns what the function gets, or its StepError, and the instance's log."""
+    got = []
+
+    async def workflow(ctx):
+        try:
+            got.append(await ctx.run("make", lambda: value, **options))
+        except clusterd.StepError as error:
+            got.append(error)
+
+    test = Simulation()
+    instance = test.start(workflow)
+    instance.result()
+    assert test.steps == ["make"]
+    return got[-1], instance.log
+
+
+def rows_with_a_total():
+    rows = Rows([1])
+    rows.total = 7
+    return rows
+
+
+@pytest.mark.parametrize("make", [
+    lambda: Order(payment=CardPayment(cents=1, card="visa")),
+    lambda: Order(payment=WebPayment(cents=1, address="192.0.2.1")),
+    lambda: Renamed(**{"user_id" if V2 else "userId": 5}),
+    lambda: Page[Payment](items=[Payment(cents=1)]),
+    lambda: Page(items=[decimal.Decimal("1.10")]),
+    lambda: Loose(anything={1: (datetime.datetime(2030, 1, 1, tzinfo=zoneinfo.ZoneInfo("Asia/Tokyo")),)}),
+    lambda: {"prices": [Price(100)]},
+])
+def test_a_run_gives_back_what_a_constructor_or_validator_would_change(make):
+    got, log = through_run(make())
+    assert (got, repr(got), type(got), log) == (make(), repr(make()), type(make()), "")
+
+
+def test_a_run_keeps_attributes_that_are_not_fields_and_which_fields_were_set():
+    stamped, loose = Stamped(), Loose(anything=1)
+    stamped.path, loose._cache = "/moved", 5
+    (stamped, loose, order), _ = through_run([stamped, loose, Order(payment=Payment(cents=1))])
+    assert (stamped.path, stamped._lock.locked(), loose._cache) == ("/moved", False, 5)
+    assert (order.model_dump if V2 else order.dict)(exclude_unset=True) == {"payment": {"cents": 1}}
+
+
+@pytest.mark.parametrize("value, hint, message", [
+    ([Login(password="sesame")], Any, "the result[0].password is a secret"),
+    (Login(password="sesame"), Login, "the result.password is a secret"),
+    (Hidden(pin="1234"), Any, "the result.pin would arrive as ''"),
+    (rows_with_a_total(), Any, "as list instead of Rows, without total"),
+    (Team(id=1), Any, "Team has no JSON form; use a dataclass, plain data or register_converter"),
+    (1 + 2j, Any, "the converter for complex does not restore it"),
+    (Price(100), Price, "the result.cents would arrive as 144 instead of 120"),
+    (Order(payment=CardPayment(cents=1, card="visa")), Order, "payment would arrive as Payment instead of CardPayment"),
+    (Puppy("Rex", 9), Dog, "without weeks"),
+    ([Dog("Rex")], List[Union[Cat, Dog]], "the result[0] would arrive as Cat instead of Dog"),
+    (datetime.date(2030, 1, 1), Union[str, datetime.date], "as str instead of date"),
+    (Pair(datetime.date(2030, 1, 1)), Pair, "as str instead of date"),
+    (Box((1, 2)), Box[Union[List[int], Tuple[int, int]]], "the result.item would arrive as list instead of tuple"),
+    ({"title": "no name"}, Cat, "lacks the field name"),
+])
+def test_a_result_that_would_change_fails_its_step_without_a_retry(value, hint, message):
+    error, _ = through_run(value, type=hint)
+    assert message in error.message and "sesame" not in error.message
+
+
+def test_a_change_of_class_alone_gives_a_warning():
+    got, log = through_run([Name("Ada")])
+    assert got == ["Ada"] and log == "warning: the result[0] would arrive as str instead of Name\n"
+    assert through_run({"name": "Tom"}, type=Cat) == (Cat("Tom"), "")
+    assert through_run((1, 2), type=List[float]) == ([1.0, 2.0], "")
+
+
+def test_the_results_of_steps_and_workflows_are_checked():
+    def adopt() -> Dog:
+        return Puppy("Rex", 9)
+
+    async def calls(ctx):
+        await ctx.call(adopt)
+
+    async def returns(ctx) -> Dog:
+        return adopt()
+
+    test = Simulation()
+    for workflow in calls, returns:
+        with pytest.raises(clusterd.WorkflowError, match="without weeks"):
+            test.run(workflow)
+    assert test.steps == ["Adopt"]
+
+
+def test_a_step_without_annotations_warns_that_it_passes_plain_json():
+    def double(price):
+        return decimal.Decimal(price) * 2
+
+    async def workflow(ctx):
+        return await ctx.call(double, decimal.Decimal(2))
+
+    instance = Simulation().start(workflow)
+    assert instance.result() == "4" and instance.log.count("would arrive as str instead of Decimal") == 2
+
+
+def walk(dog: Dog):
+    pass
+
+
+async def walks(ctx):
+    await ctx.call(walk, Puppy("Rex", 9))
+    await ctx.signal("go")
+
+
+def test_arguments_and_signals_are_checked_by_their_sender():
+    with pytest.raises(clusterd.WorkflowError, match="the argument dog would arrive as Dog"):
+        Simulation().run(walks)
+    with pytest.raises(TypeError, match="the signal login.password is a secret"):
+        Simulation().signal("login", Login(password="sesame"))
+
+
+def test_a_call_that_an_earlier_release_has_recorded_is_not_refused():
+    journal = Journal().operation("call", "Walk").result(1)
+    assert [each["op"] for each in journal.replay(walks)] == ["signal"]
+
+
+def test_the_rows_of_an_orm_travel_with_a_converter(tmp_path):
+    engine = sqlalchemy.create_engine(f"sqlite:///{tmp_path}/db")
+    Base.metadata.create_all(engine)
+
+    def load():
+        with sqlalchemy.orm.Session(engine) as session:
+            session.add(User(name="Ada"))
+            session.commit()
+            return session.query(User).all()
+
+    def rename(user: User) -> Optional[User]:
+        return User(id=user.id, name=user.name.upper())
+
+    async def workflow(ctx) -> List[User]:
+        return [await ctx.call(rename, user) for user in await ctx.run("load", load)]
+
+    assert [(type(user), user.id, user.name) for user in Simulation().run(workflow)] == [(User, 1, "ADA")]
+
+
+def test_defaults_are_the_same_in_every_replay():
+    async def workflow(ctx, ticket: Ticket, stamped: List[Stamped]):
+        signalled = await ctx.signal("more", Dict[str, Ticket])
+        typed = await ctx.run("typed", dict, type=Ticket)
+        ids = [ticket.id, stamped[0].path, stamped[1].id, signalled["a"].id, typed.id]
+        return [ids, await ctx.run("seen", lambda: ids), ctx.changed("late")]
+
+    test = Simulation()
+    test.signal("more", {"a": {}})
+    ids, seen, late = test.run(workflow, {}, [{}, {"id": None}])
+    assert ids == seen and len(set(ids)) == 5 and late
+
+
+def test_defaults_are_recorded_only_when_they_are_new_and_needed():
+    async def workflow(ctx, ticket: Ticket):
+        await ctx.run("first", int)
+
+    def names(journal, **options):
+        return [each.get("name", each["op"]) for each in journal.replay(workflow, **options)]
+
+    complete = {"ticket": {"id": str(uuid.uuid4()), "title": "given"}}
+    assert names(Journal({"ticket": {}}), after=0) == ["clusterd:defaults", "first"]
+    assert names(Journal(complete), after=0) == ["first"]
+    assert names(Journal({"ticket": {}}).operation("run", "first").result(1)) == ["return"]
+    unneeded = Journal(complete).operation("run", "clusterd:defaults").result(1, {"for": "start", "filled": []})
+    assert names(unneeded.operation("run", "first").result(2)) == ["return"]
+
+
+LEAVES = [
+    (1, int), (1.5, float), ("a", str), (None, type(None)), (b"\xff", bytes), (uuid.UUID(int=1), uuid.UUID),
+    (decimal.Decimal("1.10"), decimal.Decimal), (datetime.date(2030, 1, 1), datetime.date), (Cat("a"), Cat),
+    (Dog("a"), Dog), (Puppy("a", 1), Dog), (Price(100), Price), (Login(password="a"), Login), (Price(1), Price),
+    (CardPayment(cents=1, card="a"), Payment), (Payment(cents=1), Payment), ({1, 2}, Set[int]),
+]
+
+
+def generate(chance, depth):
+    value, hint = generate(chance, depth - 1) if depth else chance.choice(LEAVES)
+    other, other_hint = chance.choice(LEAVES)
+    return chance.choice([
+        (value, hint), ([value], List[hint]), ({5: value}, Dict[int, hint]), ((value, other), Tuple[hint, other_hint]),
+        (value, Union[other_hint, hint]), (Loose(anything=value), Loose),
+    ])
+
+
+def test_generated_values_are_equal_or_refused_or_warned_about():
+    kept = 0
+    for seed in range(300):
+        value, hint = generate(random.Random(seed), seed % 3)
+        for options in {}, {"type": hint}:
+            got, log = through_run(value, **options)
+            if not isinstance(got, clusterd.StepError) and not (options and log):
+                assert got == value, (seed, options)
+                kept += 1
+    assert kept > 300
