@@ -156,6 +156,23 @@ def test_clean_up_waits_for_the_code_of_a_cancelled_step(client):
         assert (client.wait(instance, 60), order) == (["Reserve"], ["began", "reserved", "released"])
 
 
+@pytest.mark.parametrize("cache", [0, 1000])
+def test_a_cancellation_during_a_run_lets_its_finally_block_run(client, cache):
+    began, proceed = threading.Event(), threading.Event()
+
+    async def careful(ctx):
+        await test_outcomes.with_finally(ctx, lambda: began.set() or proceed.wait(60))
+
+    with serving(worker_of(client, None, careful, cache=cache)):
+        instance = client.start(careful)
+        until(lambda: began.is_set() and [call["state"] for call in client.calls(instance)] == ["running"])
+        client.cancel(instance)
+        proceed.set()
+        with pytest.raises(clusterd.WorkflowError, match="cancelled"):
+            client.wait(instance, 60)
+    assert client.published(instance) == {"interrupted": ["use"]}
+
+
 PROGRAM = """import os, time, types, uuid, clusterd
 clusterd.poller.uuid = types.SimpleNamespace(uuid4=lambda: uuid.UUID(int=os.getpid()))
 clusterd.poller.UNREACHABLE_SECONDS = clusterd.signals.EXIT_SECONDS = clusterd.pauses.PAUSE_SECONDS = 1.5

@@ -56,6 +56,51 @@ def test_a_cancelled_function_learns_which_steps_may_have_taken_effect():
     assert (test.run(workflow), test.steps) == ([[], ["flaky"]], ["done", "flaky", "undo"])
 
 
+async def with_finally(ctx, use):
+    try:
+        await ctx.run("use", use, retries=0)
+    finally:
+        await ctx.run("release", int)
+        ctx.publish("interrupted", ctx.interrupted)
+
+
+async def with_except(ctx, use):
+    try:
+        await ctx.run("use", use)
+    except asyncio.CancelledError:
+        await ctx.run("release", int)
+        raise
+    await ctx.run("next", int)
+
+
+async def before_try(ctx, use):
+    hold = await ctx.run("use", use)
+    try:
+        await ctx.run("next", int)
+    except asyncio.CancelledError:
+        await ctx.run(f"release {hold}", int)
+        raise
+
+
+@pytest.mark.parametrize("body, use, clean_up, interrupted", [
+    (with_finally, int, "release", ["use"]),
+    (with_finally, lambda: 1 / 0, "release", ["use"]),
+    (with_except, int, "release", None),
+    (before_try, int, "release 0", None),
+])
+def test_a_cancellation_that_waited_for_a_step_spares_the_clean_up(body, use, clean_up, interrupted):
+    async def workflow(ctx):
+        await body(ctx, use)
+
+    test = Simulation(seed=1)
+    instance = test.start(workflow)
+    instance.cancel(after=0.001)
+    with pytest.raises(clusterd.WorkflowError, match="cancelled"):
+        instance.result()
+    assert (test.steps, instance.published.get("interrupted")) == (["use", clean_up], interrupted)
+    assert ('the cancellation stopped "next" before it began' in instance.log) == (body is before_try)
+
+
 class Declined(clusterd.NonRetryableError):
     def __init__(self, details):
         super().__init__("declined", details=details)

@@ -17,6 +17,7 @@ from typing import Any, AsyncIterator, Callable, Mapping
 
 from . import failures
 from .calls import Call, Runner, failure
+from .cancellation import is_delayed
 from .client import Client
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, storable
@@ -164,17 +165,18 @@ class Workflows:
         token, after, outcomes = activation.get("token"), activation["after"], activation.get("entries")
         execution = self._cache.pop(instance, None)
         try:
-            if execution is not None and (not token or execution.token != token):
+            if execution is not None and token and execution.token == token and outcomes is None:
+                outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
+            delayed = is_delayed(outcomes or [], execution.seq if execution and execution.token == token else 0)
+            if execution is not None and (not token or execution.token != token or delayed):
                 execution.drop()
                 execution = None
-            if execution is None and outcomes and outcomes[0]["type"] == "start" and not token:
+            if execution is None and outcomes and outcomes[0]["type"] == "start" and not token and not delayed:
                 execution = Execution(definition, instance)
             elif execution is None:
                 execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
-            elif outcomes is None:
-                outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
             execution.log = output
-            due = [each for each in outcomes if each["seq"] <= activation["until"]]
+            due = [each for each in outcomes or [] if each["seq"] <= activation["until"]]
             await self._deliver(execution, due, execution.conclude)
             may_start = assignment["attempt"] == 1 and execution.may_start
             answer = await self._answer(execution, assignment["call"], may_start)

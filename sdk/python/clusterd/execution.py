@@ -8,15 +8,17 @@ instead of issuing them again.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import hashlib
 import itertools
 import json
 import sys
 import traceback
-from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
+from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
 from . import defaults, failures
+from .cancellation import Cancellation
 from .closures import Snapshot
 from .context import Context
 from .definitions import Definition
@@ -30,6 +32,7 @@ from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
 
+EFFECTS = ("run", "call", "start", "send")
 WATCHED_RUNS = 4
 WARNINGS = 100
 FAILED_AT = "_clusterd_failed_at"
@@ -91,7 +94,6 @@ class Execution:
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
         self.unconfirmed: set[int] = set()  # The refs of defaults that the cluster may not have recorded.
-        self.stretch: Watch | None = None  # The latest stretch of its execution.
         self.schedule: Callable[[Callable[[], None]], object] = lambda unwind: unwind()
         self._recorded = {entry["ref"]: entry for entry in journal if entry["type"] == "operation"}
         self._optional = {ref for ref, entry in self._recorded.items() if _is_optional(entry)}
@@ -99,7 +101,15 @@ class Execution:
             entry["value"]["for"]: entry["value"]["filled"]
             for entry in journal if entry["type"] == "result" and entry["ref"] in self._optional
         }
-        self._first_ref = self._next_ref = self._started_ms = self._settled = self._draws = self._users = 0
+        self._cancellation = next((
+            Cancellation(journal[:position], entry, self._optional)
+            for position, entry in enumerate(journal) if entry["type"] == "cancel" and "since" in entry
+        ), None)
+        self._early: Entry | None = None  # The cancellation, if it comes before its place in the journal.
+        self._overtaken_at: int | None = None  # The next ref at the first outcome that has overtaken it.
+        self._rehearsal: Execution | None = None
+        self._stretch: Watch | None = None
+        self._first_ref = self.next_ref = self._started_ms = self._settled = self._draws = self._users = 0
         self._seed = self._source = ""
         self._changes: dict[str, bool] = {}
         self._main: asyncio.Task[None] | None = None
@@ -112,14 +122,44 @@ class Execution:
 
     # For the driver
 
+    @property
+    def stretch(self) -> Watch | None:
+        """The latest stretch of the function's execution."""
+        return (self._rehearsal or self)._stretch
+
     def deliver(self, outcome: Entry) -> None:
         """Runs the function until it is idle. Raises Blocked."""
         if outcome["seq"] <= self.seq or self.ended:
+            return
+        if self._cancellation and self._cancellation.overtaking[:1] == [outcome]:
+            self._early, self._overtaken_at = self._cancellation.place(self._rehearse), self.next_ref
+        if self._early and self._early["seq"] == outcome["seq"]:
+            self.receive(self._early)
+        self.receive(outcome)
+
+    @contextlib.contextmanager
+    def _rehearse(self, journal: Sequence[Entry]) -> Iterator[Execution]:
+        """Gives a copy of the function whose commands and logs go nowhere. Its mismatch only ends the rehearsal."""
+        self._rehearsal = rehearsal = Execution(self.definition, self.instance, journal)
+        try:
+            yield rehearsal
+        except Blocked as error:
+            if error.reason == "stalled":
+                raise
+        finally:
+            rehearsal.drop()
+            self._rehearsal = None
+
+    def receive(self, outcome: Entry) -> None:
+        """Like `deliver`, but whatever its position."""
+        if self.ended:
             return
         self.seq, self.time_ms, self._draws = outcome["seq"], max(outcome["time_ms"], self.time_ms), 0
         self._source = str(outcome.get("ref", outcome["type"]))
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
+        if outcome["type"] == "cancel" and self.cancelled:
+            return
         if outcome.get("ref") in self._optional:
             self.unconfirmed.discard(outcome["ref"])
             if outcome["type"] == "failure":
@@ -132,13 +172,15 @@ class Execution:
             self._fail(self.loop.errors[0]["exception"])
 
     def _advance(self, outcome: Entry) -> None:
+        begun = []
         if outcome["type"] == "start":
             self._begin(outcome)
         elif outcome["type"] == "cancel":
+            begun = [each for each in self.open.values() if each.ref >= (self._overtaken_at or self.next_ref)]
             self.cancelled, self.may_start, self.interrupted = True, False, outcome.get("interrupted", [])
             if self._main is not None:
                 self._main.cancel()
-        elif outcome["ref"] >= self._next_ref:
+        elif outcome["ref"] >= self.next_ref:
             raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {self._waiting_line()}")
         elif outcome["ref"] in self.open:
             self._resolve(self.open.pop(outcome["ref"]), outcome)
@@ -146,6 +188,9 @@ class Execution:
             if operation.op == "run":
                 self._take_snapshot(operation)
         self.loop.run_until_idle()
+        for operation in begun:
+            if operation.op in EFFECTS and (self.ended or operation.cancelled()):
+                self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
         self._check_snapshots()
         self._report_tasks()
 
@@ -154,7 +199,7 @@ class Execution:
         for recorded in self._recorded.values():
             if not _is_optional(recorded):
                 raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
-            self._next_ref = max(self._next_ref, recorded["ref"] + 1)
+            self.next_ref = max(self.next_ref, recorded["ref"] + 1)
         self._recorded = {}
         for operation in () if self.ended else self.open.values():
             if operation.recorded.get("cancelled"):
@@ -198,7 +243,7 @@ class Execution:
         self.open.clear()
 
     def _run(self, function: Callable[[], None]) -> None:
-        self.stretch = watch = Watch(self._halt)
+        self._stretch = watch = Watch(self._halt)
         watch.run(function)
         if watch.stack is not None:
             self._blocked = Blocked("stalled", watch.describe())
@@ -268,16 +313,16 @@ class Execution:
         return value
 
     def _record_defaults(self, filled: list[Any]) -> None:
-        ref = max([self._next_ref - 1, *self._recorded]) + 1
+        ref = max([self.next_ref - 1, *self._recorded]) + 1
         output = {"for": self._source, "filled": filled}
         text = encode_value({"ref": ref, "op": "run", "name": defaults.RUN_NAME, "output": output})
         self.commands.append(Command("defaults", ref, self.seq, text))
         self._optional.add(ref)
         self.unconfirmed.add(ref)
-        self._recorded, self._next_ref, self.may_start = {}, ref + 1, False
+        self._recorded, self.next_ref, self.may_start = {}, ref + 1, False
 
     def _begin(self, start: Entry) -> None:
-        self._first_ref = self._next_ref = start["first_ref"]
+        self._first_ref = self.next_ref = start["first_ref"]
         self._seed = start["seed"]
         try:
             arguments = self._decode(start["args"], self.definition.decode)
@@ -317,9 +362,9 @@ class Execution:
 
     async def _close_generators(self) -> None:
         for generator in () if self.ended else self.loop.abandoned_generators():
-            before = self._next_ref
+            before = self.next_ref
             await generator.aclose()
-            if self._next_ref != before:
+            if self.next_ref != before:
                 note_handling()
                 self.warn(f"the generator {generator.__name__} was left unfinished, so its clean-up waited for the "
                           "end of the function; call its aclose(), or use contextlib.aclosing")
@@ -416,17 +461,17 @@ class Execution:
             operation.members, operation.issued_ms = members, self.time_ms
         if not self.ended:
             self._open(operation, text)
-        elif self._finished and op in ("run", "call", "start", "send"):
+        elif self._finished and op in EFFECTS:
             self.warn(f"{name} did not run, because the function had ended when a task or a `finally` block reached it")
         return operation
 
     def _open(self, operation: Operation[Any], text: bytes) -> None:
         """Gives an operation the next ref, and sends its command unless the journal has it."""
         op, name = operation.op, operation.name
-        while op != "changed" and self._next_ref in self._recorded and self._next_ref in self._optional:
-            del self._recorded[self._next_ref]
-            self._next_ref += 1
-        operation.ref = ref = self._next_ref
+        while op != "changed" and self.next_ref in self._recorded and self.next_ref in self._optional:
+            del self._recorded[self.next_ref]
+            self.next_ref += 1
+        operation.ref = ref = self.next_ref
         operation.recorded = self._recorded.pop(ref, operation.recorded)
         if not operation.recorded:
             self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b' % (ref, text[1:])))
@@ -434,7 +479,7 @@ class Execution:
             line = _line_of(reversed([frame for frame, _ in traceback.walk_stack(sys._getframe())]))
             self._blocked = self._mismatch(operation.recorded, f"issued {_label({'op': op, 'name': name})} at {line}")
             self._halt()
-        self._next_ref += 1
+        self.next_ref += 1
         self._settled = self.seq
         if op != "changed":
             note_handling()
@@ -468,7 +513,7 @@ class Execution:
 
     def changed(self, name: str) -> bool:
         if name not in self._changes:
-            ref = self._next_ref
+            ref = self.next_ref
             while ref in self._recorded and ref in self._optional:
                 if self._recorded[ref]["name"] == name:
                     break
@@ -478,9 +523,9 @@ class Execution:
             else:
                 self._changes[name] = self.seq > self.after
             if self._changes[name]:
-                for skipped in range(self._next_ref, ref):
+                for skipped in range(self.next_ref, ref):
                     del self._recorded[skipped]
-                self._next_ref = ref
+                self.next_ref = ref
                 self.issue("changed", name, {})
         return self._changes[name]
 

@@ -35,8 +35,8 @@ class Operation(Future[T]):
 
     def __init__(self, execution: Execution, op: str, name: str) -> None:
         super().__init__(execution.loop)
-        self.op = op
-        self.name = name
+        self.op: str = op
+        self.name: str = name
         self.convert: Callable[[Any], Any] = _unchanged
         self._execution = execution
 

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Generic, TypeVar, ca
 
 from ..activations import prepare_run
 from ..calls import Call, Result, convert_output, encode_step_result, failure_of
+from ..cancellation import is_delayed
 from ..context import EPOCH
 from ..defaults import RUN_NAME
 from ..definitions import Definition, definition_of
@@ -77,6 +78,7 @@ class _Instance:
     published: dict[str, Any] = dataclasses.field(default_factory=dict)
     log: _Log = dataclasses.field(default_factory=_Log)
     cancel: str = ""  # "asked", and then "delivered".
+    since: int = 0  # The position at which it was asked.
     end: Entry | None = None
 
 
@@ -302,13 +304,21 @@ class Simulation:
             following = self._take_signal(instance)
 
     def _deliver(self, instance: _Instance, outcome: Entry) -> None:
-        execution = instance.execution
-        after, execution.log = execution.seq, instance.log
+        execution, after = instance.execution, instance.execution.seq
         instance.journal.append({**outcome, "seq": next(self._numbers), "time_ms": self._now_ms})
-        commands = _commands(execution, instance.journal[-1:])
+        if instance.cancel == "asked":
+            return  # It comes together with the cancellation.
+        outcomes: list[Any] = instance.journal[-1:]
+        if outcome["type"] == "cancel" and is_delayed([each for each in instance.journal if "seq" in each], after):
+            execution.drop()
+            execution, outcomes = replay(execution.definition, instance.id, list(instance.journal), after)
+            instance.execution = execution
+        execution.log = instance.log
+        commands = _commands(execution, outcomes)
         execution.sent(len(commands))
-        if commands and commands[0].get("name") == RUN_NAME:
-            self._record_defaults(instance, commands.pop(0))
+        for command in [each for each in commands if each.get("name") == RUN_NAME]:
+            commands.remove(command)
+            self._record_defaults(instance, command)
         if self._replays:
             again, outcomes = replay(execution.definition, instance.id, list(instance.journal), after)
             try:
@@ -325,7 +335,9 @@ class Simulation:
         instance.journal += [instance.operations[ref], {**outcome, "time_ms": self._now_ms}]
 
     def _finish(self, instance: _Instance, ref: int, result: Entry) -> None:
-        if instance.open.pop(ref, None) is not None:
+        if instance.cancel == "asked" and instance.open.get(ref, {}).get("op") in ("sleep", "signal"):
+            self._later(1, lambda: self._finish(instance, ref, result))  # A timer does not overtake it.
+        elif instance.open.pop(ref, None) is not None:
             self._record(instance, {"type": "failure" if "error" in result else "result", "ref": ref, **result})
 
     def _apply(self, instance: _Instance, command: Entry) -> None:
@@ -423,11 +435,11 @@ class Simulation:
 
     def _cancel(self, instance: _Instance) -> None:
         if instance.end is None and instance.cancel != "delivered":
-            instance.cancel = "asked"
+            instance.cancel, instance.since = "asked", instance.since or next(self._numbers)
             if instance.journal and not instance.running:
                 instance.cancel = "delivered"
                 names = [each["name"] for ref, each in instance.open.items() if ref in instance.attempted]
-                self._record(instance, {"type": "cancel", "interrupted": names})
+                self._record(instance, {"type": "cancel", "interrupted": names, "since": instance.since})
 
     def _signal(self, instance: _Instance, signal: tuple[str, Any, Any]) -> None:
         instance.signals.append(signal)
@@ -435,7 +447,9 @@ class Simulation:
             self._record(instance, outcome)
 
     def _take_signal(self, instance: _Instance) -> Entry | None:
-        waits = [each for each in instance.open.values() if each["op"] == "signal"] if instance.signals else []
+        if not instance.signals or instance.cancel == "asked":
+            return None
+        waits = [each for each in instance.open.values() if each["op"] == "signal"]
         for (position, signal), wait in itertools.product(enumerate(instance.signals if waits else ()), waits):
             if _signal_of(wait)[:2] == signal[:2]:
                 del instance.signals[position], instance.open[wait["ref"]]
