@@ -347,6 +347,7 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 		.directory = options->directory != NULL ? options->directory : "",
 		.argv = options->argv,
 		.env = options->env,
+		.isolation = options->isolation,
 	});
 	return ret_theirs[SHIM_ORDER] >= 0;
 }

@@ -17,6 +17,7 @@ void child_shim_main(int argc, char **argv);
  * system has got round to it, which takes a busy machine some tenths of a second. */
 struct children;
 struct child;
+struct isolation_request;
 
 struct child_limits {
 	uint64_t address_space; /* bytes; 0: as inherited */
@@ -28,6 +29,7 @@ struct child_options {
 	const char *const *argv;        /* NULL at the end; argv[0] is looked up in the PATH of `env` */
 	const char *const *env;         /* "NAME=value", NULL at the end; nothing else is inherited */
 	const char *directory;          /* working directory */
+	const struct isolation_request *isolation; /* NULL: none */
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */

@@ -130,7 +130,7 @@ static pid_t start_in_cgroup(const struct launch *launch, pid_t parent, int *ret
 __attribute__((noinline)) pid_t launch_start(const struct launch *launch, int *ret_failure)
 {
 	volatile int failure = 0;
-	if (isolation_is_requested(launch->argv[0]))
+	if (launch->isolation != NULL)
 		return isolation_start(launch, ret_failure);
 	pid_t parent = getpid();
 	pid_t pid = launch->cgroup_entrance >= 0 ? start_in_cgroup(launch, parent, ret_failure) : -1;
@@ -145,12 +145,14 @@ __attribute__((noinline)) pid_t launch_start(const struct launch *launch, int *r
 	return pid;
 }
 
-void launch_describe(char *ret_text, size_t size, const char *program, const char *directory, int failure)
+void launch_describe_start(char *ret_text, size_t size, const struct launch *launch, pid_t pid, int failure)
 {
-	if (isolation_is_requested(program))
+	if (pid < 0)
+		launch_describe(ret_text, size, "a new process", NULL, failure);
+	else if (launch->isolation != NULL)
 		snprintf(ret_text, size, "%s", isolation_failure());
 	else
-		launch_describe_execution(ret_text, size, program, directory, failure);
+		launch_describe(ret_text, size, launch->argv[0], launch->directory, failure);
 }
 
 int launch_error(int failure)

@@ -11,6 +11,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+struct isolation_request;
+
 struct launch {
 	char *const *argv; /* argv[0] without a "/" is looked up in the PATH of `env` */
 	char *const *env;
@@ -20,6 +22,7 @@ struct launch {
 	uint64_t address_space; /* bytes; 0: as inherited, likewise the others */
 	uint64_t open_files;
 	uint64_t processes;
+	const struct isolation_request *isolation; /* NULL: none */
 };
 
 /* Whether there is such a program from here, looked up as launch_start does it in this process's PATH. */
@@ -48,10 +51,10 @@ pid_t launch_clone(int cgroup, void (*run)(void *context), void *context);
 /* The two halves of what the new process does. They return errno's value; launch_execute returns only on failure. */
 int launch_prepare(const struct launch *launch, pid_t parent);
 int launch_execute(char *const *argv, char *const *env);
-/* "could not be executed: …", for people. `directory`: where the command would have been; NULL: here. */
+/* Why launch_start has failed, for people. `pid` is its result. */
+void launch_describe_start(char *ret_text, size_t size, const struct launch *launch, pid_t pid, int failure);
+/* "could not be executed: …". `directory`: where the command would have been; NULL: here. */
 void launch_describe(char *ret_text, size_t size, const char *program, const char *directory, int failure);
-/* The same for a command that is not isolated. */
-void launch_describe_execution(char *ret_text, size_t size, const char *program, const char *directory, int failure);
 /* What errno's value says of something that was to be started, or looked at. ERR_BUSY: the machine has no process, descriptor or memory to
  * give now, and may have a moment later; ERR_NO_SPACE; ERR_IO: all else. */
 int launch_error(int failure);

@@ -123,7 +123,7 @@ bool launch_is_noexec(int place, const char *path)
 	return noexec;
 }
 
-void launch_describe_execution(char *ret_text, size_t size, const char *program, const char *directory, int failure)
+void launch_describe(char *ret_text, size_t size, const char *program, const char *directory, int failure)
 {
 	char interpreter[128];
 	const char *fault;

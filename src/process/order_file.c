@@ -1,8 +1,10 @@
 /* The layout of an order: a head, the settings, room for the two lists of pointers, and then the directory, the
- * arguments and the variables, each with its NUL. The reader fills in the pointers, so it allocates nothing. */
+ * arguments and the variables, each with its NUL. An isolation request may follow. The reader fills in the pointers, so
+ * it allocates nothing. */
 #include "process/order_file.h"
 
 #include "base/buffer.h"
+#include "process/isolation/isolation.h"
 
 #include <errno.h>
 #include <string.h>
@@ -12,6 +14,7 @@
 
 struct head {
 	uint64_t settings_size; /* rounded up to the alignment of a pointer */
+	uint64_t isolation;     /* the offset of the request; 0: there is none */
 	uint32_t argc;
 	uint32_t envc;
 };
@@ -38,7 +41,7 @@ static void append_zeros(struct buffer *buffer, size_t size)
 int order_file_write(const struct order_contents *contents)
 {
 	struct buffer buffer = BUFFER_EMPTY;
-	const struct head head = {
+	struct head head = {
 		.settings_size = (contents->settings_size + sizeof(char *) - 1) / sizeof(char *) * sizeof(char *),
 		.argc = count_strings(contents->argv),
 		.envc = count_strings(contents->env) + (contents->first_variable != NULL),
@@ -54,6 +57,12 @@ int order_file_write(const struct order_contents *contents)
 		append_string(&buffer, contents->first_variable);
 	for (const char *const *variable = contents->env; *variable != NULL; variable++)
 		append_string(&buffer, *variable);
+	if (contents->isolation != NULL) {
+		append_zeros(&buffer, sizeof(char *) - buffer.size % sizeof(char *));
+		head.isolation = buffer.size;
+		memcpy(buffer.data, &head, sizeof head);
+		isolation_request_pack(contents->isolation, &buffer);
+	}
 	int file = memfd_create("order", MFD_CLOEXEC);
 	ssize_t written = file >= 0 ? write(file, buffer.data, buffer.size) : -1;
 	int failure = written < 0 ? errno : ENOMEM;
@@ -88,7 +97,10 @@ bool order_file_open(int file, struct order_file *ret_order)
 	char **env = argv + head->argc + 1;
 	char *directory = (char *)(env + head->envc + 1);
 	point_at_strings(env, head->envc, point_at_strings(argv, head->argc, directory + strlen(directory) + 1));
-	*ret_order = (struct order_file){head, (size_t)status.st_size, head + 1, directory, argv, env, head->envc};
+	*ret_order = (struct order_file){head, (size_t)status.st_size, head + 1, directory, argv, env, head->envc,
+	                                 NULL};
+	if (head->isolation != 0)
+		ret_order->isolation = isolation_request_unpack((char *)head + head->isolation);
 	return true;
 }
 

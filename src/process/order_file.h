@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct isolation_request;
+
 struct order_contents {
 	const void *settings; /* a structure without pointers */
 	size_t settings_size;
@@ -14,6 +16,7 @@ struct order_contents {
 	const char *const *argv;
 	const char *first_variable; /* goes in front of `env`; may be NULL */
 	const char *const *env;
+	const struct isolation_request *isolation; /* NULL: none */
 };
 
 /* An order as its reader sees it. Everything points into one mapping. */
@@ -25,6 +28,7 @@ struct order_file {
 	char *const *argv;
 	char *const *env;
 	uint32_t envc;
+	const struct isolation_request *isolation;
 };
 
 /* Returns a descriptor that is closed on exec, or -1 with errno set. */

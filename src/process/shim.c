@@ -135,6 +135,7 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 		.address_space = settings->limits.address_space,
 		.open_files = settings->limits.open_files,
 		.processes = settings->limits.processes,
+		.isolation = order->isolation,
 	};
 	int failure = 0;
 	if (settings->no_core_dumps) {
@@ -144,12 +145,12 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 	shim->pid = launch_start(&launch, &failure);
 	if (failure == 0)
 		return;
-	if (shim->pid < 0)
-		not_started(shim, "a new process", failure);
-	else if (launch.directory != NULL && chdir(launch.directory) != 0)
+	if (shim->pid >= 0 && launch.directory != NULL && chdir(launch.directory) != 0) {
 		not_started(shim, launch.directory, errno);
-	else
-		not_started(shim, launch.argv[0], failure);
+	} else {
+		not_started(shim, "", failure);
+		launch_describe_start(shim->report.exit.text, sizeof shim->report.exit.text, &launch, shim->pid, failure);
+	}
 	if (shim->pid > 0)
 		waitpid(shim->pid, NULL, 0);
 	shim->pid = 0;

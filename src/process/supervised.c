@@ -492,6 +492,7 @@ static int write_order(const struct supervised_options *options)
 		.argv = options->argv,
 		.first_variable = mark, /* in front, where it is found however much follows */
 		.env = options->env,
+		.isolation = options->isolation,
 	});
 	mem_free(mark);
 	return file;
@@ -589,7 +590,8 @@ int supervised_start(struct supervisors *supervisors, const struct supervised_op
                      const struct supervised_handler *handler, void *context, struct supervised **ret_supervised,
                      struct error *error)
 {
-	assert(options->argv[0] != NULL && options->directory[0] == '/' && options->log_size > 0 &&
+	assert(options->argv[0] != NULL || options->isolation != NULL);
+	assert(options->directory[0] == '/' && options->log_size > 0 &&
 	       options->log_files > 0);
 	assert(handler->ended != NULL);
 	struct supervised *supervised = create(supervisors, options->directory, handler, context);
@@ -597,8 +599,8 @@ int supervised_start(struct supervisors *supervisors, const struct supervised_op
 	if (supervised->order < 0 || send_again(supervised) != 0) {
 		int failure = errno;
 		supervised_release(supervised);
-		return error_set(error, launch_error(failure), "could not be executed: %.200s: %s", options->argv[0],
-		                 strerror(failure));
+		return error_set(error, launch_error(failure), "could not be executed: %.200s: %s",
+		                 options->argv[0] != NULL ? options->argv[0] : "the entry point", strerror(failure));
 	}
 	*ret_supervised = supervised;
 	return 0;

@@ -350,7 +350,8 @@ static void start_command(struct supervisor *supervisor)
 	struct launch launch = {.argv = supervisor->command.argv,
 	                        .env = supervisor->command.env,
 	                        .directory = "work",
-	                        .cgroup_entrance = -1};
+	                        .cgroup_entrance = -1,
+	                        .isolation = supervisor->command.isolation};
 	char text[sizeof supervisor->exit.text];
 	int failure = 0;
 	launch.standard[0] = -1; /* /dev/null, as the starter has it */
@@ -378,8 +379,7 @@ static void start_command(struct supervisor *supervisor)
 		close(launch.cgroup_entrance);
 	if (failure == 0)
 		return;
-	launch_describe(text, sizeof text, supervisor->pid < 0 ? "a new process" : launch.argv[0], launch.directory,
-	                failure);
+	launch_describe_start(text, sizeof text, &launch, supervisor->pid, failure);
 	not_started(supervisor, failure, text);
 	if (supervisor->pid > 0)
 		waitpid(supervisor->pid, NULL, 0);

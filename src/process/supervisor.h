@@ -34,6 +34,7 @@ void supervisor_main(int argc, char **argv);
 /* Those of one loop, with their starter and a thread for what blocks. */
 struct supervisors;
 struct supervised;
+struct isolation_request;
 
 /* ERR_IO: the system gives no thread. */
 int supervisors_create(struct loop *loop, struct supervisors **ret_supervisors, struct error *error);
@@ -46,6 +47,7 @@ struct supervised_options {
 	/* "NAME=value", NULL at the end; nothing else is inherited. CLUSTERD_DIRECTORY is added: what a supervisor that was killed leaves
 	 * behind is found by that. */
 	const char *const *env;
+	const struct isolation_request *isolation; /* NULL: none. With its `entry_point`, `argv` may be empty. */
 	/* The last entries of `env` are secrets. Their values are masked in the output, and the task dumps no core. */
 	uint32_t secret_count;
 	int stop_signal;

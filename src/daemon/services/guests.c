@@ -251,7 +251,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, str
 		};
 		isolation.cgroup = slice_of(grouped ? group : "");
 		if (isolation.beside != 0)
-			options.argv = isolation_wrap(&isolation, options.argv, &arena);
+			options.isolation = &isolation;
 		code = child_start(guests->children, &options, child_has_exited, guest, descriptors, &guest->child, error);
 	}
 	if (code == 0) {

@@ -185,8 +185,8 @@ static int execute(struct exec_call *call, struct error *error)
 	bool has_files = settings->file_count != 0 || settings->result_path.size != 0 ||
 	                 call->call.process->argument_files.size != 0 || call->call.process->result_files.size != 0;
 	if (result == 0)
-		result = isolation_wrap_step(&executor->options.isolation, &settings->isolation, has_files, &options.argv,
-		                             &arena, error);
+		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena,
+		                               &options.isolation, error);
 	const struct process_variable *env = NULL;
 	if (result == 0)
 		result = command_variables(call->call.process, settings->env, settings->env_count, args, call->words, &arena,

@@ -43,8 +43,8 @@ static void plan_image(const struct isolation_policy *policy, const struct isola
 	                                                 : (struct isolation_paths){&nobody, 1};
 }
 
-int isolation_plan(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                   struct arena *arena, struct isolation_request *ret_request, struct error *error)
+int isolation_choose(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                     struct arena *arena, struct isolation_request *ret_request, struct error *error)
 {
 	const char *path = getenv("PATH");
 	bool image = settings->image.name.size != 0;
@@ -77,15 +77,16 @@ int isolation_plan(const struct isolation_policy *policy, const struct isolation
 	return 0;
 }
 
-int isolation_wrap_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                        bool has_files, const char *const **argv, struct arena *arena, struct error *error)
+int isolation_choose_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                          bool has_files, struct arena *arena, const struct isolation_request **ret_request,
+                          struct error *error)
 {
-	struct isolation_request request;
 	if (!isolation_applies(policy, settings))
 		return 0;
-	int code = isolation_plan(policy, settings, arena, &request, error);
-	request.image_directory = !has_files;
+	struct isolation_request *request = arena_alloc(arena, sizeof *request);
+	int code = isolation_choose(policy, settings, arena, request, error);
+	request->image_directory = !has_files;
 	if (code == 0)
-		*argv = isolation_wrap(&request, *argv, arena);
+		*ret_request = request;
 	return code;
 }

@@ -27,11 +27,12 @@ struct isolation_policy {
 bool isolation_applies(const struct isolation_policy *policy, const struct isolation_settings *settings);
 /* For settings to which isolation applies. The request borrows from both, and from the arena.
  * ERR_DENIED: the policy forbids them. */
-int isolation_plan(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                   struct arena *arena, struct isolation_request *ret_request, struct error *error);
-/* Replaces the argument list of a step if isolation applies to it. A step that has files starts in its own
+int isolation_choose(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                     struct arena *arena, struct isolation_request *ret_request, struct error *error);
+/* The same for a step; `ret_request` is untouched unless isolation applies. A step that has files starts in its own
  * directory, even if its image names another. ERR_DENIED. */
-int isolation_wrap_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
-                        bool has_files, const char *const **argv, struct arena *arena, struct error *error);
+int isolation_choose_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                          bool has_files, struct arena *arena, const struct isolation_request **ret_request,
+                          struct error *error);
 
 #endif

@@ -434,16 +434,17 @@ static int execute(struct pool_child *child, struct error *error)
 		                           error);
 	if (result == 0 && pool->staging != NULL)
 		result = attachments_link(settings->files, settings->file_count, pool->staging, child->directory, error);
-	const char *const *argv = pool->words;
+	const struct isolation_request *isolation = NULL;
 	bool has_files = settings->file_count != 0 || pool->argument_files.size != 0 || pool->result_files.size != 0;
 	if (result == 0)
-		result = isolation_wrap_step(&executor->options.isolation, &settings->isolation, has_files, &argv, &arena, error);
+		result = isolation_choose_step(&executor->options.isolation, &settings->isolation, has_files, &arena, &isolation, error);
 	if (result == 0) {
 		const char *directory = directory_of(child);
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
 		                                        settings->env, settings->env_count, settings->isolation.image.name.size != 0};
 		const struct child_options options = {
-			.argv = argv,
+			.argv = pool->words,
+			.isolation = isolation,
 			.env = secret_values_environment(child->secrets, command_line_environment(&environment, &arena), &arena),
 			.no_core_dumps = child->secrets != NULL,
 			.directory = directory,

@@ -363,7 +363,6 @@ struct images *images_create(struct loop *loop, const struct images_options *opt
 {
 	struct images *images = mem_zero(sizeof *images);
 	struct error error;
-	assert(strcmp(IMAGE_ENTRY_POINT, ISOLATION_ENTRY_POINT) == 0);
 	assert(strcmp(IMAGE_SECRET_VARIABLE, ISOLATION_IMAGE_SECRET) == 0);
 	images->loop = loop;
 	images->options = *options;

@@ -137,7 +137,7 @@ uint16_t task_port_in_use(const struct allocation_order *order);
 
 /* Fills in `facts.isolation`. ERR_DENIED: the node's policy forbids the task. Other errors as task_make_directories. */
 int task_isolation_plan(struct task *task, const struct allocation_order *order, struct error *error);
-/* Replace the arguments and the environment of the task's command, and of its health check. */
+/* Add the isolation request and the token to the task's command, and to its health check. */
 void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
                   struct arena *arena);
 void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena);
@@ -150,9 +150,8 @@ bool task_volumes_wait(struct task *task);
 /* Creates new volumes, and links all into `work` unless the task has a sandbox. ERR_IO. */
 int task_volumes_install(const struct task *task, const struct allocation_order *order, const char *work,
                          struct error *error);
-/* For isolation_request.volumes. */
-struct isolation_paths task_volumes_mounts(const struct task *task, const struct allocation_order *order,
-                                           struct arena *arena);
+void task_volumes_describe(const struct task *task, const struct allocation_order *order,
+                           struct isolation_request *request, struct arena *arena);
 
 /* ---- task_secrets.c ---- */
 
@@ -169,8 +168,6 @@ void task_secrets_follow_rotation(struct allocations *allocations);
 
 int task_templates_install(struct task *task, struct error *error);
 void task_templates_describe(const struct task *task, struct isolation_request *request, struct arena *arena);
-/* Returns `env` with the files that the sandbox has to put in memory. */
-const char *const *task_templates_environment(const struct task *task, const char *const *env, struct arena *arena);
 bool task_templates_outdated(const struct task *task);
 void task_templates_remove(const struct task *task); /* deletes the files */
 void task_templates_destroy(struct task *task);

@@ -1,4 +1,4 @@
-/* Isolated tasks: their command lines, those of the commands that run beside them, and their tokens.
+/* Isolated tasks: their isolation requests, those of the commands that run beside them, and their tokens.
  *
  * An isolated task cannot use the node's socket. It gets a token that only this node accepts, and only for that
  * allocation. The token is derived from the allocation's id and a random key in the directory of allocations, so it
@@ -22,6 +22,8 @@
 #define KEY_FILE "token-key"
 #define SOCKET_VARIABLE "CLUSTERD_SOCKET="
 #define TOKEN_VARIABLE "CLUSTERD_TOKEN="
+
+_Static_assert(JOB_PORTS_MAX == ISOLATION_FORWARDED_MAX, "every port can be forwarded");
 
 static bool is_isolated(const struct task_isolation *isolation)
 {
@@ -116,7 +118,7 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	struct isolation_request request;
 	if (!isolation_applies(policy, &order->isolation))
 		return 0;
-	int code = isolation_plan(policy, &order->isolation, &task->arena, &request, error);
+	int code = isolation_choose(policy, &order->isolation, &task->arena, &request, error);
 	if (code != 0)
 		return code;
 	bool has_files = order->file_count != 0 || order->program.path.size != 0 || task->facts.result_path.size != 0 ||
@@ -129,19 +131,16 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	return derive_token(task, error);
 }
 
-static void plan_network(const struct allocations_options *options, const struct allocation_order *order,
-                         struct isolation_request *request, struct arena *arena)
+static void describe_network(const struct allocations_options *options, const struct allocation_order *order,
+                             struct isolation_request *request)
 {
-	struct slice *pairs = arena_alloc(arena, order->port_count * sizeof *pairs);
-	char text[16];
 	for (uint32_t i = 0; i < order->port_count; i++) {
+		uint16_t outer = order->ports[i].number;
 		uint16_t inner = order->isolation.inner_ports[i];
-		snprintf(text, sizeof text, "%u %u", order->ports[i].number,
-		         inner != 0 ? inner : order->ports[i].number);
-		pairs[i] = slice_of(arena_string(arena, slice_of(text)));
+		request->ports[i] = (struct isolation_port){outer, inner != 0 ? inner : outer};
 	}
 	request->network = true;
-	request->forwarded = (struct isolation_paths){pairs, order->port_count};
+	request->port_count = order->port_count;
 	request->node_address = slice_of(options->address);
 	request->node_dns = options->isolation.dns;
 	request->port_low = options->isolation.port_low;
@@ -152,20 +151,22 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
                   struct arena *arena)
 {
 	const struct task_facts *facts = &task->facts;
-	struct isolation_request request;
 	if (!is_isolated(&facts->isolation))
 		return;
-	int code = isolation_plan(&task->allocations->options.isolation, &order->isolation, arena, &request, NULL);
+	struct isolation_request *request = arena_alloc(arena, sizeof *request);
+	int code = isolation_choose(&task->allocations->options.isolation, &order->isolation, arena, request, NULL);
 	assert(code == 0);
-	request.program = order->program.path;
-	task_templates_describe(task, &request, arena);
-	request.tmp_size = facts->memory;
-	request.volumes = task_volumes_mounts(task, order, arena);
-	request.image_directory = facts->isolation.image_directory;
+	request->program = order->program.path;
+	request->memory = facts->memory;
+	request->image_directory = facts->isolation.image_directory;
+	request->entry_point = request->image.size != 0 && slice_is(order->argv[0], IMAGE_ENTRY_POINT);
+	task_templates_describe(task, request, arena);
+	task_volumes_describe(task, order, request, arena);
 	if (facts->isolation.network)
-		plan_network(&task->allocations->options, order, &request, arena);
-	options->argv = isolation_wrap(&request, options->argv, arena);
-	options->env = task_templates_environment(task, with_token(options->env, facts->isolation.token, arena), arena);
+		describe_network(&task->allocations->options, order, request);
+	options->isolation = request;
+	options->argv += request->entry_point;
+	options->env = with_token(options->env, facts->isolation.token, arena);
 }
 
 static struct isolation_request request_beside(const struct task_isolation *isolation)
@@ -180,10 +181,11 @@ static struct isolation_request request_beside(const struct task_isolation *isol
 
 void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena)
 {
-	const struct isolation_request request = request_beside(isolation);
 	if (!is_isolated(isolation))
 		return;
-	options->argv = isolation_wrap(&request, options->argv, arena);
+	struct isolation_request *request = arena_alloc(arena, sizeof *request);
+	*request = request_beside(isolation);
+	options->isolation = request;
 	options->env = with_token(options->env, isolation->token, arena);
 }
 

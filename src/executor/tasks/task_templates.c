@@ -216,38 +216,22 @@ int task_templates_install(struct task *task, struct error *error)
 	return code;
 }
 
-const char *const *task_templates_environment(const struct task *task, const char *const *env, struct arena *arena)
-{
-	size_t count = 0;
-	if (task->templates == NULL || !is_in_memory(task))
-		return env;
-	const struct allocation_templates *wanted = &task->templates->wanted;
-	while (env[count] != NULL)
-		count++;
-	const char **all = arena_alloc(arena, (count + wanted->count + 1) * sizeof *all);
-	memcpy(all, env, count * sizeof *env);
-	for (uint32_t i = 0; i < wanted->count; i++) {
-		struct buffer entry = BUFFER_EMPTY;
-		buffer_format(&entry, ISOLATION_TEMPLATE_FILE "%u=", i);
-		hex_append(&entry, wanted->files[i].content.data, wanted->files[i].content.size);
-		all[count + i] = arena_string(arena, buffer_slice(&entry));
-		buffer_finish(&entry);
-	}
-	return all;
-}
-
 void task_templates_describe(const struct task *task, struct isolation_request *request, struct arena *arena)
 {
 	const struct task_templates *templates = task->templates;
 	if (templates == NULL || !request->sandbox)
 		return;
 	struct slice *paths = arena_alloc(arena, (templates->wanted.count + 1) * sizeof *paths);
-	for (uint32_t i = 0; i < templates->wanted.count; i++)
+	struct slice *contents = arena_alloc(arena, (templates->wanted.count + 1) * sizeof *contents);
+	for (uint32_t i = 0; i < templates->wanted.count; i++) {
 		paths[i] = templates->wanted.files[i].path;
+		contents[i] = templates->wanted.files[i].content;
+	}
 	char *directory = mem_format("%s/templates", task->directory);
 	request->templates = slice_of(arena_string(arena, slice_of(directory)));
 	mem_free(directory);
 	request->template_paths = (struct isolation_paths){paths, templates->wanted.count};
+	request->template_files = (struct isolation_paths){contents, is_in_memory(task) ? templates->wanted.count : 0};
 }
 
 /* ---- Changes ---- */

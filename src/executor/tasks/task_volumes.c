@@ -137,19 +137,20 @@ int task_volumes_install(const struct task *task, const struct allocation_order 
 	return code;
 }
 
-struct isolation_paths task_volumes_mounts(const struct task *task, const struct allocation_order *order,
-                                           struct arena *arena)
+void task_volumes_describe(const struct task *task, const struct allocation_order *order,
+                           struct isolation_request *request, struct arena *arena)
 {
-	struct slice *pairs = arena_alloc(arena, (2 * (size_t)order->volume_count + 1) * sizeof *pairs);
-	size_t count = 0;
+	struct slice *sources = arena_alloc(arena, (order->volume_count + 1) * sizeof *sources);
+	struct slice *targets = arena_alloc(arena, (order->volume_count + 1) * sizeof *targets);
 	for (uint32_t i = 0; i < order->volume_count; i++) {
 		struct slice path = order->volumes[i].path;
 		char *source = path_of(task, order, i);
 		char *relative = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(path));
-		pairs[count++] = slice_of(arena_string(arena, slice_of(source)));
-		pairs[count++] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
+		sources[i] = slice_of(arena_string(arena, slice_of(source)));
+		targets[i] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
 		mem_free(relative);
 		mem_free(source);
 	}
-	return (struct isolation_paths){pairs, count};
+	request->volume_sources = (struct isolation_paths){sources, order->volume_count};
+	request->volume_targets = (struct isolation_paths){targets, order->volume_count};
 }

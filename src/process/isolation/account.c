@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <pwd.h>
 #include <sched.h>
 #include <signal.h>
@@ -17,8 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ADDED_VARIABLES 2
-
 static void find_groups(struct isolated *isolated)
 {
 	struct account *account = &isolated->account;
@@ -27,29 +26,6 @@ static void find_groups(struct isolated *isolated)
 		account->groups = arena_alloc(&isolated->arena, (size_t)count * sizeof *account->groups);
 	while (getgrouplist(account->name, account->gid, account->groups, &count) < 0);
 	account->group_count = (size_t)count;
-}
-
-static void add_variable(struct isolated *isolated, char **env, const char *prefix, const char *value)
-{
-	for (; *env != NULL; env++) {
-		if (strncmp(*env, prefix, strlen(prefix)) == 0)
-			return;
-	}
-	size_t size = strlen(prefix) + strlen(value) + 1;
-	*env = arena_alloc(&isolated->arena, size);
-	snprintf(*env, size, "%s%s", prefix, value);
-}
-
-static void name_in_environment(struct isolated *isolated)
-{
-	size_t count = 0;
-	while (isolated->env[count] != NULL)
-		count++;
-	char **env = arena_alloc(&isolated->arena, (count + ADDED_VARIABLES + 1) * sizeof *env);
-	memcpy(env, isolated->env, count * sizeof *env);
-	add_variable(isolated, env, "USER=", isolated->account.name);
-	add_variable(isolated, env, "LOGNAME=", isolated->account.name);
-	isolated->env = env;
 }
 
 void account_find(struct isolated *isolated)
@@ -63,7 +39,6 @@ void account_find(struct isolated *isolated)
 			isolated_fail(isolated, 0, "there is no user \"%s\" on this node%s", name,
 			              self_contained_note(SELF_CONTAINED_USERS));
 		*account = (struct account){name, entry->pw_uid != geteuid(), entry->pw_uid, entry->pw_gid, NULL, 0, 0};
-		name_in_environment(isolated);
 	}
 	if (account->switches && geteuid() != 0)
 		isolated_fail(isolated, 0, "cannot switch to user \"%s\", because the daemon does not run as root",
@@ -125,6 +100,29 @@ void account_return(const struct isolated *isolated)
 		isolated_fail(isolated, errno, "cannot switch back to root");
 }
 
+struct words account_start_capabilities(struct isolated *isolated)
+{
+	static const char *const names[] = {
+		[CAP_CHOWN] = "CAP_CHOWN",
+		[CAP_DAC_OVERRIDE] = "CAP_DAC_OVERRIDE",
+		[CAP_FOWNER] = "CAP_FOWNER",
+		[CAP_FSETID] = "CAP_FSETID",
+		[CAP_KILL] = "CAP_KILL",
+		[CAP_SETGID] = "CAP_SETGID",
+		[CAP_SETUID] = "CAP_SETUID",
+		[CAP_SETPCAP] = "CAP_SETPCAP",
+		[CAP_NET_BIND_SERVICE] = "CAP_NET_BIND_SERVICE",
+		[CAP_SYS_CHROOT] = "CAP_SYS_CHROOT",
+	};
+	struct words words = {.arena = &isolated->arena};
+	uint32_t to_switch = isolated->account.switches ? 1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_SETPCAP : 0;
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		if (((isolated->account.capabilities | to_switch) >> i & 1) != 0)
+			words_add(&words, names[i], NULL);
+	}
+	return words;
+}
+
 /* Cuts `path` after the first directory that the account may not enter. Returns false if there is none. */
 static bool find_barrier(const struct isolated *isolated, char *path)
 {
@@ -174,6 +172,7 @@ static void open_way_to_directory(struct isolated *isolated)
 void account_execute(struct isolated *isolated)
 {
 	struct start_report report = {0};
+	host_make_plan(isolated);
 	if (isolated->account.switches)
 		open_way_to_directory(isolated);
 	if (account_become(&isolated->account) != 0)
@@ -181,7 +180,7 @@ void account_execute(struct isolated *isolated)
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* the switch has cleared it */
 	if (getppid() != isolated->parent)
 		_exit(1);
-	report.failure = launch_execute(isolated->argv, isolated->env);
-	launch_describe(report.text, sizeof report.text, isolated->argv[0], NULL, report.failure);
+	report.failure = launch_execute(isolated->plan.argv, isolated->plan.env);
+	launch_describe(report.text, sizeof report.text, isolated->plan.argv[0], NULL, report.failure);
 	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
 }

@@ -21,7 +21,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PORTS_MAX 16
 #define DNS_PORT 53
 #define SCAN_MS 200
 #define EARLY_SCAN_MS 20 /* for the first seconds, until all ports of the task listen */
@@ -33,8 +32,8 @@ static struct {
 	struct address node;
 	struct address dns;
 	struct address outside; /* where the task's ports are on the host */
-	uint16_t outer[PORTS_MAX];
-	uint16_t inner[PORTS_MAX];
+	uint16_t outer[ISOLATION_FORWARDED_MAX];
+	uint16_t inner[ISOLATION_FORWARDED_MAX];
 	size_t count;
 	uint32_t listening; /* bit N: inner[N] */
 	int diagnosis[2];   /* by side */
@@ -224,11 +223,10 @@ static void open_name_servers(void)
 		fclose(file);
 }
 
-static void open_port(const struct isolated *isolated, const char *pair)
+static void open_port(const struct isolated *isolated, struct isolation_port port)
 {
-	char *rest;
-	uint16_t outer = state.outer[state.count] = (uint16_t)strtoul(pair, &rest, 10);
-	uint16_t inner = state.inner[state.count++] = (uint16_t)strtoul(rest, NULL, 10);
+	uint16_t outer = state.outer[state.count] = port.outer;
+	uint16_t inner = state.inner[state.count++] = port.inner;
 	struct door door = {.kind = DOOR_STREAM, .side = HOST, .address = with_port(state.outside, outer)};
 	int failure = address_try_bind(&door.address, outer, SOCK_STREAM);
 	door.kind = DOOR_DATAGRAM;
@@ -246,8 +244,8 @@ void forwarder_open(struct isolated *isolated)
 	state.outside = state.node.size != 0 && address_is_loopback(&state.node) ? state.node : parsed("[::]:1");
 	if (address_try_bind(&state.outside, 0, SOCK_STREAM) != 0)
 		state.outside = parsed("0.0.0.0:1");
-	for (size_t i = 0; i < state.request->forwarded.count && i < PORTS_MAX; i++)
-		open_port(isolated, state.request->forwarded.all[i].data);
+	for (size_t i = 0; i < state.request->port_count; i++)
+		open_port(isolated, state.request->ports[i]);
 	if (state.dns.size != 0)
 		open_name_server(&state.dns);
 	open_name_servers();

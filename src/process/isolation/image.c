@@ -1,12 +1,9 @@
-/* Runs a command in an unpacked image: applies the image's configuration, and mounts its files as the sandbox's root.
- * Changes go to an overlay in memory, so all commands share one copy of the image.
+/* Reads the configuration of an unpacked image, and finds the command's user in it.
  *
  * The monitor holds a shared lock on the image's directory, which keeps the daemon from removing it. */
-#include "process/isolation/image_paths.h"
 #include "process/isolation/internal.h"
 
 #include "base/json.h"
-#include "base/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,14 +11,12 @@
 #include <linux/capability.h>
 #include <linux/openat2.h>
 #include <pwd.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define FILE_SIZE_MAX (4 << 20)
 #define GROUPS_MAX 256
 /* A subset of Docker's default. A sandbox may share the host's network and has no device cgroup, so CAP_NET_RAW and
@@ -30,11 +25,21 @@
 	(1U << CAP_CHOWN | 1U << CAP_DAC_OVERRIDE | 1U << CAP_FOWNER | 1U << CAP_FSETID | 1U << CAP_KILL | \
 	 1U << CAP_SETGID | 1U << CAP_SETUID | 1U << CAP_SETPCAP | 1U << CAP_NET_BIND_SERVICE | 1U << CAP_SYS_CHROOT)
 
+/* Root may change these without any capability, or learn about the host from them. */
+const char *const image_read_only_paths[] = {"/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs",
+                                             NULL};
+const char *const image_masked_paths[] = {"/proc/kcore",         "/proc/keys",
+                                          "/proc/timer_list",    "/proc/slabinfo",
+                                          "/proc/vmallocinfo",   "/proc/kpageflags",
+                                          "/proc/kpagecount",    "/proc/latency_stats",
+                                          "/proc/sched_debug",   "/proc/acpi",
+                                          "/proc/asound",        "/proc/scsi",
+                                          "/proc/dynamic_debug", NULL};
+
 struct image {
 	struct isolated *isolated;
 	int root;
 	struct slice config; /* a JSON object */
-	const char *home;
 };
 
 /* Links in the path cannot lead out of `root`. Returns NULL unless it is a regular file of a reasonable size. */
@@ -90,15 +95,17 @@ static char *config_text(const struct image *image, const char *name)
 	return plain(image, value);
 }
 
-static void config_list(const struct image *image, const char *name, struct words *words)
+static struct words config_list(const struct image *image, const char *name)
 {
+	struct words words = {.arena = &image->isolated->arena};
 	struct json_iterator iterator;
 	struct slice key;
 	struct slice value;
 	if (!json_member(image->config, slice_of(name), &value) || json_kind(value) != JSON_ARRAY)
-		return;
+		return words;
 	for (json_iterate(&iterator, value); json_next(&iterator, &key, &value);)
-		words_add(words, plain(image, value), NULL);
+		words_add(&words, plain(image, value), NULL);
+	return words;
 }
 
 /* ---- The user ---- */
@@ -126,7 +133,8 @@ static void find_user(struct image *image, const char *user, struct account *acc
 		account->name = arena_string(arena, slice_of(entry->pw_name));
 		account->uid = entry->pw_uid;
 		account->gid = entry->pw_gid;
-		image->home = arena_string(arena, slice_of(entry->pw_dir != NULL ? entry->pw_dir : "/"));
+		image->isolated->image.home = arena_string(arena,
+		                                           slice_of(entry->pw_dir != NULL ? entry->pw_dir : "/"));
 	} else if (!numeric && strcmp(user, "root") != 0) {
 		isolated_fail(image->isolated, 0, "there is no user \"%s\" in the image", user);
 	}
@@ -197,116 +205,19 @@ static void apply_user(struct image *image)
 	account->capabilities = account->uid == 0 ? ROOT_CAPABILITIES : 0;
 }
 
-/* ---- The command ---- */
-
-static void apply_command(const struct image *image)
+void image_open(struct isolated *isolated)
 {
-	struct isolated *isolated = image->isolated;
-	struct words words = {0};
-	if (strcmp(isolated->argv[0], ISOLATION_ENTRY_POINT) != 0)
-		return;
-	config_list(image, "Entrypoint", &words);
-	if (words.count == 1 && words.all[0][0] == '\0') /* this is how an image removes the entry point of its base */
-		words.all[--words.count] = NULL;
-	if (isolated->argv[1] == NULL)
-		config_list(image, "Cmd", &words);
-	for (char *const *word = isolated->argv + 1; *word != NULL; word++)
-		words_add(&words, *word, NULL);
-	if (words.count == 0)
-		isolated_fail(isolated, 0, "the image has no entry point or command; set `exec`");
-	isolated->argv = words.all;
-}
-
-static void add_default(struct words *env, const char *variable)
-{
-	size_t size = strcspn(variable, "=") + 1;
-	for (size_t i = 0; i < env->count; i++) {
-		if (strncmp(env->all[i], variable, size) == 0)
-			return;
-	}
-	words_add(env, variable, NULL);
-}
-
-static void apply_environment(const struct image *image)
-{
-	struct words env = {0};
-	struct words defaults = {0};
-	for (char *const *variable = image->isolated->env; *variable != NULL; variable++) {
-		if (strncmp(*variable, ISOLATION_IMAGE_SECRET "=", sizeof ISOLATION_IMAGE_SECRET) != 0)
-			words_add(&env, *variable, NULL);
-	}
-	config_list(image, "Env", &defaults);
-	for (size_t i = defaults.count; i > 0; i--)
-		add_default(&env, defaults.all[i - 1]);
-	char *home = mem_format("HOME=%s", image->home);
-	add_default(&env, DEFAULT_PATH);
-	add_default(&env, home);
-	mem_free(home);
-	image->isolated->env = env.all;
-}
-
-/* Takes "SIGQUIT", "QUIT", "3" or "SIGRTMIN+3". Returns 0 for anything else. */
-static int parse_signal(const char *name)
-{
-	unsigned number = 0;
-	name += strncasecmp(name, "SIG", 3) == 0 ? 3 : 0;
-	if (strncasecmp(name, "RTMIN+", 6) == 0 && parse_id(name + 6, &number))
-		number += (unsigned)SIGRTMIN;
-	else
-		parse_id(name, &number);
-	for (int i = 1; number == 0 && i < SIGRTMIN; i++) {
-		if (sigabbrev_np(i) != NULL && strcasecmp(sigabbrev_np(i), name) == 0)
-			return i;
-	}
-	return number < NSIG ? (int)number : 0;
-}
-
-void image_apply(struct isolated *isolated)
-{
-	struct image image = {.isolated = isolated, .home = "/"};
+	struct image image = {.isolated = isolated};
 	open_image(&image);
+	isolated->image = (struct image_config){
+		.root = path_join(&isolated->arena, isolated->request.image.data, "rootfs"),
+		.entry_point = config_list(&image, "Entrypoint"),
+		.command = config_list(&image, "Cmd"),
+		.env = config_list(&image, "Env"),
+		.directory = config_text(&image, "WorkingDir"),
+		.stop_signal = config_text(&image, "StopSignal"),
+		.home = "/",
+	};
 	apply_user(&image);
-	apply_command(&image);
-	apply_environment(&image);
 	close(image.root);
-	const char *directory = config_text(&image, "WorkingDir");
-	if (isolated->request.image_directory)
-		isolated->start_in = directory[0] != '\0' ? directory : "/";
-	const char *stop = isolated->request.image_stop_signal ? config_text(&image, "StopSignal") : "";
-	isolated->stop_signal = parse_signal(stop);
-	if (stop[0] != '\0' && isolated->stop_signal == 0)
-		isolated_fail(isolated, 0, "the image's stop signal \"%s\" is unknown; set `stop_signal`", stop);
-}
-
-void image_describe(struct isolated *isolated, struct words *words)
-{
-	/* Root may change these without any capability, or learn about the host from them. */
-	static const char *const protected[] = {"/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus",
-	                                        "/proc/fs"};
-	static const char *const masked[] = {"/proc/kcore",      "/proc/keys",          "/proc/timer_list",
-	                                     "/proc/slabinfo",   "/proc/vmallocinfo",   "/proc/kpageflags",
-	                                     "/proc/kpagecount", "/proc/latency_stats", "/proc/sched_debug"};
-	static const char *const emptied[] = {"/proc/acpi", "/proc/asound", "/proc/scsi", "/proc/dynamic_debug"};
-	char *root = mem_format("%s/rootfs", isolated->request.image.data);
-	words_add(words, "--overlay-src", root, NULL);
-	templates_describe_layer(isolated, root, words);
-	words_add(words, "--tmp-overlay", "/", "--proc", "/proc", NULL);
-	mem_free(root);
-	words_add(words, "--dir", "/sys/devices/system", "--ro-bind-try", "/sys/devices/system/cpu",
-	          "/sys/devices/system/cpu", NULL);
-	words_add(words, "--chmod", "0755", "/", NULL);
-	if (isolated->start_in != NULL)
-		words_add(words, "--dir", image_resolve(isolated, isolated->start_in), NULL);
-	if (!isolated->account.switches || isolated->account.uid != 0)
-		return;
-	for (size_t i = 0; i < sizeof protected / sizeof *protected; i++)
-		words_add(words, "--ro-bind-try", protected[i], protected[i], NULL);
-	for (size_t i = 0; i < sizeof masked / sizeof *masked; i++) {
-		if (access(masked[i], F_OK) == 0)
-			words_add(words, "--ro-bind", "/dev/null", masked[i], NULL);
-	}
-	for (size_t i = 0; i < sizeof emptied / sizeof *emptied; i++) {
-		if (access(emptied[i], F_OK) == 0)
-			words_add(words, "--tmpfs", emptied[i], NULL);
-	}
 }

@@ -3,12 +3,7 @@
 #ifndef CLUSTERD_PROCESS_ISOLATION_INTERNAL_H
 #define CLUSTERD_PROCESS_ISOLATION_INTERNAL_H
 
-#include "process/isolation/isolation.h"
-#include "process/sandbox_init/order.h"
-
-#include <sys/stat.h>
-
-#define HOST_FILES 2
+#include "process/isolation/plan.h"
 
 /* A file of the host of which the sandbox has a copy. */
 struct host_file {
@@ -21,25 +16,18 @@ struct host_file {
 /* One isolated command that is being started. */
 struct isolated {
 	struct isolation_request request;
-	char *const *argv;
-	char *const *env;
-	char *const *template_files; /* the entries ISOLATION_TEMPLATE_FILE, up to a NULL */
-	const char *directory;       /* the working directory, without symbolic links */
-	const char *start_in;        /* where the command starts; NULL: in `directory` */
+	const struct launch *launch;
+	const char *directory; /* the working directory, without symbolic links */
 	struct account account;
-	int stop_signal; /* replaces SIGTERM; 0: nothing does */
-	struct host_file host_files[HOST_FILES];
+	struct image_config image;
+	struct launch_plan plan;
+	struct host_file host_files[PLAN_COPIES_MAX];
 	size_t host_file_count;
 	const char *bwrap;
 	pid_t parent;
 	int report; /* a pipe to the parent, which takes a struct start_report; closing it means success */
 	struct arena arena;
 };
-
-/* ---- request.c ---- */
-
-/* The reverse of isolation_wrap. Returns the command's own arguments, or NULL if the prefix is invalid. */
-char *const *request_parse(char *const *argv, struct arena *arena, struct isolation_request *ret_request);
 
 /* ---- start.c ---- */
 
@@ -57,44 +45,40 @@ void account_give_pipes(const struct isolated *isolated);
 /* Between these calls, files are opened with the account's permissions. */
 void account_borrow(const struct isolated *isolated);
 void account_return(const struct isolated *isolated);
+/* The names of the capabilities that a sandbox starts with: the account's, and those that init needs to switch to it. */
+struct words account_start_capabilities(struct isolated *isolated);
 /* Runs the command as the account, without a sandbox. */
 _Noreturn void account_execute(struct isolated *isolated);
 
-/* ---- mounts.c ---- */
+/* ---- host.c ---- */
 
-/* An argument list that ends with NULL. */
-struct words {
-	char **all;
-	size_t count;
-	size_t capacity;
-};
-
-void words_add(struct words *words, ...) __attribute__((sentinel));
 /* Finds a program in the absolute directories of `request.search`. Returns NULL if there is none. */
-const char *mounts_find_program(struct isolated *isolated, const char *name);
-/* Appends the arguments with which bwrap builds the sandbox's file system. They refer to open descriptors. */
-void mounts_describe(struct isolated *isolated, struct words *words);
+const char *host_find_program(struct isolated *isolated, const char *name);
+void host_make_plan(struct isolated *isolated);
 
 /* ---- volumes.c ---- */
 
 void volumes_give(const struct isolated *isolated);
-void volumes_describe(struct isolated *isolated, struct words *words);
 
 /* ---- image.c ---- */
 
-/* Applies the image's user, entry point, environment, working directory and stop signal. It replaces account_find. */
-void image_apply(struct isolated *isolated);
-/* Appends the arguments with which bwrap mounts the image as the root. */
-void image_describe(struct isolated *isolated, struct words *words);
+/* Reads the image's configuration, and finds the account in the image. It replaces account_find. */
+void image_open(struct isolated *isolated);
+/* Parts of the kernel's file systems that root in an image must not change, or not see. The lists end with NULL. */
+extern const char *const image_read_only_paths[];
+extern const char *const image_masked_paths[];
 
 /* ---- host_files.c ---- */
 
-/* Appends the arguments that mount a copy of the host's file `source` at `target`. */
-void host_file_describe(struct isolated *isolated, const char *source, const char *target, struct words *words);
+/* Copies the host's file `source` into `directory`, and returns the path of the copy. */
+const char *host_file_copy(struct isolated *isolated, const char *source, const char *directory);
 void host_files_unlink(struct isolated *isolated);  /* once they are mounted */
 void host_files_refresh(struct isolated *isolated); /* copies those that have changed */
-/* Appends the arguments that let runtimes find their memory limit in /sys/fs/cgroup. */
-void host_describe_memory(const struct isolated *isolated, struct words *words);
+
+/* ---- bwrap.c ---- */
+
+/* Appends the command line that creates the planned sandbox, up to the program that runs in it. */
+void bwrap_describe(struct isolated *isolated, struct words *words);
 
 /* ---- probe.c ---- */
 
@@ -119,13 +103,9 @@ void network_finish(int forwarder);
 
 /* ---- templates.c ---- */
 
-/* Resolves the directories of a template's path on the host. `ret_replaced` is the entry of the last existing one. */
-const char *template_on_host(struct isolated *isolated, const char *path, const char **ret_replaced);
-void template_describe_link(size_t index, const char *path, struct words *words);
-void templates_describe_directory(const struct isolated *isolated, struct words *words);
-void templates_describe_layer(const struct isolated *isolated, const char *rootfs, struct words *words);
-char *const *templates_hide_secrets(struct isolated *isolated); /* returns the environment without them */
-/* Moves the caller to a mount namespace of its own, in which a tmpfs has the `template_files`. There may be none. */
+/* Creates the layer of an image that has the links to the templates, and returns its path; NULL if there are none. */
+const char *templates_make_layer(struct isolated *isolated);
+/* Moves the caller to a mount namespace of its own, in which a tmpfs has `request.template_files`. There may be none. */
 void templates_mount_memory(const struct isolated *isolated);
 
 /* ---- sandbox.c ---- */

@@ -75,9 +75,9 @@ static const char *mount_network(const struct isolated *isolated, pid_t monitor)
 
 static _Noreturn void execute_pasta(struct isolated *isolated, const char *pasta, const char *interface, pid_t monitor)
 {
-	struct words words = {0};
+	struct words words = {.arena = &isolated->arena};
 	char target[48];
-	char *env[] = {isolated->env[0], NULL}; /* the mark for process/strays.c */
+	char *env[] = {isolated->launch->env[0], NULL}; /* the mark for process/strays.c */
 	words_add(&words, pasta, "--foreground", "--quiet", "--config-net", "--ipv4-only", "--interface", interface,
 	          NULL);
 	words_add(&words, "--address", OWN_ADDRESS, "--netmask", "24", "--gateway", GATEWAY, NULL);
@@ -108,7 +108,7 @@ static pid_t start_pasta(struct isolated *isolated, pid_t monitor)
 	char interface[IF_NAMESIZE];
 	if (find_route(getpid(), interface) == NO_ROUTE)
 		return 0;
-	const char *pasta = mounts_find_program(isolated, "pasta");
+	const char *pasta = host_find_program(isolated, "pasta");
 	if (pasta == NULL)
 		isolated_fail(isolated, 0,
 		              "a port with `to` needs pasta on the daemon's PATH; install the package passt");

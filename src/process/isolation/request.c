@@ -1,152 +1,68 @@
-/* Converts an isolation request to and from a prefix of an argument list: a mark, words of the form KEY=VALUE, and
- * "--". */
-#include "process/isolation/internal.h"
+/* Stores an isolation request in an order file. The structure comes first, and then everything that it points to, in
+ * the order of the tables below. The reader is the same program, and only has to set the pointers. */
+#include "process/isolation/isolation.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
+#include <stdalign.h>
 #include <string.h>
 
-#define MARK "--clusterd-isolate"
-#define END "--"
+#define AT(name) offsetof(struct isolation_request, name)
+#define COUNT(array) (sizeof(array) / sizeof *(array))
 
-#define FIELD(name) #name "=", offsetof(struct isolation_request, name)
+static const size_t texts[] = {AT(user),  AT(cgroup),    AT(program),      AT(search),
+                               AT(image), AT(templates), AT(node_address), AT(node_dns)};
+static const size_t lists[] = {AT(read_only),        AT(writable),      AT(hidden),         AT(allowed_read_only),
+                               AT(allowed_writable), AT(allowed_users), AT(volume_sources), AT(volume_targets),
+                               AT(template_paths),   AT(template_files)};
 
-static const struct field {
-	const char *key;
-	size_t offset;
-	enum { TEXT, PATHS, FLAG, PID, SIZE } kind;
-} fields[] = {
-	{FIELD(user), TEXT},
-	{FIELD(sandbox), FLAG},
-	{FIELD(beside), PID},
-	{FIELD(cgroup), TEXT},
-	{FIELD(program), TEXT},
-	{FIELD(search), TEXT},
-	{FIELD(tmp_size), SIZE},
-	{FIELD(read_only), PATHS},
-	{FIELD(writable), PATHS},
-	{FIELD(hidden), PATHS},
-	{FIELD(restricted), FLAG},
-	{FIELD(allowed_read_only), PATHS},
-	{FIELD(allowed_writable), PATHS},
-	{FIELD(volumes), PATHS},
-	{FIELD(image), TEXT},
-	{FIELD(image_directory), FLAG},
-	{FIELD(image_stop_signal), FLAG},
-	{FIELD(image_root), FLAG},
-	{FIELD(allowed_users), PATHS},
-	{FIELD(network), FLAG},
-	{FIELD(forwarded), PATHS},
-	{FIELD(node_address), TEXT},
-	{FIELD(node_dns), TEXT},
-	{FIELD(port_low), SIZE},
-	{FIELD(port_high), SIZE},
-	{FIELD(templates), TEXT},
-	{FIELD(template_paths), PATHS},
-};
-
-#define FIELD_COUNT (sizeof fields / sizeof *fields)
-
-bool isolation_is_requested(const char *program)
+static size_t padded(size_t size)
 {
-	return strcmp(program, MARK) == 0;
+	return (size + alignof(struct slice) - 1) / alignof(struct slice) * alignof(struct slice);
 }
 
-static const char *word_of(const struct field *field, struct slice value, struct arena *arena)
+static void pack_text(struct slice text, struct buffer *out)
 {
-	size_t size = strlen(field->key) + value.size + 1;
-	char *word = arena_alloc(arena, size);
-	snprintf(word, size, "%s%.*s", field->key, SLICE_ARGS(value));
-	return word;
+	size_t size = padded(text.size + 1);
+	char *at = memset(buffer_reserve(out, size), 0, size);
+	if (text.size != 0)
+		memcpy(at, text.data, text.size);
+	out->size += size;
 }
 
-/* Returns the number of words that it has written. */
-static size_t write_field(const struct field *field, const void *place, struct arena *arena, const char **ret_words)
+void isolation_request_pack(const struct isolation_request *request, struct buffer *out)
 {
-	char digits[24];
-	if (field->kind == PATHS) {
-		const struct isolation_paths *paths = place;
-		for (size_t i = 0; i < paths->count; i++)
-			ret_words[i] = word_of(field, paths->all[i], arena);
-		return paths->count;
-	}
-	if (field->kind == TEXT) {
-		const struct slice *text = place;
-		if (text->size != 0)
-			ret_words[0] = word_of(field, *text, arena);
-		return text->size != 0;
-	}
-	uint64_t number = field->kind == FLAG  ? *(const bool *)place
-	                  : field->kind == PID ? (uint64_t) * (const pid_t *)place
-	                                       : *(const uint64_t *)place;
-	snprintf(digits, sizeof digits, "%" PRIu64, number);
-	if (number != 0)
-		ret_words[0] = word_of(field, slice_of(digits), arena);
-	return number != 0;
-}
-
-const char *const *isolation_wrap(const struct isolation_request *request, const char *const *argv, struct arena *arena)
-{
-	size_t argc = 0;
-	size_t count = 0;
-	while (argv[argc] != NULL)
-		argc++;
-	size_t paths = 0;
-	for (size_t i = 0; i < FIELD_COUNT; i++) {
-		const void *place = (const char *)request + fields[i].offset;
-		paths += fields[i].kind == PATHS ? ((const struct isolation_paths *)place)->count : 0;
-	}
-	const char **words = arena_alloc(arena, (FIELD_COUNT + paths + argc + 3) * sizeof *words);
-	words[count++] = MARK;
-	for (size_t i = 0; i < FIELD_COUNT; i++)
-		count += write_field(&fields[i], (const char *)request + fields[i].offset, arena, words + count);
-	words[count++] = END;
-	memcpy(words + count, argv, argc * sizeof *argv);
-	return words;
-}
-
-static void read_field(const struct field *field, struct slice *value, void *place)
-{
-	struct isolation_paths *paths = place;
-	switch (field->kind) {
-	case TEXT:
-		*(struct slice *)place = *value;
-		break;
-	case PATHS: /* its values follow each other */
-		if (paths->count++ == 0)
-			paths->all = value;
-		break;
-	case FLAG:
-		*(bool *)place = true;
-		break;
-	case PID:
-		*(pid_t *)place = (pid_t)strtol(value->data, NULL, 10);
-		break;
-	case SIZE:
-		*(uint64_t *)place = strtoull(value->data, NULL, 10);
-		break;
+	const char *base = (const char *)request;
+	buffer_append(out, request, sizeof *request);
+	for (size_t i = 0; i < COUNT(texts); i++)
+		pack_text(*(const struct slice *)(const void *)(base + texts[i]), out);
+	for (size_t i = 0; i < COUNT(lists); i++) {
+		const struct isolation_paths *list = (const void *)(base + lists[i]);
+		for (size_t k = 0; k < list->count; k++)
+			buffer_append(out, &list->all[k], sizeof *list->all);
+		for (size_t k = 0; k < list->count; k++)
+			pack_text(list->all[k], out);
 	}
 }
 
-char *const *request_parse(char *const *argv, struct arena *arena, struct isolation_request *ret_request)
+/* Returns the address after the text. */
+static char *unpack_text(struct slice *text, char *at)
 {
-	struct isolation_request request = {0};
-	size_t end = 1;
-	size_t field = 0;
-	while (argv[end] != NULL && strcmp(argv[end], END) != 0)
-		end++;
-	if (argv[end] == NULL || argv[end + 1] == NULL)
-		return NULL;
-	struct slice *values = arena_alloc(arena, end * sizeof *values);
-	for (size_t i = 1; i < end; i++) {
-		while (field < FIELD_COUNT && strncmp(argv[i], fields[field].key, strlen(fields[field].key)) != 0)
-			field++;
-		if (field == FIELD_COUNT)
-			return NULL;
-		values[i] = slice_of(argv[i] + strlen(fields[field].key));
-		read_field(&fields[field], &values[i], (char *)&request + fields[field].offset);
+	text->data = at;
+	return at + padded(text->size + 1);
+}
+
+const struct isolation_request *isolation_request_unpack(void *memory)
+{
+	char *base = memory;
+	char *at = base + sizeof(struct isolation_request);
+	for (size_t i = 0; i < COUNT(texts); i++)
+		at = unpack_text((void *)(base + texts[i]), at);
+	for (size_t i = 0; i < COUNT(lists); i++) {
+		struct isolation_paths *list = (void *)(base + lists[i]);
+		struct slice *all = (void *)at;
+		list->all = all;
+		at += list->count * sizeof *all;
+		for (size_t k = 0; k < list->count; k++)
+			at = unpack_text(&all[k], at);
 	}
-	*ret_request = request;
-	return argv + end + 1;
+	return memory;
 }

@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/capability.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -89,10 +88,10 @@ static int write_order(const struct isolated *isolated)
 	buffer_append(&text, &order, sizeof order);
 	for (size_t i = 0; i < account->group_count; i++)
 		buffer_append(&text, &account->groups[i], sizeof account->groups[i]);
-	const char *directory = isolated->start_in != NULL ? isolated->start_in : isolated->directory;
+	const char *directory = isolated->plan.directory;
 	buffer_append(&text, directory, strlen(directory) + 1);
-	order.argc = append_strings(&text, isolated->argv);
-	order.envc = append_strings(&text, isolated->env);
+	order.argc = append_strings(&text, isolated->plan.argv);
+	order.envc = append_strings(&text, isolated->plan.env);
 	memcpy(text.data, &order, sizeof order);
 	int file = memfd_create("order", 0);
 	if (file < 0 || write(file, text.data, text.size) != (ssize_t)text.size)
@@ -132,52 +131,6 @@ static void open_descriptors(struct monitor *monitor)
 	}
 }
 
-static void describe_capabilities(uint32_t capabilities, struct words *words)
-{
-	static const char *const names[] = {
-		[CAP_CHOWN] = "CAP_CHOWN",
-		[CAP_DAC_OVERRIDE] = "CAP_DAC_OVERRIDE",
-		[CAP_FOWNER] = "CAP_FOWNER",
-		[CAP_FSETID] = "CAP_FSETID",
-		[CAP_KILL] = "CAP_KILL",
-		[CAP_SETGID] = "CAP_SETGID",
-		[CAP_SETUID] = "CAP_SETUID",
-		[CAP_SETPCAP] = "CAP_SETPCAP",
-		[CAP_NET_BIND_SERVICE] = "CAP_NET_BIND_SERVICE",
-		[CAP_SYS_CHROOT] = "CAP_SYS_CHROOT",
-	};
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-		if ((capabilities >> i & 1) != 0)
-			words_add(words, "--cap-add", names[i], NULL);
-	}
-}
-
-static void describe_user_namespace(const struct account *account, struct words *words)
-{
-	char uid[16];
-	char gid[16];
-	snprintf(uid, sizeof uid, "%u", (unsigned)account->uid);
-	snprintf(gid, sizeof gid, "%u", (unsigned)account->gid);
-	words_add(words, "--unshare-user", "--uid", uid, "--gid", gid, NULL);
-}
-
-/* Under root, bwrap needs no user namespace. Init keeps just the capabilities that it needs to switch users. */
-static void describe_sandbox(struct isolated *isolated, struct words *words)
-{
-	const char *bwrap = isolated->bwrap = mounts_find_program(isolated, "bwrap");
-	if (bwrap == NULL)
-		isolated_fail(isolated, 0, "bwrap is not on the daemon's PATH; install the package bubblewrap");
-	words_add(words, bwrap, "--unshare-pid", "--unshare-ipc", "--as-pid-1", "--die-with-parent", "--new-session",
-	          NULL);
-	words_add(words, "--chdir", "/", "--cap-drop", "ALL", NULL);
-	uint32_t to_switch = isolated->account.switches ? 1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_SETPCAP : 0;
-	describe_capabilities(isolated->account.capabilities | to_switch, words);
-	if (!isolated->account.switches)
-		describe_user_namespace(&isolated->account, words);
-	mounts_describe(isolated, words);
-	words_add(words, "--", NULL);
-}
-
 static void join_sandbox(const struct isolated *isolated)
 {
 	struct stat outside;
@@ -203,7 +156,7 @@ static void join_sandbox(const struct isolated *isolated)
 /* The mark by which process/strays.c finds a task's processes is the only variable that bwrap gets. */
 static _Noreturn void execute(const struct monitor *monitor)
 {
-	char *first = monitor->isolated->env[0];
+	char *first = monitor->isolated->plan.env[0];
 	char *env[] = {first != NULL && strncmp(first, STRAY_MARK, strlen(STRAY_MARK)) == 0 ? first : NULL, NULL};
 	sigset_t none;
 	sigemptyset(&none);
@@ -224,12 +177,13 @@ static void start(struct monitor *monitor)
 	if (isolated->request.network && isolated->request.beside == 0)
 		monitor->forwarder = network_start(isolated);
 	templates_mount_memory(isolated);
+	host_make_plan(isolated);
 	if (isolated->request.beside != 0)
 		join_sandbox(isolated);
 	else
-		describe_sandbox(isolated, &monitor->words);
+		bwrap_describe(isolated, &monitor->words);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* switching users has cleared it */
-	if (isolated->request.templates.size != 0 && isolated->template_files[0] != NULL)
+	if (isolated->request.template_files.count != 0)
 		prctl(PR_SET_DUMPABLE, 1); /* and this, without which the daemon needs CAP_SYS_PTRACE for the files */
 	if (getppid() != isolated->parent)
 		_exit(1);
@@ -292,8 +246,8 @@ static bool take_signal(const struct monitor *monitor)
 	if (read(monitor->signals, &info, sizeof info) <= 0)
 		return true;
 	int number = (int)info.ssi_signo;
-	if (number == SIGTERM && monitor->isolated->stop_signal != 0)
-		number = monitor->isolated->stop_signal;
+	if (number == SIGTERM && monitor->isolated->plan.stop_signal != 0)
+		number = monitor->isolated->plan.stop_signal;
 	if (info.ssi_signo != SIGCHLD)
 		send(monitor->channel, &number, sizeof number, MSG_NOSIGNAL | MSG_DONTWAIT);
 	return waitid(P_PID, (id_t)monitor->child, &child, WEXITED | WNOHANG | WNOWAIT) == 0 && child.si_pid == 0;
@@ -325,7 +279,7 @@ static int await_end(const struct monitor *monitor)
 
 void sandbox_run(struct isolated *isolated)
 {
-	struct monitor monitor = {.isolated = isolated, .forwarder = -1};
+	struct monitor monitor = {.isolated = isolated, .words = {.arena = &isolated->arena}, .forwarder = -1};
 	sigset_t fatal;
 	prctl(PR_SET_NAME, "clusterd-mon");
 	start(&monitor);

@@ -51,7 +51,8 @@ static void join_cgroup(const char *path)
 
 static _Noreturn void isolate(const struct launch *launch, pid_t parent, int report)
 {
-	struct isolated isolated = {.env = launch->env, .parent = parent, .report = report};
+	struct isolated isolated = {
+		.request = *launch->isolation, .launch = launch, .parent = parent, .report = report};
 	char directory[PATH_MAX];
 	int failure = launch_prepare(launch, parent);
 	if (failure != 0 || getcwd(directory, sizeof directory) == NULL)
@@ -61,14 +62,10 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 	isolated.report = REPORT;
 	close_range(REPORT + 1, ~0U, 0);
 	isolated.directory = directory;
-	isolated.argv = request_parse(launch->argv, &isolated.arena, &isolated.request);
-	if (isolated.argv == NULL)
-		isolated_fail(&isolated, 0, "the request is invalid");
-	isolated.env = templates_hide_secrets(&isolated);
 	if (isolated.request.cgroup.size != 0)
 		join_cgroup(isolated.request.cgroup.data);
 	if (isolated.request.image.size != 0)
-		image_apply(&isolated);
+		image_open(&isolated);
 	else
 		account_find(&isolated);
 	account_give_pipes(&isolated);

@@ -1,6 +1,6 @@
 /* Makes the rendered templates of a task visible in its sandbox. A mounted file would not follow a rename, so their
  * directory is mounted, and each absolute path becomes a link into it. In an image the links are an additional layer.
- * In a directory of the host, mounts.c covers the directory and mounts its other entries again. */
+ * In a directory of the host, plan_mounts.c covers the directory and mounts its other entries again. */
 #include "process/isolation/internal.h"
 
 #include "base/memory.h"
@@ -56,40 +56,6 @@ static char *resolve(const struct isolated *isolated, int root, const char *path
 	return resolved;
 }
 
-const char *template_on_host(struct isolated *isolated, const char *path, const char **ret_replaced)
-{
-	size_t existing;
-	int root = open("/", O_PATH | O_CLOEXEC);
-	char *resolved = resolve(isolated, root, path, &existing);
-	close(root);
-	const char *kept = arena_string(&isolated->arena, slice_of(resolved));
-	*ret_replaced = arena_string(&isolated->arena,
-	                             (struct slice){kept, existing + 1 + strcspn(kept + existing + 1, "/")});
-	mem_free(resolved);
-	return kept;
-}
-
-void template_describe_link(size_t index, const char *path, struct words *words)
-{
-	char target[64];
-	char *parent = mem_string(path);
-	snprintf(target, sizeof target, ISOLATION_TEMPLATES "/%zu", index);
-	*strrchr(parent, '/') = '\0';
-	if (parent[0] != '\0')
-		words_add(words, "--dir", parent, NULL);
-	words_add(words, "--symlink", target, path, NULL);
-	mem_free(parent);
-}
-
-void templates_describe_directory(const struct isolated *isolated, struct words *words)
-{
-	if (isolated->request.templates.size == 0)
-		return;
-	char *files = mem_format("%s/files", isolated->request.templates.data);
-	words_add(words, "--ro-bind", files, ISOLATION_TEMPLATES, NULL);
-	mem_free(files);
-}
-
 /* The directories of an upper layer determine the owner and mode that the task sees. */
 static void add_to_layer(const struct isolated *isolated, int root, int layer, size_t index)
 {
@@ -114,13 +80,13 @@ static void add_to_layer(const struct isolated *isolated, int root, int layer, s
 	mem_free(resolved);
 }
 
-void templates_describe_layer(const struct isolated *isolated, const char *rootfs, struct words *words)
+const char *templates_make_layer(struct isolated *isolated)
 {
 	const struct isolation_request *request = &isolated->request;
 	if (request->templates.size == 0)
-		return;
-	char *path = mem_format("%s/layer", request->templates.data);
-	int root = open(rootfs, O_PATH | O_DIRECTORY | O_CLOEXEC);
+		return NULL;
+	const char *path = path_join(&isolated->arena, request->templates.data, "layer");
+	int root = open(isolated->image.root, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	int layer = mkdir(path, 0755) == 0 ? open(path, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
 	if (root < 0 || layer < 0)
 		isolated_fail(isolated, errno, "cannot create %s", path);
@@ -128,48 +94,23 @@ void templates_describe_layer(const struct isolated *isolated, const char *rootf
 		if (request->template_paths.all[i].data[0] == '/')
 			add_to_layer(isolated, root, layer, i);
 	}
-	words_add(words, "--overlay-src", path, NULL);
-	mem_free(path);
+	return path;
 }
 
-char *const *templates_hide_secrets(struct isolated *isolated)
-{
-	size_t count = 0;
-	while (isolated->env[count] != NULL)
-		count++;
-	char **env = arena_alloc(&isolated->arena, (count + 1) * sizeof *env);
-	char **files = arena_alloc(&isolated->arena, (count + 1) * sizeof *files);
-	char **next = env;
-	isolated->template_files = files;
-	for (size_t i = 0; i < count; i++) {
-		if (strncmp(isolated->env[i], ISOLATION_TEMPLATE_FILE, strlen(ISOLATION_TEMPLATE_FILE)) == 0)
-			*files++ = isolated->env[i];
-		if (strncmp(isolated->env[i], ISOLATION_TEMPLATE_SECRET, strlen(ISOLATION_TEMPLATE_SECRET)) != 0)
-			*next++ = isolated->env[i];
-	}
-	return env;
-}
-
-static bool write_from_entry(int directory, const char *entry)
+static bool write_file(int directory, size_t index, struct slice content)
 {
 	char name[24];
-	snprintf(name, sizeof name, "%lu", strtoul(entry + strlen(ISOLATION_TEMPLATE_FILE), NULL, 10));
-	const char *digits = strchr(entry, '=') + 1;
-	size_t size = strlen(digits) / 2;
-	char *bytes = mem_zero(size + 1);
-	for (size_t i = 0; i < size; i++)
-		bytes[i] = (char)strtoul((char[]){digits[2 * i], digits[2 * i + 1], '\0'}, NULL, 16);
+	snprintf(name, sizeof name, "%zu", index);
 	int file = openat(directory, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	bool done = file >= 0 && write(file, bytes, size) == (ssize_t)size && fchmod(file, 0644) == 0 &&
-	            close(file) == 0;
-	mem_free(bytes);
-	return done;
+	return file >= 0 && write(file, content.data, content.size) == (ssize_t)content.size &&
+	       fchmod(file, 0644) == 0 && close(file) == 0;
 }
 
 /* No other process has the mount, so the kernel frees the files when the task ends, however it ends. */
 void templates_mount_memory(const struct isolated *isolated)
 {
-	if (isolated->template_files[0] == NULL || isolated->request.templates.size == 0)
+	const struct isolation_paths *files = &isolated->request.template_files;
+	if (files->count == 0)
 		return;
 	const char *restriction = namespaces_restriction();
 	char *path = mem_format("%s/files", isolated->request.templates.data);
@@ -180,8 +121,8 @@ void templates_mount_memory(const struct isolated *isolated)
 		isolated_fail(isolated, errno, "%s",
 		              restriction != NULL ? restriction : "cannot mount a tmpfs for the templates");
 	int directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	for (char *const *entry = isolated->template_files; *entry != NULL; entry++) {
-		if (!write_from_entry(directory, *entry))
+	for (size_t i = 0; i < files->count; i++) {
+		if (!write_file(directory, i, files->all[i]))
 			isolated_fail(isolated, errno, "cannot write a template");
 	}
 	close(directory);

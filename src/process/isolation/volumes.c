@@ -1,11 +1,8 @@
-/* Hands a task's volumes to its user, and mounts them in its sandbox. The node has created their directories and chosen
- * their paths, so they are not checked like the paths that a job declares. */
-#include "process/isolation/image_paths.h"
+/* Hands a task's volumes to its user. */
 #include "process/isolation/internal.h"
 
 #include <errno.h>
 #include <fts.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,25 +23,13 @@ static void give(const struct isolated *isolated, const char *path)
 
 void volumes_give(const struct isolated *isolated)
 {
-	const struct isolation_paths *volumes = &isolated->request.volumes;
+	const struct isolation_paths *volumes = &isolated->request.volume_sources;
 	struct stat status;
 	/* A task that runs as root may have given its files to another user on purpose. */
-	for (size_t i = 0; i < volumes->count && isolated->account.switches && isolated->account.uid != 0; i += 2) {
+	for (size_t i = 0; i < volumes->count && isolated->account.switches && isolated->account.uid != 0; i++) {
 		if (stat(volumes->all[i].data, &status) != 0)
 			isolated_fail(isolated, errno, "cannot find the volume %s", volumes->all[i].data);
 		if (status.st_uid != isolated->account.uid)
 			give(isolated, volumes->all[i].data);
-	}
-}
-
-void volumes_describe(struct isolated *isolated, struct words *words)
-{
-	const struct isolation_paths *volumes = &isolated->request.volumes;
-	for (size_t i = 0; i + 1 < volumes->count; i += 2) {
-		struct slice path = slice_of(image_resolve(isolated, volumes->all[i + 1].data));
-		struct slice parent = {path.data, (size_t)(strrchr(path.data, '/') - path.data)};
-		if (parent.size != 0) /* bwrap would create it for its owner only */
-			words_add(words, "--dir", arena_string(&isolated->arena, parent), NULL);
-		words_add(words, "--bind", volumes->all[i].data, path.data, NULL);
 	}
 }

@@ -167,8 +167,7 @@ int main(int argc, char **argv)
 	report.failure = start(&init);
 	close_range(0, init.user_watch < 0 ? STDERR_FILENO : STDOUT_FILENO, 0);
 	if (report.failure != 0)
-		launch_describe_execution(report.text, sizeof report.text, init.argv[0], init.directory,
-		                          report.failure);
+		launch_describe(report.text, sizeof report.text, init.argv[0], init.directory, report.failure);
 	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
 	if (report.failure == 0)
 		watch(&init, signals);

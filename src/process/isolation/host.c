@@ -1,0 +1,97 @@
+/* Gives the planner its view of this host, and makes the plan of the command that is being started. */
+#include "process/isolation/internal.h"
+
+#include "process/cgroup.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+const char *host_find_program(struct isolated *isolated, const char *name)
+{
+	char *rest = arena_string(&isolated->arena, isolated->request.search);
+	for (const char *directory = strsep(&rest, ":"); directory != NULL; directory = strsep(&rest, ":")) {
+		const char *path = path_join(&isolated->arena, directory, name);
+		if (directory[0] == '/' && launch_finds(path))
+			return path;
+	}
+	return NULL;
+}
+
+/* Returns NULL on failure, with errno set. */
+static const char *read_link(struct arena *arena, const char *path)
+{
+	char target[PATH_MAX];
+	ssize_t size = readlink(path, target, sizeof target);
+	return size > 0 ? arena_string(arena, (struct slice){target, (size_t)size}) : NULL;
+}
+
+static struct file_facts inspect(const struct file_view *view, const char *path)
+{
+	struct stat status;
+	if (lstat(path, &status) != 0)
+		return (struct file_facts){0};
+	return (struct file_facts){status.st_mode, S_ISLNK(status.st_mode) ? read_link(view->arena, path) : NULL};
+}
+
+static int open_path(const struct file_view *view, const char *path, bool as_user, const char **ret_real)
+{
+	if (as_user)
+		account_borrow(view->context);
+	int descriptor = open(path, O_PATH | O_CLOEXEC);
+	int failure = errno;
+	if (as_user)
+		account_return(view->context);
+	if (descriptor < 0)
+		return -failure;
+	*ret_real = read_link(view->arena, text_format(view->arena, "/proc/self/fd/%d", descriptor));
+	return *ret_real != NULL ? descriptor : -errno;
+}
+
+static void list(const struct file_view *view, const char *path, struct words *names)
+{
+	struct stat status;
+	account_borrow(view->context);
+	DIR *directory = opendir(path);
+	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
+		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+		    fstatat(dirfd(directory), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+			words_add(names, entry->d_name, NULL);
+	}
+	if (directory != NULL)
+		closedir(directory);
+	account_return(view->context);
+}
+
+static const char *find_memory_cgroup(struct isolated *isolated)
+{
+	char group[CGROUP_PATH_SIZE];
+	char text[32];
+	bool enforced = isolated->request.memory != 0 && cgroup_base(group) == 0 &&
+	                cgroup_read(group, "memory.max", text, sizeof text) && text[0] != 'm' &&
+	                strtoull(text, NULL, 10) <= isolated->request.memory;
+	return enforced ? arena_string(&isolated->arena, slice_of(group)) : NULL;
+}
+
+void host_make_plan(struct isolated *isolated)
+{
+	const struct file_view view = {&isolated->arena, isolated, inspect, open_path, list};
+	const struct plan_input input = {
+		.request = &isolated->request,
+		.argv = isolated->launch->argv,
+		.env = isolated->launch->env,
+		.directory = isolated->directory,
+		.account = &isolated->account,
+		.image = isolated->request.image.size != 0 ? &isolated->image : NULL,
+		.clusterctl = host_find_program(isolated, "clusterctl"),
+		.memory_cgroup = find_memory_cgroup(isolated),
+		.view = &view,
+	};
+	struct plan_failure failure;
+	if (!plan_make(&input, &isolated->plan, &failure))
+		isolated_fail(isolated, failure.number, "%s", failure.text);
+}

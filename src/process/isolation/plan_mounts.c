@@ -1,0 +1,485 @@
+/* Plans the file system of a sandbox. See plan.h.
+ *
+ * Each path that the host shares is opened first, checked under the name that it really has, and mounted by its
+ * descriptor. A symbolic link therefore cannot lead around a check, even if it changes in between.
+ *
+ * A hidden directory is covered with an empty one. That does not work for a file, because the kernel drops the mount
+ * when the file is replaced by a rename. Instead, the file's directory is covered and its other entries are mounted
+ * again. */
+#include "process/isolation/plan.h"
+
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const system_paths[] = {"/usr", "/etc",   "/opt",   "/bin",   "/sbin",
+                                           "/lib", "/lib32", "/lib64", "/libx32"};
+static const char *const name_files[PLAN_COPIES_MAX] = {"/etc/resolv.conf", "/etc/hosts"};
+
+/* A directory or file of the host that the sandbox gets. */
+struct share {
+	enum { SYSTEM, DECLARED, WORK, VOLUME } origin;
+	const char *name;   /* that was asked for */
+	const char *source; /* on the host; contains no links if the origin is SYSTEM or DECLARED */
+	const char *place;  /* where the command finds it */
+	const char *target; /* the same, without the image's links; NULL: it is not mounted, or not yet */
+	int descriptor;
+	bool writable;
+	bool covered; /* another share contains it, so only its name may be missing */
+};
+
+struct planner {
+	const struct plan_input *input;
+	const struct isolation_request *request;
+	const struct file_view *view;
+	struct arena *arena;
+	struct plan_failure *failure;
+	struct words hidden; /* the targets of `request->hidden`, and the links that lead to them */
+	struct share *shares;
+	size_t share_count;
+	size_t share_capacity;
+	struct plan_mount *mounts;
+	size_t mount_count;
+	size_t mount_capacity;
+};
+
+static struct file_facts inspect(const struct planner *planner, const char *path)
+{
+	return planner->view->inspect(planner->view, path);
+}
+
+static const char *real_parent(const struct planner *planner, const char *path)
+{
+	return view_real(planner->view, path_parent(planner->arena, path));
+}
+
+/* ---- What is hidden ---- */
+
+static void hide(struct planner *planner, const char *path)
+{
+	const char *directory;
+	for (int i = 0; i < LINKS_MAX && (directory = real_parent(planner, path)) != NULL; i++) {
+		const char *name = strrchr(path, '/') + 1;
+		if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
+			words_add(&planner->hidden, view_real(planner->view, path), NULL);
+			return;
+		}
+		path = path_join(planner->arena, directory, name);
+		words_add(&planner->hidden, path, NULL);
+		const char *link = inspect(planner, path).link;
+		if (link == NULL)
+			return;
+		path = link[0] == '/' ? link : path_join(planner->arena, directory, link);
+	}
+}
+
+static bool is_hidden(const struct planner *planner, const char *path)
+{
+	for (size_t i = 0; i < planner->hidden.count; i++) {
+		if (path_within(path, planner->hidden.all[i]))
+			return true;
+	}
+	return false;
+}
+
+/* Returns a hidden path whose target or name lies in `directory`, or NULL. */
+static const char *hidden_below(const struct planner *planner, const char *directory)
+{
+	const struct isolation_paths *named = &planner->request->hidden;
+	for (size_t i = 0; i < planner->hidden.count; i++) {
+		if (path_within(planner->hidden.all[i], directory))
+			return planner->hidden.all[i];
+	}
+	for (size_t i = 0; i < named->count; i++) {
+		for (const char *path = named->all[i].data; path[1] != '\0';) {
+			path = path_parent(planner->arena, path);
+			const char *real = view_real(planner->view, path);
+			if (real != NULL && path_within(real, directory))
+				return named->all[i].data;
+		}
+	}
+	return NULL;
+}
+
+/* ---- What is shared ---- */
+
+static void share(struct planner *planner, struct share added)
+{
+	mem_grow(planner->shares, planner->share_capacity, planner->share_count + 1);
+	planner->shares[planner->share_count++] = added;
+}
+
+/* Whether the sandbox has this path of the host under the same name. */
+static bool is_visible(const struct planner *planner, const char *path)
+{
+	for (size_t i = 0; i < planner->share_count; i++) {
+		if (planner->shares[i].origin <= DECLARED && path_within(path, planner->shares[i].source))
+			return true;
+	}
+	return false;
+}
+
+static void share_if_present(struct planner *planner, const char *name)
+{
+	const char *real;
+	int descriptor = name != NULL ? planner->view->open(planner->view, name, false, &real) : -1;
+	if (descriptor >= 0 && !is_hidden(planner, real) && strcmp(real, "/") != 0)
+		share(planner, (struct share){SYSTEM, name, real, real, .descriptor = descriptor,
+		                              .covered = is_visible(planner, real)});
+}
+
+static bool is_allowed(const struct planner *planner, const char *path, const struct isolation_paths *allowed)
+{
+	for (size_t i = 0; i < allowed->count; i++) {
+		const char *real = view_real(planner->view, allowed->all[i].data);
+		if (real != NULL && path_within(path, real))
+			return true;
+	}
+	return false;
+}
+
+static void share_declared(struct planner *planner, const char *name, bool writable)
+{
+	const struct isolation_request *request = planner->request;
+	struct plan_failure *failure = planner->failure;
+	const char *setting = writable ? "writable" : "read_only";
+	const char *real;
+	/* Declaring a path must not give access that the user would not have outside the sandbox. */
+	int descriptor = planner->view->open(planner->view, name, true, &real);
+	if (descriptor < 0)
+		plan_fail(failure, -descriptor, "cannot open the %s path %s", setting, name);
+	else if (request->restricted && !is_allowed(planner, real, &request->allowed_writable) &&
+	         (writable || !is_allowed(planner, real, &request->allowed_read_only)))
+		plan_fail(failure, 0, "this node does not allow the %s path %s; see its option sandbox-%s", setting,
+		          real, writable ? "writable" : "read-only");
+	else if (real[0] != '/' || path_within("/dev", real) || path_within(real, "/proc"))
+		plan_fail(failure, 0, "the %s path %s cannot be used: a sandbox has its own /, /dev and /proc", setting,
+		          name);
+	else if (is_hidden(planner, real))
+		plan_fail(failure, 0, "the %s path %s is private to the node", setting, name);
+	/* A task could move a hidden file out of its cover by renaming a directory above it. */
+	else if (writable && hidden_below(planner, real) != NULL)
+		plan_fail(failure, 0, "the writable path %s contains files that are private to the node, such as %s",
+		          name, hidden_below(planner, real));
+	else
+		share(planner,
+		      (struct share){DECLARED, name, real, real, .descriptor = descriptor, .writable = writable});
+}
+
+/* The node has created these directories and chosen their paths, so they are not checked like those that a job declares. */
+static void share_own(struct planner *planner)
+{
+	const struct isolation_request *request = planner->request;
+	const char *work = planner->input->directory;
+	share(planner, (struct share){WORK, work, work, work, .descriptor = -1, .writable = true});
+	for (size_t i = 0; i < request->volume_sources.count; i++) {
+		const char *place = request->volume_targets.all[i].data;
+		share(planner, (struct share){VOLUME, place, request->volume_sources.all[i].data, place,
+		                              .descriptor = -1, .writable = true});
+	}
+}
+
+/* Whether the name that was asked for, which leads through a link, would be missing in the sandbox. */
+static bool lacks_name(const struct planner *planner, const struct share *one)
+{
+	if (one->origin > DECLARED || is_visible(planner, one->name))
+		return false;
+	for (const struct share *other = planner->shares; other < planner->shares + planner->share_count; other++) {
+		if (other->origin <= DECLARED && path_within(one->name, other->name) &&
+		    (other < one || strcmp(one->name, other->name) != 0))
+			return false;
+	}
+	return true;
+}
+
+/* ---- Mounts ---- */
+
+static void add(struct planner *planner, enum mount_kind kind, enum mount_layer layer, const char *target,
+                const char *source)
+{
+	mem_grow(planner->mounts, planner->mount_capacity, planner->mount_count + 1);
+	planner->mounts[planner->mount_count++] = (struct plan_mount){
+		kind, layer, target, source, .descriptor = -1, .optional = layer == LAYER_ENTRY};
+}
+
+/* The innermost of the shares mounted so far that contains `place`, or NULL. */
+static const struct share *share_around(const struct planner *planner, const char *place)
+{
+	const struct share *around = NULL;
+	for (const struct share *one = planner->shares; one < planner->shares + planner->share_count; one++) {
+		if (one->target != NULL && path_within(place, one->place))
+			around = one;
+	}
+	return around;
+}
+
+/* The target for a mount that the command is to find at `place`. bwrap does not follow the links of an image, and an
+ * earlier task may have left a link in a volume to have a mount point created elsewhere. */
+static const char *target_of(const struct planner *planner, const char *place)
+{
+	const struct image_config *image = planner->input->image;
+	const struct share *around = share_around(planner, place);
+	if (around != NULL && around->origin == VOLUME) {
+		const char *inner = path_move(planner->arena, place, around->place, "/");
+		const char *followed = view_follow(planner->view, around->source, inner);
+		if (followed == NULL || strcmp(followed, inner) != 0)
+			plan_fail(planner->failure, 0,
+			          "cannot mount %s, because the volume at %s has a link in that path", place,
+			          around->place);
+	}
+	if (around != NULL)
+		return path_move(planner->arena, place, around->place, around->target);
+	const char *target = image != NULL ? view_follow(planner->view, image->root, place) : place;
+	if (target == NULL)
+		plan_fail(planner->failure, 0, "the links to %s form a loop in the image", place);
+	return target != NULL ? target : place;
+}
+
+static int outer_share_first(const void *left, const void *right)
+{
+	const struct share *a = left;
+	const struct share *b = right;
+	int order = strcmp(a->place, b->place);
+	return order != 0               ? order
+	       : a->origin != b->origin ? (int)a->origin - (int)b->origin
+	                                : a->writable - b->writable;
+}
+
+static void mount_share(struct planner *planner, struct share *one)
+{
+	const struct share *around = share_around(planner, one->place);
+	if (one->covered || (one->origin == SYSTEM && around != NULL && around->origin == VOLUME))
+		return;
+	if (one->origin == VOLUME && around != NULL && around->origin == DECLARED &&
+	    strcmp(around->place, one->place) == 0)
+		plan_fail(planner->failure, 0, "%s is the path of a volume, and also a %s path", one->place,
+		          around->writable ? "writable" : "read_only");
+	bool device = one->origin == DECLARED && one->writable && path_within(one->source, "/dev") &&
+	              !path_within(one->source, "/dev/shm");
+	enum mount_layer layer = one->origin > DECLARED ? LAYER_TASK : one->writable ? LAYER_WRITABLE : LAYER_READ_ONLY;
+	one->target = target_of(planner, one->place);
+	add(planner, device ? MOUNT_DEVICE : MOUNT_BIND, layer, one->target, one->source);
+	planner->mounts[planner->mount_count - 1].descriptor = one->descriptor;
+	planner->mounts[planner->mount_count - 1].writable = one->writable;
+}
+
+/* A name that leads through a link of the host becomes a link. An image may have its own file or link there, so it gets
+ * a second mount instead. */
+static void mount_shares(struct planner *planner)
+{
+	for (size_t i = 0, count = planner->share_count; i < count; i++) {
+		struct share again = planner->shares[i];
+		again.place = again.name;
+		if (!lacks_name(planner, &planner->shares[i]))
+			continue;
+		if (planner->input->image != NULL)
+			share(planner, again);
+		else
+			add(planner, MOUNT_LINK, LAYER_NODE, again.name, again.source);
+	}
+	qsort(planner->shares, planner->share_count, sizeof *planner->shares, outer_share_first);
+	for (size_t i = 0; i < planner->share_count; i++)
+		mount_share(planner, &planner->shares[i]);
+}
+
+static bool has_mount(const struct planner *planner, enum mount_layer layer, const char *target)
+{
+	for (size_t i = 0; i < planner->mount_count; i++) {
+		if (planner->mounts[i].layer == layer && strcmp(planner->mounts[i].target, target) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Files that not everybody may read are left out too, because they may be old or new copies of the hidden one. */
+static void mount_entries(struct planner *planner, const char *directory, const char *target)
+{
+	struct words names = {.arena = planner->arena};
+	planner->view->list(planner->view, directory, &names);
+	for (size_t i = 0; i < names.count; i++) {
+		const char *path = path_join(planner->arena, directory, names.all[i]);
+		const char *inside = path_join(planner->arena, target, names.all[i]);
+		struct file_facts file = is_hidden(planner, path) ? (struct file_facts){0} : inspect(planner, path);
+		if (file.link != NULL)
+			add(planner, MOUNT_LINK, LAYER_ENTRY, inside, file.link);
+		else if (S_ISDIR(file.mode) || (S_ISREG(file.mode) && (file.mode & S_IROTH) != 0))
+			add(planner, MOUNT_BIND, LAYER_ENTRY, inside, path);
+	}
+}
+
+static void cover(struct planner *planner, const struct share *one, const char *hidden)
+{
+	enum mount_layer layer = S_ISDIR(inspect(planner, hidden).mode) ? LAYER_EMPTY : LAYER_FILTER;
+	const char *directory = layer == LAYER_EMPTY ? hidden : path_parent(planner->arena, hidden);
+	if (!path_within(directory, one->source) || (layer == LAYER_FILTER && is_hidden(planner, directory)))
+		return;
+	const char *place = path_move(planner->arena, directory, one->source, one->place);
+	const char *target = path_move(planner->arena, directory, one->source, one->target);
+	if (share_around(planner, place)->origin == VOLUME || has_mount(planner, layer, target))
+		return;
+	add(planner, MOUNT_COVER, layer, target, NULL);
+	if (layer == LAYER_FILTER)
+		mount_entries(planner, directory, target);
+}
+
+static void cover_hidden(struct planner *planner)
+{
+	for (const struct share *one = planner->shares; one < planner->shares + planner->share_count; one++) {
+		for (size_t i = 0; one->origin <= DECLARED && one->target != NULL && i < planner->hidden.count; i++)
+			cover(planner, one, planner->hidden.all[i]);
+	}
+}
+
+/* ---- The node's own files ---- */
+
+/* Whether the sandbox has this directory of the host, under this name. */
+static bool has_directory(const struct planner *planner, const char *path)
+{
+	for (const struct share *one = planner->shares; one < planner->shares + planner->share_count; one++) {
+		if (one->origin <= DECLARED && path_within(path, one->name))
+			return true;
+	}
+	return is_visible(planner, path);
+}
+
+/* Joins without looking at the file system, where the directories of a link's target may be links themselves. */
+static const char *join_link(struct arena *arena, const char *directory, const char *link)
+{
+	const char *path = link[0] == '/' ? "/" : directory;
+	for (char *rest = text_format(arena, "%s", link); rest != NULL;) {
+		const char *part = strsep(&rest, "/");
+		if (strcmp(part, "..") == 0)
+			path = path_parent(arena, path);
+		else if (part[0] != '\0' && strcmp(part, ".") != 0)
+			path = path_join(arena, path, part);
+	}
+	return path;
+}
+
+/* Such a file is often a link into /run, and is replaced by a rename, which a mount of the file would not follow. The
+ * sandbox gets a copy at the place where the links leave what it can see. */
+static void mount_name_file(struct planner *planner, const char *name)
+{
+	const char *real = view_real(planner->view, name);
+	const char *path = name;
+	if (real != NULL && is_hidden(planner, real))
+		return;
+	for (int i = 0; planner->input->image == NULL && has_directory(planner, path_parent(planner->arena, path));
+	     i++) {
+		struct file_facts file = inspect(planner, path);
+		const char *directory = real_parent(planner, path);
+		if (i == LINKS_MAX || directory == NULL)
+			return;
+		if (file.link == NULL && file.mode != 0 &&
+		    has_mount(planner, LAYER_FILTER, path_parent(planner->arena, path)))
+			break;
+		if (file.link == NULL)
+			return;
+		path = join_link(planner->arena, directory, file.link);
+	}
+	add(planner, MOUNT_COPY, LAYER_NODE, target_of(planner, path), name);
+}
+
+/* Where the link to a template has to be made, or NULL. It hides what the host has at that place. The links in an
+ * image's own directories are a layer of its root (templates.c). */
+static const char *place_template(struct planner *planner, const char *path)
+{
+	const char *existing = path;
+	const char *real;
+	if (path[0] != '/')
+		return NULL;
+	do
+		real = view_real(planner->view, existing = path_parent(planner->arena, existing));
+	while (real == NULL || !S_ISDIR(inspect(planner, real).mode));
+	const char *resolved = path_move(planner->arena, path, existing, real);
+	if (!is_visible(planner, resolved))
+		return planner->input->image == NULL ? path : NULL;
+	char *first = path_move(planner->arena, path, existing, "/") + 1;
+	words_add(&planner->hidden, path_join(planner->arena, real, strsep(&first, "/")), NULL);
+	return resolved;
+}
+
+static void mount_templates(struct planner *planner)
+{
+	const struct isolation_request *request = planner->request;
+	if (request->templates.size != 0)
+		add(planner, MOUNT_BIND, LAYER_NODE, ISOLATION_TEMPLATES,
+		    path_join(planner->arena, request->templates.data, "files"));
+	for (size_t i = 0; i < request->template_paths.count; i++) {
+		const char *place = place_template(planner, request->template_paths.all[i].data);
+		if (place == NULL)
+			continue;
+		const char *directory = target_of(planner, path_parent(planner->arena, place));
+		add(planner, MOUNT_LINK, LAYER_NODE, path_join(planner->arena, directory, strrchr(place, '/') + 1),
+		    text_format(planner->arena, ISOLATION_TEMPLATES "/%zu", i));
+	}
+}
+
+/* Runtimes look for the cgroup that /proc/self/cgroup names, which a new cgroup namespace makes "/". Where the kernel
+ * does not enforce the limit, a plain file still serves those that read memory.max without checking the mount. */
+static void mount_memory_limit(struct planner *planner)
+{
+	if (planner->request->memory == 0 || share_around(planner, PLAN_CGROUP) != NULL)
+		return;
+	if (planner->input->memory_cgroup != NULL)
+		add(planner, MOUNT_BIND, LAYER_BASE, PLAN_CGROUP, planner->input->memory_cgroup);
+	else
+		add(planner, MOUNT_TEXT, LAYER_BASE, PLAN_CGROUP "/memory.max",
+		    text_format(planner->arena, "%" PRIu64 "\n", planner->request->memory));
+}
+
+/* ---- The plan ---- */
+
+static void collect_shares(struct planner *planner)
+{
+	const struct isolation_request *request = planner->request;
+	bool of_host = planner->input->image == NULL;
+	for (size_t i = 0; of_host && i < sizeof system_paths / sizeof *system_paths; i++)
+		share_if_present(planner, system_paths[i]);
+	for (size_t i = 0; i < request->read_only.count; i++)
+		share_declared(planner, request->read_only.all[i].data, false);
+	for (size_t i = 0; i < request->writable.count; i++)
+		share_declared(planner, request->writable.all[i].data, true);
+	if (of_host)
+		share_if_present(planner, planner->input->clusterctl);
+	share_own(planner);
+}
+
+static int outer_mount_first(const void *left, const void *right)
+{
+	const struct plan_mount *a = left;
+	const struct plan_mount *b = right;
+	int order = strcmp(a->target, b->target);
+	return order != 0 ? order : (int)a->layer - (int)b->layer;
+}
+
+void plan_mounts(const struct plan_input *input, struct launch_plan *plan, struct plan_failure *failure)
+{
+	const struct isolation_request *request = input->request;
+	struct arena *arena = input->view->arena;
+	struct planner planner = {input, request, input->view, arena, failure, .hidden = {.arena = arena}};
+	for (size_t i = 0; i < request->hidden.count; i++)
+		hide(&planner, request->hidden.all[i].data);
+	collect_shares(&planner);
+	mount_shares(&planner);
+	mount_templates(&planner);
+	cover_hidden(&planner);
+	add(&planner, MOUNT_TEMPORARY, LAYER_BASE, "/dev/shm", NULL);
+	if (input->image == NULL)
+		add(&planner, MOUNT_TEMPORARY, LAYER_BASE, "/tmp", NULL);
+	mount_memory_limit(&planner);
+	if (request->program.size != 0) {
+		const char *program = path_join(arena, input->directory, request->program.data);
+		add(&planner, MOUNT_BIND, LAYER_NODE, target_of(&planner, program), program);
+	}
+	for (size_t i = 0; i < PLAN_COPIES_MAX; i++)
+		mount_name_file(&planner, name_files[i]);
+	qsort(planner.mounts, planner.mount_count, sizeof *planner.mounts, outer_mount_first);
+	plan->mount_count = planner.mount_count;
+	plan->mounts = arena_alloc(arena, planner.mount_count * sizeof *plan->mounts);
+	memcpy(plan->mounts, planner.mounts, planner.mount_count * sizeof *plan->mounts);
+	mem_free(planner.mounts);
+	mem_free(planner.shares);
+}
