@@ -98,7 +98,17 @@ enum allocation_state {
 /* The start of the text of a task that is reported as lost without having run, so that it is placed again. The port follows. */
 #define ALLOCATION_PORT_IN_USE "not started: another program uses port "
 
-/* The start of the text of a task that is reported as starting while it waits for a volume. Its path follows. */
+/* Why a task that is reported as starting cannot start yet. Sent in a TaskReport message. */
+enum task_wait {
+	TASK_WAIT_NONE,
+	TASK_WAIT_VOLUME_MISSING,
+	TASK_WAIT_VOLUME_OUTDATED,
+	TASK_WAIT_VOLUME_EXPORTED,
+	TASK_WAIT_VOLUME_STRAY,
+	TASK_WAITS,
+};
+
+/* The start of the text of such a task. The volume's path follows. Release 0.3 sends and understands only these. */
 #define ALLOCATION_VOLUME_MISSING "waiting for the missing volume "
 #define ALLOCATION_VOLUME_OUTDATED "waiting because a move has outdated the volume "
 #define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
@@ -109,7 +119,8 @@ struct allocation_report {
 	uint64_t job;
 	uint32_t task;
 	enum allocation_state state;
-	bool checked; /* RUNNING: it has a health check that has answered */
+	enum task_wait wait; /* STARTING */
+	bool checked;        /* RUNNING: it has a health check that has answered */
 	bool healthy;
 	bool outdated; /* RUNNING: a template has changed, and it needs a restart */
 	bool lost;     /* ENDED: nobody knows how */

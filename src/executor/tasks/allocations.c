@@ -56,6 +56,7 @@ static void report(struct task *task)
 		.job = task->facts.job,
 		.task = task->facts.task,
 		.state = task->state,
+		.wait = task->wait,
 		.checked = task->checked,
 		.healthy = task->healthy,
 		.outdated = task_templates_outdated(task),

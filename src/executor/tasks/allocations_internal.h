@@ -224,6 +224,8 @@ struct task {
 	enum allocation_state state;
 	struct task_hold *hold; /* until it runs; without `supervised` it waits: for its turn, its program, the machine, forgotten ones */
 	struct task_start start;
+	enum task_wait wait;
+	pid_t stray; /* the process for which it last waited with TASK_WAIT_VOLUME_STRAY */
 	struct task_templates *templates; /* NULL: it has none, or no order has come since the daemon started */
 	struct task_files *files; /* NULL: it has none from the store */
 	const char *program;    /* where it is, when it has come */

@@ -9,12 +9,10 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define RETRY_MS 1000
-#define PROCESS "; stop the process "
 
 static char *path_of(const struct task *task, const struct allocation_order *order, uint32_t index)
 {
@@ -47,39 +45,51 @@ pid_t allocations_stray_writer(const struct allocations *allocations, const char
 	return own || record.writer[0] == '\0' ? 0 : strays_find(record.writer, likely);
 }
 
-/* Sets the task's text if it has to wait for this volume. `before` is its last text. */
-static void check_volume(struct task *task, const char *path, bool created, const char *before)
+static enum task_wait check_volume(struct task *task, const char *path, bool created)
 {
 	struct volume_record record;
-	const char *named = strstr(before, PROCESS);
-	pid_t stray = named != NULL ? (pid_t)strtol(named + strlen(PROCESS), NULL, 10) : 0;
 	volume_record_read(path, &record);
 	if (created && !volume_exists(path))
-		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_MISSING "%s", path);
-	else if (created && record.outdated)
-		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_OUTDATED "%s", path);
-	else if (volume_is_held(path))
-		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_EXPORTED "%s", path);
-	else if ((stray = allocations_stray_writer(task->allocations, path, stray)) != 0)
-		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_STRAY "%.250s" PROCESS "%d", path,
-		         (int)stray);
+		return TASK_WAIT_VOLUME_MISSING;
+	if (created && record.outdated)
+		return TASK_WAIT_VOLUME_OUTDATED;
+	if (volume_is_held(path))
+		return TASK_WAIT_VOLUME_EXPORTED;
+	task->stray = allocations_stray_writer(task->allocations, path, task->stray);
+	return task->stray != 0 ? TASK_WAIT_VOLUME_STRAY : TASK_WAIT_NONE;
 }
 
-/* The task's text reaches the leader with its next report. */
+static void describe_wait(struct task *task, const char *path)
+{
+	static const char *const texts[TASK_WAITS] = {
+		[TASK_WAIT_VOLUME_MISSING] = ALLOCATION_VOLUME_MISSING,
+		[TASK_WAIT_VOLUME_OUTDATED] = ALLOCATION_VOLUME_OUTDATED,
+		[TASK_WAIT_VOLUME_EXPORTED] = ALLOCATION_VOLUME_EXPORTED,
+	};
+	if (task->wait == TASK_WAIT_VOLUME_STRAY)
+		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_STRAY "%.250s; stop the process %d", path,
+		         (int)task->stray);
+	else if (task->wait != TASK_WAIT_NONE)
+		snprintf(task->text, sizeof task->text, "%s%s", texts[task->wait], path);
+}
+
+/* The reason reaches the leader with the task's next report. */
 static bool is_unavailable(struct task *task, const struct allocation_order *order)
 {
 	char before[sizeof task->text];
 	memcpy(before, task->text, sizeof before);
 	task->text[0] = '\0';
-	for (uint32_t i = 0; i < order->volume_count && task->text[0] == '\0'; i++) {
+	task->wait = TASK_WAIT_NONE;
+	for (uint32_t i = 0; i < order->volume_count && task->wait == TASK_WAIT_NONE; i++) {
 		char *path = path_of(task, order, i);
-		check_volume(task, path, (order->created_volumes >> i & 1) != 0, before);
+		task->wait = check_volume(task, path, (order->created_volumes >> i & 1) != 0);
+		describe_wait(task, path);
 		mem_free(path);
 	}
-	if (task->text[0] != '\0' && strcmp(task->text, before) != 0)
+	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0)
 		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task, SLICE_ARGS(order->job_name),
 		          task->text);
-	return task->text[0] != '\0';
+	return task->wait != TASK_WAIT_NONE;
 }
 
 bool task_volumes_wait(struct task *task)

@@ -53,29 +53,41 @@ bool homes_hold(const struct node *node, const struct allocation *allocation)
 	       strcmp(home.node, allocation->use->name) == 0;
 }
 
-/* What a node reports about a task that waits for its volume, and what the user is told before and after the node's name. */
+/* The text with which a node of release 0.3 reports such a wait, and what the user is told before and after the node's name. */
 static const struct {
 	const char *reported;
 	const char *state;
 	const char *remedy;
-} waits_on_node[] = {
-	{ALLOCATION_VOLUME_MISSING, "is missing on",
-         "put its directory back, import a backup, or start empty with `clusterctl volume forget`"},
-	{ALLOCATION_VOLUME_OUTDATED, "is an outdated copy on",
-         "find the current one with `clusterctl volume list`, and choose either with `clusterctl volume adopt`"},
-	{ALLOCATION_VOLUME_EXPORTED, "is being exported from", "the task starts when that has ended"},
-	{ALLOCATION_VOLUME_STRAY, "is still used by a task of another data directory on",
-         "stop the process that the node's log names"},
+} waits_on_node[TASK_WAITS] = {
+	[TASK_WAIT_VOLUME_MISSING] =
+		{ALLOCATION_VOLUME_MISSING, "is missing on",
+                 "put its directory back, import a backup, or start empty with `clusterctl volume forget`"},
+	[TASK_WAIT_VOLUME_OUTDATED] = {ALLOCATION_VOLUME_OUTDATED, "is an outdated copy on",
+                                       "find the current one with `clusterctl volume list`, and choose either with "
+                                       "`clusterctl volume adopt`"},
+	[TASK_WAIT_VOLUME_EXPORTED] = {ALLOCATION_VOLUME_EXPORTED, "is being exported from",
+                                       "the task starts when that has ended"},
+	[TASK_WAIT_VOLUME_STRAY] = {ALLOCATION_VOLUME_STRAY, "is still used by a task of another data directory on",
+                                    "stop the process that the node's log names"},
 };
 
-void homes_note_start(struct placing *placing, uint64_t allocation, struct slice text)
+static uint32_t wait_of_release_0_3(struct slice text)
+{
+	for (uint32_t wait = TASK_WAIT_NONE + 1; wait < TASK_WAITS; wait++) {
+		struct slice prefix = slice_of(waits_on_node[wait].reported);
+		if (text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix))
+			return wait;
+	}
+	return TASK_WAIT_NONE;
+}
+
+void homes_note_start(struct placing *placing, uint64_t allocation, uint32_t wait, struct slice text)
 {
 	table_remove(&placing->volume_waits, allocation);
-	for (uint32_t i = 0; i < sizeof waits_on_node / sizeof *waits_on_node; i++) {
-		struct slice prefix = slice_of(waits_on_node[i].reported);
-		if (text.size >= prefix.size && slice_equal((struct slice){text.data, prefix.size}, prefix))
-			table_put(&placing->volume_waits, allocation, i + 1);
-	}
+	if (wait == TASK_WAIT_NONE)
+		wait = wait_of_release_0_3(text);
+	if (wait != TASK_WAIT_NONE && wait < TASK_WAITS)
+		table_put(&placing->volume_waits, allocation, wait);
 }
 
 static bool explain_allocation(const struct node *node, const struct allocation *one, struct buffer *why)
@@ -83,8 +95,8 @@ static bool explain_allocation(const struct node *node, const struct allocation 
 	const struct job_settings *settings = job_placed_definition(one->job)->job;
 	uint32_t wait = one->phase == ALLOCATION_PLACED ? table_get(&node->placing->volume_waits, one->id, 0) : 0;
 	if (wait != 0)
-		buffer_format(why, "the volume of task %u %s %s; %s", one->task, waits_on_node[wait - 1].state,
-		              one->use->name, waits_on_node[wait - 1].remedy);
+		buffer_format(why, "the volume of task %u %s %s; %s", one->task, waits_on_node[wait].state,
+		              one->use->name, waits_on_node[wait].remedy);
 	else if (settings->volume_count > 0 && one->job->rollout.state == ROLLOUT_RUNNING &&
 	         allocation_is_outdated(one) && placing_stays(node->placing, one) && homes_hold(node, one) &&
 	         !scheduler_can_stay(node->placing->scheduler, one->id, settings))

@@ -434,7 +434,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		placing->drains_at = 0;
 		placing_forget_pending(placing, effect->allocation, true);
 		scheduler_released(placing->scheduler, effect->allocation);
-		homes_note_start(placing, effect->allocation, SLICE(""));
+		homes_note_start(placing, effect->allocation, TASK_WAIT_NONE, SLICE(""));
 		placing->order_at = 0; /* a job may have waited for this */
 		allocation_effect(placing, effect);
 		task_effect(node, effect);

@@ -180,7 +180,7 @@ scheduler_home_finder homes_find; /* its context is the node */
 /* Whether the allocation's successor is tied to the same node by its volumes. */
 bool homes_hold(const struct node *node, const struct allocation *allocation);
 /* Takes the text with which a node reports a task that is starting; an empty one when it has ended. */
-void homes_note_start(struct placing *placing, uint64_t allocation, struct slice text);
+void homes_note_start(struct placing *placing, uint64_t allocation, uint32_t wait, struct slice text);
 /* Whether a task waits for a volume. The reason goes into `why`, which is empty. */
 bool homes_explain(const struct node *node, const struct job *job, struct buffer *why);
 /* As scheduler_plan_update, but tasks stay with their volumes. */

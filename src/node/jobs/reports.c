@@ -140,7 +140,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		return;
 	}
 	if (report->state == TASK_STARTING)
-		homes_note_start(placing, report->id,
+		homes_note_start(placing, report->id, report->wait,
 		                 (struct slice){(const char *)report->text.data, report->text.len});
 	switch (report->state) {
 	case TASK_RUNNING:

@@ -17,6 +17,7 @@
 struct task_report {
 	uint64_t id;
 	enum task_state state;
+	enum task_wait wait;
 	bool checked, healthy, outdated;
 	int exit_code, exit_signal;
 	bool told;
@@ -100,6 +101,7 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 	report_add(node, &(struct task_report){
 				 .id = report->id,
 				 .state = state_of(report),
+				 .wait = report->wait,
 				 .checked = report->checked,
 				 .healthy = report->healthy,
 				 .outdated = report->outdated,
@@ -219,6 +221,7 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	packed->checked = report->checked;
 	packed->healthy = report->healthy;
 	packed->outdated = report->outdated;
+	packed->wait = report->wait;
 	packed->exit_code = report->exit_code;
 	packed->exit_signal = (uint32_t)report->exit_signal;
 	packed->told = report->told;
