@@ -211,9 +211,42 @@ int task_files_install(const struct task *task, const struct allocation_order *o
 /* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */
 enum task_outcome task_result(struct task *task, struct buffer *ret_value);
 void task_files_destroy(struct task *task);
-void task_files_moved(struct task *task, const char *failure); /* in allocations.c */
+void task_files_moved(struct task *task, const char *failure); /* in task_launch.c */
 
-/* ---- allocations.c, allocations_look.c ---- */
+/* ---- task_states.c ---- */
+
+extern const struct supervised_handler task_supervised_handler; /* its context is the task */
+struct task *task_find(struct allocations *allocations, uint64_t id); /* NULL: unknown */
+struct task *task_add(struct allocations *allocations, uint64_t id);
+void task_release(struct task *task); /* its processes keep running */
+bool task_is_held(const struct task *task); /* it has an order, and no supervisor yet */
+void task_queue_start(struct task *task);   /* if it waits for nothing else */
+/* Tries to start it again later, because the machine lacks something. Returns false if it has tried for long enough, or
+ * was stopped. */
+bool task_retry_start(struct task *task);
+void task_set_forgotten(struct task *task, bool forgotten);
+void task_stop(struct task *task);
+void task_stop_because(struct task *task, const char *what, const char *why);
+void task_exceeded(void *allocations, uint64_t id, const char *what, const char *why); /* for task_limits_create */
+void task_take_exit(struct task *task, const struct supervised_exit *how);
+void task_end_unstarted(struct task *task, const char *text);
+/* Hands the directory of a task whose end nobody waits for to the retention, and destroys the task. */
+void task_retire(struct task *task);
+
+/* ---- task_launch.c ---- */
+
+void task_begin(void *allocations, struct task_start *start); /* for task_starts_create */
+
+/* ---- task_reports.c ---- */
+
+void task_note(struct task *task); /* it is reported soon */
+void task_reports_send(void *allocations);
+/* Reports a task of which this node has no record as lost. */
+void task_report_lost(struct allocations *allocations, uint64_t id, uint64_t job, uint32_t index);
+/* Reports a task whose end was already acknowledged. Returns false if its directory is gone. */
+bool task_report_kept(struct allocations *allocations, uint64_t id);
+
+/* ---- The state that all of them share ---- */
 
 struct task {
 	uint64_t id;

@@ -1,0 +1,102 @@
+/* Reports the state of tasks to the node. A task that has changed is noted, and all such tasks are reported in the next
+ * turn of the loop, so that the handler is never called from inside a call of allocations.h. */
+#include "executor/tasks/allocations_internal.h"
+
+#include "base/memory.h"
+
+#include <limits.h>
+
+#define COMPLAINT_SIZE 200      /* of stderr, with the report of a failure */
+#define CALL_COMPLAINT_SIZE 900 /* the same for a call */
+
+void task_note(struct task *task)
+{
+	struct allocations *allocations = task->allocations;
+	if (!task->dirty) {
+		task->dirty = true;
+		TAILQ_INSERT_TAIL(&allocations->dirty, task, link);
+	}
+	loop_timer_set(allocations->soon, loop_now(allocations->loop));
+}
+
+static void report(struct task *task)
+{
+	struct buffer output = BUFFER_EMPTY;
+	struct buffer text = BUFFER_EMPTY;
+	enum task_outcome outcome = TASK_OUTCOME_NONE;
+	bool ended = task->state == ALLOCATION_ENDED && !task->lost;
+	bool returns = ended && task->facts.output != TASK_OUTPUT_NONE;
+	if (returns && task->exit_code == 0 && (outcome = task_result(task, &output)) == TASK_OUTCOME_NONE)
+		return;
+	if (ended && task->exit_code > 0 && task->text[0] == '\0')
+		task_output_complaint(task->directory, task->exit_code, returns ? CALL_COMPLAINT_SIZE : COMPLAINT_SIZE,
+		                      &text);
+	else if (outcome == TASK_OUTCOME_NONE)
+		buffer_append_string(&text, task->text);
+	const struct allocation_report report = {
+		.id = task->id,
+		.job = task->facts.job,
+		.task = task->facts.task,
+		.state = task->state,
+		.wait = task->wait,
+		.checked = task->checked,
+		.healthy = task->healthy,
+		.outdated = task_templates_outdated(task),
+		.lost = task->lost,
+		.exit_code = task->exit_code,
+		.exit_signal = task->exit_signal,
+		.told = task->stopping,
+		.text = buffer_slice(&text),
+		.started_ms = task->started_ms,
+		.ended_ms = task->ended_ms,
+		.outcome = outcome,
+		.output = buffer_slice(&output),
+	};
+	task->allocations->handler.report(task->allocations->context, &report);
+	buffer_finish(&output);
+	buffer_finish(&text);
+}
+
+/* The handler may acknowledge a task, which frees it, or ask for more reports, which wait for the next turn. */
+void task_reports_send(void *context)
+{
+	struct allocations *allocations = context;
+	struct task *task;
+	size_t count = 0;
+	TAILQ_FOREACH (task, &allocations->dirty, link)
+		count++;
+	for (; count > 0 && (task = TAILQ_FIRST(&allocations->dirty)) != NULL; count--) {
+		TAILQ_REMOVE(&allocations->dirty, task, link);
+		task->dirty = false;
+		report(task);
+	}
+}
+
+void task_report_lost(struct allocations *allocations, uint64_t id, uint64_t job, uint32_t index)
+{
+	struct task *task = task_add(allocations, id);
+	task->facts.job = job;
+	task->facts.task = index;
+	task->put_by = true;
+	task_take_exit(task, &(struct supervised_exit){
+				     .code = -1, .lost = true, .text = "the node no longer has a record of this task"});
+	task_note(task);
+}
+
+bool task_report_kept(struct allocations *allocations, uint64_t id)
+{
+	char path[PATH_MAX];
+	struct supervised_exit how = {.code = -1, .lost = true};
+	if (!retention_has(allocations->retention, id, path, sizeof path))
+		return false;
+	struct task *task = task_add(allocations, id);
+	mem_free(task->directory);
+	task->directory = mem_string(path);
+	task->put_by = true;
+	task_facts_read(path, &task->arena, &task->facts, NULL);
+	supervised_read_exit(path, &how);
+	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
+	task_take_exit(task, &how);
+	task_note(task);
+	return true;
+}

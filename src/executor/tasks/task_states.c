@@ -1,0 +1,255 @@
+/* The life of one task: its creation, the events that its supervisor, health check and limits deliver, its stop, and its
+ * removal. task_launch.c starts it. */
+#include "executor/tasks/allocations_internal.h"
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "executor/calls/workdir.h"
+#include "process/launch.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+struct task *task_find(struct allocations *allocations, uint64_t id)
+{
+	struct task *task;
+	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
+	return task;
+}
+
+struct task *task_add(struct allocations *allocations, uint64_t id)
+{
+	struct task *task = mem_zero(sizeof *task);
+	task->id = id;
+	task->allocations = allocations;
+	task->directory = mem_format("%s/%llu", allocations->directory, (unsigned long long)id);
+	task->exit_code = -1;
+	HASH_ADD(hh, allocations->tasks, id, sizeof task->id, task);
+	return task;
+}
+
+bool task_is_held(const struct task *task)
+{
+	return task->hold != NULL && task->supervised == NULL;
+}
+
+void task_queue_start(struct task *task)
+{
+	struct allocations *allocations = task->allocations;
+	if (task_is_held(task) && !task->wants && !task_files_busy(task) && allocations->leaving == 0)
+		task_starts_add(allocations->starts, &task->start);
+}
+
+void task_set_forgotten(struct task *task, bool forgotten)
+{
+	struct allocations *allocations = task->allocations;
+	if (task->forgotten == forgotten)
+		return;
+	task->forgotten = forgotten;
+	allocations->leaving += forgotten ? 1 : UINT32_MAX;
+	for (task = allocations->tasks; task != NULL && allocations->leaving == 0; task = task->hh.next)
+		task_queue_start(task);
+}
+
+void task_release(struct task *task)
+{
+	HASH_DELETE(hh, task->allocations->tasks, task);
+	task_starts_done(task->allocations->starts, &task->start);
+	task_limits_remove(task->allocations->limits, task->id);
+	if (task->dirty)
+		TAILQ_REMOVE(&task->allocations->dirty, task, link);
+	task_hold_destroy(task->hold);
+	health_destroy(task->health);
+	loop_timer_destroy(task->timeout);
+	loop_timer_destroy(task->again);
+	task_files_destroy(task);
+	task_templates_destroy(task);
+	supervised_release(task->supervised);
+	secret_values_release(task->facts.secrets);
+	arena_finish(&task->arena);
+	mem_free(task->directory);
+	mem_free(task);
+}
+
+void task_retire(struct task *task)
+{
+	struct allocations *allocations = task->allocations;
+	task_secrets_remove(task);
+	if (!task->put_by)
+		retention_add(allocations->retention, task->id, task->directory, loop_now(allocations->loop));
+	if (task->exit_code != 0 && !task->stopping)
+		retention_mark_failed(allocations->retention, task->id);
+	task_set_forgotten(task, false);
+	task_release(task);
+}
+
+static void set_ended(struct task *task)
+{
+	task->state = ALLOCATION_ENDED;
+	task_templates_remove(task);
+	task_hold_destroy(task->hold);
+	task->hold = NULL;
+	task_limits_remove(task->allocations->limits, task->id);
+	task_starts_done(task->allocations->starts, &task->start);
+	if (task->ended_ms == 0)
+		task->ended_ms = loop_wall(task->allocations->loop);
+	health_destroy(task->health);
+	task->health = NULL;
+	loop_timer_destroy(task->timeout);
+	task->timeout = NULL;
+}
+
+void task_take_exit(struct task *task, const struct supervised_exit *how)
+{
+	/* A task that this node has stopped for a reason has failed, even if it exits with code 0. */
+	task->exit_code = task->text[0] != '\0' && how->code == 0 ? -1 : how->code;
+	task->exit_signal = how->signal;
+	task->lost = how->lost;
+	task->dropped = how->dropped;
+	if (how->started_ms != 0)
+		task->started_ms = how->started_ms;
+	task->ended_ms = how->ended_ms;
+	if (task->text[0] == '\0' && how->out_of_memory)
+		snprintf(task->text, sizeof task->text, "out of memory%s%s", how->text[0] != '\0' ? ": " : "",
+		         how->text);
+	else if (task->text[0] == '\0' && how->text[0] == '\0' && how->dropped > 0)
+		snprintf(task->text, sizeof task->text, "%llu bytes of its output could not be saved",
+		         (unsigned long long)how->dropped);
+	else if (task->text[0] == '\0')
+		snprintf(task->text, sizeof task->text, "%s", how->text);
+	set_ended(task);
+}
+
+void task_stop(struct task *task)
+{
+	if (task->state == ALLOCATION_ENDED || task->stopping)
+		return;
+	task->stopping = true;
+	if (task_is_held(task)) {
+		task_end_unstarted(task, "stopped before it started");
+		return;
+	}
+	task_reason_write(task->directory, task->text);
+	if (task->state == ALLOCATION_RUNNING || task->state == ALLOCATION_STARTING) {
+		task->state = ALLOCATION_STOPPING;
+		task_note(task);
+	}
+	health_destroy(task->health);
+	task->health = NULL;
+	if (task->supervised != NULL)
+		supervised_stop(task->supervised);
+}
+
+void task_stop_because(struct task *task, const char *what, const char *why)
+{
+	if (task->stopping)
+		return;
+	snprintf(task->text, sizeof task->text, "%s: %s", what, why);
+	task_stop(task);
+}
+
+static void on_timeout(void *context)
+{
+	struct task *task = context;
+	char text[80];
+	snprintf(text, sizeof text, "it ran for longer than %lld ms", (long long)task->facts.timeout);
+	task_stop_because(task, "timeout", text);
+}
+
+static void on_health(void *context, bool healthy)
+{
+	struct task *task = context;
+	task->checked = true;
+	task->healthy = healthy;
+	task_note(task);
+}
+
+static void on_unwell(void *context, const char *why)
+{
+	struct task *task = context;
+	task->healthy = false;
+	task_stop_because(task, "unwell", why);
+}
+
+/* There is no grace period, in which the task would use even more. */
+void task_exceeded(void *context, uint64_t id, const char *what, const char *why)
+{
+	struct task *task = task_find(context, id);
+	if (task == NULL || task->supervised == NULL)
+		return;
+	task_stop_because(task, what, why);
+	supervised_kill(task->supervised);
+}
+
+static void on_started(void *context, int pid, msec started_ms, msec ran)
+{
+	static const struct health_handler handler = {on_health, on_unwell};
+	struct task *task = context;
+	struct allocations *allocations = task->allocations;
+	msec since = loop_now(allocations->loop) - ran;
+	task_starts_done(allocations->starts, &task->start);
+	task_hold_destroy(task->hold);
+	task->hold = NULL;
+	task->pid = task->facts.isolation.pid = pid;
+	task->started_ms = started_ms;
+	task_enforce_limits(task);
+	if (!task->stopping) {
+		task->state = ALLOCATION_RUNNING;
+		task->health = health_create(allocations->loop, allocations->children, &allocations->hosts,
+		                             &task->facts, task->directory, since, &handler, task);
+		if (task->facts.timeout > 0) {
+			task->timeout = loop_timer_create(allocations->loop, on_timeout, task);
+			loop_timer_set(task->timeout, since + task->facts.timeout);
+		}
+	}
+	task_note(task);
+}
+
+static void on_time_again(void *context)
+{
+	task_queue_start(context);
+}
+
+bool task_retry_start(struct task *task)
+{
+	struct allocations *allocations = task->allocations;
+	msec again = launch_again(&task->refused, loop_now(allocations->loop));
+	if (!task_is_held(task) || task->stopping || again == MSEC_NEVER)
+		return false;
+	task_starts_done(allocations->starts, &task->start);
+	workdirs_remove(allocations->workdirs, mem_string(task->directory));
+	if (task->again == NULL)
+		task->again = loop_timer_create(allocations->loop, on_time_again, task);
+	loop_timer_set(task->again, again);
+	return true;
+}
+
+static void on_ended(void *context, const struct supervised_exit *how)
+{
+	struct task *task = context;
+	supervised_release(task->supervised);
+	task->supervised = NULL;
+	task_token_announce(task, false);
+	if (how->refused && task_retry_start(task))
+		return;
+	task_take_exit(task, how);
+	if (task->forgotten)
+		task_retire(task);
+	else
+		task_note(task);
+}
+
+const struct supervised_handler task_supervised_handler = {on_started, on_ended};
+
+/* The exit record tells a restarted daemon that the task has ended. */
+void task_end_unstarted(struct task *task, const char *text)
+{
+	struct supervised_exit how = {.code = -1, .not_started = true};
+	how.ended_ms = loop_wall(task->allocations->loop);
+	snprintf(how.text, sizeof how.text, "%.300s", text);
+	mkdir(task->directory, 0700); /* it may have ended before anything was made */
+	if (supervised_write_exit(task->directory, &how, NULL) != 0)
+		log_write(LOG_WARNING, "jobs", "cannot write the exit record in %s", task->directory);
+	task_take_exit(task, &how);
+	task_note(task);
+}
