@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -70,8 +71,40 @@ static bool is_removed(const char *found, const char *pid, const struct search *
 	       errno == ENOENT && is_of_this_system(pid, &search->system);
 }
 
+/* A program can clear its environment and leave its session, but keeps its limits. Linux has not used this one since 2.4, so its value
+ * can name the directory. */
+static rlim_t limit_for(const char *directory)
+{
+	uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+	for (; *directory != '\0'; directory++)
+		hash = (hash ^ (unsigned char)*directory) * UINT64_C(0x100000001b3);
+	return hash >> 2 | UINT64_C(1) << 62;
+}
+
+void strays_mark_children(const char *directory)
+{
+	struct rlimit limit;
+	if (getrlimit(RLIMIT_LOCKS, &limit) != 0)
+		return;
+	limit.rlim_cur = directory != NULL ? limit_for(directory) : limit.rlim_max;
+	setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+/* A zombie still has its limits, but no root. */
+static bool has_limit_mark(const char *pid, const char *directory)
+{
+	char path[300];
+	struct rlimit limit;
+	if (prlimit((pid_t)strtol(pid, NULL, 10), RLIMIT_LOCKS, NULL, &limit) != 0 || limit.rlim_cur != limit_for(directory))
+		return false;
+	snprintf(path, sizeof path, "/proc/%s/root", pid);
+	return access(path, F_OK) == 0 || errno != ENOENT;
+}
+
 static bool is_stray(const char *pid, struct search *search)
 {
+	if (!search->removed && has_limit_mark(pid, search->directory))
+		return true;
 	const char *found = directory_of(pid, search->text);
 	if (found == NULL || !search->removed)
 		return found != NULL && strcmp(found, search->directory) == 0;

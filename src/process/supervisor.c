@@ -6,6 +6,7 @@
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
+#include "process/strays.h"
 #include "process/supervisor_internal.h"
 
 #include <errno.h>
@@ -371,7 +372,9 @@ static void start_command(struct supervisor *supervisor)
 	set_limits(supervisor, &launch);
 	supervisor->exit.started_ms = clock_ms(CLOCK_REALTIME);
 	supervisor->since = clock_ms(CLOCK_MONOTONIC);
+	strays_mark_children(supervisor->command.directory);
 	supervisor->pid = launch_start(&launch, &failure);
+	strays_mark_children(NULL);
 	supervisor->first_pid = supervisor->pid;
 	close(launch.standard[1]);
 	close(launch.standard[2]);

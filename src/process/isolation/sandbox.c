@@ -8,6 +8,7 @@
 #include "process/isolation/internal.h"
 
 #include "base/buffer.h"
+#include "process/strays.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -282,6 +283,7 @@ void sandbox_run(struct isolated *isolated)
 	struct monitor monitor = {.isolated = isolated, .words = {.arena = &isolated->arena}, .forwarder = -1};
 	sigset_t fatal;
 	prctl(PR_SET_NAME, "clusterd-mon");
+	strays_mark_children(NULL); /* nothing outlives a sandbox */
 	start(&monitor);
 	await_start(&monitor);
 	int status = await_end(&monitor);
