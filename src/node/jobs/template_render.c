@@ -29,13 +29,32 @@ struct rendering {
 
 /* --- inputs --- */
 
+/* In a task with a network of its own, this address leads to 127.0.0.1 on the host (process/isolation/frames.h). */
+#define HOST_LOOPBACK "169.254.77.1"
+#define DNS_PORT 53
+
+struct endpoint_writer {
+	struct json_writer *json;
+	const struct node_use *outside; /* the node of a reader that has a network of its own; otherwise NULL */
+};
+
+/* Only the node's range of ports appears on the loopback interface of such a task. */
+static struct slice address_for(const struct node_use *outside, const struct catalog_endpoint *endpoint)
+{
+	bool hidden = outside != NULL && slice_is(endpoint->address, "127.0.0.1") && endpoint->port != DNS_PORT &&
+	              (endpoint->port < outside->port_low || endpoint->port > outside->port_high);
+	return hidden ? SLICE(HOST_LOOPBACK) : endpoint->address;
+}
+
 static void write_endpoint(void *context, const struct catalog_endpoint *endpoint)
 {
-	struct json_writer *json = context;
-	bool ipv6 = memchr(endpoint->address.data, ':', endpoint->address.size) != NULL;
-	char *both = mem_format(ipv6 ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARGS(endpoint->address), endpoint->port);
+	const struct endpoint_writer *writer = context;
+	struct json_writer *json = writer->json;
+	struct slice address = address_for(writer->outside, endpoint);
+	bool ipv6 = memchr(address.data, ':', address.size) != NULL;
+	char *both = mem_format(ipv6 ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARGS(address), endpoint->port);
 	json_begin_object(json, NULL);
-	json_write_slice(json, "address", endpoint->address);
+	json_write_slice(json, "address", address);
 	json_write_uint(json, "port", endpoint->port);
 	json_write_string(json, "host_port", both);
 	json_write_slice(json, "node", endpoint->node);
@@ -44,11 +63,11 @@ static void write_endpoint(void *context, const struct catalog_endpoint *endpoin
 	mem_free(both);
 }
 
-static int write_endpoints(const struct node *node, const struct template_input *input, struct json_writer *json)
+static int write_endpoints(const struct node *node, const struct template_input *input, struct endpoint_writer writer)
 {
-	json_begin_array(json, NULL);
-	int code = catalog_endpoints(node->catalog, input->name, input->port, write_endpoint, json);
-	json_end_array(json);
+	json_begin_array(writer.json, NULL);
+	int code = catalog_endpoints(node->catalog, input->name, input->port, write_endpoint, &writer);
+	json_end_array(writer.json);
 	return code;
 }
 
@@ -62,7 +81,7 @@ uint64_t templates_hash_inputs(const struct node *node, const struct definition 
 			const struct template_input *input = &templates->all[i].inputs[k];
 			struct catalog_key key;
 			if (input->kind == TEMPLATE_ENDPOINTS)
-				write_endpoints(node, input, &json);
+				write_endpoints(node, input, (struct endpoint_writer){&json, NULL});
 			else if (input->kind == TEMPLATE_SECRET)
 				buffer_append_slice(&all, machine_secret(node->machine, input->name));
 			else if (input->kind == TEMPLATE_KEY)
@@ -142,8 +161,11 @@ static int write_input(struct rendering *rendering, const struct template_input 
 	int code;
 	int found = 1;
 	json_write_key(json, input->parameter);
-	if (input->kind == TEMPLATE_ENDPOINTS)
-		return write_endpoints(node, input, json);
+	if (input->kind == TEMPLATE_ENDPOINTS) {
+		const struct allocation *reader = rendering->allocation;
+		const struct node_use *outside = reader->definition->job->isolation.network ? reader->use : NULL;
+		return write_endpoints(node, input, (struct endpoint_writer){json, outside});
+	}
 	if (input->kind == TEMPLATE_KEY) {
 		found = catalog_key_read(node->catalog, input->name, &key, &value);
 		code = found < 0 ? found : 0;
