@@ -131,9 +131,10 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	return derive_token(task, error);
 }
 
-static void describe_network(const struct allocations_options *options, const struct allocation_order *order,
+static void describe_network(const struct allocations *allocations, const struct allocation_order *order,
                              struct isolation_request *request)
 {
+	const struct allocations_options *options = &allocations->options;
 	for (uint32_t i = 0; i < order->port_count; i++) {
 		uint16_t outer = order->ports[i].number;
 		uint16_t inner = order->isolation.inner_ports[i];
@@ -141,6 +142,7 @@ static void describe_network(const struct allocations_options *options, const st
 	}
 	request->network = true;
 	request->port_count = order->port_count;
+	request->tasks_directory = slice_of(allocations->directory);
 	request->node_address = slice_of(options->address);
 	request->node_dns = options->isolation.dns;
 	request->port_low = options->isolation.port_low;
@@ -163,7 +165,7 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	task_templates_describe(task, request, arena);
 	task_volumes_describe(task, order, request, arena);
 	if (facts->isolation.network)
-		describe_network(&task->allocations->options, order, request);
+		describe_network(task->allocations, order, request);
 	options->isolation = request;
 	options->argv += request->entry_point;
 	options->env = with_token(options->env, facts->isolation.token, arena);

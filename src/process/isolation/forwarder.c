@@ -1,30 +1,31 @@
-/* Decides which ports lead into and out of a sandbox's network. The forwarder keeps asking the kernel which TCP ports
- * are listening on each side, and listens on the other side exactly while they are:
+/* Decides which ports lead into and out of a sandbox's network. The forwarder follows which TCP ports are
+ * listening on each side, and listens on the other side exactly while they are:
  *
  * - A port of the task opens only when its program listens. Health checks and proxies see a refused connection until
  *   then, as they would without a forwarder.
  * - The node's own port, and those of other tasks, appear on the sandbox's loopback interface. Addresses such as
- *   127.0.0.1:20001 therefore mean the same on both sides. Other ports stay free for the task's own use. */
+ *   127.0.0.1:20001 therefore mean the same on both sides. Other ports stay free for the task's own use.
+ *
+ * It polls the sandbox only while a port of the task is closed. After that, the kernel tells it when sockets close. */
 #include "process/isolation/forwarder.h"
 
 #include "base/memory.h"
 #include "process/isolation/internal.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <linux/inet_diag.h>
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #define DNS_PORT 53
-#define SCAN_MS 200
-#define EARLY_SCAN_MS 20 /* for the first seconds, until all ports of the task listen */
-#define EARLY_SCANS 250
+#define LOOK_MS 200
+#define EARLY_LOOK_MS 20 /* for the first seconds of the task */
+#define EARLY_MS 5000
+#define LATE_LOOK_MS 1000 /* for a port that has long been closed, such as one that is only for UDP */
+#define LATE_MS 60000
 #define DRAIN_MS 500
 
 static struct {
@@ -35,8 +36,11 @@ static struct {
 	uint16_t outer[ISOLATION_FORWARDED_MAX];
 	uint16_t inner[ISOLATION_FORWARDED_MAX];
 	size_t count;
-	uint32_t listening; /* bit N: inner[N] */
-	int diagnosis[2];   /* by side */
+	int diagnosis;        /* in the sandbox */
+	struct hook closings; /* readable when a TCP socket in the sandbox has been closed */
+	msec started;
+	msec all_listened; /* the last time */
+	msec next_look;
 	LIST_HEAD(, door) doors;
 } state;
 
@@ -94,11 +98,13 @@ static bool want(struct door wanted)
 	return true;
 }
 
-static void close_unwanted(void)
+static void close_unwanted(enum side side)
 {
 	struct door *next;
 	for (struct door *door = LIST_FIRST(&state.doors); door != NULL; door = next) {
 		next = LIST_NEXT(door, link);
+		if (door->side != side)
+			continue;
 		if (door->kind == DOOR_STREAM && !door->wanted) {
 			LIST_REMOVE(door, link);
 			close(door->socket);
@@ -109,90 +115,58 @@ static void close_unwanted(void)
 	}
 }
 
-/* What listens only on the task's loopback interface stays private. */
-static void found_inside(const struct address *listener, bool takes_ipv4)
+/* ---- Into the sandbox ---- */
+
+/* Returns false if the kernel cannot report them. */
+static bool watch_closings(bool wanted)
 {
-	for (size_t i = 0; i < state.count && takes_ipv4 && address_is_any(listener); i++) {
-		if (state.inner[i] == address_port(listener) &&
-		    want((struct door){.kind = DOOR_STREAM,
-		                       .side = HOST,
-		                       .address = with_port(state.outside, state.outer[i]),
-		                       .target = with_port(parsed(FORWARDED_HOST ":1"), state.inner[i])}))
-			state.listening |= 1U << i;
+	static const int groups[] = {SKNLGRP_INET_TCP_DESTROY, SKNLGRP_INET6_TCP_DESTROY};
+	int option = wanted ? NETLINK_ADD_MEMBERSHIP : NETLINK_DROP_MEMBERSHIP;
+	bool done = true;
+	char byte;
+	for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
+		done = setsockopt(state.closings.socket, SOL_NETLINK, option, &groups[i], sizeof groups[i]) == 0 &&
+		       done;
+	while (recv(state.closings.socket, &byte, 1, 0) >= 0 || errno == ENOBUFS)
+		continue;
+	relay_hook(&state.closings, wanted ? EPOLLIN : 0);
+	return done;
+}
+
+/* A busy task closes sockets all the time, so one report is enough until the next look. */
+static void on_closing(struct hook *hook)
+{
+	(void)hook;
+	watch_closings(false);
+	state.all_listened = relay_now();
+	state.next_look = state.all_listened + LOOK_MS;
+}
+
+/* What listens only on the task's loopback addresses stays private. */
+static void look_inside(void)
+{
+	msec now = relay_now();
+	bool watched = watch_closings(true);
+	bool all = true;
+	for (size_t i = 0; i < state.count; i++) {
+		const struct door door = {.kind = DOOR_STREAM,
+		                          .side = HOST,
+		                          .address = with_port(state.outside, state.outer[i]),
+		                          .target = with_port(parsed(FORWARDED_HOST ":1"), state.inner[i])};
+		all = listeners_accept(state.diagnosis, &door.target) && want(door) && all;
 	}
-}
-
-static void found_outside(const struct address *listener, bool takes_ipv4)
-{
-	(void)takes_ipv4;
-	uint16_t port = address_port(listener);
-	bool of_cluster = (port >= state.request->port_low && port <= state.request->port_high) || port == DNS_PORT ||
-	                  (state.node.size != 0 && port == address_port(&state.node)) ||
-	                  (state.dns.size != 0 && port == address_port(&state.dns));
-	if (of_cluster && !is_inner(port) && (address_is_any(listener) || address_is_loopback(listener)))
-		want((struct door){.kind = DOOR_STREAM, .side = SANDBOX, .address = *listener});
-}
-
-static struct address address_of(const struct inet_diag_msg *found)
-{
-	struct address address = parsed(found->idiag_family == AF_INET ? "0.0.0.0:1" : "[::]:1");
-	if (found->idiag_family == AF_INET)
-		memcpy(&((struct sockaddr_in *)&address.storage)->sin_addr, found->id.idiag_src,
-		       sizeof(struct in_addr));
+	close_unwanted(HOST);
+	if (all)
+		state.all_listened = now;
 	else
-		memcpy(&((struct sockaddr_in6 *)&address.storage)->sin6_addr, found->id.idiag_src,
-		       sizeof(struct in6_addr));
-	return with_port(address, ntohs(found->id.idiag_sport));
+		watch_closings(false);
+	state.next_look = all && watched                       ? MSEC_NEVER
+	                  : now - state.started < EARLY_MS     ? now + EARLY_LOOK_MS
+	                  : now - state.all_listened < LATE_MS ? now + LOOK_MS
+	                                                       : now + LATE_LOOK_MS;
 }
 
-static bool is_ipv6_only(const struct nlmsghdr *header)
-{
-	const struct nlattr *attribute;
-	for (size_t at = NLMSG_SPACE(sizeof(struct inet_diag_msg)); at + sizeof *attribute < header->nlmsg_len;
-	     at += NLMSG_ALIGN(attribute->nla_len)) {
-		attribute = (const void *)((const char *)header + at);
-		if (attribute->nla_type == INET_DIAG_SKV6ONLY)
-			return *(const char *)(attribute + 1) != 0;
-	}
-	return false;
-}
-
-/* Returns false if the kernel does not answer. */
-static bool list_listeners(enum side side, uint8_t family, void (*found)(const struct address *, bool))
-{
-	static _Alignas(struct nlmsghdr) char answer[32768];
-	const struct {
-		struct nlmsghdr header;
-		struct inet_diag_req_v2 body;
-	} question = {
-		{.nlmsg_len = sizeof question,
-	         .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-	         .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-		{.sdiag_family = family, .sdiag_protocol = IPPROTO_TCP, .idiag_states = 1U << TCP_LISTEN},
-	};
-	ssize_t size = send(state.diagnosis[side], &question, sizeof question, 0);
-	while (size > 0 && (size = recv(state.diagnosis[side], answer, sizeof answer, 0)) > 0) {
-		const struct nlmsghdr *header;
-		for (size_t at = 0; at < (size_t)size; at += NLMSG_ALIGN(header->nlmsg_len)) {
-			header = (const void *)(answer + at);
-			if (header->nlmsg_type != SOCK_DIAG_BY_FAMILY)
-				return header->nlmsg_type == NLMSG_DONE;
-			const struct address listener = address_of((const void *)(header + 1));
-			found(&listener, !is_ipv6_only(header));
-		}
-	}
-	return false;
-}
-
-static bool scan(void)
-{
-	state.listening = 0;
-	bool answered = list_listeners(SANDBOX, AF_INET, found_inside) && list_listeners(HOST, AF_INET, found_outside);
-	list_listeners(SANDBOX, AF_INET6, found_inside);
-	list_listeners(HOST, AF_INET6, found_outside);
-	close_unwanted();
-	return answered;
-}
+/* ---- Out of the sandbox ---- */
 
 static void open_name_server(const struct address *server)
 {
@@ -223,6 +197,22 @@ static void open_name_servers(void)
 		fclose(file);
 }
 
+static void on_host_listeners(const struct address *listeners, size_t count)
+{
+	for (const struct address *listener = listeners; listener < listeners + count; listener++) {
+		uint16_t port = address_port(listener);
+		bool of_cluster = (port >= state.request->port_low && port <= state.request->port_high) ||
+		                  port == DNS_PORT || (state.node.size != 0 && port == address_port(&state.node)) ||
+		                  (state.dns.size != 0 && port == address_port(&state.dns));
+		if (of_cluster && !is_inner(port) && (address_is_any(listener) || address_is_loopback(listener)))
+			want((struct door){.kind = DOOR_STREAM, .side = SANDBOX, .address = *listener});
+	}
+	close_unwanted(SANDBOX);
+	open_name_servers();
+}
+
+/* ---- The process ---- */
+
 static void open_port(const struct isolated *isolated, struct isolation_port port)
 {
 	uint16_t outer = state.outer[state.count] = port.outer;
@@ -249,20 +239,29 @@ void forwarder_open(struct isolated *isolated)
 	if (state.dns.size != 0)
 		open_name_server(&state.dns);
 	open_name_servers();
-	state.diagnosis[HOST] = relay_socket(HOST, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
-	state.diagnosis[SANDBOX] = relay_socket(SANDBOX, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
-	if (!scan())
+	state.diagnosis = relay_socket(SANDBOX, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
+	state.closings.socket = relay_socket(SANDBOX, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
+	state.closings.ready = on_closing;
+	/* Until it has an address of its own, the socket would be taken for the kernel, which sends the reports. */
+	const struct sockaddr_nl any = {.nl_family = AF_NETLINK};
+	if (state.diagnosis < 0 || bind(state.closings.socket, (const void *)&any, sizeof any) != 0)
+		isolated_fail(isolated, errno, "cannot create a descriptor");
+	if (!listeners_open(state.request->tasks_directory.data, on_host_listeners))
 		isolated_fail(isolated, 0, "cannot list listening ports; the kernel needs the module tcp_diag");
 }
 
 void forwarder_run(void)
 {
-	uint32_t all = (1U << state.count) - 1;
-	for (uint64_t scans = 0; relay_run(scans < EARLY_SCANS && state.listening != all ? EARLY_SCAN_MS : SCAN_MS);
-	     scans++) {
-		scan();
-		open_name_servers();
-	}
-	close_unwanted();
+	msec due;
+	state.started = state.all_listened = relay_now();
+	do {
+		if (state.next_look <= relay_now())
+			look_inside();
+		due = listeners_follow();
+	} while (relay_step(due < state.next_look ? due : state.next_look));
+	listeners_close();
+	watch_closings(false);
+	close_unwanted(HOST);
+	close_unwanted(SANDBOX);
 	relay_drain(DRAIN_MS);
 }

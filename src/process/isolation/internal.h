@@ -82,6 +82,11 @@ void bwrap_describe(struct isolated *isolated, struct words *words);
 
 /* ---- probe.c ---- */
 
+bool file_write_text(const char *path, const char *text); /* false with errno set */
+/* Keeps the next program from inheriting capabilities that an unprivileged daemon was granted. bwrap refuses them. */
+void ambient_capabilities_drop(void);
+/* Runs a program with one option. Returns false if it fails or prints nothing. */
+bool program_output(const char *program, const char *option, char *ret_text, size_t size);
 /* Moves this process into new namespaces, and into a user namespace unless it is root. 0, or -1 with errno set. */
 int namespaces_enter(int namespaces);
 /* What to do if AppArmor keeps this user from using user namespaces; otherwise NULL. */

@@ -12,7 +12,7 @@
 #define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
 
 #define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap and init */
-#define ISOLATION_NETWORK_PROCESSES 2 /* and with a network of its own: the forwarder and pasta */
+#define ISOLATION_NETWORK_PROCESSES 2 /* and with a network of its own: the forwarder and its uplink */
 #define ISOLATION_FORWARDED_MAX 16
 /* This variable holds the credentials for the image's registry. The command does not get it. */
 #define ISOLATION_IMAGE_SECRET "CLUSTERD_IMAGE_SECRET"
@@ -62,9 +62,10 @@ struct isolation_request {
 	bool network;                         /* the sandbox has a network of its own */
 	struct isolation_port ports[ISOLATION_FORWARDED_MAX];
 	size_t port_count;
-	struct slice node_address; /* HOST:PORT, which stays reachable from there */
-	struct slice node_dns;     /* likewise; may be empty */
-	uint16_t port_low;         /* and so do the ports that the node gives to tasks */
+	struct slice tasks_directory; /* where the forwarders of the node meet */
+	struct slice node_address;    /* HOST:PORT, which stays reachable from there */
+	struct slice node_dns;        /* likewise; may be empty */
+	uint16_t port_low;            /* and so do the ports that the node gives to tasks */
 	uint16_t port_high;
 	struct slice templates;                /* a directory whose files/ becomes ISOLATION_TEMPLATES; may be empty */
 	struct isolation_paths template_paths; /* the absolute ones become links into it */

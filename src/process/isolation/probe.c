@@ -4,17 +4,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define APPARMOR_SETTING "/proc/sys/kernel/apparmor_restrict_unprivileged_userns"
 
-static bool write_file(const char *path, const char *text)
+bool file_write_text(const char *path, const char *text)
 {
 	int file = open(path, O_WRONLY | O_CLOEXEC);
 	bool written = file >= 0 && write(file, text, strlen(text)) >= 0;
@@ -33,8 +33,8 @@ int namespaces_enter(int namespaces)
 		return unshare(namespaces);
 	snprintf(users, sizeof users, "%u %u 1", (unsigned)geteuid(), (unsigned)geteuid());
 	snprintf(groups, sizeof groups, "%u %u 1", (unsigned)getegid(), (unsigned)getegid());
-	bool entered = unshare(namespaces | CLONE_NEWUSER) == 0 && write_file("/proc/self/setgroups", "deny") &&
-	               write_file("/proc/self/uid_map", users) && write_file("/proc/self/gid_map", groups);
+	bool entered = unshare(namespaces | CLONE_NEWUSER) == 0 && file_write_text("/proc/self/setgroups", "deny") &&
+	               file_write_text("/proc/self/uid_map", users) && file_write_text("/proc/self/gid_map", groups);
 	return entered ? 0 : -1;
 }
 
@@ -50,33 +50,50 @@ const char *namespaces_restriction(void)
 	                  : NULL;
 }
 
-/* Runs a program without an environment, and discards its errors. Returns whether it succeeded. */
-static bool succeeds(const char *const *argv, int output)
+void ambient_capabilities_drop(void)
 {
-	posix_spawn_file_actions_t actions;
+	prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
+}
+
+/* Runs a program from this process's PATH without an environment, and discards its errors. Returns whether it succeeded. */
+__attribute__((noinline)) static bool succeeds(const char *const *argv, volatile int output)
+{
+	char *const env[] = {NULL};
 	int status = -1;
-	pid_t pid;
-	posix_spawn_file_actions_init(&actions);
-	if (output >= 0)
-		posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-	posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	if (posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, (char *const[]){NULL}) == 0)
-		while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-			continue;
-	posix_spawn_file_actions_destroy(&actions);
+	int nothing = open("/dev/null", O_WRONLY | O_CLOEXEC);
+	/* NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork): only system calls follow */
+	pid_t pid = vfork();
+	if (pid == 0) {
+		dup2(output >= 0 ? output : nothing, STDOUT_FILENO);
+		dup2(nothing, STDERR_FILENO);
+		ambient_capabilities_drop();
+		execvpe(argv[0], (char *const *)argv, env);
+		_exit(127);
+	}
+	/* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		continue;
+	if (nothing >= 0)
+		close(nothing);
 	return status == 0;
+}
+
+bool program_output(const char *program, const char *option, char *ret_text, size_t size)
+{
+	int output = memfd_create("output", MFD_CLOEXEC);
+	bool succeeded = output >= 0 && succeeds((const char *const[]){program, option, NULL}, output);
+	ssize_t length = succeeded ? pread(output, ret_text, size - 1, 0) : 0;
+	if (output >= 0)
+		close(output);
+	ret_text[length > 0 ? length : 0] = '\0';
+	return length > 0;
 }
 
 /* Distributions add options to old releases, so the version number does not tell. */
 bool bwrap_lacks(const char *bwrap, const char *option)
 {
-	char help[16384] = "";
-	int output = memfd_create("help", MFD_CLOEXEC);
-	bool answered = output >= 0 && succeeds((const char *const[]){bwrap, "--help", NULL}, output) &&
-	                pread(output, help, sizeof help - 1, 0) > 0;
-	if (output >= 0)
-		close(output);
-	return answered && strstr(help, option) == NULL;
+	char help[16384];
+	return program_output(bwrap, "--help", help, sizeof help) && strstr(help, option) == NULL;
 }
 
 static bool try_bwrap(const char *const *options)

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <time.h>
 #include <unistd.h>
@@ -18,7 +19,7 @@
 #define SESSION_IDLE_MS 60000
 
 /* What epoll reports starts with one of these, or with the kind of a door. */
-enum { END = DOOR_DATAGRAM + 1, SESSION };
+enum { END = DOOR_DATAGRAM + 1, SESSION, HOOK };
 
 /* One of the two sockets of a relayed connection. */
 struct end {
@@ -31,12 +32,19 @@ struct end {
 	struct end *peer;
 };
 
+/* The control message that names the local address to which a datagram was sent. The reply must come from there. */
+struct asked {
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+	size_t size;
+};
+
 /* One UDP client, with the socket that stands for it on the other side. */
 struct session {
 	int kind;
 	int socket;
 	const struct door *door;
 	struct address client;
+	struct asked asked;
 	msec used;
 	TAILQ_ENTRY(session) link;
 };
@@ -48,7 +56,7 @@ static size_t session_count;
 static TAILQ_HEAD(, session) sessions = TAILQ_HEAD_INITIALIZER(sessions); /* the least recently used first */
 static char chunk[CHUNK];
 
-static msec now(void)
+msec relay_now(void)
 {
 	struct timespec time;
 	clock_gettime(CLOCK_MONOTONIC, &time);
@@ -65,6 +73,28 @@ bool relay_init(int monitor_socket)
 	monitor = monitor_socket;
 	poller = epoll_create1(EPOLL_CLOEXEC);
 	return poller >= 0 && watch(EPOLL_CTL_ADD, monitor, EPOLLIN, NULL);
+}
+
+void relay_hook(struct hook *hook, uint32_t events)
+{
+	int operation = events == 0 ? EPOLL_CTL_DEL : hook->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+	hook->kind = HOOK;
+	if (events != hook->events)
+		watch(operation, hook->socket, events, hook);
+	hook->events = events;
+}
+
+bool relay_has_monitor(void)
+{
+	return poll(&(struct pollfd){.fd = monitor, .events = POLLIN}, 1, 0) <= 0;
+}
+
+int relay_accept(int listener)
+{
+	int client = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	if (client < 0 && (errno == EMFILE || errno == ENFILE))
+		usleep(1000); /* the listener stays readable */
+	return client;
 }
 
 int relay_socket(enum side side, int family, int type, int protocol)
@@ -90,6 +120,9 @@ bool relay_open(struct door *door)
 	setsockopt(made, SOL_SOCKET, SO_REUSEADDR, &(int){stream}, sizeof(int));
 	if (family == AF_INET6)
 		setsockopt(made, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
+	if (!stream)
+		setsockopt(made, family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6,
+		           family == AF_INET ? IP_PKTINFO : IPV6_RECVPKTINFO, &(int){1}, sizeof(int));
 	if (bind(made, &door->address.any, door->address.size) != 0 || (stream && listen(made, SOMAXCONN) != 0) ||
 	    !watch(EPOLL_CTL_ADD, made, EPOLLIN, door)) {
 		int failure = errno;
@@ -197,12 +230,9 @@ static struct end *create_end(int socket)
 static void accept_connection(const struct door *door)
 {
 	struct address target = door->target;
-	int client = accept4(door->socket, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-	if (client < 0) {
-		if (errno == EMFILE || errno == ENFILE)
-			usleep(1000); /* the door stays readable */
+	int client = relay_accept(door->socket);
+	if (client < 0)
 		return;
-	}
 	bool known = target.size != 0;
 	if (!known) {
 		target.size = sizeof target.storage;
@@ -232,11 +262,12 @@ static void close_oldest_session(void)
 	mem_free(session);
 }
 
-static struct session *find_session(const struct door *door, const struct address *client)
+static struct session *find_session(const struct door *door, const struct address *client, const struct asked *asked)
 {
 	struct session *session;
 	TAILQ_FOREACH (session, &sessions, link) {
-		if (session->door == door && memcmp(&session->client.any, &client->any, client->size) == 0)
+		if (session->door == door && memcmp(&session->client.any, &client->any, client->size) == 0 &&
+		    memcmp(session->asked.control, asked->control, sizeof asked->control) == 0)
 			return session;
 	}
 	if (session_count == SESSIONS_MAX)
@@ -245,30 +276,59 @@ static struct session *find_session(const struct door *door, const struct addres
 	if (made < 0)
 		return NULL;
 	session = mem_zero(sizeof *session);
-	*session = (struct session){.kind = SESSION, .socket = made, .door = door, .client = *client};
+	*session = (struct session){.kind = SESSION, .socket = made, .door = door, .client = *client, .asked = *asked};
 	watch(EPOLL_CTL_ADD, made, EPOLLIN, session);
 	TAILQ_INSERT_TAIL(&sessions, session, link);
 	session_count++;
 	return session;
 }
 
+/* Leaves the choice of the interface to the routes. */
+static void keep_source(struct asked *asked)
+{
+	struct cmsghdr *header = (void *)asked->control;
+	struct in_pktinfo *four = (void *)CMSG_DATA(header);
+	struct in6_pktinfo *six = (void *)CMSG_DATA(header);
+	if (asked->size != 0 && header->cmsg_level == IPPROTO_IP)
+		four->ipi_ifindex = 0;
+	else if (asked->size != 0 && !IN6_IS_ADDR_LINKLOCAL(&six->ipi6_addr))
+		six->ipi6_ifindex = 0;
+}
+
 static void pass_datagram(const struct door *door)
 {
-	struct address client = {.size = sizeof client.storage};
-	ssize_t size = recvfrom(door->socket, chunk, sizeof chunk, 0, &client.any, &client.size);
-	struct session *session = size >= 0 ? find_session(door, &client) : NULL;
+	struct address client = {0};
+	struct asked asked = {0};
+	struct msghdr message = {.msg_name = &client.storage,
+	                         .msg_namelen = sizeof client.storage,
+	                         .msg_iov = &(struct iovec){chunk, sizeof chunk},
+	                         .msg_iovlen = 1,
+	                         .msg_control = asked.control,
+	                         .msg_controllen = sizeof asked.control};
+	ssize_t size = recvmsg(door->socket, &message, 0);
+	client.size = message.msg_namelen;
+	asked.size = message.msg_controllen;
+	keep_source(&asked);
+	struct session *session = size >= 0 ? find_session(door, &client, &asked) : NULL;
 	if (session == NULL)
 		return;
-	session->used = now();
+	session->used = relay_now();
 	TAILQ_REMOVE(&sessions, session, link);
 	TAILQ_INSERT_TAIL(&sessions, session, link);
 	send(session->socket, chunk, (size_t)size, 0);
 }
 
-static void pass_reply(const struct session *session)
+static void pass_reply(struct session *session)
 {
 	ssize_t size = recv(session->socket, chunk, sizeof chunk, 0);
-	if (size >= 0)
+	const struct msghdr message = {.msg_name = &session->client.storage,
+	                               .msg_namelen = session->client.size,
+	                               .msg_iov = &(struct iovec){chunk, (size_t)size},
+	                               .msg_iovlen = 1,
+	                               .msg_control = session->asked.control,
+	                               .msg_controllen = session->asked.size};
+	/* A broadcast or multicast address cannot be the source. */
+	if (size >= 0 && sendmsg(session->door->socket, &message, 0) < 0 && errno != EAGAIN)
 		sendto(session->door->socket, chunk, (size_t)size, 0, &session->client.any, session->client.size);
 }
 
@@ -289,27 +349,27 @@ static bool step(msec timeout)
 		pass_datagram(event.data.ptr);
 	else if (kind == END)
 		serve_end(event.data.ptr);
+	else if (kind == HOOK)
+		((struct hook *)event.data.ptr)->ready(event.data.ptr);
 	else
 		pass_reply(event.data.ptr);
 	return true;
 }
 
-bool relay_run(msec duration)
+bool relay_step(msec until)
 {
-	msec start = now();
-	while (session_count != 0 && TAILQ_FIRST(&sessions)->used + SESSION_IDLE_MS < start)
+	msec now = relay_now();
+	while (session_count != 0 && TAILQ_FIRST(&sessions)->used + SESSION_IDLE_MS <= now)
 		close_oldest_session();
-	for (msec left = duration; left > 0; left = start + duration - now()) {
-		if (!step(left))
-			return false;
-	}
-	return true;
+	if (session_count != 0 && TAILQ_FIRST(&sessions)->used + SESSION_IDLE_MS < until)
+		until = TAILQ_FIRST(&sessions)->used + SESSION_IDLE_MS;
+	return step(until == MSEC_NEVER ? -1 : until > now ? until - now : 0);
 }
 
 void relay_drain(msec duration)
 {
-	msec end = now() + duration;
+	msec end = relay_now() + duration;
 	watch(EPOLL_CTL_DEL, monitor, 0, NULL);
-	for (msec left = duration; connections != 0 && left > 0; left = end - now())
+	for (msec left = duration; connections != 0 && left > 0; left = end - relay_now())
 		step(left);
 }

@@ -162,6 +162,7 @@ static _Noreturn void execute(const struct monitor *monitor)
 	sigset_t none;
 	sigemptyset(&none);
 	setsid();
+	ambient_capabilities_drop();
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	for (int i = 0; i <= STDERR_FILENO; i++)

@@ -48,7 +48,7 @@ kill -9 "$(processes clusterd-net)"
 until_true "it is replaced if its forwarder dies" eval 'is_running db && [ "$(running db)" != "$allocation" ]'
 stop_job db
 
-# --- Other addresses are reached through pasta
+# --- Other addresses are reached through slirp4netns or pasta
 if command -v pasta >/dev/null && ip link add near type veth peer name far 2>/dev/null; then
 	ip address add 10.77.0.1/24 dev near
 	ip link set near up
@@ -59,7 +59,7 @@ if command -v pasta >/dev/null && ip link add near type veth peer name far 2>/de
 	if "${as_daemon[@]}" test -w /dev/net/tun; then
 		same "a task reaches it" "$said" hello
 		service db "$web" >/dev/null
-		until_true "a service runs with pasta" is_running db
+		until_true "a service runs with it" is_running db
 		ctl job stop db >/dev/null
 		kill -9 "$(processes clusterd-super)" 2>/dev/null
 	else
