@@ -1,0 +1,39 @@
+#!/bin/bash
+# The ARM64 build under qemu-user: the unit tests, a cluster with two x86-64 nodes, and the same traces of five simulator seeds.
+. "$(dirname "$0")/../build_lib.sh"
+
+[ "$(uname -m)" = x86_64 ] || { echo "this step compares with x86-64, and needs such a machine" >&2 && exit 1; }
+cross=build/release-arm64
+sysroot=$PWD/build/sysroot-arm64
+status=0
+
+echo "Building for ARM64"
+quietly build/arm64.log tools/release arm64 archive
+archive=$(grep '^dist/.*\.tar\.gz$' build/arm64.log)
+quietly build/arm64.log cmake -B $cross -DCLUSTERD_TESTS=ON
+quietly build/arm64.log cmake --build $cross -j "$jobs" --target clusterd-sim
+tar -xf "$archive" -C $cross
+build dev clusterd clusterctl clusterd-sim
+
+tests/own_network bash tests/install/mixed_cluster.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" \
+	qemu-aarch64 "$PWD/$cross/$(basename "$archive" .tar.gz)/bin" || status=1
+
+trace() { "${@:2}" --nodes 3 --seconds 20 --trace 2>"$1"; }
+for seed in 1 2 3 4 5; do
+	trace build/trace-x86_64 build/dev/tests/sim/clusterd-sim --seed $seed
+	trace build/trace-arm64 qemu-aarch64 -L "$sysroot" $cross/tests/sim/clusterd-sim --seed $seed
+	[ -s build/trace-x86_64 ]
+	cmp build/trace-x86_64 build/trace-arm64
+	echo "seed $seed: the same $(wc -l <build/trace-arm64) lines"
+done
+
+echo "Building the unit tests"
+quietly build/arm64.log cmake --build $cross -j "$jobs" --target tests/unit/all
+spawn=$sysroot/emulated_spawn.so
+aarch64-linux-gnu-gcc -shared -fPIC -D_GNU_SOURCE -o "$spawn" tests/install/emulated_spawn.c
+# qemu-user does not report a failed exec to posix_spawn, adopt orphans or limit memory, which these two test. CI on ARM64 runs them.
+unemulated='^unit/(child|executor)$'
+echo "Left out: $unemulated"
+QEMU_SET_ENV=LD_PRELOAD=$spawn ctest --test-dir $cross -R '^unit/' -E "$unemulated" \
+	-j "$jobs" --timeout 900 --output-on-failure --no-tests=error || status=1
+exit $status
