@@ -1,9 +1,9 @@
 #!/bin/bash
-# Installs, uses, upgrades and removes the Debian package. It changes the system, so tools/checks/install.sh runs it inside a
-# disposable minimal Debian 12.
+# Installs, uses, upgrades and removes the Debian package. It changes the system, so tools/checks/packages.sh runs it inside a
+# disposable minimal Debian.
 #   minimal_system.sh PACKAGE
 package=$1
-[ -e /disposable ] || { echo "this is not a disposable system; run tools/check install" >&2 && exit 2; }
+[ -e /disposable ] || { echo "this is not a disposable system; run tools/check packages" >&2 && exit 2; }
 . "$(dirname "$0")/../cluster/lib/node.sh"
 export DEBIAN_FRONTEND=noninteractive
 log=$work/node.log
