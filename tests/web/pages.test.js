@@ -198,6 +198,33 @@ describe("the pages of the web UI", () => {
     assert.equal(await button("Retry 1").count(), 0);
   });
 
+  it("retries a selection oldest first, and shows the warning of a signal to a clean-up", async () => {
+    const failed = [await finish("Fail", "x", "--key", "turn/1"), await finish("Fail", "x", "--key", "turn/2")];
+    await open("/workflows");
+    await input("Key prefix or number").fill("turn/");
+    await rowsAre(2);
+    await input("Select all on this page").click();
+    await button("Retry 2").click();
+    await confirm("Retry 2 workflows");
+    assert.deepEqual(
+      await column(`SELECT instance FROM pi_history WHERE kind = 'retried' AND instance >= ${failed[0]} ORDER BY seq`),
+      failed.map(Number),
+    );
+
+    cluster.write("tidy.flow", 'workflow Tidy() -> () { signal("go") as () finally sleep(1h) }');
+    await run("process", "register", "tidy.flow");
+    const old = await start("Tidy", "--key", "tidy");
+    await run("workflow", "cancel", old);
+    await open(`/workflows/${old}`);
+    await button("Signal").click();
+    await confirm("Send signal");
+    await shows(".toast", "may never be received");
+    const next = await start("Tidy", "--key", "tidy", "--reuse-key");
+    await open(`/workflows/${next}`);
+    await shows(".notice", "Waiting for the previous workflow with its key");
+    for (const id of [next, old]) await run("workflow", "terminate", id);
+  });
+
   it("shows a workflow function: its form, worker, waits, published values, children and tracebacks", async () => {
     startWorker();
     await open("/workers");

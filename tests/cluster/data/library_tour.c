@@ -244,6 +244,28 @@ static void finished(void *context, struct clusterd_reply *reply, const struct c
 	*(struct clusterd_reply **)context = clusterd_reply_hold(reply);
 }
 
+/* It deletes its instance, so that the count of instances stays. */
+static void warnings(void)
+{
+	static const char text[] = "workflow Tidy() -> () { signal(\"go\") as () finally (signal(\"done\") as ()) }";
+	struct clusterd_source source = {"tidy.flow", text, sizeof text - 1};
+	struct clusterd_reply *reply = NULL;
+	uint64_t instance;
+	CHECK(clusterd_register(client, &source, 1, NULL, LONG, &error) == 0);
+	CHECK(clusterd_workflow_start(client, "Tidy", NULL, NULL, &instance, LONG, &error) == 0);
+	CHECK(clusterd_workflow_cancel(client, instance, LONG, &error) == 0 && error.text[0] == '\0');
+	CHECK(clusterd_workflow_signal(client, instance, "go", NULL, NULL, LONG, &error) == 0);
+	CHECK(error.code == 0 && strstr(error.text, "may never be received") != NULL);
+	clusterd_workflow_signal_begin(client, instance, "go", NULL, NULL, LONG, finished, &reply);
+	while (reply == NULL)
+		clusterd_client_poll(client, 1000);
+	CHECK(clusterd_reply_warning(reply, NULL));
+	clusterd_reply_destroy(reply);
+	CHECK(clusterd_workflow_signal(client, instance, "done", NULL, NULL, LONG, &error) == 0 &&
+	      error.text[0] == '\0');
+	CHECK(clusterd_workflow_delete(client, instance, LONG, &error) == 0);
+}
+
 static void workflows(const char *path)
 {
 	static char text[65536];
@@ -288,6 +310,7 @@ static void workflows(const char *path)
 	CHECK(clusterd_workflow_cancel(client, instance, LONG, &error) == 0);
 	CHECK(clusterd_workflow_wait(client, instance, NULL, LONG, &error) == CLUSTERD_ERR_CONFLICT);
 	CHECK(strstr(error.text, "cancelled") != NULL);
+	warnings();
 	CHECK(clusterd_workflow_run(client, "Nobody", "{}", NULL, LONG, &error) == CLUSTERD_ERR_NOT_FOUND);
 	CHECK(clusterd_query(client, "SELECT count(*) AS n, ?1 AS what FROM pi_instance", parameters, 1, &reply, LONG,
 	                     &error) == 0);
