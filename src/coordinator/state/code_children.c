@@ -216,8 +216,19 @@ int child_abandon(struct machine *machine, const struct call *call, bool termina
 	return code;
 }
 
+/* A key is passed on only to an instance that will exist. */
+static bool can_start(struct machine *machine, const struct code_command *command)
+{
+	struct buffer args = BUFFER_EMPTY;
+	struct error ignored;
+	bool can = operation_resolve(machine, command, DEFINITION_WORKFLOW, &args, &ignored) != NULL;
+	buffer_finish(&args);
+	return can;
+}
+
 /* A failed child is retried rather than replaced, so that it repeats none of its results either. */
-int child_resume(struct machine *machine, struct call *call, bool *ret_done, struct error *error)
+int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
+                 struct error *error)
 {
 	struct catalog_link link;
 	struct catalog_instance row;
@@ -237,7 +248,8 @@ int child_resume(struct machine *machine, struct call *call, bool *ret_done, str
 		return code;
 	}
 	if (owned && was_cancelled)
-		return row.key.data != NULL
+		return row.key.data != NULL &&
+		                       (machine->version < FEATURE_ORDERED_RETRIES || can_start(machine, command))
 		               ? code_catalog_error(machine, instance_key_pass_on(machine, link.child), error)
 		               : 0;
 	*ret_done = true;

@@ -130,7 +130,8 @@ int child_operation_begin(struct machine *machine, struct call *call, const stru
                           struct error *error);
 int child_abandon(struct machine *machine, const struct call *call, bool terminate);
 /* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */
-int child_resume(struct machine *machine, struct call *call, bool *ret_done, struct error *error);
+int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
+                 struct error *error);
 
 /* code_journal.c */
 void journal_start(struct code_state *state, struct slice args);

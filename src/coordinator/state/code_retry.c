@@ -70,7 +70,7 @@ static int reopen(struct machine *machine, struct running *running, struct arena
 		call->lost = row->lost;
 		call->earlier = row->attempts - row->lost;
 	}
-	int code = command.op == CODE_START ? child_resume(machine, call, &resumed, error) : 0;
+	int code = command.op == CODE_START ? child_resume(machine, call, &command, &resumed, error) : 0;
 	return code != 0 || resumed ? code : operation_begin(machine, call, &command, error);
 }
 

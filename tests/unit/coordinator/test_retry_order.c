@@ -324,6 +324,19 @@ static void new_child_waits_for_the_cleanup_of_the_old_one(void **state)
 	assert_tells(fixture, INSTANCES, "-|running|-,-|cancelled|-,k|running|-");
 }
 
+static void child_that_cannot_start_again_takes_no_key(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	registers(fixture, FLOWS);
+	declares_function(fixture);
+	function_answers(fixture, starts(fixture, "Function", "{}"),
+	                 "{\"op\":\"start\",\"ref\":1,\"name\":\"Cart\",\"key\":\"k\"}," FAIL);
+	registers(fixture, "process Cart() -> Text");
+	retries(fixture, 1);
+	starts(fixture, "Plain", "{}");
+	assert_tells(fixture, INSTANCES, "-|running|-,k|running|cancelling,-|running|-");
+}
+
 static void function_is_warned_of_its_signal_to_a_cleanup(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -490,6 +503,7 @@ int main(void)
 		MACHINE_TEST(version_4_keeps_its_rules),
 		MACHINE_TEST(start_waits_for_a_cancelled_function),
 		MACHINE_TEST(new_child_waits_for_the_cleanup_of_the_old_one),
+		MACHINE_TEST(child_that_cannot_start_again_takes_no_key),
 		MACHINE_TEST(function_is_warned_of_its_signal_to_a_cleanup),
 		MACHINE_TEST(failed_runs_resume_in_turn),
 		MACHINE_TEST(failed_runs_that_may_overlap_resume_together),
