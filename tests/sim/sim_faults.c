@@ -28,14 +28,16 @@ static void power(struct server *server)
 	case 1:
 		cut_in_host_call(server, DOWN_POWER);
 		break;
-	case 2:
-		faulty_fs_power_off_at(sim_chance(sim, 85) ? server->log_fs : server->fs, 1 + sim_below(sim, 12));
+	case 2: {
+		uint64_t after = 1 + sim_below(sim, 12);
+		faulty_fs_power_off_at(sim_chance(sim, 85) ? server->log_fs : server->fs, after);
 		break;
+	}
 	default:
 		/* Between two writes of a COMMIT, or of a checkpoint. */
 		server->cut_in_catalog = true;
-		faulty_vfs_fail(server->vfs, sim_chance(sim, 80) ? FAULTY_WRITE : FAULTY_SYNC, 1 + sim_below(sim, 60),
-		                SQLITE_IOERR_WRITE, true);
+		uint64_t after = 1 + sim_below(sim, 60);
+		faulty_vfs_fail(server->vfs, sim_chance(sim, 80) ? FAULTY_WRITE : FAULTY_SYNC, after, SQLITE_IOERR_WRITE, true);
 		break;
 	}
 }
@@ -47,10 +49,13 @@ static void io(struct server *server)
 	                                             SQLITE_IOERR_TRUNCATE, SQLITE_IOERR_FSYNC};
 	enum faulty_operation operation = (enum faulty_operation)sim_below(sim, FAULTY_OPERATIONS);
 	server->may_break = true;
-	if (sim_chance(sim, 50))
-		faulty_fs_fail_sync(sim_chance(sim, 85) ? server->log_fs : server->fs, 1 + sim_below(sim, 8));
-	else
-		faulty_vfs_fail(server->vfs, operation, 1 + sim_below(sim, 60), codes[operation], sim_chance(sim, 50));
+	if (sim_chance(sim, 50)) {
+		uint64_t after = 1 + sim_below(sim, 8);
+		faulty_fs_fail_sync(sim_chance(sim, 85) ? server->log_fs : server->fs, after);
+	} else {
+		bool lasting = sim_chance(sim, 50);
+		faulty_vfs_fail(server->vfs, operation, 1 + sim_below(sim, 60), codes[operation], lasting);
+	}
 }
 
 static void space(struct server *server)
@@ -165,7 +170,8 @@ static void network(struct sim *sim, unsigned int kind)
 			net_break_some(sim);
 	} else {
 		sim_trace(sim, "the network is bad");
-		net_trouble(sim, (uint32_t)sim_below(sim, 300), (uint32_t)sim_below(sim, 300));
+		uint32_t lateness = (uint32_t)sim_below(sim, 300);
+		net_trouble(sim, (uint32_t)sim_below(sim, 300), lateness);
 		sim_after(sim, duration(sim), quiet, 0, 0);
 	}
 }

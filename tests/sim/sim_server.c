@@ -557,9 +557,12 @@ void server_start(struct server *server)
 	server->microseconds_step = (long long[]){0, 0, 1000, 6000}[sim_below(sim, 4)];
 	/* It may come up while the disk still fails. */
 	server->may_break = sim_faulty(sim, SIM_IO) && server->restarts_broken < BROKEN_RESTARTS_MAX && sim_chance(sim, 10);
-	if (server->may_break)
-		faulty_vfs_fail(server->vfs, (enum faulty_operation)sim_below(sim, FAULTY_OPERATIONS), 1 + sim_below(sim, 60),
-		                10 /* SQLITE_IOERR */, sim_chance(sim, 50));
+	if (server->may_break) {
+		bool lasting = sim_chance(sim, 50);
+		uint64_t after = 1 + sim_below(sim, 60);
+		faulty_vfs_fail(server->vfs, (enum faulty_operation)sim_below(sim, FAULTY_OPERATIONS), after,
+		                10 /* SQLITE_IOERR */, lasting);
+	}
 	server_trace(server, "--- the node starts (life %u)", server->life);
 	int code = open_node(server, &facts, &error);
 	log_facts_finish(&facts);

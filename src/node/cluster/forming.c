@@ -72,8 +72,9 @@ static void propose(struct node *node, const struct present *present)
 	struct bootstrap *bootstrap = &node->cluster->bootstrap;
 	struct node_identity *identity = &node->identity;
 	struct random random = {bootstrap->forming_seed};
-	snprintf(identity->pledged_id, sizeof identity->pledged_id, "%016llx%016llx",
-	         (unsigned long long)random_next(&random), (unsigned long long)random_next(&random));
+	unsigned long long low = random_next(&random);
+	unsigned long long high = random_next(&random);
+	snprintf(identity->pledged_id, sizeof identity->pledged_id, "%016llx%016llx", high, low);
 	identity->founder_count = bootstrap->expect;
 	for (uint32_t i = 0; i < bootstrap->expect; i++)
 		identity->founders[i] = present->lowest[i];
