@@ -13,6 +13,7 @@ for release in 0.2 0.1; do
 	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
 	bash tests/compat/snapshots.sh $release "$PWD/build/dev" "$old"
 	[ $release = 0.1 ] || bash tests/compat/old_words.sh "$PWD/build/dev" "$old"
+	[ $release = 0.1 ] || bash tests/compat/older_leader.sh "$PWD/build/dev" "$old"
 	[ $release = 0.1 ] || bash tests/compat/store_upgrade.sh "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
 done
