@@ -5,12 +5,15 @@ import contextvars
 import dataclasses
 import functools
 import pickle
+import threading
 
 import clusterd
 from clusterd.testing import Simulation
 
 worker = clusterd.Worker()
 tenant = contextvars.ContextVar("tenant")
+request = threading.local()
+current = None
 
 
 def outcome(workflow, *arguments):
@@ -78,6 +81,15 @@ def test_a_variable_that_a_step_assigns_stays_shared_with_a_warning():
 
     result, log = outcome(workflow)
     assert result == 1 and "the step flaky assigns the variable attempts" in log
+
+
+def test_global_and_thread_local_variables_give_a_warning():
+    async def workflow(ctx):
+        global current
+        current = request.user = "ada"
+        await ctx.run("read", lambda: [current, request.user])
+
+    assert sorted(line.split()[1] for line in outcome(workflow)[1].splitlines()) == ["current", "request"]
 
 
 def test_a_run_has_the_context_variables_of_its_call():

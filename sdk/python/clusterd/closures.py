@@ -10,8 +10,9 @@ import dis
 import functools
 import itertools
 import operator
+import threading
 import types
-from typing import Any, Callable, Sequence
+from typing import Any, Callable, Mapping, Sequence
 
 from .records import ATOMS, is_record
 
@@ -21,13 +22,13 @@ CONTAINERS = (list, dict, set, bytearray)
 
 
 @functools.lru_cache(maxsize=4096)
-def _assigned(code: types.CodeType) -> frozenset[str]:
-    """The variables of enclosing functions that this code assigns with `nonlocal`."""
-    names = {each.argval for each in dis.get_instructions(code) if each.opname in ("STORE_DEREF", "DELETE_DEREF")}
+def _assigned(code: types.CodeType, kind: str = "DEREF") -> frozenset[str]:
+    """The variables that this code assigns with `nonlocal`, or with `global` if `kind` is "GLOBAL"."""
+    names = {each.argval for each in dis.get_instructions(code) if each.opname in (f"STORE_{kind}", f"DELETE_{kind}")}
     for inner in code.co_consts:
         if isinstance(inner, types.CodeType):
-            names |= _assigned(inner)
-    return frozenset(names.intersection(code.co_freevars))
+            names |= _assigned(inner, kind)
+    return frozenset(names if kind == "GLOBAL" else names.intersection(code.co_freevars))
 
 
 def _is_local(value: Any) -> bool:
@@ -60,6 +61,15 @@ class Capture:
         self._visit("the function", function, is_step=True)
         self.function: Callable[[], Any] = self._copy(function)
         self._functions, self._cells = {}, {}
+
+    def uncaptured(self, workflow: Any, scope: Mapping[str, Any]) -> list[str]:
+        """Names the global and thread-local variables that the workflow function sets and this one mentions."""
+        code = getattr(workflow, "__code__", None)
+        assigned = _assigned(code, "GLOBAL") if code else ()
+        return [
+            name for name in self.attributes
+            if name in assigned or (issubclass(type(scope.get(name)), threading.local) and vars(scope[name]))
+        ]
 
     def _visit(self, name: str, value: Any, is_step: bool = False) -> None:
         kind = type(value)  # Unlike isinstance, this does not evaluate a lazy proxy.

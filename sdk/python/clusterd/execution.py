@@ -272,6 +272,9 @@ class Execution:
         for name in run.capture.assigned:
             self.warn(f"the step {run.name} assigns the variable {name}, so it shares it with the function, and a "
                       "replay, which skips the step, loses the assignment; return the value instead")
+        for name in run.capture.uncaptured(self.definition.function, self.definition.scope):
+            self.warn(f"{name} is global or thread-local, so the step {run.name} may not see the value that it has "
+                      "now; pass it as an argument, or use a ContextVar")
         self._take_snapshot(run)
 
     def _take_snapshot(self, run: Operation[Any]) -> None:

@@ -19,37 +19,40 @@ from .errors import NondeterminismError
 from .loop import in_workflow
 
 T = TypeVar("T")
+Job = Callable[[], Callable[[], None]]  # Does the work, and returns a function that reports its outcome.
 Ended = Callable[[Optional[BaseException]], None]
 
 IDLE_SECONDS = 10.0
 PATIENCE_SECONDS = 0.25
-_idle: list[queue.SimpleQueue[Callable[[], Callable[[], None]]]] = []
+_idle: list[queue.SimpleQueue[Job]] = []
+_idle_serial: list[queue.SimpleQueue[Job]] = []  # Kept apart, so that no step sees a function's thread-local data.
 
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_idle.clear)
+    os.register_at_fork(after_in_child=_idle_serial.clear)
 
 
-def _work(inbox: queue.SimpleQueue[Callable[[], Callable[[], None]]]) -> None:
+def _work(inbox: queue.SimpleQueue[Job], idle: list[queue.SimpleQueue[Job]]) -> None:
     while True:
         try:
             report = inbox.get(timeout=IDLE_SECONDS)()
         except queue.Empty:
             try:
-                _idle.remove(inbox)
+                idle.remove(inbox)
                 return
             except ValueError:  # Somebody has just chosen this thread.
                 continue
-        _idle.append(inbox)
+        idle.append(inbox)
         report()
         del report
 
 
-def _start(job: Callable[[], Callable[[], None]]) -> None:
+def _start(job: Job, idle: list[queue.SimpleQueue[Job]]) -> None:
     try:
-        inbox = _idle.pop()
+        inbox = idle.pop()
     except IndexError:
         inbox = queue.SimpleQueue()
-        threading.Thread(target=_work, args=(inbox,), name="clusterd", daemon=True).start()
+        threading.Thread(target=_work, args=(inbox, idle), name="clusterd", daemon=True).start()
     inbox.put(job)
 
 
@@ -101,7 +104,7 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
                 outcome[1].__cause__ = error
         return lambda: notify(loop, lambda: None if future.done() else outcome[0](outcome[1]))
 
-    _start(run)
+    _start(run, _idle)
     return future
 
 
@@ -146,7 +149,7 @@ class SerialThread:
                 else:
                     self._mailbox.send(ended, None)
 
-        _start(work)
+        _start(work, _idle_serial)
 
     def _check(self, taken: int) -> None:
         if self._jobs and self._taken == taken:
