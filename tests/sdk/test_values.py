@@ -110,6 +110,11 @@ class Box(Generic[T]):
     item: T
 
 
+class Label:
+    def __init__(self, text):
+        self.text = text
+
+
 class Rows(list):
     pass
 
@@ -133,6 +138,7 @@ class Team(Base):
 
 
 clusterd.register_converter(User, lambda user: {"id": user.id, "name": user.name}, lambda data: User(**data))
+clusterd.register_converter(Label, lambda label: label.text, Label)
 clusterd.register_converter(complex, lambda number: number.real, complex)
 
 
@@ -185,6 +191,7 @@ def test_a_run_keeps_attributes_that_are_not_fields_and_which_fields_were_set():
     ([Login(password="sesame")], Any, "the result[0].password is a secret"),
     (Login(password="sesame"), Login, "the result.password is a secret"),
     (Hidden(pin="1234"), Any, "the result.pin would arrive as ''"),
+    (Loose(anything=Hidden(pin="1234")), Any, "the result.anything would arrive as dict instead of Hidden"),
     (rows_with_a_total(), Any, "as list instead of Rows, without total"),
     (Team(id=1), Any, "Team has no JSON form; use a dataclass, plain data or register_converter"),
     (1 + 2j, Any, "the converter for complex does not restore it"),
@@ -207,6 +214,10 @@ def test_a_change_of_class_alone_gives_a_warning():
     assert got == ["Ada"] and log == "warning: the result[0] would arrive as str instead of Name\n"
     assert through_run({"name": "Tom"}, type=Cat) == (Cat("Tom"), "")
     assert through_run((1, 2), type=List[float]) == ([1.0, 2.0], "")
+
+
+def test_none_does_not_reach_a_converter():
+    assert through_run(None, type=Optional[Label]) == (None, "")
 
 
 def test_the_results_of_steps_and_workflows_are_checked():

@@ -194,7 +194,7 @@ def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Differe
     else:
         yield from _masked(sent, got, path)
         if hint is SAME or got is None or not is_plain(sent):  # Otherwise the annotation asks for this conversion.
-            yield Difference(path, text, got is None or (hint is SAME and is_plain(sent)))
+            yield Difference(path, text, got is None or hint is SAME)
 
 
 def _alternatives(hint: Any) -> tuple[Any, ...]:

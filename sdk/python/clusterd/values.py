@@ -410,7 +410,9 @@ def _from_record(data: Any, kind: Any, variables: Mapping[Any, Any], where: str)
 
 def _from_union(data: Any, hint: Any, where: str) -> Any:
     """Prefers the first alternative that loses nothing."""
-    choices = [part for part in typing.get_args(hint) if data is None or part is not NONE]
+    if data is None and NONE in typing.get_args(hint):
+        return None
+    choices = [part for part in typing.get_args(hint) if part is not NONE]
     if len(choices) == 1:
         return from_json(data, choices[0], where)
     fitting = []
