@@ -4,7 +4,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer as createHttpServer, request } from "node:http";
 import { createServer } from "node:net";
-import { text } from "node:stream/consumers";
 import { after, before, describe, mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, NonRetryableError, Worker } from "clusterd";
@@ -360,27 +359,6 @@ function badInput() {
       assert.equal((await once(crashing, "exit"))[0], 9);
     }
     await serving(survivor, () => assert.rejects(client.wait(id), /crash failed: .*lost/));
-  });
-
-  test("a function that never yields ends its worker, and other instances move on", async (t) => {
-    const program = `
-      import { Worker } from "clusterd";
-      const worker = new Worker();
-      worker.workflow("Spin", async () => { for (;;) await null; });
-      worker.workflow("Bystander", async (ctx) => (ctx.publish("ready", true), ctx.signal("go")));
-      await worker.run();`;
-    const other = await workerOf({ Bystander: (ctx) => ctx.signal("go") });
-    const env = { ...process.env, CLUSTERD_DATA_DIR: node.dataDir };
-    const stalling = spawn(process.execPath, ["--input-type=module", "-e", program], { env });
-    t.after(() => stalling.kill("SIGKILL"));
-    const ended = Promise.all([text(stalling.stderr), once(stalling, "exit")]);
-    const bystander = await client.start("Bystander");
-    await isReady(bystander);
-    const culprit = await client.start("Spin");
-    await client.signal(bystander, "go", "moved on");
-    assert.equal(await serving(other, () => client.wait(bystander)), "moved on");
-    assert.match((await ended)[0], new RegExp(`Spin has not yielded for 10 s in workflow ${culprit},`));
-    assert.equal((await client.instance(culprit)).state, "running");
   });
 }
 

@@ -1,4 +1,5 @@
 // Runs the attempts of a worker's steps, whether they arrive over HTTP or as the lines of a pool program.
+import { AsyncResource } from "node:async_hooks";
 import { copyFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
@@ -7,10 +8,11 @@ import { scopes } from "./ambient.js";
 import type { Client } from "./client.js";
 import { describe, NonRetryableError, type Description } from "./errors.js";
 import type { FileValue } from "./files.js";
-import { checkSize, encode, encodeExact, sendableText } from "./values.js";
+import { checkSize, encode, encodeExact, encodePlain, restore, sendableText } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
 const TIMER_MS_MAX = 2 ** 31 - 1;
+const LINGER_MS = 2000; // The time that a function has to react to its signal.
 
 export type CallId = string | number;
 
@@ -22,6 +24,7 @@ export interface Assignment {
   attempt: number;
   input: unknown;
   directory?: string;
+  timeout_ms?: number;
 }
 
 /** One attempt of a call. `instance` and `ref` are the same for every attempt, so together they make an idempotency key. */
@@ -57,14 +60,15 @@ export function failed(message: string, retry: boolean, type = ""): Failed {
   return { type, message: sendableText(message, 4000), traceback: "", retry };
 }
 
-/** The members of a result, as JSON without braces. `plain` is the form for a pool, which has only a message. */
-export function resultMembers(result: Result, plain = false): string {
+/** The members of a result, as JSON without braces. Protocol 0 is that of a pool, which has only a message. */
+export function resultMembers(result: Result, protocol: number): string {
   if (typeof result === "string") return `"output":${result}`;
-  const { type, message, traceback, retry, timedOut } = result;
-  const members = plain
-    ? { error: type && type !== "NonRetryableError" ? `${type}: ${message}` : message, retry }
-    : { error: message, type: type || undefined, traceback: traceback || undefined, retry, timed_out: timedOut };
-  return JSON.stringify(members).slice(1, -1);
+  const { type, message, traceback, retry, timedOut, extras = "" } = result;
+  const members =
+    protocol === 0
+      ? { error: type && type !== "NonRetryableError" ? `${type}: ${message}` : message, retry }
+      : { error: message, type: type || undefined, traceback: traceback || undefined, retry, timed_out: timedOut };
+  return JSON.stringify(members).slice(1, -1) + (protocol >= 2 ? extras : "");
 }
 
 export function logLine(values: unknown[]): string {
@@ -74,8 +78,20 @@ export function logLine(values: unknown[]): string {
 /** What an attempt runs. */
 export interface Work {
   work: (call: Call) => unknown;
-  /** Set for a `ctx.run`, whose timeout the worker enforces, and whose result is stored exactly. */
+  /** After this time the attempt fails, and its slot is free again. */
   timeoutMs?: number;
+  /** Set for a `ctx.run`, whose result is stored exactly. */
+  exact?: boolean;
+  /** Set for a process of a .flow file, whose result has the type that the file declares. */
+  plain?: boolean;
+  /** The async context to start from. The default is the caller's. */
+  context?: AsyncResource;
+}
+
+/** The query of an ORM is not a Promise, and begins when its `then` is called. That has to happen in the attempt's context. */
+function callNow({ work }: Work, call: Call): unknown {
+  const output = work(call);
+  return typeof (output as Partial<PromiseLike<unknown>>)?.then === "function" ? Promise.resolve(output) : output;
 }
 
 export class Attempt implements Call {
@@ -84,7 +100,11 @@ export class Attempt implements Call {
   readonly ref: number;
   readonly attempt: number;
   cancelled = false;
+  cancelledAt = Infinity;
   #ended = false;
+  #began = false;
+  #deadline = Infinity;
+  #expire?: () => void;
   #timer?: NodeJS.Timeout;
   #temporary?: Promise<string>;
   #controller?: AbortController;
@@ -110,9 +130,24 @@ export class Attempt implements Call {
 
   cancel(): void {
     if (this.#ended) return;
+    if (!this.cancelled) this.cancelledAt = performance.now();
     this.cancelled = true;
     this.#timer?.unref();
     this.#controller?.abort();
+  }
+
+  /** Whether its function has begun, and has neither ended nor timed out. */
+  get isRunning(): boolean {
+    return this.#began && !this.#ended && !this.isOverdue;
+  }
+
+  get isOverdue(): boolean {
+    return performance.now() >= this.#deadline;
+  }
+
+  /** Ends an attempt whose function will never go on. */
+  giveUp(): void {
+    this.#expire?.();
   }
 
   log = (...values: unknown[]) => this.writeLog(logLine(values));
@@ -143,24 +178,28 @@ export class Attempt implements Call {
    * Never throws or rejects. A function that is not async gets its result at once, because promises and timers are most of
    * the cost of a short step.
    */
-  run({ work, timeoutMs }: Work): Result | Promise<Result> {
-    const exact = timeoutMs !== undefined;
+  run(work: Work): Result | Promise<Result> {
+    const { timeoutMs, context } = work;
+    // A new resource for each attempt keeps `AsyncLocalStorage.enterWith` from reaching any other.
+    const begin = () =>
+      new AsyncResource("clusterd.attempt").runInAsyncScope(() => scopes.run({ call: this }, callNow, work, this));
     let output: unknown;
     try {
       if (this.cancelled) throw new Error("the call was cancelled");
-      output = scopes.run({ call: this }, work, this);
-      if (!this.#temporary && typeof (output as Partial<PromiseLike<unknown>>)?.then !== "function")
-        return this.#encode(output, exact);
+      this.#began = true;
+      if (timeoutMs !== undefined) this.#deadline = performance.now() + timeoutMs;
+      output = context ? context.runInAsyncScope(begin) : begin();
+      if (!this.#temporary && !(output instanceof Promise)) return this.#encode(output, work);
     } catch (error) {
       output = Promise.reject(error);
     }
-    const result = this.#await(output, exact);
-    return exact && timeoutMs <= TIMER_MS_MAX ? this.#limit(result, timeoutMs) : result;
+    const result = this.#await(output, work);
+    return timeoutMs !== undefined && timeoutMs <= TIMER_MS_MAX ? this.#limit(result, timeoutMs) : result;
   }
 
-  async #await(output: unknown, exact: boolean): Promise<Result> {
+  async #await(output: unknown, work: Work): Promise<Result> {
     try {
-      return this.#encode(await output, exact);
+      return this.#encode(await output, work);
     } catch (error) {
       this.#ended = true;
       return { ...describe(error), retry: !(error instanceof NonRetryableError) };
@@ -170,10 +209,12 @@ export class Attempt implements Call {
     }
   }
 
-  #encode(output: unknown, exact: boolean): Result {
+  #encode(output: unknown, { exact, plain }: Work): Result {
     this.#ended = true;
     try {
-      return checkSize((exact ? encodeExact : encode)(output, "the result"), "the result");
+      if (plain) return checkSize(encodePlain(output, "the result"), "the result");
+      const warn = (warning: string) => this.log(`warning: ${warning}`);
+      return checkSize((exact ? encodeExact : encode)(output, "the result", warn), "the result");
     } catch (error) {
       return { ...describe(error), traceback: "", retry: false };
     }
@@ -182,11 +223,18 @@ export class Attempt implements Call {
   /** After a timeout the function goes on, because nothing but its signal can stop it. */
   #limit(result: Promise<Result>, timeoutMs: number): Promise<Result> {
     return new Promise((settle) => {
-      const expire = () => {
+      this.#expire = () => {
+        clearTimeout(this.#timer);
+        this.#deadline = 0;
         settle({ ...failed(`the attempt took longer than ${timeoutMs} ms`, true, "TimeoutError"), timedOut: true });
         this.cancel();
       };
-      this.#timer = setTimeout(expire, timeoutMs);
+      const report = () =>
+        this.#ended ||
+        console.error(
+          `warning: ${this.process} in workflow ${this.instance} still runs after its timeout; pass call.signal to what it awaits`,
+        );
+      this.#timer = setTimeout(() => (this.#expire!(), setTimeout(report, LINGER_MS).unref()), timeoutMs);
       void result.then((ended) => (clearTimeout(this.#timer), settle(ended)));
     });
   }
@@ -194,52 +242,94 @@ export class Attempt implements Call {
 
 /** Runs at most `concurrency` attempts at a time, and queues the others. */
 export class Slots {
-  #free: number;
+  #used = 0;
   readonly #queue = new Set<() => void>();
+  readonly #running = new Set<Attempt>();
+  /** Called when a cancelled attempt gives up its slot. */
+  onFreed?: () => void;
+  /** Whether an attempt has timed out, so that its function may never end. */
+  hasTimedOut = false;
 
-  constructor(concurrency: number) {
-    this.#free = concurrency;
+  constructor(private readonly concurrency: number) {}
+
+  /** The number of slots that attempts still use although they were cancelled this long ago. */
+  lingering(ms = 0): number {
+    const before = performance.now() - ms;
+    let count = 0;
+    for (const attempt of this.#running) if (attempt.cancelledAt <= before) count++;
+    return count;
+  }
+
+  /** If attempts that ignore their cancellation fill all slots, there is one more, so that other instances go on. */
+  get #total(): number {
+    return Math.max(this.concurrency, this.lingering(LINGER_MS) + 1);
+  }
+
+  /** True whenever all are, and much cheaper to find out. */
+  get #isFirstCancelled(): boolean {
+    const [first] = this.#running;
+    return first?.cancelled ?? false;
   }
 
   get hasFree(): boolean {
-    return this.#free > 0;
+    return this.#used < this.concurrency || (this.#isFirstCancelled && this.#used < this.#total);
+  }
+
+  /** The concurrency to offer. The cluster takes the slots of cancelled attempts for free. */
+  get offered(): number {
+    return Math.max(this.#total - this.lingering(), 0);
+  }
+
+  /** Starts the queued attempts for which there is a slot. */
+  admit(): void {
+    for (const admit of this.#queue) {
+      if (!this.hasFree) return;
+      this.#used++;
+      this.#queue.delete(admit);
+      admit();
+    }
   }
 
   run(attempt: Attempt, work: Work): Result | Promise<Result> {
-    if (this.#free === 0)
-      return new Promise<void>((admit) => this.#queue.add(admit)).then(() => this.#run(attempt, work));
-    this.#free--;
+    if (!this.hasFree) return new Promise<void>((admit) => this.#queue.add(admit)).then(() => this.#run(attempt, work));
+    this.#used++;
     return this.#run(attempt, work);
   }
 
   #run(attempt: Attempt, work: Work): Result | Promise<Result> {
     const result = attempt.run(work);
-    return result instanceof Promise
-      ? result.then((ended) => this.#leave(attempt, ended))
-      : this.#leave(attempt, result);
+    if (!(result instanceof Promise)) return this.#leave(attempt, result);
+    this.#running.add(attempt);
+    return result.then((ended) => this.#leave(attempt, ended));
   }
 
   #leave(attempt: Attempt, result: Result): Result {
     if (typeof result !== "string" && !attempt.cancelled)
       console.error(`${attempt.process} failed in workflow ${attempt.instance}: ${result.traceback || result.message}`);
-    const [admit] = this.#queue;
-    if (admit) this.#queue.delete(admit);
-    else this.#free++;
-    admit?.();
+    if (typeof result !== "string" && result.timedOut) this.hasTimedOut = true;
+    if (this.#running.delete(attempt) && attempt.cancelled) this.onFreed?.();
+    this.#used--;
+    this.admit();
     return result;
   }
 }
 
 /** Takes the result of a call. */
 export type Finish = (result: Result) => void;
-/** Tells that the cluster no longer needs anything for a call, whether it has taken the result or not. */
-export type Release = () => void;
+/**
+ * Tells that the cluster no longer needs anything for a call, whether it has taken the result or not. If the call's code
+ * still runs, it returns a promise for its end or its timeout.
+ */
+export type Release = () => Promise<unknown> | void;
 
 /** Passes on the result of an attempt, at once if it is there. */
 export function finishWith(attempt: Attempt, result: Result | Promise<Result>, finish: Finish): Release {
   if (result instanceof Promise) void result.then(finish);
   else finish(result);
-  return () => attempt.cancel();
+  return () => {
+    attempt.cancel();
+    return attempt.isRunning && result instanceof Promise ? result : undefined;
+  };
 }
 
 /** Serves a call with the handler of its process. */
@@ -248,11 +338,12 @@ export function startStep(
   slots: Slots,
   attempt: Attempt,
   input: unknown,
+  options: Pick<Work, "plain" | "timeoutMs">,
 ): Result | Promise<Result> {
   const work = (call: Call) => {
     const handler = handlers.get(call.process);
     if (!handler) throw new NonRetryableError(`this program has no function for ${call.process}`);
-    return handler(input as never, call);
+    return handler(restore(input) as never, call);
   };
-  return slots.run(attempt, { work });
+  return slots.run(attempt, { work, ...options });
 }

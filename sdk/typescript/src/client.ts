@@ -1,5 +1,5 @@
 // The client: workflows, events, files, SQL, keys and locks.
-import { readFileSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
 import { basename, join } from "node:path";
@@ -10,7 +10,16 @@ import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.j
 import { download, upload, type FileValue } from "./files.js";
 import { Jobs } from "./jobs.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
-import type { CallRecord, Definition, Entry, HistoryEvent, Instance, LogRecord, WaitingCall } from "./records.js";
+import type {
+  CallRecord,
+  Definition,
+  Entry,
+  HistoryEvent,
+  Instance,
+  LogRecord,
+  WaitingCall,
+  WorkerRecord,
+} from "./records.js";
 import {
   backoff,
   chunks,
@@ -22,17 +31,20 @@ import {
   Transport,
   withQuery,
   type Query,
+  type Request,
 } from "./transport.js";
-import { decode, encode, type Json } from "./values.js";
+import { decode, encode, restore, type Json } from "./values.js";
 
 const EVENT_SILENCE_MS = 40000; // A node sends a comment every 15 s.
+const LOCAL_DATA_DIR = "clusterd-data";
+const SERVICE_DATA_DIR = "/var/lib/clusterd";
 
 export interface ClientOptions {
   /** The nodes. The default is CLUSTERD_URL (comma-separated), or else the node in `dataDir`. */
   urls?: string | string[];
   /** The default is CLUSTERD_TOKEN, or else the token in `dataDir`. */
   token?: string;
-  /** The data directory of a local node. The default is CLUSTERD_DATA_DIR, or else ./clusterd-data. */
+  /** The data directory of a local node. The default is CLUSTERD_DATA_DIR, then ./clusterd-data, then that of the system service. */
   dataDir?: string;
   /** How long to retry while no node is available, before throwing UnavailableError. The default is 30 s. */
   retryForMs?: number;
@@ -102,8 +114,33 @@ type Progress = Pick<Instance, "id" | "state" | "result" | "error">;
 type StoredKey = { key: string; version: number; value?: string; base64?: string };
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
+const warned = new Set<string>();
+
+/** Prints what a node says about a request that it has accepted. */
+function showWarning<T>(response: T): T {
+  const { warning } = Object(response) as { warning?: string };
+  if (warning) console.error(`warning: ${warning}`);
+  return response;
+}
+
+function warnOnce(warning: string): void {
+  if (!warned.has(warning)) console.error(`warning: ${warning}`);
+  warned.add(warning);
+}
+
+/** As in clusterctl, a node in the current directory comes before the service, which this user must be allowed to use. */
+function defaultDataDir(): string {
+  if (existsSync(join(LOCAL_DATA_DIR, "clusterd.sock"))) return LOCAL_DATA_DIR;
+  try {
+    accessSync(join(SERVICE_DATA_DIR, "clusterd.sock"), constants.W_OK);
+    return SERVICE_DATA_DIR;
+  } catch {
+    return LOCAL_DATA_DIR;
+  }
+}
+
 function fromDataDir(dataDir: string | undefined, name: string): string {
-  const path = join(dataDir || process.env.CLUSTERD_DATA_DIR || "clusterd-data", name);
+  const path = join(dataDir || process.env.CLUSTERD_DATA_DIR || defaultDataDir(), name);
   try {
     return readFileSync(path, "utf8").split("\n")[0]!;
   } catch (cause) {
@@ -201,11 +238,15 @@ export class Client {
       .processes;
   }
 
+  async #write<T>(request: Request): Promise<T> {
+    return showWarning(await this.transport.write<T>(request));
+  }
+
   #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, waitMs: number): Promise<Progress> {
     const wait = waitMs ? duration(waitMs) : undefined;
     const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined, wait };
     const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/start`, query);
-    return this.transport.write({ method: "POST", path, body: encode(args, "the arguments"), waitMs });
+    return this.#write({ method: "POST", path, body: encode(args, "the arguments", warnOnce), waitMs });
   }
 
   /**
@@ -256,10 +297,10 @@ export class Client {
   ): Promise<{ id: number; started: boolean }>;
   async signalWithStart(workflow: string | Workflow<never>, args: unknown, options: SignalWithStartOptions) {
     const query = { ...startQuery(options), signal_key: signalKey(options.signalKey) };
-    return this.transport.write<{ id: number; started: boolean }>({
+    return this.#write<{ id: number; started: boolean }>({
       method: "POST",
       path: withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${options.signal}`, query),
-      body: encode({ args, value: options.value }),
+      body: encode({ args, value: options.value }, "the value", warnOnce),
       headers: idempotency(options.idempotencyKey),
     });
   }
@@ -285,7 +326,7 @@ export class Client {
       progress = await this.#poll(progress.id, nextWait(deadline));
     }
     if (progress.state !== "completed") throw new WorkflowError(progress.id, progress.state, progress.error);
-    return progress.result as T;
+    return restore(progress.result) as T;
   }
 
   /** Returns the state, arguments, result and times of an instance. */
@@ -305,6 +346,16 @@ export class Client {
       parent,
       ...times,
     });
+  }
+
+  /** The same as `list`. */
+  instances(options: ListOptions = {}): AsyncGenerator<Instance> {
+    return this.list(options);
+  }
+
+  /** Returns the connected workers. */
+  async workers(): Promise<WorkerRecord[]> {
+    return (await this.transport.request<{ items: WorkerRecord[] }>({ method: "GET", path: "/v1/workers" })).items;
   }
 
   /** Yields the steps, timers and waits of an instance, in the order in which they were called. */
@@ -345,7 +396,7 @@ export class Client {
       method: "GET",
       path,
     });
-    return Object.fromEntries(items.map(({ name, value }) => [name, value])) as Partial<T>;
+    return Object.fromEntries(items.map(({ name, value }) => [name, restore(value)])) as Partial<T>;
   }
 
   /** Returns the reason why each waiting call of an instance has not started. */
@@ -359,15 +410,15 @@ export class Client {
    * @throws ApiError "conflict" if the instance has finished.
    */
   async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
-    const body = encode(value, "the signal");
+    const body = encode(value, "the signal", warnOnce);
     const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, {
       key: signalKey(options.key),
     });
-    await this.transport.write({ method: "POST", path, body, headers: idempotency(options.idempotencyKey) });
+    await this.#write({ method: "POST", path, body, headers: idempotency(options.idempotencyKey) });
   }
 
   async #control(instance: InstanceId, action: string): Promise<void> {
-    await this.transport.write({ method: "POST", path: route`/v1/instances/${idOf(instance)}/${action}` });
+    await this.#write({ method: "POST", path: route`/v1/instances/${idOf(instance)}/${action}` });
   }
 
   /** Cancels an instance. It may still be compensating when this returns. */

@@ -57,6 +57,8 @@ export interface StepSettings extends RetryOptions {
   concurrency?: number;
   /** The most attempts that may start in a period, such as "10/s". */
   rate?: string;
+  /** The name of an argument. `concurrency` and `rate` then apply to each of its values separately. */
+  limitBy?: string;
   /** The longest time that a call may wait for a worker. */
   startTimeoutMs?: number;
   /** An attempt fails if its worker is silent for this long. */
@@ -64,6 +66,13 @@ export interface StepSettings extends RetryOptions {
 }
 
 export type WorkflowFunction<Args, Result, Input = Args> = (ctx: Context<Input>, args: Args) => Promise<Result>;
+
+/** A workflow function with the validator of its arguments. */
+export interface WorkflowCode {
+  readonly body: WorkflowFunction<never, unknown>;
+  readonly schema?: Schema;
+}
+
 export type StepFunction<Args, Result> = (args: Args, call: Call) => Result;
 
 export function nameOf(definition: string | { name: string }): string {
@@ -105,14 +114,15 @@ function describeIssue({ message, path = [] }: Issue): string {
   return keys.length > 0 ? `${keys.join(".")}: ${message}` : message;
 }
 
-/** Returns the output of the schema, or throws `ErrorClass` with its issues. */
+/** Returns the output of the schema, after `finish`, or throws `ErrorClass` with its issues. */
 export async function validate<Output>(
   schema: Schema<unknown, Output>,
   value: unknown,
   what: string,
   ErrorClass: new (message: string) => Error = TypeError,
+  finish = (output: Output) => output,
 ): Promise<Output> {
   const result = await schema["~standard"].validate(value);
   if (result.issues) throw new ErrorClass(`invalid ${what}: ${result.issues.map(describeIssue).join("; ")}`);
-  return result.value;
+  return finish(result.value);
 }

@@ -1,9 +1,13 @@
 // The errors of this package, and how anything that was thrown is described to the cluster.
 import { inspect, types } from "node:util";
-import { sendableText } from "./values.js";
+import { encode, sendableText } from "./values.js";
 
 const MESSAGE_CHARACTERS = 4000;
 const TRACEBACK_CHARACTERS = 12000;
+const DETAILS_BYTES = 16 << 10;
+const CAUSES_MAX = 8;
+const CAUSE_CHARACTERS = 1000;
+const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable)Error$/;
 
 /** While a workflow function runs, `now` increases with each of its operations. Otherwise it is 0. */
 export const errorClock = { now: 0 };
@@ -11,7 +15,7 @@ const createdAt = new WeakMap<object, number>();
 
 /** Base class of the errors that the client throws. */
 export class ClusterdError extends Error {
-  override name = this.constructor.name;
+  override name = NAMES.get(this.constructor) ?? this.constructor.name;
 
   constructor(message?: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -52,9 +56,12 @@ export class WorkflowError extends ClusterdError {
 /** Throw this in a worker's function to fail the call without further attempts. */
 export class NonRetryableError extends Error {
   override name = "NonRetryableError";
+  /** Data for the workflow function, which gets it as `StepError.details`. Any other error may have this member too. */
+  declare details?: unknown;
 
-  constructor(message?: string, options?: { cause?: unknown }) {
+  constructor(message?: string, options?: { cause?: unknown; details?: unknown }) {
     super(message, options);
+    if (options?.details !== undefined) this.details = options.details;
     if (errorClock.now) createdAt.set(this, errorClock.now);
   }
 }
@@ -62,10 +69,33 @@ export class NonRetryableError extends Error {
 /** Thrown in a workflow function when its instance, or the operation that it awaits, has been cancelled. */
 export class CancelledError extends ClusterdError {}
 
+/** A replay of a workflow function did something else than its first run. */
+export class NondeterminismError extends ClusterdError {}
+
+/** An error in the chain of `cause`s of a step's error. */
+export interface Cause {
+  readonly type: string;
+  readonly message: string;
+  readonly details?: unknown;
+  readonly causedBy?: Cause;
+}
+
+/** The form of a cause in the protocol. */
+export interface SentCause {
+  type: string;
+  message: string;
+  details?: unknown;
+  caused_by?: SentCause;
+}
+
 /** Thrown in a workflow function when a step has used up its retries, or a child has no result. */
 export class StepError extends ClusterdError {
   /** The original stack with its causes, or "" if there is none. */
   declare readonly traceback: string;
+  /** The member `details` of the original error. */
+  declare readonly details?: unknown;
+  /** The `cause` of the original error. */
+  declare readonly causedBy?: Cause;
 
   constructor(
     /** The name of the step or child. */
@@ -76,8 +106,10 @@ export class StepError extends ClusterdError {
     readonly type: string,
     message: string,
     traceback: string,
+    more?: Pick<Cause, "details" | "causedBy">,
   ) {
     super(message);
+    Object.assign(this, more);
     Object.defineProperty(this, "traceback", { value: traceback });
     this.stack = `StepError: ${this.summary}${traceback && `\nCaused by ${traceback}`}`;
   }
@@ -87,6 +119,21 @@ export class StepError extends ClusterdError {
     return `${this.step} failed: ${this.type && `${this.type}: `}${this.message}`;
   }
 }
+
+// A bundler may rename classes, and these names are recorded.
+const NAMES = new Map<unknown, string>(
+  Object.entries({
+    ClusterdError,
+    ApiError,
+    UnavailableError,
+    TimeoutError,
+    WorkflowError,
+    NonRetryableError,
+    CancelledError,
+    NondeterminismError,
+    StepError,
+  }).map(([name, type]) => [type, name]),
+);
 
 /** Whether this error or one of its causes is an error of this package that is older than a reading of `errorClock`. */
 export function wasCreatedBefore(thrown: unknown, now: number): boolean {
@@ -104,6 +151,8 @@ export interface Description {
   type: string;
   message: string;
   traceback: string;
+  /** The members `details` and `caused_by` as JSON, each after a comma. Only protocol 2 has them. */
+  extras?: string;
 }
 
 function isError(thrown: unknown): thrown is Error {
@@ -116,18 +165,74 @@ function messageOf(error: Error): unknown {
   return error.errors.map((one) => (isError(one) ? one.message : inspect(one))).join("; ");
 }
 
+function typeOf(thrown: unknown): string {
+  if (!isError(thrown)) return "Error";
+  // A subclass that sets no name inherits that of its base class.
+  const own = INHERITED_NAMES.test(thrown.name) && (NAMES.get(thrown.constructor) ?? thrown.constructor.name);
+  return sendableText(String(own && own !== "Error" ? own : thrown.name || "Error"), 200);
+}
+
+function textOf(thrown: unknown, charactersMax: number): string {
+  const message = isError(thrown) ? messageOf(thrown) : thrown;
+  const text = typeof message === "string" ? message : inspect(message, { depth: 4, breakLength: Infinity });
+  return sendableText(text, charactersMax);
+}
+
+/** The member `details`, if there are any. A problem with them must not replace the error itself. */
+function detailsMember(source: unknown, bytesMax: number, notes: string[]): string {
+  const { details } = Object(source) as { details?: unknown };
+  if (details === undefined) return "";
+  try {
+    const text = encode(details, "the error's details", (warning) => notes.push(warning));
+    if (Buffer.byteLength(text) <= bytesMax) return `,"details":${text}`;
+    notes.push(`the error's details are left out, because they exceed ${DETAILS_BYTES} bytes`);
+  } catch (error) {
+    notes.push(`${textOf(error, CAUSE_CHARACTERS)}, so they are left out`);
+  }
+  return "";
+}
+
+/** The errors behind this one. Behind a StepError is the error of its step. */
+function causesOf(thrown: unknown): Cause[] {
+  const causes: Cause[] = [];
+  for (let error = thrown; isError(error) && causes.length < CAUSES_MAX;) {
+    if (error instanceof StepError) {
+      const original = { ...error, type: error.type || "Error", message: error.message };
+      for (let cause: Cause | undefined = original; cause; cause = cause.causedBy) causes.push(cause);
+      break;
+    }
+    if ((error = error.cause) === undefined) break;
+    const { details } = Object(error) as { details?: unknown };
+    causes.push({ type: typeOf(error), message: textOf(error, CAUSE_CHARACTERS), details });
+  }
+  return causes.slice(0, CAUSES_MAX);
+}
+
+/** The member `caused_by`, with as much of the chain as fits. */
+function causesMember(thrown: unknown, notes: string[]): string {
+  let [text, ends] = ["", ""];
+  for (const cause of causesOf(thrown)) {
+    const head = `${text},"caused_by":${encode({ type: cause.type, message: cause.message }).slice(0, -1)}`;
+    const room = DETAILS_BYTES - 64 - Buffer.byteLength(head);
+    if (room < 0) break;
+    text = head + detailsMember(cause, room, notes);
+    ends += "}";
+  }
+  return text + ends;
+}
+
 /** Describes an error with its stack, properties and causes, and any other value with its content. */
 export function describe(thrown: unknown): Description {
   try {
-    const traceback = isError(thrown) ? sendableText(inspect(thrown, { depth: 6 }), TRACEBACK_CHARACTERS) : "";
-    const message = isError(thrown) ? messageOf(thrown) : thrown;
-    const text = typeof message === "string" ? message : inspect(message, { depth: 4, breakLength: Infinity });
-    // A subclass that sets no name inherits "Error".
-    const type = isError(thrown) && (thrown.name === "Error" ? thrown.constructor.name : thrown.name);
+    const notes: string[] = [];
+    const extras = detailsMember(thrown, DETAILS_BYTES, notes) + causesMember(thrown, notes);
+    const stack = isError(thrown) ? sendableText(inspect(thrown, { depth: 6 }), TRACEBACK_CHARACTERS) : "";
+    const warnings = [...new Set(notes)].map((note) => `\nwarning: ${sendableText(note, CAUSE_CHARACTERS)}`);
     return {
-      type: sendableText(String(type || "Error"), 200),
-      message: sendableText(text, MESSAGE_CHARACTERS),
-      traceback,
+      type: typeOf(thrown),
+      message: textOf(thrown, MESSAGE_CHARACTERS),
+      traceback: stack + warnings.join(""),
+      extras,
     };
   } catch {
     return { type: "Error", message: "the thrown value throws when it is inspected", traceback: "" };

@@ -14,17 +14,21 @@ export type {
 } from "./client.js";
 export type { Mismatch } from "./code/check.js";
 export type { Child, ChildOptions, Context, Operation, Racer, SignalWaitOptions } from "./code/context.js";
+export { registerConverter } from "./converters.js";
+export type { Converted, Converter } from "./converters.js";
 export type { RetryOptions, Schema, Step, StepSettings, Workflow } from "./definitions.js";
 export {
   ApiError,
   CancelledError,
   ClusterdError,
+  NondeterminismError,
   NonRetryableError,
   StepError,
   TimeoutError,
   UnavailableError,
   WorkflowError,
 } from "./errors.js";
+export type { Cause } from "./errors.js";
 export type { FileValue } from "./files.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
 export type { Lock, LockOptions } from "./lock.js";
@@ -39,6 +43,7 @@ export type {
   Job,
   LogRecord,
   WaitingCall,
+  WorkerRecord,
 } from "./records.js";
 export type { Json } from "./values.js";
 export { Worker } from "./worker.js";

@@ -3,7 +3,7 @@ import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { TimeoutError } from "./errors.js";
 import type { Allocation, Job } from "./records.js";
 import { duration, nextWait, route, withQuery, type Transport } from "./transport.js";
-import { encode } from "./values.js";
+import { encodePlain } from "./values.js";
 
 /** The id of a job, or a name, which means the newest job of that name. */
 export type JobId = number | string;
@@ -26,11 +26,13 @@ export class Jobs {
   /**
    * Registers the jobs of a .flow file and runs them. A service that is already running is updated.
    * @param source The text of the file.
+   * @param options With `plan`, it only reports what would happen.
    * @returns For each job, its id, its version and what has changed. A batch job with parameters has no id until `dispatch`.
    * @throws ApiError "invalid", with the mistakes in `problem.diagnostics`.
    */
-  async run(source: string, options: RegisterOptions = {}): Promise<JobChange[]> {
-    return (await sendBundle<{ jobs: JobChange[] }>(this.#transport, "/v1/jobs", source, options)).jobs;
+  async run(source: string, options: RegisterOptions & { plan?: boolean } = {}): Promise<JobChange[]> {
+    const path = withQuery("/v1/jobs", { plan: options.plan ? "true" : undefined });
+    return (await sendBundle<{ jobs: JobChange[] }>(this.#transport, path, source, options)).jobs;
   }
 
   /**
@@ -41,7 +43,7 @@ export class Jobs {
    */
   async dispatch(name: string, args: object = {}, options: { key?: string; version?: number } = {}): Promise<number> {
     const path = withQuery(route`/v1/jobs/${name}/dispatch`, { key: options.key ?? "", version: options.version });
-    const body = encode(args, "the arguments");
+    const body = encodePlain(args, "the arguments");
     return (await this.#transport.write<{ id: number }>({ method: "POST", path, body })).id;
   }
 
@@ -74,7 +76,11 @@ export class Jobs {
 
   /** Changes the number of a job's tasks to `count`. */
   async scale(job: JobId, count: number): Promise<void> {
-    await this.#transport.write({ method: "POST", path: route`/v1/jobs/${job}/scale`, body: encode({ count }) });
+    await this.#transport.write({
+      method: "POST",
+      path: route`/v1/jobs/${job}/scale`,
+      body: encodePlain({ count }),
+    });
   }
 
   /** Stops a job. Its tasks may still be ending when this returns. */

@@ -16,6 +16,8 @@ export interface Lock {
   readonly token: number;
   /** Aborted when the lock may have been lost. */
   readonly signal: AbortSignal;
+  /** False when the lock may have been lost, and after its release. */
+  readonly held: boolean;
 }
 
 /** Renews a lease until `done` is aborted. Aborts `lost` when the lease may have expired. */
@@ -70,7 +72,14 @@ export async function withLock<T>(
       const request = { method: "POST", path, body: encode({ lease: id }), waitMs };
       const { held, token } = await transport.request<{ held: boolean; token: number }>(request);
       lost.signal.throwIfAborted();
-      if (held) return await work({ token, signal: lost.signal });
+      if (held)
+        return await work({
+          token,
+          signal: lost.signal,
+          get held() {
+            return !lost.signal.aborted && !done.signal.aborted;
+          },
+        });
       if (performance.now() >= since + timeoutMs) throw new TimeoutError(`lock ${name} is held by another client`);
     }
   } finally {

@@ -29,9 +29,12 @@ import {
   type Request,
   type Transport,
 } from "./transport.js";
+import { decode } from "./values.js";
+import { countPauses, setStandIn } from "./watchdog.js";
 
 const WAIT_MS = 4000;
 const TIMEOUT_MS = 7000;
+const GIVE_UP_MS = 10000; // How long a stopping worker tries to hand in its last results.
 const BATCH_CHARACTERS = 1 << 19;
 const LOG_CHARACTERS = 1 << 20; // Of logs that wait for a poll.
 
@@ -48,12 +51,18 @@ export interface Service {
   start(assignment: Assignment, finish: Finish): Release;
   /** True while the worker must not stop, although it may hold no call. */
   expectsCalls(): boolean;
+  /** True while code runs for such a call. */
+  isBusy(): boolean;
+  /** The number of calls that it can run at a time now. */
+  concurrency(): number;
 }
 
 /** What a call needs from the poller. */
 export interface Session {
   readonly worker: string;
   readonly stopping: boolean;
+  /** 0 for a node from before release 0.3, and otherwise what the node has said, or 1. */
+  readonly protocol: number;
   log(call: CallId, text: string, ref?: number): void;
   /** Sends a request to the node that the worker is polling. */
   read: Transport["request"];
@@ -76,12 +85,15 @@ interface PollResponse {
   cancel: CallId[];
   taken: CallId[];
   reset: boolean;
+  protocol?: number;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
 }
 
 function sizeOf({ result }: Held): number {
-  return typeof result === "string" ? result.length : result!.message.length + result!.traceback.length;
+  return typeof result === "string"
+    ? result.length
+    : result!.message.length + result!.traceback.length + (result!.extras?.length ?? 0);
 }
 
 function newController(): AbortController {
@@ -95,7 +107,6 @@ export class Poller implements Session {
   readonly #host = hostname();
   readonly #transport: Transport;
   readonly #processes: Offered[];
-  #concurrency: number;
   #service!: Service;
   readonly #held = new Map<CallId, Held>();
   readonly #unsent = new Set<CallId>();
@@ -104,7 +115,10 @@ export class Poller implements Session {
   #logCharacters = 0;
   readonly #dropped = new Set<CallId>();
   #warnings = new Set<string>();
-  #plain = false; // The node is older than release 0.3, and refuses the members that came with it.
+  readonly #stoppingCalls = new Set<CallId>(); // Cancelled, but their code still runs.
+  protocol = 1; // A node refuses the members of later protocols.
+  #responded?: Pinned; // The node of the last response, which the watchdog would poll.
+  #giveUpAt?: number;
   #uploading = false; // The poll with a large result is open. It does not count in #open.
   #polls = newController(); // Aborts the open polls.
   #pinned: Pinned;
@@ -120,15 +134,24 @@ export class Poller implements Session {
   #failures = 0;
   #finish?: (error?: unknown) => void;
 
-  constructor(processes: Offered[], concurrency: number, transport: Transport) {
+  constructor(processes: Offered[], transport: Transport) {
     this.#processes = processes.map((offered) => ({ ...offered }));
-    this.#concurrency = concurrency;
     this.#transport = transport;
     this.#pinned = new Pinned(transport, transport.node);
   }
 
   get #node(): Node {
     return this.#pinned.node;
+  }
+
+  get #plain(): boolean {
+    return this.protocol === 0;
+  }
+
+  /** Sends a poll soon, because the free slots have changed. */
+  offerAgain(): void {
+    this.#offerChanged = true;
+    this.#schedule();
   }
 
   get stopping(): boolean {
@@ -165,6 +188,7 @@ export class Poller implements Session {
       });
     } finally {
       this.#finish = undefined;
+      setStandIn(this.worker);
       clearTimeout(this.#backoff);
       clearTimeout(this.#beat?.timer);
       for (const call of this.#held.keys()) this.#forget(call);
@@ -175,13 +199,12 @@ export class Poller implements Session {
 
   /** Returns false if the node did not confirm. It then notices the silence. */
   async #leave(node: Node): Promise<boolean> {
-    const leave = JSON.stringify({
-      worker: this.worker,
-      processes: this.#processes.map(({ name }) => name),
-      concurrency: 0,
-      leave: true,
-    });
-    return (await this.#post(node, leave, 2000).catch(() => undefined)) !== undefined;
+    const leave = (processes: unknown[]) =>
+      this.#post(node, JSON.stringify({ worker: this.worker, processes, concurrency: 0, leave: true }), 2000);
+    // A node refuses the bare name of a workflow, and one from before release 0.3 refuses anything else.
+    return leave(this.#processes.map(({ name, workflow }) => (workflow ? { name, workflow } : name)))
+      .catch((error) => (error instanceof ApiError ? leave(this.#processes.map(({ name }) => name)) : undefined))
+      .then(Boolean, () => false);
   }
 
   async #prepareMove(leader: Node): Promise<void> {
@@ -199,7 +222,6 @@ export class Poller implements Session {
   /** The first call lets running calls finish. The second abandons them. */
   stop(): void {
     this.#stops++;
-    this.#concurrency = 0;
     this.#offerChanged = true;
     this.#schedule();
   }
@@ -217,9 +239,26 @@ export class Poller implements Session {
     this.#held.delete(call);
     this.#unsent.delete(call);
     this.#heartbeats.delete(call);
-    held?.release?.();
+    const running = held?.release?.();
+    if (running) {
+      this.#stoppingCalls.add(call);
+      void running.then(() => (this.#stoppingCalls.delete(call), this.offerAgain()));
+      this.offerAgain();
+    }
     // The tables that a Map has outgrown still refer to the entry, and would carry all this into the old generation.
     if (held) held.release = held.result = undefined;
+  }
+
+  #isDone(): boolean {
+    if (this.#stops > 1) return true;
+    if (!this.#drained || this.#stoppingCalls.size > 0) return false;
+    if (this.#held.size === 0 && !this.#service.expectsCalls()) return true;
+    const isBusy = this.#service.isBusy() || [...this.#held.values()].some(({ result }) => result === undefined);
+    if (isBusy || this.#failures === 0) return ((this.#giveUpAt = undefined), false);
+    if (performance.now() < (this.#giveUpAt ??= performance.now() + GIVE_UP_MS)) return false;
+    if (this.#finish)
+      console.error("warning: no node has taken this worker's last results, so those steps may run again");
+    return true;
   }
 
   /** Everything that happens in one iteration of the event loop shares a poll. */
@@ -228,8 +267,7 @@ export class Poller implements Session {
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
-      const idle = this.#drained && this.#held.size === 0 && !this.#service.expectsCalls();
-      if (this.#stops > 1 || idle) return this.#finish?.();
+      if (this.#isDone()) return this.#finish?.();
       const { leader } = this.#transport;
       const settled = this.#finish && !this.#target && !this.#preparing;
       if (settled && leader && leader !== this.#node) void this.#prepareMove(leader);
@@ -262,6 +300,8 @@ export class Poller implements Session {
     for (const call of this.#unsent) {
       const held = this.#held.get(call)!;
       if (sizeOf(held) > BATCH_CHARACTERS) continue;
+      // Only a response tells whether this node takes the details of an error.
+      if (this.#responded !== this.#pinned && typeof held.result === "object" && held.result.extras) continue;
       size += sizeOf(held);
       if (batch.size > 0 && (held.alone || size > BATCH_CHARACTERS)) break;
       batch.set(call, held);
@@ -271,16 +311,40 @@ export class Poller implements Session {
     return batch;
   }
 
-  #takeBody(batch: Map<CallId, Held>, waitMs: number, large: boolean): string {
+  #introduction(): object {
     const plain = this.#plain;
-    const head = JSON.stringify({
+    return {
       worker: this.worker,
       host: plain ? undefined : this.#host,
       pid: plain ? undefined : process.pid,
       processes: plain ? this.#processes.map(({ name }) => name) : this.#processes,
-      concurrency: this.#target ? 0 : this.#concurrency,
+    };
+  }
+
+  /** Tells the watchdog how to poll while the event loop is blocked. */
+  #updateStandIn(): void {
+    const pinned = this.#pinned;
+    this.#responded = pinned;
+    const poll = {
+      url: `${pinned.node.url.href.replace(/\/$/, "")}/v1/workers/poll`,
+      options: this.#transport.portableOptions(pinned.headers),
+      // Without any held call, the node repeats the calls that it sends to the watchdog.
+      body: JSON.stringify({ ...this.#introduction(), concurrency: 0, wait: "0ms", held: [] }),
+    };
+    setStandIn(this.worker, poll, (response) => {
+      if (pinned === this.#pinned) this.#receive({ ...(decode(response) as PollResponse), calls: [] });
+      this.offerAgain();
+    });
+  }
+
+  #takeBody(batch: Map<CallId, Held>, waitMs: number, large: boolean): string {
+    const plain = this.#plain;
+    const head = JSON.stringify({
+      ...this.#introduction(),
+      concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
       wait: duration(waitMs),
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
+      stopping: this.protocol >= 2 ? [...this.#stoppingCalls] : undefined,
       heartbeats: large ? undefined : [...this.#heartbeats],
       logs: plain || this.#logs.length === 0 ? undefined : this.#logs,
     });
@@ -289,7 +353,7 @@ export class Poller implements Session {
     [this.#logs, this.#logCharacters] = [[], 0];
     this.#dropped.clear();
     const results = [...batch].map(
-      ([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!, plain)}}`,
+      ([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!, this.protocol)}}`,
     );
     return `${head.slice(0, -1)},"results":[${results.join(",")}]}`;
   }
@@ -299,14 +363,17 @@ export class Poller implements Session {
     const [node, plain] = [this.#node, this.#plain];
     const draining = this.#target || (this.#stops > 0 && !this.#drained);
     const mayBeLast = draining && this.#open === 0 && !large && !this.#uploading;
-    const more = large || (batch.size > 0 && this.#unsent.size > 0);
+    const more =
+      large || (this.#responded !== this.#pinned && this.#unsent.size > 0) || (batch.size > 0 && this.#unsent.size > 0);
     const body = this.#takeBody(batch, draining || more ? 0 : WAIT_MS, large);
+    const pauses = countPauses();
     if (large) this.#uploading = true;
     else this.#open++;
     try {
       const response = await this.#post(node, body, TIMEOUT_MS);
       if (!this.#finish) return;
-      this.#receive(response);
+      // After a pause, another worker may have done these calls. The node sends them again if they are still this one's.
+      this.#receive(countPauses() === pauses ? response : { ...response, calls: [] });
       if (mayBeLast && this.#open === 1 && !this.#uploading && response.calls.length === 0) {
         this.#drained = this.#stops > 0;
         this.#finishMove();
@@ -330,12 +397,12 @@ export class Poller implements Session {
     if (!target || target !== this.#transport.leader) return;
     void this.#leave(this.#node);
     this.#pinned = new Pinned(this.#transport, target);
-    this.#plain = false;
+    this.protocol = 1;
     this.#sendResultsAgain();
   }
 
   #bePlain(): void {
-    this.#plain = true;
+    this.protocol = 0;
     this.#sendResultsAgain();
   }
 
@@ -345,6 +412,7 @@ export class Poller implements Session {
 
   #receive(response: PollResponse): void {
     this.#failures = 0;
+    if (!this.#plain) this.protocol = response.protocol ?? 1;
     if (response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call);
     for (const call of response.cancel) this.#forget(call);
@@ -353,6 +421,7 @@ export class Poller implements Session {
       const offered = this.#processes.find(({ name }) => name === process);
       if (offered?.signature === "") offered.signature = signature;
     }
+    if (response.signatures || this.#responded !== this.#pinned) this.#updateStandIn();
     const now = performance.now();
     for (const assignment of response.calls) {
       const { call, heartbeat_ms: every } = assignment;
@@ -402,7 +471,7 @@ export class Poller implements Session {
       this.#polls = newController();
       this.#pinned = new Pinned(this.#transport, this.#transport.node);
       this.#target = undefined;
-      this.#plain = false;
+      this.protocol = 1;
     }
     this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.
     this.#sendResultsAgain();

@@ -24,9 +24,9 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, concurre
   const start = async (assignment: Assignment) => {
     const { call, input } = assignment;
     const attempt = new Attempt(assignment, undefined, (text) => process.stderr.write(text));
-    const task = { attempt, result: startStep(handlers, slots, attempt, input) };
+    const task = { attempt, result: startStep(handlers, slots, attempt, input, { plain: true }) };
     tasks.set(call, task);
-    write(`{"call":${encode(call)},${resultMembers(await task.result, true)}}\n`);
+    write(`{"call":${encode(call)},${resultMembers(await task.result, 0)}}\n`);
     tasks.delete(call);
   };
   const heartbeats = setInterval(() => {

@@ -125,3 +125,11 @@ export interface Entry {
   value: Buffer;
   version: number;
 }
+
+/** A worker that is connected to a node. */
+export interface WorkerRecord {
+  [member: string]: unknown;
+  host?: string | null;
+  pid?: number | null;
+  concurrency: number;
+}

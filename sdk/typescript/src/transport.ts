@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
+import { runningFunction } from "./code/turns.js";
 import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
 import { decode } from "./values.js";
 
@@ -120,6 +121,7 @@ export class Transport {
   #check?: NodeJS.Timeout;
   readonly #nodes: Node[];
   readonly #authorization: string;
+  readonly #tls: https.AgentOptions;
 
   constructor(
     urls: string[],
@@ -131,6 +133,14 @@ export class Transport {
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
     this.node = this.#nodes[0];
     this.#authorization = `Bearer ${token}`;
+    this.#tls = tls ?? {};
+  }
+
+  /** The options of a POST request from another thread, which can take neither an agent nor a function. */
+  portableOptions(headers: Record<string, string> | undefined): object {
+    const { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized = true } = this.#tls;
+    const tls = { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized };
+    return { ...tls, method: "POST", headers: { authorization: this.#authorization, ...headers } };
   }
 
   close(): void {
@@ -192,6 +202,7 @@ export class Transport {
 
   /** Makes one attempt, and returns a successful response. */
   async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+    runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
     this.#used = true;
     if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
     const response = await this.#send(node, request, signal);
@@ -216,7 +227,15 @@ export class Transport {
         signal,
       });
       outgoing.setTimeout(timeoutMs); // Takes effect when the connection is open.
-      outgoing.on("timeout", () => outgoing.destroy(new Error("the node did not respond")));
+      // If the event loop was blocked, the response may be waiting to be read.
+      outgoing.on("timeout", () => {
+        const { socket } = outgoing;
+        const read = socket?.bytesRead;
+        setImmediate(() => {
+          if (socket?.bytesRead === read) outgoing.destroy(new Error("the node did not respond"));
+          else socket?.once("timeout", () => outgoing.emit("timeout"));
+        });
+      });
       outgoing.on("response", resolve);
       outgoing.on("error", (error: NodeJS.ErrnoException) => {
         reject(CERTIFICATE_PROBLEM.test(error.code ?? "") ? error : new NetworkError(error.message, { cause: error }));
@@ -282,13 +301,16 @@ export class Pinned {
     if (!needed) this.#identity = "";
   }
 
+  get headers(): Record<string, string> | undefined {
+    return this.#identity ? { [NODE_HEADER]: this.#identity } : undefined;
+  }
+
   async post<T>(path: string, body: Request["body"], timeoutMs: number, signal?: AbortSignal): Promise<T> {
     if (this.#identity === undefined) {
       const identity = await this.transport.identify(this.node, Math.min(timeoutMs, RESPONSE_MS), signal);
       this.#identity ||= identity; // Of several requests, the first one decides.
     }
-    const headers = this.#identity ? { [NODE_HEADER]: this.#identity } : undefined;
-    const request = { method: "POST", path, body, headers, timeoutMs };
+    const request = { method: "POST", path, body, headers: this.headers, timeoutMs };
     for (let attempt = 1; ; attempt++) {
       try {
         return await readJson<T>(await this.transport.open(this.node, request, signal));

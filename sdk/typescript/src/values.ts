@@ -2,9 +2,10 @@
 //
 // Arguments, results and signals are plain JSON, which any language can read. The result of `ctx.run` is read only by
 // the function that made it, so it is stored exactly: a Date, Map or the like becomes an object with one member, whose
-// name starts with "$".
+// name starts with "$". In both forms, an instance of a class with a converter is written as that converter says.
 import { randomUUID } from "node:crypto";
-import { types } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
+import { converterOf, rebuild, type Converted, type Converter } from "./converters.js";
 
 const DEPTH_MAX = 120; // A node accepts 128 levels, including those of the request.
 const VALUE_BYTES_MAX = 8 << 20;
@@ -15,19 +16,32 @@ const MAYBE_LARGE_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
 /** The type that a value of type `T` has after it has been sent as JSON. For example, a `Date` arrives as a string. */
 export type Json<T> = unknown extends T
   ? T
-  : T extends { toJSON(): infer Replacement }
-    ? Replacement
-    : T extends bigint
-      ? number | bigint
-      : T extends void
-        ? null
-        : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | symbol | ((...args: never) => unknown)
-          ? never
-          : T extends readonly unknown[]
-            ? { [Key in keyof T]: Json<T[Key]> }
-            : T extends object
-              ? { [Key in keyof T]: Json<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
-              : T;
+  : T extends Converted[keyof Converted]
+    ? T
+    : T extends { toJSON(): infer Replacement }
+      ? Replacement
+      : T extends bigint
+        ? number | bigint
+        : T extends void
+          ? null
+          : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | symbol | ((...args: never) => unknown)
+            ? never
+            : T extends readonly unknown[]
+              ? { [Key in keyof T]: Json<T[Key]> }
+              : T extends object
+                ? { [Key in keyof T]: Json<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
+                : T;
+
+/** Gets a sentence about a part of a value that arrives changed, but which programs may rely on being accepted. */
+export type Warn = (message: string) => void;
+
+let changes: Set<string> | undefined; // Of the value that is being written.
+let converts = true;
+let hasSeenClass = false; // Until then, no received value needs to be searched for one.
+
+function noteChange(change: string): void {
+  (changes ??= new Set()).add(change);
+}
 
 class Refusal {
   path = "";
@@ -74,13 +88,23 @@ function writeArray(values: readonly unknown[], exact: boolean, depth: number): 
 }
 
 function writeMembers(value: object, exact: boolean, depth: number): string {
+  for (const key of Object.getOwnPropertySymbols(value)) {
+    if (Object.prototype.propertyIsEnumerable.call(value, key))
+      noteChange(`an object arrives without its member ${String(key)}`);
+  }
+  const keys = Object.keys(value);
   let text = "";
-  for (const key of Object.keys(value)) {
+  for (const key of keys) {
     const member = (value as Record<string, unknown>)[key];
     if (member === undefined) continue;
     if (exact && ((!text && key[0] === "$") || UNSENDABLE.test(key)))
       return tagged("object", writeArray(Object.entries(value), exact, depth + 1));
     text += `${text ? "," : ""}${writeString(key, false)}:${writeMember(member, key, exact, depth)}`;
+  }
+  // Data that looks like a converted value is itself wrapped, with an empty name.
+  if (converts && keys.includes("$class")) {
+    const entries = Object.entries(value).filter(([, member]) => member !== undefined);
+    if (looksConverted(entries)) return `{"$class":"","value":${writeArray(entries, false, depth + 1)}}`;
   }
   return `{${text}}`;
 }
@@ -90,21 +114,90 @@ function isPlain(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null; // Also for objects of another realm.
 }
 
+/** The converter's data is always stored exactly. This fails now if the receiver would not get the same value. */
+function writeConverted(value: object, converter: Converter<unknown>, depth: number): string {
+  const refuse = (problem: string) =>
+    new Refusal(`is an instance of ${className(value)}, and the converter ${converter.name} ${problem}`);
+  try {
+    const data = converter.encode(value);
+    const text = write(data, true, depth + 2);
+    const copy = converter.decode(restoreExact(decode(text)));
+    if (Object.getPrototypeOf(copy ?? 0) !== Object.getPrototypeOf(value))
+      throw refuse(`returns ${copy ? `an instance of ${className(copy)}` : copy} for it`);
+    const again = write(converter.encode(copy), true, depth + 2);
+    if (again !== text && !isDeepStrictEqual(decode(again), decode(text)))
+      throw refuse("decodes it to a different value");
+    return `{"$class":${JSON.stringify(converter.name)},"value":${text}}`;
+  } catch (error) {
+    throw error instanceof Refusal ? error : refuse(`throws ${String(error)}`);
+  }
+}
+
+/** The members of an array beside its elements, such as the `groups` of a match. */
+function namedMembers(list: unknown[]): [string, unknown][] {
+  if (Object.values(list).length === list.length && !list.includes(undefined)) return [];
+  return Object.entries(list).filter(([key]) => !/^\d+$/.test(key));
+}
+
+function writeList(list: unknown[], exact: boolean, depth: number): string {
+  if (Object.getPrototypeOf(list) !== Array.prototype && className(list) !== "Array") {
+    const converter = converts && converterOf(list);
+    if (converter) return writeConverted(list, converter, depth);
+    noteChange(`an instance of ${className(list)} arrives as a plain array`);
+  }
+  const members = namedMembers(list);
+  if (members.length === 0) return writeArray(list, exact, depth);
+  if (exact) {
+    try {
+      return tagged("array", `[${writeArray(list, true, depth + 2)},${writeArray(members, true, depth + 2)}]`);
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+    }
+  }
+  noteChange(`an array arrives without its members ${members.map(([key]) => key).join(", ")}`);
+  return writeArray(list, exact, depth);
+}
+
+function writeBuiltIn(value: object, depth: number): [name: string, text: string] | undefined {
+  const name = className(value);
+  if (types.isDate(value)) return ["Date", tagged("date", JSON.stringify(new Date(+value).toJSON() ?? "invalid"))];
+  if (types.isMap(value) && name === "Map") return [name, tagged("map", writeArray([...value], true, depth + 1))];
+  if (types.isSet(value) && name === "Set") return [name, tagged("set", writeArray([...value], true, depth + 1))];
+  if (!types.isUint8Array(value)) return undefined;
+  const base64 = `"${Buffer.from(value).toString("base64")}"`;
+  return Buffer.isBuffer(value) ? ["Buffer", tagged("buffer", base64)] : ["Uint8Array", tagged("bytes", base64)];
+}
+
+/** The names of an object's members. Listing them is slow for bytes, so those are first compared with a bare view. */
+function membersOf(value: object): string[] {
+  if (!types.isUint8Array(value)) return Object.keys(value);
+  return isDeepStrictEqual(value, value.subarray()) ? [] : Object.keys(value).slice(value.length);
+}
+
 function writeExactObject(value: object, depth: number): string {
   if (isPlain(value)) return writeMembers(value, true, depth);
-  const name = className(value);
-  if (types.isDate(value)) return tagged("date", JSON.stringify(value.toJSON() ?? "invalid"));
-  if (types.isMap(value) && name === "Map") return tagged("map", writeArray([...value], true, depth + 1));
-  if (types.isSet(value) && name === "Set") return tagged("set", writeArray([...value], true, depth + 1));
-  if (types.isUint8Array(value))
-    return tagged(Buffer.isBuffer(value) ? "buffer" : "bytes", `"${Buffer.from(value).toString("base64")}"`);
-  throw new Refusal(`is an instance of ${name}, which a replay cannot rebuild; return a plain object with its data`);
+  const [name, text] = writeBuiltIn(value, depth) ?? [];
+  if (!text)
+    throw new Refusal(
+      `is an instance of ${className(value)}, which a replay cannot rebuild; return a plain object with its data, ` +
+        "or call registerConverter() for the class",
+    );
+  if (name !== className(value)) noteChange(`an instance of ${className(value)} arrives as a plain ${name}`);
+  else if (membersOf(value).length > 0)
+    noteChange(`a ${name} arrives without its members ${membersOf(value).join(", ")}`);
+  return text;
 }
 
 function writeJsonObject(value: object, depth: number): string {
   if (types.isDate(value) && Number.isNaN(value.getTime())) throw new Refusal("is an invalid Date");
   const { toJSON } = value as { toJSON?: unknown };
-  if (typeof toJSON === "function") return write(toJSON.call(value), false, depth + 1);
+  if (typeof toJSON === "function") {
+    if (!isPlain(value) && !["Date", "Buffer"].includes(className(value)))
+      noteChange(`an instance of ${className(value)} arrives as the result of its toJSON()`);
+    else if (!isPlain(value) && membersOf(value).length > 0)
+      noteChange(`a ${className(value)} arrives without its members ${membersOf(value).join(", ")}`);
+    return write(toJSON.call(value), false, depth + 1);
+  }
   if (types.isBoxedPrimitive(value)) return write(value.valueOf(), false, depth);
   if (types.isMap(value)) throw new Refusal("is a Map, which JSON does not have; use Object.fromEntries(map)");
   if (types.isSet(value)) throw new Refusal("is a Set, which JSON does not have; use [...set]");
@@ -112,7 +205,11 @@ function writeJsonObject(value: object, depth: number): string {
   const builtIn = types.isNativeError(value) || types.isRegExp(value) || Symbol.toStringTag in value;
   // A class without any public member keeps its state where JSON cannot see it.
   if (!isPlain(value) && (builtIn || Object.keys(value).length === 0))
-    throw new Refusal(`is an instance of ${className(value)}, whose content JSON would lose; use a plain object`);
+    throw new Refusal(
+      `is an instance of ${className(value)}, whose content JSON would lose; use a plain object, or call registerConverter() for the class`,
+    );
+  if (!isPlain(value))
+    noteChange(`an instance of ${className(value)} arrives as a plain object with its public members`);
   return writeMembers(value, false, depth);
 }
 
@@ -128,33 +225,49 @@ function write(value: unknown, exact: boolean, depth: number): string {
       return exact ? tagged("bigint", `"${value}"`) : String(value);
     case "undefined":
       return exact ? tagged("undefined", "true") : "null";
-    case "object":
+    case "object": {
       if (value === null) return "null";
       if (depth >= DEPTH_MAX) throw new Refusal(`contains itself, or has more than ${DEPTH_MAX} levels`);
-      if (Array.isArray(value)) return writeArray(value, exact, depth);
+      if (Array.isArray(value)) return writeList(value, exact, depth);
+      const converter = converts && converterOf(value);
+      if (converter) return writeConverted(value, converter, depth);
       return exact ? writeExactObject(value, depth) : writeJsonObject(value, depth);
+    }
     default:
       throw new Refusal(`is a ${typeof value}, which cannot be sent`);
   }
 }
 
-function writeTop(value: unknown, exact: boolean, what: string): string {
+function writeTop(value: unknown, exact: boolean, withConverters: boolean, what: string, warn?: Warn): string {
+  const outer = { changes, converts }; // A toJSON method or a converter may encode something itself.
+  changes = undefined;
+  converts = withConverters;
   try {
-    return write(value, exact, 0);
+    const text = write(value, exact, 0);
+    for (const change of changes ?? [])
+      warn?.(`in ${what}, ${change}; send plain data${converts ? ", or call registerConverter() for a class" : ""}`);
+    return text;
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     throw new TypeError(`${what}${error.path && ` at ${error.path}`} ${error.problem}`);
+  } finally {
+    ({ changes, converts } = outer);
   }
 }
 
 /** Like JSON.stringify, but writes a bigint with all its digits, and throws TypeError instead of losing anything. */
-export function encode(value: unknown, what = "the value"): string {
-  return writeTop(value, false, what);
+export function encode(value: unknown, what = "the value", warn?: Warn): string {
+  return writeTop(value, false, true, what, warn);
+}
+
+/** The same without converters: for a value whose type a .flow file declares, or one that has been encoded before. */
+export function encodePlain(value: unknown, what = "the value"): string {
+  return writeTop(value, false, false, what);
 }
 
 /** Returns JSON from which `restoreExact` makes an equal value. Throws TypeError if there is none. */
-export function encodeExact(value: unknown, what = "the value"): string {
-  return writeTop(value, true, what);
+export function encodeExact(value: unknown, what = "the value", warn?: Warn): string {
+  return writeTop(value, true, true, what, warn);
 }
 
 /** The position after the string that starts at `start`. */
@@ -169,6 +282,7 @@ function endOfString(text: string, start: number): number {
 
 /** Like JSON.parse, but an integer that a number cannot hold exactly becomes a bigint. */
 export function decode(text: string): unknown {
+  hasSeenClass ||= text.includes('"$class"');
   if (!MAYBE_LARGE_INTEGER.test(text)) return JSON.parse(text);
   const marker = randomUUID();
   const token = /"|-?\d[\d.eE+-]*/g;
@@ -196,6 +310,7 @@ const RESTORERS = new Map<string, (content: never) => unknown>([
   ["$date", (text: string) => new Date(text)],
   ["$map", (entries: [unknown, unknown][]) => new Map(entries)],
   ["$set", (members: unknown[]) => new Set(members)],
+  ["$array", ([list, members]: [unknown[], [string, unknown][]]) => Object.assign(list, Object.fromEntries(members))],
   ["$object", Object.fromEntries],
   ["$buffer", (text: string) => Buffer.from(text, "base64")],
   ["$bytes", (text: string) => new Uint8Array(Buffer.from(text, "base64"))],
@@ -206,8 +321,28 @@ export function restoreExact(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(restoreExact);
   const entries = Object.entries(value).map(([key, member]) => [key, restoreExact(member)] as const);
-  const restore = entries.length === 1 ? RESTORERS.get(entries[0]![0]) : undefined;
-  return restore ? restore(entries[0]![1] as never) : Object.fromEntries(entries);
+  const restorer = entries.length === 1 ? RESTORERS.get(entries[0]![0]) : undefined;
+  return restorer ? restorer(entries[0]![1] as never) : fromEntries(entries);
+}
+
+function looksConverted(entries: (readonly [string, unknown])[]): boolean {
+  const [first, second] = entries;
+  return entries.length === 2 && first![0] === "$class" && typeof first![1] === "string" && second![0] === "value";
+}
+
+function fromEntries(entries: (readonly [string, unknown])[]): unknown {
+  if (!looksConverted(entries)) return Object.fromEntries(entries);
+  const [[, name], [, content]] = entries as [[string, string], [string, unknown]];
+  return name ? rebuild(name, content) : Object.fromEntries(content as [string, unknown][]);
+}
+
+/** Takes the decoded output of `encode`, and rebuilds the instances of classes in it. Throws ConversionError. */
+export function restore(value: unknown): unknown {
+  if (!hasSeenClass || typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(restore);
+  const entries = Object.entries(value);
+  if (looksConverted(entries) && entries[0]![1] !== "") return restoreExact(value);
+  return fromEntries(entries.map(([key, member]) => [key, restore(member)]));
 }
 
 /** Shortens a message or a log line, and replaces the characters that a node refuses. */

@@ -1,20 +1,42 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
+import { AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Attempt, finishWith, Slots, startStep, type Handler } from "./calls.js";
+import { isDeepStrictEqual } from "node:util";
+import {
+  Attempt,
+  finishWith,
+  Slots,
+  startStep,
+  type Assignment,
+  type Call,
+  type Finish,
+  type Handler,
+} from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
+import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
-import { watch } from "./code/watchdog.js";
+import { loadInspector } from "./code/variables.js";
 import { checkOptions, validate, wholeNumber } from "./definitions.js";
-import type { Schema, Step, StepFunction, StepSettings, Workflow, WorkflowFunction } from "./definitions.js";
+import type {
+  Schema,
+  Step,
+  StepFunction,
+  StepSettings,
+  Workflow,
+  WorkflowCode,
+  WorkflowFunction,
+} from "./definitions.js";
 import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./errors.js";
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
 import { backoff, readJson } from "./transport.js";
 import { encode } from "./values.js";
+import { watch } from "./watchdog.js";
 
 const UPGRADE_CHECK_MS = 2000;
+const EXIT_MS = 5000; // For the program's own clean-up after `run`.
 const STEP_SETTINGS = {
   retries: "retries",
   backoffMs: "backoff_ms",
@@ -45,7 +67,7 @@ export interface ProcessOptions {
 /** The functions of a worker. */
 export interface Functions {
   readonly handlers: Map<string, Handler>;
-  readonly workflows: Map<string, WorkflowFunction<never, unknown>>;
+  readonly workflows: Map<string, WorkflowCode>;
   readonly settings: Map<string, StepSettings>;
 }
 
@@ -54,7 +76,21 @@ function declaredSettings(settings: StepSettings): object {
     member,
     wholeNumber(name, settings[name as keyof typeof STEP_SETTINGS]),
   ]);
-  return { ...Object.fromEntries(numbers), rate: settings.rate };
+  return { ...Object.fromEntries(numbers), rate: settings.rate, limit_by: settings.limitBy };
+}
+
+/** Nothing records what a step's schema fills in, so a default that varies would differ between attempts. */
+async function validateForStep(schema: Schema, args: unknown, call: Call): Promise<unknown> {
+  const given = outline(args);
+  const output = await validate(schema, args, "arguments", NonRetryableError);
+  const filled = findFilled(given, output);
+  if (filled.length === 0) return output;
+  const again = findFilled(given, await validate(schema, outline(given), "arguments", NonRetryableError));
+  for (const [index, [path, value]] of filled.entries()) {
+    if (!isDeepStrictEqual(value, again[index]?.[1]))
+      call.log(`warning: the default of ${path.join(".")} differs in every attempt; let the caller pass that argument`);
+  }
+  return output;
 }
 
 /**
@@ -74,8 +110,10 @@ export class Worker {
   readonly #concurrency: number;
   readonly #cache: number;
   #client?: Client;
+  #testClient?: Client;
   #poller?: Poller;
   #serving = false;
+  #leavesFunctions = false;
   #starting?: AbortController;
 
   /** @throws RangeError if `concurrency` is less than 1, or `cache` is negative. */
@@ -131,12 +169,11 @@ export class Worker {
     settings?: StepSettings & { schema?: undefined },
   ): Step<Args, Awaited<Result>>;
   step(name: string, body: StepFunction<unknown, unknown>, settings: StepSettings & { schema?: Schema } = {}): Step {
-    checkOptions("worker.step()", settings, [...Object.keys(STEP_SETTINGS), "rate", "schema"]);
+    checkOptions("worker.step()", settings, [...Object.keys(STEP_SETTINGS), "rate", "limitBy", "schema"]);
     declaredSettings(settings);
     this.#offer({ name }, body);
     const { schema } = settings;
-    const checked: Handler = async (args, call) =>
-      body(await validate(schema!, args, "arguments", NonRetryableError), call);
+    const checked: Handler = async (args, call) => body(await validateForStep(schema!, args, call), call);
     this.functions.handlers.set(name, schema ? checked : body);
     this.functions.settings.set(name, settings);
     return { kind: "step", name };
@@ -159,14 +196,17 @@ export class Worker {
   workflow(name: string, body: WorkflowFunction<unknown, unknown>, options: { schema?: Schema } = {}): Workflow {
     checkOptions("worker.workflow()", options, ["schema"]);
     this.#offer({ name, workflow: true }, body);
-    const { schema } = options;
-    const checked: typeof body = async (ctx, args) => body(ctx, await validate(schema!, args, "arguments"));
-    this.functions.workflows.set(name, schema ? checked : body);
+    this.functions.workflows.set(name, { body, schema: options.schema });
     return { kind: "workflow", name };
   }
 
   #connect(): Client {
-    return (this.#client ??= new Client());
+    return this.#testClient ?? (this.#client ??= new Client());
+  }
+
+  /** For the testing module. Not part of the stable interface. */
+  useClient(client: Client | undefined): void {
+    this.#testClient = client;
   }
 
   /**
@@ -176,6 +216,11 @@ export class Worker {
    * @throws ApiError if a name or setting is invalid, a name belongs to a .flow file, or the role is too low.
    */
   declare(): Promise<Definition[]> {
+    return this.#declare();
+  }
+
+  /** The same as `declare`. */
+  register(): Promise<Definition[]> {
     return this.#declare();
   }
 
@@ -203,7 +248,7 @@ export class Worker {
    * @returns The instances that this code could not continue.
    */
   async check(): Promise<Mismatch[]> {
-    if (this.functions.workflows.size > 0) await watch(this.functions.workflows.keys());
+    await watch();
     return check(this.#connect(), this.functions.workflows);
   }
 
@@ -214,12 +259,15 @@ export class Worker {
    */
   async run(): Promise<void> {
     if (process.env.CLUSTERD_POOL === "1") return this.serve();
-    const stop = () => this.stop();
+    let signalled = false;
+    const stop = () => ((signalled = true), this.stop());
     process.on("SIGTERM", stop).on("SIGINT", stop);
     try {
       await this.serve();
     } finally {
       process.off("SIGTERM", stop).off("SIGINT", stop);
+      // A function that has timed out may keep the program alive for ever.
+      if (signalled && this.#leavesFunctions) setTimeout(() => process.exit(), EXIT_MS).unref();
     }
   }
 
@@ -236,7 +284,8 @@ export class Worker {
     try {
       if (isPool) return await servePool(handlers, this.#concurrency);
       const { signal } = (this.#starting = new AbortController());
-      if (workflows.size > 0) await watch(workflows.keys());
+      await watch();
+      if (workflows.size > 0) await loadInspector();
       const declared = workflows.size + this.functions.settings.size === 0 || (await this.#tryToDeclare(signal, true));
       if (signal.aborted) return;
       let refusal: unknown;
@@ -280,20 +329,31 @@ export class Worker {
     const { handlers, workflows } = this.functions;
     const client = this.#connect();
     const slots = new Slots(this.#concurrency);
-    const poller = new Poller([...this.#offered.values()], this.#concurrency, client.transport);
+    const poller = new Poller([...this.#offered.values()], client.transport);
     const host = new Host(workflows, this.#cache, slots, client, poller);
     this.#poller = poller;
+    slots.onFreed = () => poller.offerAgain();
+    const start = (assignment: Assignment, finish: Finish) => {
+      if (workflows.has(assignment.process)) return host.start(assignment, finish);
+      const attempt = new Attempt(assignment, client, (text) => poller.log(assignment.call, text));
+      const options = {
+        plain: !this.functions.settings.has(assignment.process),
+        timeoutMs: assignment.timeout_ms || undefined,
+      };
+      return finishWith(attempt, startStep(handlers, slots, attempt, assignment.input, options), finish);
+    };
+    // A poll inherits the async context of the step that caused it. Every call starts from this one instead.
+    const context = new AsyncResource("clusterd.worker");
     try {
       await poller.serve({
         expectsCalls: () => host.expectsCalls,
-        start: (assignment, finish) => {
-          if (workflows.has(assignment.process)) return host.start(assignment, finish);
-          const attempt = new Attempt(assignment, client, (text) => poller.log(assignment.call, text));
-          return finishWith(attempt, startStep(handlers, slots, attempt, assignment.input), finish);
-        },
+        isBusy: () => host.isBusy,
+        concurrency: () => (slots.admit(), slots.offered),
+        start: (assignment, finish) => context.runInAsyncScope(start, undefined, assignment, finish),
       });
     } finally {
       host.close();
+      this.#leavesFunctions = slots.hasTimedOut || slots.lingering() > 0;
     }
   }
 

@@ -1,4 +1,5 @@
 // Brings a workflow function up to date for an activation, and divides its commands into answers.
+import { placeCancel } from "./cancellation.js";
 import type { Command, Execution } from "./execution.js";
 import type { Journal } from "./journal.js";
 
@@ -7,7 +8,7 @@ const ANSWER_BYTES = (4 << 20) - 4096;
 
 /** Replays a journal to a new execution, and compares the two. The outcomes after `journal.answered` are new. */
 export async function replay(execution: Execution, journal: Journal, until = Infinity): Promise<Execution> {
-  await execution.replay(journal, until);
+  await execution.replay(await placeCancel(execution, journal), until);
   execution.endReplay();
   return execution;
 }
@@ -18,13 +19,17 @@ export function extend(command: Command, members: string): void {
   command.run = undefined;
 }
 
+export function textOf({ text, extras }: Command, protocol: number): string {
+  return extras && protocol >= 2 ? `${text.slice(0, -1)}${extras}}` : text;
+}
+
 /** Removes as many commands as one answer can hold, and returns that answer. */
-export function takeAnswer(execution: Execution, token: string): string {
+export function takeAnswer(execution: Execution, token: string, protocol: number): string {
   const { commands } = execution;
   let count = 0;
   let texts = "";
   for (let bytes = 0; count < commands.length && count < ANSWER_COMMANDS; count++) {
-    const { text } = commands[count]!;
+    const text = textOf(commands[count]!, protocol);
     bytes += commands.length > 1 ? Buffer.byteLength(text) + 1 : 0; // A single command always fits.
     if (bytes > ANSWER_BYTES && count > 0) break;
     texts += count > 0 ? `,${text}` : text;

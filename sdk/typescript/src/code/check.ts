@@ -1,6 +1,6 @@
 // Replays the unfinished instances of a cluster against this program's workflow functions, without any effect.
 import type { Client } from "../client.js";
-import type { WorkflowFunction } from "../definitions.js";
+import type { WorkflowCode } from "../definitions.js";
 import { ApiError } from "../errors.js";
 import { route, type Transport } from "../transport.js";
 import { replay } from "./answer.js";
@@ -21,21 +21,18 @@ async function mismatchOf(transport: Transport, execution: Execution): Promise<s
   try {
     const path = route`/v1/instances/${execution.instance}/journal`;
     const journal = await readJournal((request) => transport.request(request), path, {});
-    return (await replay(execution, journal)).mismatch;
+    return (await replay(execution, journal)).blocked?.message;
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return undefined; // It has ended and been deleted.
     throw error;
   }
 }
 
-export async function check(
-  client: Client,
-  workflows: ReadonlyMap<string, WorkflowFunction<never, unknown>>,
-): Promise<Mismatch[]> {
+export async function check(client: Client, workflows: ReadonlyMap<string, WorkflowCode>): Promise<Mismatch[]> {
   async function* unfinished() {
-    for (const [workflow, body] of workflows) {
+    for (const [workflow, code] of workflows) {
       for (const state of ["running", "paused"])
-        for await (const { id } of client.list({ workflow, state })) yield new Execution(workflow, id, body);
+        for await (const { id } of client.list({ workflow, state })) yield new Execution(workflow, id, code);
     }
   }
   const executions = unfinished();

@@ -1,18 +1,20 @@
 // The `ctx` of a workflow function. It checks arguments, encodes them, and passes the operations to the execution.
 import { scopes, type Scope } from "../ambient.js";
 import { logLine, type Call } from "../calls.js";
-import { checkOptions, integerIn, nameOf, ofType, validate, wholeNumber } from "../definitions.js";
+import { checkOptions, integerIn, nameOf, ofType, wholeNumber } from "../definitions.js";
 import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definitions.js";
 import { describe, NonRetryableError } from "../errors.js";
-import { checkSize, encode, restoreExact, type Json } from "../values.js";
-import type { Execution, Run } from "./execution.js";
-import { createUnwatched, ignoreRejection } from "./turns.js";
+import { checkSize, encode, restore, restoreExact, type Json } from "../values.js";
+import { DEFAULTS } from "./defaults.js";
+import type { Execution } from "./execution.js";
+import { Run } from "./run.js";
+import { createUnwatched, runningFunction, watchPromise } from "./turns.js";
 
 const NAME_BYTES = 256;
 const RETRIES_MAX = 1_000_000;
 const PRIORITY_MAX = 1000;
 const RUN_TIMEOUT_MS = 3_600_000;
-const RUN_OPTIONS = ["retries", "backoffMs", "backoffMaxMs", "timeoutMs"];
+const RUN_OPTIONS = ["retries", "backoffMs", "backoffMaxMs", "timeoutMs", "args"];
 const CHILD_OPTIONS = ["key", "queue", "delayMs", "priority", "detached"];
 
 /** The promise of a durable operation. The operation has begun, whether or not the function awaits it. */
@@ -25,6 +27,8 @@ export interface Operation<T> extends Promise<T> {
 export interface Child<T> extends Operation<T> {
   /** Asks the child to cancel. It settles when it has ended, after its compensation. */
   cancel(): void;
+  /** Like `cancel`, but can be awaited. It settles when the request has been recorded. */
+  stop(): Operation<void>;
   /** Sends a signal to the child. `key` selects the wait with that key. */
   signal(name: string, value?: unknown, options?: { key?: unknown }): Operation<void>;
   /** The id of the child's instance, as soon as it has been started. */
@@ -69,7 +73,7 @@ function encodeName(name: string): string {
 }
 
 function encodeValue(value: unknown, what: string): string {
-  return checkSize(encode(value, what), what);
+  return checkSize(encode(value, what, runningFunction()?.warn), what);
 }
 
 function encodeArguments(args: unknown): string {
@@ -102,6 +106,11 @@ export class Context<Args = object> {
     return this.#execution.instance;
   }
 
+  /** After a cancellation, the names of the steps that had an attempt but no result. They may have taken effect. */
+  get interrupted(): string[] {
+    return [...this.#execution.interrupted];
+  }
+
   /** The execution, for a use that a replay has to repeat. */
   get #durable(): Execution {
     if (scopes.getStore()?.call)
@@ -113,19 +122,15 @@ export class Context<Args = object> {
     op: string,
     name: string,
     members: string,
-    convert?: (value: unknown) => unknown,
-    run?: Omit<Run, "ref" | "name">,
+    convert: (value: unknown) => unknown = restore,
+    run?: Run,
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
     let fail!: (error: unknown) => void;
     const operation = createUnwatched<unknown>((resolve, reject) => ((settle = resolve), (fail = reject))) as Issued<T>;
-    const reject = (error: unknown) => (ignoreRejection(operation), fail(error));
-    const resolve = (value: unknown) => {
-      const converted = convert ? convert(value) : value;
-      if (converted instanceof Promise) ignoreRejection(operation);
-      settle(converted);
-    };
+    const reject = (error: unknown) => (watchPromise(operation), fail(error));
+    const resolve = (value: unknown) => settle(convert(value));
     const ref = execution.issue({ op, name, resolve, reject }, members, run);
     operation[REF] = ref;
     operation.cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);
@@ -136,11 +141,20 @@ export class Context<Args = object> {
    * Runs a function in this worker, at least once, and records its result. A replay returns the result without running it.
    * @param name Identifies the step in the journal, the history and the logs. It need not be unique.
    * @param work A function, sync or async, which may be a closure. `call.ref` is the same for every attempt.
-   * @returns A copy of the result. It may contain plain objects, arrays, primitives, Date, Map, Set and Uint8Array.
+   * @param options With `args`, the function gets these instead of the call, which `currentCall()` still returns.
+   * @returns A copy of the result. It may contain plain objects, arrays, primitives, Date, Map, Set, Uint8Array,
+   * and instances of classes with a converter.
    * @throws StepError when the last attempt has failed.
    * @example const hold = await ctx.run("reserve", () => stock.reserve(order.id), { retries: 5 });
    */
-  run<T>(name: string, work: (call: Call) => T, options?: RetryOptions): Operation<Awaited<T>> {
+  run<T, Given extends unknown[] | []>(
+    name: string,
+    work: (...args: Given) => T,
+    options: RetryOptions & { args: Readonly<Given> },
+  ): Operation<Awaited<T>>;
+  run<T>(name: string, work: (call: Call) => T, options?: RetryOptions & { args?: undefined }): Operation<Awaited<T>>;
+  run(name: string, work: unknown, options?: RetryOptions & { args?: unknown }): Operation<unknown> {
+    if (name === DEFAULTS) throw new TypeError(`the name ${DEFAULTS} is reserved`);
     let members = `,"name":${encodeName(name)}`;
     if (typeof work !== "function") throw new TypeError(`ctx.run() needs a function: ctx.run("${name}", () => …)`);
     if (options) {
@@ -150,8 +164,17 @@ export class Context<Args = object> {
         member("backoff_ms", wholeNumber("backoffMs", options.backoffMs)) +
         member("backoff_max_ms", wholeNumber("backoffMaxMs", options.backoffMaxMs));
     }
+    const args = options?.args;
+    if (args !== undefined && !Array.isArray(args))
+      throw new TypeError("the option args of ctx.run() must be an array");
     const timeoutMs = wholeNumber("timeoutMs", options?.timeoutMs) ?? RUN_TIMEOUT_MS;
-    return this.#issue("run", name, members, restoreExact, { work, timeoutMs });
+    return this.#issue(
+      "run",
+      name,
+      members,
+      restoreExact,
+      new Run(this.#execution, name, work as () => unknown, args?.slice(), timeoutMs),
+    );
   }
 
   /**
@@ -186,14 +209,29 @@ export class Context<Args = object> {
       member("detached", ofType("detached", options.detached, "boolean"));
     const operation = this.#issue("start", name, members);
     const child = member("child", operation[REF]);
+    const stop = () => this.#issue<void>("stop", "stop", child, () => undefined);
     return Object.assign(operation, {
-      cancel: () => void this.#issue("stop", "stop", child),
+      stop,
+      cancel: () => void stop().catch(() => {}), // The child's own outcome tells if it could not be started.
       id: () => this.#issue<number>("identify", "identify", child),
-      signal: (signal: string, value: unknown = null, { key }: { key?: unknown } = {}) => {
-        const rest = `,"name":${encodeName(signal)}${member("key", key)}${member("value", value)}`;
-        return this.#issue<void>("send", signal, child + rest, () => undefined);
-      },
+      signal: (signal: string, value?: unknown, options?: { key?: unknown }) =>
+        this.#send(child, signal, value, options),
     });
+  }
+
+  #send(target: string, name: string, value: unknown = null, { key }: { key?: unknown } = {}): Operation<void> {
+    const rest = `,"name":${encodeName(name)}${member("key", key)}${member("value", value)}`;
+    return this.#issue("send", name, target + rest, () => undefined);
+  }
+
+  /**
+   * Sends a signal to any instance. `key` selects the wait with that key.
+   * @throws StepError if there is no such instance, or it has finished.
+   */
+  send(instance: number, name: string, value?: unknown, options: { key?: unknown } = {}): Operation<void> {
+    checkOptions("ctx.send()", options, ["key"]);
+    const id = integerIn("instance", instance ?? NaN, 1, Number.MAX_SAFE_INTEGER);
+    return this.#send(member("instance", id), name, value, options);
   }
 
   /** Waits for `ms` milliseconds. The timer is in the cluster, and needs no worker meanwhile. */
@@ -224,7 +262,7 @@ export class Context<Args = object> {
       for (;;) {
         const value = await wait;
         try {
-          return await validate(schema, value, `signal ${name}`);
+          return await this.#execution.validate(schema, value, `signal ${name}`, wait[REF]);
         } catch (error) {
           this.log(`ignored a signal: ${describe(error).message}`);
         }

@@ -1,9 +1,10 @@
 // One workflow function in memory. It receives outcomes one at a time, and turns the function's operations into
 // commands. While it replays a journal, it compares the operations with the recorded ones instead. It does no I/O.
+import { AsyncResource } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { scopes, type Scope } from "../ambient.js";
-import type { Call } from "../calls.js";
-import type { WorkflowFunction } from "../definitions.js";
+import { ConversionError } from "../converters.js";
+import { validate, type Schema, type WorkflowCode } from "../definitions.js";
 import {
   CancelledError,
   ClusterdError,
@@ -13,32 +14,40 @@ import {
   TimeoutError,
   wasCreatedBefore,
 } from "../errors.js";
-import { checkSize, encode, sendableText } from "../values.js";
+import type { Cause, SentCause } from "../errors.js";
+import { checkSize, encode, encodeExact, restore, restoreExact, sendableText } from "../values.js";
 import { Context } from "./context.js";
+import { DEFAULTS, findFilled, outline, withFilled, type Filled } from "./defaults.js";
 import type { Failure, Journal, Outcome, Recorded } from "./journal.js";
-import { currentPlayer, takeTurns } from "./turns.js";
+import type { Run, Samples } from "./run.js";
+import { currentPlayer, isHandled, takeTurns } from "./turns.js";
 
+const WARNINGS_MAX = 100;
+const REJECTIONS_MAX = 1000;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
 const NOT_DURABLE =
   "the function awaits something that is not durable, such as a timer, a file or fetch(); use ctx.sleep() to wait, " +
   "and put I/O inside ctx.run()";
 
-/** The function of a `ctx.run`. */
-export interface Run {
-  ref: number;
-  name: string;
-  work: (call: Call) => unknown;
-  timeoutMs: number;
-}
-
 export interface Command {
   /** A JSON object. */
   text: string;
+  /** More members, which only protocol 2 has. */
+  extras?: string;
   /** The operation, if this is a run that the worker may still start before it sends the command. */
   run?: Run;
 }
 
+/** An operation that a rehearsal has issued while it got the outcome at `position`. */
+export interface Issue {
+  op: string;
+  name: string;
+  position: number;
+  isCancelled: boolean;
+}
+
 interface Open {
+  position: number;
   op: string;
   name: string;
   branch: Scope | undefined;
@@ -60,9 +69,22 @@ function sourceLine(): string {
   return outside?.trim() ?? `in this stack:\n${frames.join("\n")}`;
 }
 
-function errorOf({ op, name }: Open, { cause, type, message, traceback }: Failure): Error {
+/** Whether the function can continue without an operation, although the journal has it. */
+function isOptional({ op, name }: Recorded): boolean {
+  return op === "changed" || (op === "run" && name === DEFAULTS);
+}
+
+function extrasOf({ details, caused_by: cause }: Partial<SentCause>): Pick<Cause, "details" | "causedBy"> {
+  return {
+    ...(details !== undefined && { details: restore(details) }),
+    ...(cause && { causedBy: { type: cause.type, message: cause.message, ...extrasOf(cause) } }),
+  };
+}
+
+function errorOf({ op, name }: Open, failure: Failure): Error {
+  const { cause, type, message, traceback } = failure;
   if (op === "signal" && cause === "timeout") return new TimeoutError(`the signal ${name} did not arrive in time`);
-  return new StepError(name, cause, type ?? "", message, traceback ?? "");
+  return new StepError(name, cause, type ?? "", message, traceback ?? "", extrasOf(failure));
 }
 
 export class Execution {
@@ -72,9 +94,15 @@ export class Execution {
   cancelledRuns: number[] = [];
   /** What the function has logged since this text was last emptied. */
   logged = "";
-  /** Why the function does not match the journal. */
-  mismatch?: string;
-  /** The function has ended, or does not match. Its operations now do nothing. */
+  /** Why this code cannot continue the instance. */
+  blocked?: { reason: "mismatch" | "error" | "stalled"; message: string };
+  /** Starts a new run at its call, and returns true, if it can. */
+  startRun?: (run: Run) => boolean;
+  /** Of which runs it reads the variables: none, samples of those that start late, or all. */
+  captures: "none" | "samples" | "all" = "none";
+  /** The steps that the cancellation has interrupted. */
+  interrupted: string[] = [];
+  /** The function has ended, or is blocked. Its operations now do nothing. */
   over = false;
   /** The position and the time of the last outcome that was delivered. */
   position = 0;
@@ -82,7 +110,19 @@ export class Execution {
 
   readonly #open = new Map<number, Open>();
   readonly #changes = new Map<string, boolean>();
+  readonly #context = new AsyncResource("clusterd.workflow"); // `enterWith` in the function changes only this.
+  readonly #schema?: Schema;
+  readonly body: WorkflowCode["body"];
   #recorded?: Map<number, Recorded>;
+  #settledRefs?: Set<number>; // The operations whose outcome the replay will deliver.
+  #defaults?: Map<unknown, { ref: number; filled: unknown }>; // The recorded ones, by what they belong to.
+  #defaultRefs?: Set<number>;
+  #issues?: Map<number, Issue>;
+  #samples?: Samples;
+  #warnings?: Set<string>;
+  #rejections?: Map<Promise<unknown>, unknown>;
+  #hasNewDefaults = false;
+  #cancelComes = false;
   #answered = 0;
   #firstRef = 0;
   #nextRef = 0;
@@ -98,8 +138,15 @@ export class Execution {
   constructor(
     readonly workflow: string,
     readonly instance: number,
-    private readonly body: WorkflowFunction<never, unknown>,
-  ) {}
+    private readonly code: WorkflowCode,
+  ) {
+    ({ body: this.body, schema: this.#schema } = code);
+  }
+
+  /** False if a run has to wait for its call: until defaults are recorded, or until cancelled attempts have ended. */
+  get mayStartRuns(): boolean {
+    return !this.#hasNewDefaults && !this.#cancelComes;
+  }
 
   /** Delivers the outcomes that the function has not had yet, up to the position `until`. */
   deliver(outcomes: readonly Outcome[], until = Infinity): Promise<void> {
@@ -109,14 +156,21 @@ export class Execution {
   /** The same with a callback. Promises are a large part of an activation's cost, because hooks run for each. */
   deliverThen(outcomes: readonly Outcome[], until: number, done: () => void): void {
     let index = 0;
+    this.#hasNewDefaults &&= this.commands.length > 0;
+    this.#cancelComes ||= outcomes.some(({ type, seq }) => type === "cancel" && seq <= until);
     const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
-      if (this.over) return false;
+      if (this.over) return this.#reportRejections();
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0) this.#fail(new ClusterdError(NOT_DURABLE), false);
-      if (this.over || !outcome || outcome.seq > until) return false;
-      this.#receive(outcome);
+      if (this.over) return this.#reportRejections();
+      if (!outcome || outcome.seq > until) return false;
+      try {
+        this.#receive(outcome);
+      } catch (error) {
+        this.#block("error", describe(error).message); // A value cannot be rebuilt.
+      }
       return true;
     };
     takeTurns(this, resume, done);
@@ -126,22 +180,60 @@ export class Execution {
   replay(journal: Journal, until = Infinity): Promise<void> {
     this.#recorded = journal.operations;
     this.#answered = journal.answered;
+    this.#settledRefs = new Set();
+    for (const outcome of journal.outcomes) {
+      if (!("ref" in outcome)) continue;
+      if (outcome.seq <= until) this.#settledRefs.add(outcome.ref);
+      const recorded = journal.operations.get(outcome.ref);
+      if (!recorded || !isOptional(recorded)) continue;
+      (this.#defaultRefs ??= new Set()).add(outcome.ref);
+      const { of, filled } = Object(outcome.type === "result" && outcome.value) as { of?: unknown; filled?: unknown };
+      if (filled) (this.#defaults ??= new Map()).set(of, { ref: outcome.ref, filled });
+    }
     return this.deliver(journal.outcomes, until);
+  }
+
+  fresh(): Execution {
+    return new Execution(this.workflow, this.instance, this.code);
+  }
+
+  /** Replays up to `since`, and goes on up to `until` regardless of the recorded operations. Returns what it issues then. */
+  async rehearse(journal: Journal, since: number, until: number): Promise<Issue[]> {
+    await this.replay(journal, since);
+    [this.#recorded, this.#answered, this.#issues] = [undefined, 0, new Map()];
+    await this.deliver(journal.outcomes, until);
+    return [...this.#issues.values()];
   }
 
   /** Ends a replay. It is a mismatch if the function has not done everything that is recorded. */
   endReplay(): void {
+    this.#skipChanges();
     for (const recorded of this.#recorded?.values() ?? []) {
-      if (recorded.ref >= this.#nextRef && recorded.op !== "changed") this.#differ(recorded.ref, this.#state());
+      if (recorded.ref >= this.#nextRef && !isOptional(recorded)) this.#differ(recorded.ref, this.#state());
       else if (recorded.cancelled && !this.over && this.#open.has(recorded.ref))
         this.#differ(recorded.ref, "still waits for it", ", which was then cancelled");
     }
-    this.#recorded = undefined;
+    this.#recorded = this.#settledRefs = undefined;
   }
 
   /** The function of a run that is waiting for its outcome. */
   openRun(ref: number): Run | undefined {
     return this.#open.get(ref)?.run;
+  }
+
+  /** Takes the variables of its open runs from a replay, and from now on reads those of every run itself. */
+  adoptVariables(replayed: Execution): void {
+    this.captures = "all";
+    for (const [ref, { run }] of this.#open) if (run) run.variables ??= replayed.openRun(ref)?.variables;
+  }
+
+  #block(reason: NonNullable<Execution["blocked"]>["reason"], message: string): void {
+    this.blocked ??= { reason, message };
+    this.over = true;
+  }
+
+  stall(message: string): void {
+    this.#block("stalled", message);
   }
 
   #state(): string {
@@ -151,14 +243,16 @@ export class Execution {
 
   #differ(ref: number, code: string, more = ""): void {
     const recorded = this.#recorded?.get(ref);
-    this.mismatch ??=
+    this.#block(
+      "mismatch",
       `operation ${ref - this.#firstRef + 1} of ${this.workflow} (ref ${ref}) is ` +
-      `${recorded ? label(recorded) : "recorded"} in the journal${more}, but the code ${code}`;
-    this.over = true;
+        `${recorded ? label(recorded) : "recorded"} in the journal${more}, but the code ${code}`,
+    );
   }
 
   #receive(outcome: Outcome): void {
     this.position = outcome.seq;
+    if ("ref" in outcome && this.#defaultRefs?.has(outcome.ref)) return;
     this.timeMs = outcome.time_ms;
     this.#source = "ref" in outcome ? String(outcome.ref) : outcome.type;
     this.#draws = 0;
@@ -166,10 +260,20 @@ export class Execution {
     if (outcome.type === "start") {
       this.#firstRef = this.#nextRef = outcome.first_ref;
       this.#seed = outcome.seed;
-      void scopes.run({}, () => this.#main(outcome.args));
+      const args = restore(outcome.args);
+      void this.#context.runInAsyncScope(() => scopes.run({}, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
-      for (const ref of [...this.#open.keys()]) this.cancel(ref, "the workflow was cancelled");
+      this.interrupted = [...(outcome.interrupted ?? [])];
+      for (const [ref, { op, name, position }] of [...this.#open]) {
+        const isStep = op === "run" || op === "call";
+        if (isStep && outcome.overtaken?.includes(ref)) this.interrupted.push(name);
+        if (position > (outcome.since ?? Infinity) && op !== "sleep" && op !== "signal")
+          this.log(`the cancellation stopped ${JSON.stringify(name)} before it began\n`);
+        const issue = this.#issues?.get(ref);
+        if (issue) issue.isCancelled = true;
+        this.cancel(ref, "the workflow was cancelled");
+      }
     } else {
       const open = this.#open.get(outcome.ref);
       this.#open.delete(outcome.ref);
@@ -181,9 +285,12 @@ export class Execution {
 
   async #main(args: unknown): Promise<void> {
     try {
-      const result = await this.body(new Context(this), args as never);
+      const ctx = new Context(this);
+      const checked = async (schema: Schema) =>
+        this.body(ctx, (await this.validate(schema, args, "arguments", "start")) as never);
+      const result = await (this.#schema ? checked(this.#schema) : this.body(ctx, args as never));
       if (!this.#isAlive()) return;
-      const value = checkSize(encode(result, "the workflow's result"), "the workflow's result");
+      const value = checkSize(encode(result, "the workflow's result", this.warn), "the workflow's result");
       this.#end(`{"op":"return","value":${value}}`, "returns");
     } catch (error) {
       if (!this.#isAlive()) return;
@@ -192,15 +299,88 @@ export class Execution {
     }
   }
 
-  #end(text: string, ending: string): void {
+  #end(text: string, ending: string, extras?: string): void {
     if (this.over) return;
+    for (const open of this.#open.values()) {
+      if (open.op === "run" || open.op === "call")
+        this.warn(`the function ended without waiting for the step ${open.name}, which is therefore cancelled`);
+    }
     this.over = true;
     this.#ending = ending;
-    this.commands.push({ text });
+    this.commands.push({ text, extras });
+  }
+
+  /**
+   * Validates the arguments, or the signal of the wait `of`. What the schema fills in is recorded, and a replay gets the same.
+   * It must take as many microtasks as `validate`, because their order decides that of recorded operations.
+   */
+  validate<T>(schema: Schema<unknown, T>, value: unknown, what: string, of: "start" | number): Promise<T> {
+    // A validator may fill in the object that it is given. This copy tells what was there before.
+    const given: unknown = typeof value === "object" ? outline(value) : value;
+    return validate(schema, value, what, TypeError, (output) => this.#keepDefaults(of, given, output) as T);
+  }
+
+  #keepDefaults(of: "start" | number, given: unknown, output: unknown): unknown {
+    if (!this.#isAlive()) return output;
+    const recorded = this.#defaults?.get(of);
+    try {
+      if (recorded?.ref === this.#nextRef) this.#nextRef++;
+      if (recorded) return (restoreExact(recorded.filled) as Filled[]).reduce(withFilled, output);
+    } catch (error) {
+      if (!(error instanceof ConversionError)) throw error;
+      this.#block("error", error.message);
+    }
+    if (this.over || this.#replaying || this.#recorded?.has(this.#nextRef)) return output;
+    const filled = findFilled(given, output).flatMap((one) => {
+      try {
+        const what = `the default of ${one[0].join(".") || "a signal"}`;
+        return `[${encodeExact(one[0])},${encodeExact(one[1], what, this.warn)}]`;
+      } catch (error) {
+        this.warn(`a replay may get another value, because ${describe(error).message}`);
+        return [];
+      }
+    });
+    if (filled.length === 0) return output;
+    const ref = this.#nextRef++;
+    const record = `{"of":${JSON.stringify(of)},"filled":[${filled.join()}]}`;
+    this.commands.push({ text: `{"op":"run","ref":${ref},"name":"${DEFAULTS}","output":${record}}` });
+    (this.#defaultRefs ??= new Set()).add(ref);
+    this.#hasNewDefaults = true;
+    return output;
+  }
+
+  isNewWarning(text: string): boolean {
+    const warnings = (this.#warnings ??= new Set());
+    return !warnings.has(text) && warnings.size < WARNINGS_MAX && Boolean(warnings.add(text));
+  }
+
+  /** Adds a warning to the log, unless it has been given, in this execution or before the replay. */
+  readonly warn = (message: string): void => {
+    if (this.isNewWarning(message) && !this.#replaying) this.logged += `warning: ${sendableText(message, 16000)}\n`;
+  };
+
+  /** The failure of an operation may well be awaited later, so it is reported only at the end. Any other is a bug. */
+  noteRejection(promise: Promise<unknown>, error: unknown): void {
+    if (error instanceof CancelledError) return;
+    if (!(error instanceof StepError || error instanceof TimeoutError)) return this.#reportRejection(error);
+    const rejections = (this.#rejections ??= new Map()).set(promise, error);
+    if (rejections.size % REJECTIONS_MAX !== 0) return;
+    for (const one of rejections.keys()) if (isHandled(one)) rejections.delete(one);
+  }
+
+  #reportRejection(error: unknown): void {
+    const { message, traceback } = describe(error);
+    this.warn(`a promise of the function was rejected, and nothing has awaited it: ${traceback || message}`);
+  }
+
+  #reportRejections(): false {
+    for (const [promise, error] of this.#rejections ?? []) if (!isHandled(promise)) this.#reportRejection(error);
+    this.#rejections = undefined;
+    return false;
   }
 
   #fail(thrown: unknown, hasStack = true): void {
-    const { type, message, traceback } = describe(thrown);
+    const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
     const compensated = wasCreatedBefore(thrown, this.#issued);
     const command = {
@@ -211,7 +391,7 @@ export class Execution {
       settled: this.#settled,
       compensated,
     };
-    this.#end(JSON.stringify(command), `throws ${type}: ${error}`);
+    this.#end(JSON.stringify(command), `throws ${type}: ${error}`, extras);
   }
 
   /** False if the function is over, or has been resumed by something other than an outcome. It then gets no effect. */
@@ -237,12 +417,12 @@ export class Execution {
     return this.position <= this.#answered;
   }
 
-  /** Moves past the recorded `changed` entries at the next ref. With a name, it stops after that one. */
+  /** Moves past the optional entries at the next ref. With a name, it stops after that `changed`. */
   #skipChanges(name?: string): void {
     const skipped: string[] = [];
     for (;;) {
       const next = this.#recorded?.get(this.#nextRef + skipped.length);
-      if (next?.op !== "changed") break;
+      if (!next || !isOptional(next)) break;
       skipped.push(next.name);
       if (next.name === name) break;
     }
@@ -255,7 +435,11 @@ export class Execution {
    * Issues an operation, and returns its ref, or 0 if it has no effect and will never settle. `members` is the rest of
    * its command, as JSON with a leading comma.
    */
-  issue(open: Omit<Open, "branch" | "run">, members: string, runOf?: Omit<Run, "ref" | "name">): number {
+  issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run): number {
+    if (this.#ending && (run || open.op === "call") && currentPlayer() === this)
+      this.warn(
+        `the step ${open.name} does not run, because the function has already ended; await the task that calls it`,
+      );
     if (!this.#mayAct()) return 0;
     if (this.#recorded) this.#skipChanges();
     const { op, name, resolve, reject } = open;
@@ -265,12 +449,23 @@ export class Execution {
       this.#differ(ref, `issues ${label(open)} ${sourceLine()}`);
       return 0;
     }
-    const run = runOf && { ref, name, work: runOf.work, timeoutMs: runOf.timeoutMs };
-    this.#open.set(ref, { op, name, resolve, reject, run, branch: scopes.getStore() });
-    this.#settled = this.position;
+    this.#open.set(ref, { op, name, resolve, reject, run, branch: scopes.getStore(), position: this.position });
+    this.#issues?.set(ref, { op, name, position: this.position, isCancelled: false });
+    this.#settled = Math.ceil(this.position);
     errorClock.now = ++this.#issued;
     if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, run });
+    if (run) this.#begin(run, ref, recorded);
     return ref;
+  }
+
+  /** Starts a run now, so that it sees the variables of its call. Otherwise they have to be kept for it. */
+  #begin(run: Run, ref: number, recorded: Recorded | undefined): void {
+    run.ref = ref;
+    const needsFunction = !recorded || !(recorded.cancelled || this.#settledRefs?.has(ref));
+    if (needsFunction && this.captures === "all") run.capture();
+    const started = !recorded && !this.#replaying && this.mayStartRuns && this.startRun?.(run);
+    if (needsFunction && !started && this.captures === "samples") run.capture((this.#samples ??= new Map()));
+    run.isAtCall = false;
   }
 
   cancel(ref: number, message: string): void {

@@ -4,17 +4,20 @@ import { randomUUID } from "node:crypto";
 import { Attempt, failed, finishWith, resultMembers } from "../calls.js";
 import type { Assignment, Finish, Release, Result, Slots } from "../calls.js";
 import type { Client } from "../client.js";
-import type { WorkflowFunction } from "../definitions.js";
+import type { WorkflowCode } from "../definitions.js";
 import { describe } from "../errors.js";
 import type { Session } from "../poller.js";
 import { encode, sendableText } from "../values.js";
 import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
-import { Execution, type Command, type Run } from "./execution.js";
+import { delayedCancel, placeCancel } from "./cancellation.js";
+import { Execution, type Command } from "./execution.js";
 import { readJournal, type Journal, type Outcome } from "./journal.js";
+import type { Run } from "./run.js";
 
 const QUICK_MS = 20; // The result of a run that ends within this time travels with its command.
 const ADOPTION_MS = 30000;
 const EARLY_LOG_CHARACTERS = 1 << 20;
+const STALLED_MAX = 1000;
 
 interface Activation {
   after: number;
@@ -29,6 +32,8 @@ interface Serving {
   until: number;
   finish: Finish;
   released: boolean;
+  /** The runs that have begun for it, by ref. */
+  begun: Map<number, Early>;
   /** The refs of the runs that its answer reports as started. */
   started: number[];
 }
@@ -70,11 +75,12 @@ export class Host {
   readonly #cache = new Map<number, Cached>(); // The least recently used comes first.
   readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
   readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
+  readonly #stalled = new Map<number, string>(); // The same code would hold up the worker again.
   readonly #tokenPrefix = randomUUID().slice(-12);
   #answers = 0;
 
   constructor(
-    private readonly workflows: ReadonlyMap<string, WorkflowFunction<never, unknown>>,
+    private readonly workflows: ReadonlyMap<string, WorkflowCode>,
     private readonly cacheSize: number,
     private readonly slots: Slots,
     private readonly client: Client,
@@ -86,6 +92,11 @@ export class Host {
     return this.#early.size > 0;
   }
 
+  /** Whether one of those runs has neither ended nor timed out. */
+  get isBusy(): boolean {
+    return [...this.#early.values()].some((runs) => [...runs.values()].some(({ ended }) => ended === undefined));
+  }
+
   close(): void {
     for (const instance of this.#early.keys()) this.#abandonAll(instance);
     this.#cache.clear();
@@ -94,20 +105,37 @@ export class Host {
   start(assignment: Assignment, finish: Finish): Release {
     const { activation } = assignment.input as { activation?: Activation };
     if (!activation) return this.#startRun(assignment, finish);
-    const serving: Serving = { assignment, until: activation.until, finish, released: false, started: [] };
-    this.#catchUp(serving, activation);
+    const serving: Serving = {
+      assignment,
+      until: activation.until,
+      finish,
+      released: false,
+      begun: new Map(),
+      started: [],
+    };
+    const stalled = this.#stalled.get(assignment.instance);
+    if (stalled) finish(blocked("stalled", stalled));
+    else this.#catchUp(serving, activation);
     return () => {
       serving.released = true;
-      for (const ref of serving.started) this.#expireLater(assignment.instance, ref);
+      for (const ref of serving.begun.keys()) this.#expireLater(assignment.instance, ref);
     };
   }
 
   #newExecution({ process, instance }: Assignment): Execution {
-    return new Execution(process, instance, this.workflows.get(process)!);
+    const execution = new Execution(process, instance, this.workflows.get(process)!);
+    execution.captures = "samples";
+    return execution;
   }
 
   #read({ call }: Assignment, after = 0): Promise<Journal> {
     return readJournal(this.session.read, "/v1/workers/journal", { worker: this.session.worker, call }, after);
+  }
+
+  /** Reads the outcomes that a cached function lacks. Placing a delayed cancellation takes the whole journal. */
+  async #readNew(assignment: Assignment, execution: Execution, after: number): Promise<Journal> {
+    const part = await this.#read(assignment, after);
+    return delayedCancel(part.outcomes) ? placeCancel(execution, await this.#read(assignment)) : part;
   }
 
   #drop(instance: number): void {
@@ -134,13 +162,14 @@ export class Host {
     const known = token && cached?.token === token ? cached : undefined;
     const execution = known?.execution ?? this.#newExecution(assignment);
     const activate = () => this.#activate(serving, execution);
+    execution.startRun = (run) => execution.commands.length <= ANSWER_COMMANDS && this.#beginOnce(serving, run);
     if (known) known.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
     // After an answer with more commands to follow, the function has had some or all of these outcomes.
     if (known && (execution.over || known.until >= until)) return queueMicrotask(activate);
-    if (entries && (known || (!token && entries[0]?.type === "start")))
+    if (entries && !delayedCancel(entries) && (known || (!token && entries[0]?.type === "start")))
       return execution.deliverThen(entries, until, activate);
     const caughtUp: Promise<unknown> = known
-      ? this.#read(assignment, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
+      ? this.#readNew(assignment, execution, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
       : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
     caughtUp.then(activate, (error: unknown) =>
       serving.finish(blocked("error", `the worker cannot read the journal: ${describe(error).message}`)),
@@ -150,45 +179,68 @@ export class Host {
   #activate(serving: Serving, execution: Execution): void {
     const { assignment } = serving;
     const { instance } = assignment;
+    execution.startRun = undefined;
+    if (execution.blocked) return this.#block(serving, execution.blocked);
     if (serving.released) return;
-    if (execution.mismatch) {
-      this.#drop(instance);
-      console.error(`workflow ${instance} waits for other code: ${execution.mismatch}`);
-      return serving.finish(blocked("mismatch", execution.mismatch));
-    }
     if (execution.logged) this.session.log(assignment.call, execution.logged);
     execution.logged = "";
     if (execution.cancelledRuns.length > 0)
       for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
     if (execution.over) this.#abandonAll(instance);
-    // A run may have crashed the worker of an earlier attempt. Recording it first lets its retries limit that.
-    const begun = execution.over ? [] : this.#startRuns(execution, assignment.attempt === 1);
+    const begun = this.#startRuns(serving, execution);
     for (const { early } of begun) if (early.ended === undefined) serving.started.push(early.attempt.ref);
     if (serving.started.length === 0) this.#answer(serving, execution, begun);
     else void quickly(begun.map(({ early }) => early.result)).then(() => this.#answer(serving, execution, begun));
   }
 
+  #block(
+    { assignment: { instance }, begun, finish }: Serving,
+    { reason, message }: NonNullable<Execution["blocked"]>,
+  ): void {
+    this.#drop(instance);
+    for (const ref of begun.keys()) this.#abandon(instance, ref);
+    if (reason === "stalled") {
+      for (const { attempt } of begun.values()) attempt.giveUp(); // Their microtasks were discarded with the function's.
+      if (this.#stalled.size >= STALLED_MAX) this.#stalled.clear();
+      this.#stalled.set(instance, message);
+    } else {
+      console.error(`workflow ${instance} waits for other code: ${message}`);
+    }
+    finish(blocked(reason, message));
+  }
+
   #answer(serving: Serving, execution: Execution, begun: Begun[]): void {
     for (const { command, early } of begun) this.#report(serving.assignment, command, early);
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
-    const answer = takeAnswer(execution, token);
+    const answer = takeAnswer(execution, token, this.session.protocol);
     if (!serving.released) this.#keep(execution, token, serving.until);
     serving.finish(answer);
   }
 
-  /** Starts the new runs for which there is a slot. */
-  #startRuns(execution: Execution, mayBegin: boolean): Begun[] {
-    const { instance } = execution;
+  /** Starts the new runs that could not start at their call but can now. Returns all that the answer reports. */
+  #startRuns(serving: Serving, execution: Execution): Begun[] {
     const begun = [];
     for (const command of execution.commands.slice(0, ANSWER_COMMANDS)) {
-      if (!command.run || !execution.openRun(command.run.ref)) continue;
-      // It has begun already if an earlier answer was not recorded.
-      const early = this.#early.get(instance)?.get(command.run.ref) ?? (mayBegin && this.#begin(instance, command.run));
-      if (!early) continue;
-      clearTimeout(early.expiry);
-      begun.push({ command, early });
+      const { run } = command;
+      if (!run) continue;
+      const isOpen = !execution.over && execution.openRun(run.ref) !== undefined;
+      if (isOpen && !serving.begun.has(run.ref) && execution.mayStartRuns && run.canStartLate())
+        this.#beginOnce(serving, run);
+      const early = serving.begun.get(run.ref);
+      if (early && (isOpen || early.ended !== undefined)) begun.push({ command, early });
     }
     return begun;
+  }
+
+  #beginOnce({ assignment: { instance, attempt }, begun, released }: Serving, run: Run): boolean {
+    if (released) return false;
+    // It has begun already if an earlier answer was not recorded. It may also have crashed the worker of an earlier
+    // attempt, and recording it first lets its retries limit that.
+    const early = this.#early.get(instance)?.get(run.ref) ?? (attempt === 1 && this.#begin(instance, run));
+    if (!early) return false;
+    clearTimeout(early.expiry);
+    begun.set(run.ref, early);
+    return true;
   }
 
   /** Notes in the command of a run how far it has got. */
@@ -196,7 +248,7 @@ export class Host {
     if (early.ended === undefined) return extend(command, '"started":true');
     this.#takeEarly(instance, early.attempt.ref);
     if (early.logged) this.session.log(call, early.logged, early.attempt.ref);
-    extend(command, resultMembers(early.ended));
+    extend(command, resultMembers(early.ended, this.session.protocol));
   }
 
   // --- runs
@@ -260,26 +312,37 @@ export class Host {
   /** Returns the function of a run, or why this code has none. */
   async #findRun(assignment: Assignment, name: string): Promise<Run | string> {
     const { instance, ref } = assignment;
+    const stalled = this.#stalled.get(instance);
+    if (stalled) return stalled;
     const shared = this.#replays.get(instance);
-    const known = this.#cache.get(instance)?.execution?.openRun(ref) ?? (await shared?.catch(() => {}))?.openRun(ref);
-    if (known?.name === name) return known;
+    const cached = this.#cache.get(instance)?.execution;
+    const known = cached?.openRun(ref) ?? (await shared?.catch(() => {}))?.openRun(ref);
+    if (known && !known.canStartLate()) await shared?.catch(() => {}); // That replay may bring its variables.
+    if (known?.name === name && known.canStartLate()) return known;
     const own =
       (this.#replays.get(instance) !== shared && this.#replays.get(instance)) || this.#replayForRuns(assignment);
     const execution = await own;
+    if (execution.blocked?.reason === "stalled") this.#stalled.set(instance, execution.blocked.message);
     const run = execution.openRun(ref);
+    if (known?.name === name) return ((known.variables ??= run?.variables), known);
     if (run?.name === name) return run;
-    return execution.mismatch ?? `the code of ${assignment.process} does not reach the run ${name} (ref ${ref})`;
+    return (
+      execution.blocked?.message ?? `the code of ${assignment.process} does not reach the run ${name} (ref ${ref})`
+    );
   }
 
   #replayForRuns(assignment: Assignment): Promise<Execution> {
     const { instance, ref } = assignment;
-    const replayed = this.#read(assignment).then(async (journal) => {
+    const replayed = this.#read(assignment).then(async (recorded) => {
       const execution = this.#newExecution(assignment);
+      const journal = await placeCancel(execution, recorded);
+      execution.captures = "all";
       await execution.replay(journal, journal.answered);
       // The run was issued after `answered` if its answer had more commands to follow.
       for (const outcome of journal.outcomes)
         if (outcome.seq > journal.answered && !execution.openRun(ref)) await execution.deliver([outcome]);
       execution.commands = [];
+      this.#cache.get(instance)?.execution?.adoptVariables(execution);
       if (!this.#cache.has(instance)) this.#keep(execution);
       return execution;
     });

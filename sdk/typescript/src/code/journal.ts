@@ -1,4 +1,5 @@
 // The entries of an instance's journal, as docs/reference/code-protocol.md defines them, and how to read them.
+import type { SentCause } from "../errors.js";
 import { withQuery, type Query, type Transport } from "../transport.js";
 
 export interface Failure {
@@ -6,13 +7,15 @@ export interface Failure {
   message: string;
   type?: string;
   traceback?: string;
+  details?: unknown;
+  caused_by?: SentCause;
 }
 
 export type Outcome = { seq: number; time_ms: number } & (
   | { type: "start"; args: unknown; first_ref: number; seed: string }
   | { type: "result"; ref: number; value: unknown }
   | { type: "failure"; ref: number; error: Failure }
-  | { type: "cancel" }
+  | { type: "cancel"; interrupted?: string[]; since?: number; /** Set by `placeCancel`. */ overtaken?: number[] }
 );
 
 export interface Recorded {

@@ -1,16 +1,30 @@
 // Runs workflow functions in turns. A turn resumes one function and lasts until the microtask queue is empty, which is
 // when the function can do nothing more by itself. No timer or I/O callback runs during a turn, so what happens in it
 // depends only on the outcomes that the function has received, and a replay does the same.
+//
+// A function may await a promise many turns after it was rejected, and Node.js would end the whole worker before that.
+// So every promise of a function gets a handler here, and the function's execution learns of those that nothing awaits.
 import { promiseHooks } from "node:v8";
+import { scopes } from "../ambient.js";
 import { errorClock } from "../errors.js";
-import { noteTurn } from "./watchdog.js";
 
 const SLICE_MS = 10; // After this time, the event loop gets to send heartbeats and results.
 const PROMISES_MAX = 1_000_000;
 
+const HANDLERS = Symbol("handlers");
+const PARENT = Symbol("parent");
+const SETTLED = Symbol("settled");
+
+type Tracked = Promise<unknown> & { [HANDLERS]?: number; [PARENT]?: Tracked; [SETTLED]?: boolean };
+
 export interface Player {
   readonly workflow: string;
   readonly instance: number;
+  /** One of its promises was rejected, and has no handler so far. */
+  noteRejection(promise: Promise<unknown>, error: unknown): void;
+  /** Its turn was interrupted, and it cannot continue. */
+  stall(message: string): void;
+  readonly warn: (message: string) => void;
 }
 
 interface Request {
@@ -19,54 +33,93 @@ interface Request {
   done: () => void;
 }
 
+/** The number of the current turn, or 0, and its instance. The watchdog's thread reads them. */
+export const turnState = new Float64Array(new SharedArrayBuffer(2 * 8));
+
 // The requests of this round and of the next. A Set would keep deleted entries from the young generation's collector.
 let round: Request[] = [];
 let position = 0;
 let waiting: Request[] = [];
 const finished: Request[] = [];
 const created: Promise<unknown>[] = [];
-let current: Player | undefined;
+let current: Request | undefined;
+let turns = 0;
 let active = false;
 let hooked = false;
 let sliceEnd = 0;
 
-function ignore(): void {}
-
 /** Whose turn it is. */
 export function currentPlayer(): Player | undefined {
-  return current;
+  return current?.player;
 }
 
-function setCurrent(player: Player | undefined): void {
-  current = player;
+/** The same, but not inside a run that has started during the turn. */
+export function runningFunction(): Player | undefined {
+  return current && !scopes.getStore()?.call ? current.player : undefined;
+}
+
+function setCurrent(request: Request | undefined): void {
+  current = request;
   errorClock.now = 0;
-  noteTurn(player);
+  turnState[0] = request ? ++turns : 0;
+  if (request) turnState[1] = request.player.instance;
 }
 
-function noteCreated(promise: Promise<unknown>): void {
-  // The bound keeps a function that awaits in an endless loop from using up the memory before the watchdog ends it.
-  if (current && created.length < PROMISES_MAX) created.push(promise);
+function noteCreated(promise: Tracked, parent: Tracked | undefined): void {
+  if (!current) return;
+  if (parent) {
+    parent[HANDLERS] = (parent[HANDLERS] ?? 0) + 1;
+    promise[PARENT] = parent;
+  }
+  // The bound keeps a function that awaits in an endless loop from using up the memory before the watchdog stops it.
+  if (created.length < PROMISES_MAX && runningFunction()) created.push(promise);
 }
 
-/** Returns a new promise that the caller protects with `ignoreRejection` itself, if it ever rejects it. */
+// `await 1` makes a promise whose parent is that of the async function. Unlike a handler's, it settles before its parent.
+function noteSettled(promise: Tracked): void {
+  if (!current) return;
+  promise[SETTLED] = true;
+  const parent = promise[PARENT];
+  if (!parent) return;
+  promise[PARENT] = undefined;
+  if (!parent[SETTLED]) parent[HANDLERS]!--;
+}
+
+/** Whether a workflow function has awaited this promise, or added a handler to it. */
+export function isHandled(promise: Tracked): boolean {
+  return Boolean(promise[HANDLERS]);
+}
+
+/** Returns a new promise that the caller passes to `watchPromise` itself, if it ever rejects it. */
 export function createUnwatched<T>(executor: ConstructorParameters<typeof Promise<T>>[0]): Promise<T> {
   const promise = new Promise(executor);
   if (created.at(-1) === promise) created.pop();
   return promise;
 }
 
-/** A function may await a promise many turns after it was rejected. Node.js would end the whole worker before that. */
-export function ignoreRejection(promise: Promise<unknown>): void {
-  promise.catch(ignore);
+/** Treats a promise as one that the function has made in this turn. */
+export function watchPromise(promise: Promise<unknown>): void {
+  created.push(promise);
 }
 
+/** Ends the current turn, before Node.js looks for unhandled rejections. */
+function endTurn(): void {
+  const player = current?.player;
+  setCurrent(undefined);
+  for (let promise; (promise = created.pop());) {
+    const watched = promise;
+    if (!isHandled(watched)) watched.catch((error) => isHandled(watched) || player?.noteRejection(watched, error));
+  }
+}
+
+// The watchdog can interrupt a tick without harm to others, but not a callback of setImmediate.
 function beginSlice(): void {
   sliceEnd = performance.now() + SLICE_MS;
-  nextTurn();
+  process.nextTick(nextTurn);
 }
 
 // A callback that a microtask passes to nextTick runs when no microtask is left.
-function endTurnWhenIdle(): void {
+function nextTurnWhenIdle(): void {
   process.nextTick(nextTurn);
 }
 
@@ -76,14 +129,14 @@ function takeRequest(): Request | undefined {
 }
 
 function nextTurn(): void {
-  setCurrent(undefined);
-  while (created.length > 0) ignoreRejection(created.pop()!);
+  const hasNewHandlers = created.length > 0;
+  if (current) waiting.push(current);
+  endTurn();
+  // The handlers report to their function before it is asked whether it has more to do.
+  if (hasNewHandlers) return queueMicrotask(nextTurnWhenIdle);
   for (let request; performance.now() < sliceEnd && (request = takeRequest());) {
-    setCurrent(request.player);
-    if (request.resume()) {
-      waiting.push(request);
-      return queueMicrotask(endTurnWhenIdle);
-    }
+    setCurrent(request);
+    if (request.resume()) return queueMicrotask(nextTurnWhenIdle);
     setCurrent(undefined);
     finished.push(request);
   }
@@ -93,9 +146,18 @@ function nextTurn(): void {
   if (active) setImmediate(beginSlice);
 }
 
+/** Gives up the current turn, whose code and microtasks are about to be discarded, and goes on with the others. */
+export function abandonTurn(message: string): void {
+  const { player } = current!;
+  waiting.push(current!);
+  endTurn();
+  player.stall(message);
+  setImmediate(beginSlice);
+}
+
 /** Calls `resume` at the start of one turn after another until it returns false, and then `done`. Neither may throw. */
 export function takeTurns(player: Player, resume: () => boolean, done: () => void): void {
-  if (!hooked) promiseHooks.onInit(noteCreated);
+  if (!hooked) promiseHooks.createHook({ init: noteCreated, settled: noteSettled });
   hooked = true;
   if (!active) setImmediate(beginSlice);
   active = true;

@@ -1,13 +1,12 @@
 // Runs workflow functions in the test's own process. Virtual time jumps to the next event whenever all functions wait.
 import type { Call } from "../calls.js";
 import type { StartOptions } from "../client.js";
-import { nameOf, type Arguments, type Workflow } from "../definitions.js";
+import { loadInspector } from "../code/variables.js";
+import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, WorkflowError } from "../errors.js";
-import { decode, encode, type Json } from "../values.js";
+import { decode, encode, restore, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import { Model, type Placement, type World } from "./model.js";
-
-export { NondeterminismError } from "./model.js";
 
 export interface TestClusterOptions {
   /** Functions that replace steps, processes and `ctx.run`s of these names. That of a run gets `{}` as its arguments. */
@@ -29,7 +28,7 @@ export interface TestInstance<Result> {
   readonly published: Record<string, unknown>;
   /** What the function and its steps have logged. */
   readonly log: string;
-  /** Sends a signal, now or after `delayMs` of virtual time. */
+  /** Sends a signal, now or after `delayMs` of virtual time. Those of the same time queue up, as if no worker were there. */
   signal(name: string, value?: unknown, options?: { key?: unknown; delayMs?: number }): void;
   /** Cancels the instance, now or after `delayMs` of virtual time. */
   cancel(options?: { delayMs?: number }): void;
@@ -43,7 +42,7 @@ export interface TestInstance<Result> {
 type TestStartOptions = Pick<StartOptions, "key" | "queue" | "delayMs">;
 
 /**
- * A cluster in memory for the workflows and steps of a worker, which need not be running. Steps run one at a time.
+ * A cluster in memory for the workflows and steps of a worker, which need not be running.
  *
  * @example
  * const cluster = new TestCluster(worker, { steps: { Charge: () => "receipt-1" } });
@@ -60,20 +59,26 @@ export class TestCluster {
   readonly #awake = new Set<Model>();
   readonly #keys = new Map<string, Model>();
   readonly #queues = new Map<string, Model>(); // The last instance of each.
-  #instances = 0;
-  #busy: Promise<unknown> = Promise.resolve();
+  readonly #replaced: Map<string, (args: never, call: Call) => unknown>;
+  readonly #instances: Model[] = [];
+  readonly #absences: [from: number, until: number][] = [];
+  readonly #startedAt: number;
+  #busy: Promise<unknown> = loadInspector();
 
   constructor(worker: Worker, { steps = {}, replay = true, now = Date.now(), stepMs }: TestClusterOptions = {}) {
     this.#worker = worker;
-    const replaced = new Map(Object.entries(steps));
+    this.#replaced = new Map(Object.entries(steps));
+    this.#startedAt = +now;
     this.#world = {
       now: +now,
       replay,
       later: (ms, action) => this.#later(ms, action),
       wake: (model) => this.#awake.add(model),
       start: (workflow, args, placement) => this.#start(workflow, args, placement),
+      absence: () => this.#absence(),
+      instance: (id) => this.#instances[id - 1],
       step: (name, isRun) => {
-        const handler = replaced.get(name) ?? (isRun ? undefined : worker.functions.handlers.get(name));
+        const handler = this.#replaced.get(name) ?? (isRun ? undefined : worker.functions.handlers.get(name));
         return handler && { handler, settings: worker.functions.settings.get(name) ?? {} };
       },
       attempted: (name, call) => (this.attempts.push(name), stepMs?.(name, call) ?? 0),
@@ -83,6 +88,31 @@ export class TestCluster {
   /** The virtual time. */
   get now(): Date {
     return new Date(this.#world.now);
+  }
+
+  /** The virtual time that has passed. */
+  get elapsedMs(): number {
+    return this.#world.now - this.#startedAt;
+  }
+
+  /** Replaces a step, a process or the runs of a name, as the option `steps` does. */
+  replace<Args, Result>(step: Step<Args, Result>, body: (args: Args, call: Call) => Result | Promise<Result>): void;
+  replace(name: string, body: (args: never, call: Call) => unknown): void;
+  replace(step: string | Step<never>, body: (args: never, call: Call) => unknown): void {
+    this.#replaced.set(nameOf(step), body);
+  }
+
+  /** Lets no function continue for `ms` of virtual time, now or after `delayMs`, as if no worker were there. */
+  away(ms: number, { delayMs = 0 }: { delayMs?: number } = {}): void {
+    const from = this.#world.now + delayMs;
+    this.#absences.push([from, from + ms]);
+    this.#later(delayMs + ms, () => {});
+  }
+
+  /** The time until a worker is there. */
+  #absence(): number {
+    const { now } = this.#world;
+    return Math.max(0, ...this.#absences.map(([from, until]) => (from <= now ? until - now : 0)));
   }
 
   #later(ms: number, action: () => unknown): void {
@@ -95,9 +125,10 @@ export class TestCluster {
   #start(workflow: string, args: unknown, { key, queue, delayMs }: Placement): ReturnType<World["start"]> {
     const existing = key ? this.#keys.get(key) : undefined;
     if (existing) return { model: existing, existed: true };
-    const body = this.#worker.functions.workflows.get(workflow);
-    if (!body) return undefined;
-    const model = new Model(this.#world, ++this.#instances, workflow, body);
+    const code = this.#worker.functions.workflows.get(workflow);
+    if (!code) return undefined;
+    const model = new Model(this.#world, this.#instances.length + 1, workflow, code);
+    this.#instances.push(model);
     if (key) this.#keys.set(key, model);
     const enqueue = () => {
       const before = queue ? this.#queues.get(queue) : undefined;
@@ -114,7 +145,7 @@ export class TestCluster {
   #proceed(until: number, done: () => boolean): Promise<void> {
     const proceed = async () => {
       for (;;) {
-        for (const model of this.#awake) {
+        for (const model of this.#absence() > 0 ? [] : this.#awake) {
           this.#awake.delete(model);
           await model.activate();
         }
@@ -154,7 +185,7 @@ export class TestCluster {
         return model.state;
       },
       get published() {
-        return Object.fromEntries(model.published);
+        return restore(Object.fromEntries(model.published)) as Record<string, unknown>;
       },
       get log() {
         return model.logged;
@@ -170,7 +201,7 @@ export class TestCluster {
 
   async #result(model: Model): Promise<unknown> {
     await this.#proceed(Infinity, () => model.state !== "running");
-    if (model.state === "completed") return model.result;
+    if (model.state === "completed") return restore(model.result);
     if (model.state === "running")
       throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
     const error = new WorkflowError(

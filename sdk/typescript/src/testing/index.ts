@@ -1,5 +1,6 @@
 // Tools for testing workflow functions: in the test's own process in virtual time, or against a real node.
-export { NondeterminismError, TestCluster } from "./cluster.js";
+export { NondeterminismError } from "../errors.js";
+export { TestCluster } from "./cluster.js";
 export type { TestClusterOptions, TestInstance } from "./cluster.js";
 export { startNode } from "./node.js";
 export type { TestNode } from "./node.js";

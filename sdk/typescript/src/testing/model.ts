@@ -1,14 +1,13 @@
 // What a cluster does for one instance, in memory: it keeps the journal and carries out the function's commands.
 import { Attempt, type Result, type Work } from "../calls.js";
-import { replay } from "../code/answer.js";
+import { replay, textOf } from "../code/answer.js";
+import { delayedCancel, placeCancel } from "../code/cancellation.js";
 import { Execution } from "../code/execution.js";
-import { toJournal, type Failure, type Outcome, type Recorded } from "../code/journal.js";
-import type { RetryOptions, WorkflowFunction } from "../definitions.js";
-import { ClusterdError } from "../errors.js";
-import { decode, encode } from "../values.js";
-
-/** A replay of a workflow function did something else than its first run. */
-export class NondeterminismError extends ClusterdError {}
+import { toJournal, type Failure, type Journal, type Outcome, type Recorded } from "../code/journal.js";
+import type { Run } from "../code/run.js";
+import type { RetryOptions, WorkflowCode } from "../definitions.js";
+import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
+import { decode, encodePlain, restore } from "../values.js";
 
 /** The members of all commands. Each has only some. */
 interface Command {
@@ -19,6 +18,10 @@ interface Command {
   value: unknown;
   key?: unknown;
   child: number;
+  instance?: number;
+  output?: unknown;
+  details?: unknown;
+  caused_by?: SentCause;
   error: string;
   type: string;
   traceback: string;
@@ -39,6 +42,14 @@ interface Signal {
   value: unknown;
 }
 
+/** What reaches a function in the order of its arrival: a signal, a timer that has fired, or the cancellation. */
+type Message = Signal | (() => void) | "cancel";
+
+interface Begun {
+  call: Attempt;
+  result: Result | Promise<Result>;
+}
+
 export interface Placement {
   key?: string;
   queue?: string;
@@ -55,6 +66,9 @@ export interface World {
   wake(instance: Model): void;
   /** Returns undefined if there is no such workflow. `existed` means that the key was in use. */
   start(workflow: string, args: unknown, placement: Placement): { model: Model; existed: boolean } | undefined;
+  /** The virtual time until a worker is there. */
+  absence(): number;
+  instance(id: number): Model | undefined;
   /** The function of a step, or of a run if the test has replaced it. */
   step(
     name: string,
@@ -62,6 +76,10 @@ export interface World {
   ): { handler: (args: never, call: Attempt) => unknown; settings: RetryOptions } | undefined;
   /** Notes an attempt, and returns the virtual time that it takes. */
   attempted(name: string, attempt: Attempt): number;
+}
+
+function isDefaults({ text, run }: { text: string; run?: Run }): boolean {
+  return !run && text.startsWith('{"op":"run"');
 }
 
 export class Model {
@@ -77,97 +95,160 @@ export class Model {
   readonly #operations = new Map<number, Recorded>();
   readonly #open = new Set<number>();
   readonly #running = new Set<number>(); // Runs in the middle of an attempt.
-  readonly #signals: Signal[] = [];
+  readonly #begun = new Map<number, Begun>(); // Runs that have started at their call.
+  readonly #attempted = new Map<number, string>(); // Open steps that have had an attempt.
+  readonly #messages: Message[] = []; // Those that are not in the journal yet.
   readonly #waits = new Map<number, Omit<Signal, "value">>();
   readonly #taken = new Map<number, Signal>();
   readonly #children = new Map<number, { model: Model; attached: boolean }>();
   #seq = 0;
   #answered = 0;
   #nextRef = 1;
+  #messageSeq = 0; // Of the last outcome that was a message.
+  #askedAt = 0;
+  #cancelSeq = 0;
+  readonly #endsAt = new Map<number, number>(); // The virtual time at which each current attempt ends.
+  #stoppedAt = 0; // The same for the last cancelled one, which a clean-up step waits for.
   #cancel: "no" | "asked" | "recorded" = "no";
 
   constructor(
     private readonly world: World,
     readonly id: number,
     readonly workflow: string,
-    private readonly body: WorkflowFunction<never, unknown>,
+    private readonly code: WorkflowCode,
   ) {}
 
   #record(outcome: object): void {
     const seq = ++this.#seq;
-    this.#outcomes.push({ seq, text: encode({ seq, time_ms: this.world.now, ...outcome }) });
+    this.#outcomes.push({ seq, text: encodePlain({ seq, time_ms: this.world.now, ...outcome }) });
     this.world.wake(this);
   }
 
   begin(args: unknown): void {
     if (this.state !== "running") return;
-    this.#execution = new Execution(this.workflow, this.id, this.body);
+    this.#execution = new Execution(this.workflow, this.id, this.code);
+    this.#execution.captures = "all";
     this.#outcomes = [];
     this.#operations.clear();
     this.#record({ type: "start", args, first_ref: this.#nextRef, seed: `${this.id}/${this.#seq}` });
   }
 
   #resolve(ref: number, value: unknown = null): void {
+    this.#attempted.delete(ref);
     if (this.#open.delete(ref)) this.#record({ type: "result", ref, value });
   }
 
   #reject(ref: number, error: Failure): void {
+    this.#attempted.delete(ref);
     if (this.#open.delete(ref)) this.#record({ type: "failure", ref, error });
   }
 
   signal(name: string, key: unknown, value: unknown): void {
-    this.#signals.push({ name, key: encode(key), value });
-    this.#matchSignals();
+    this.#arrive({ name, key: encodePlain(key), value });
   }
 
-  #matchSignals(): void {
-    for (const [ref, { name, key }] of this.#waits) {
-      const index = this.#signals.findIndex((signal) => signal.name === name && signal.key === key);
-      if (index < 0) continue;
-      const [signal] = this.#signals.splice(index, 1);
-      this.#waits.delete(ref);
-      this.#taken.set(ref, signal!);
-      this.#resolve(ref, signal!.value);
+  #arrive(message: Message): void {
+    this.#messages.push(message);
+    this.#recordMessage();
+  }
+
+  /** Records the oldest message that the function can take, once it has answered all outcomes. */
+  #recordMessage(): void {
+    const isAnswered = this.#seq === this.#answered;
+    if (this.state !== "running" || this.#messageSeq > this.#answered) return;
+    for (const [index, message] of this.#messages.entries()) {
+      if (message === "cancel" && this.#running.size > 0) return;
+      const record = this.#recorderOf(message);
+      if (!record) continue;
+      // The outcomes that a cancellation has waited for come together with it.
+      if (!isAnswered && message !== "cancel") return;
+      this.#messages.splice(index, 1);
+      record();
+      if (this.#seq === this.#answered)
+        this.#recordMessage(); // It was the timer of a cancelled operation.
+      else this.#messageSeq = this.#seq;
+      return;
     }
+  }
+
+  #recorderOf(message: Message): (() => void) | undefined {
+    if (typeof message === "function") return message;
+    if (message === "cancel") {
+      return () => {
+        this.#cancel = "recorded";
+        this.#record({
+          type: "cancel",
+          since: Math.max(this.#askedAt, this.#answered),
+          interrupted: [...this.#attempted.values()],
+        });
+        this.#cancelSeq = this.#seq;
+      };
+    }
+    for (const [ref, { name, key }] of this.#waits) {
+      if (message.name !== name || message.key !== key) continue;
+      return () => (this.#waits.delete(ref), this.#taken.set(ref, message), this.#resolve(ref, message.value));
+    }
+    return undefined;
+  }
+
+  #setTimer(ms: number, fire: () => void): void {
+    this.world.later(ms, () => this.#arrive(fire));
   }
 
   cancel(): void {
     if (this.state !== "running") return;
     if (!this.#execution) return this.#end("cancelled");
-    if (this.#cancel === "no") this.#cancel = "asked";
-    this.world.wake(this);
+    if (this.#cancel !== "no") return;
+    this.#cancel = "asked";
+    this.#askedAt = this.#seq;
+    this.#arrive("cancel");
   }
 
   /** Delivers the new outcomes to the function, and carries out its commands. */
   async activate(): Promise<void> {
     if (this.state !== "running" || (this.#cancel === "asked" && this.#running.size > 0)) return;
-    if (this.#cancel === "asked") {
-      this.#cancel = "recorded";
-      this.#record({ type: "cancel" });
-    }
+    if (this.#cancel === "asked") this.#recordMessage();
     const execution = this.#execution!;
     let first = this.#outcomes.length;
     while (first > 0 && this.#outcomes[first - 1]!.seq > this.#answered) first--;
-    if (first === this.#outcomes.length) return;
-    await execution.deliver(this.#outcomes.slice(first).map(({ text }) => decode(text) as Outcome));
+    if (first === this.#outcomes.length) return this.#recordMessage();
+    let outcomes = this.#outcomes.slice(first).map(({ text }) => decode(text) as Outcome);
+    if (delayedCancel(outcomes)) ({ outcomes } = await placeCancel(execution, this.#journal()));
+    // A cancellation that has arrived keeps new runs from starting, as in a cluster, where it comes with these outcomes.
+    execution.startRun = this.#cancel === "asked" ? undefined : (run) => this.#beginRun(run);
+    await execution.deliver(outcomes);
+    if (execution.blocked) throw new ClusterdError(execution.blocked.message);
     if (this.world.replay) await this.#compareWithReplay(execution);
     this.#answered = this.#seq;
     this.logged += execution.logged;
     execution.logged = "";
-    for (const { text, run } of execution.commands.splice(0)) this.#carryOut(decode(text) as Command, run);
-    this.#matchSignals();
+    for (const command of execution.commands.splice(0))
+      this.#carryOut(decode(textOf(command, 2)) as Command, command.run);
+    this.#recordMessage();
+  }
+
+  #journal(): Journal {
+    const outcomes = this.#outcomes.map(({ text }) => decode(text) as Outcome);
+    return toJournal([...outcomes, ...this.#operations.values()], this.#answered);
   }
 
   async #compareWithReplay(first: Execution): Promise<void> {
-    const outcomes = this.#outcomes.map(({ text }) => decode(text) as Outcome);
-    const journal = toJournal([...outcomes, ...this.#operations.values()], this.#answered);
-    const second = await replay(new Execution(this.workflow, this.id, this.body), journal);
-    if (second.mismatch) throw new NondeterminismError(second.mismatch);
+    const journal = this.#journal();
+    // New defaults may be random, so the replay gets them as if they had been recorded.
+    for (const { text } of first.commands.filter(isDefaults)) {
+      const { ref, name, output } = decode(text) as Command;
+      journal.operations.set(ref, { type: "operation", ref, op: "run", name });
+      journal.outcomes.push({ seq: Infinity, time_ms: 0, type: "result", ref, value: output });
+    }
+    const second = await replay(first.fresh(), journal, this.#seq);
+    if (second.blocked) throw new NondeterminismError(second.blocked.message);
     // A stack has the frames of the caller too.
     const [these, those] = [first, second].map(({ commands }) =>
-      commands.map(({ text }) =>
-        text.startsWith('{"op":"fail"') ? encode({ ...JSON.parse(text), traceback: undefined }) : text,
-      ),
+      commands
+        .filter((command) => !isDefaults(command))
+        .map(({ text }) =>
+          text.startsWith('{"op":"fail"') ? encodePlain({ ...JSON.parse(text), traceback: undefined }) : text,
+        ),
     ) as [string[], string[]];
     for (let index = 0; index < Math.max(these.length, those.length); index++) {
       if (these[index] === those[index]) continue;
@@ -177,7 +258,7 @@ export class Model {
     }
   }
 
-  #carryOut(command: Command, run: Work | undefined): void {
+  #carryOut(command: Command, run: Run | undefined): void {
     const { op, ref, name } = command;
     if (op === "cancel") return this.#cancelOperation(ref);
     if (op === "publish") return void this.published.set(name, command.value);
@@ -185,56 +266,85 @@ export class Model {
     if (op === "cancelled" || (op === "restart" && this.#cancel === "recorded")) return this.#end("cancelled");
     if (op === "restart") return (this.#cancelOpen(), this.begin(command.args));
     if (op === "fail") {
-      this.failure = { cause: "error", message: command.error, type: command.type, traceback: command.traceback };
+      const { error: message, type, traceback, details, caused_by } = command;
+      this.failure = { cause: "error", message, type, traceback, details, caused_by };
       return this.#end("failed");
     }
     this.#operations.set(ref, { type: "operation", ref, op, name: name ?? op });
     this.#nextRef = ref + 1;
     if (op !== "changed") this.#open.add(ref);
-    if (op === "run" || op === "call") this.#startStep(command, run);
-    else if (op === "sleep")
-      this.world.later(command.ms ?? command.until_ms - this.world.now, () => this.#resolve(ref));
+    if (op === "run" && !run) this.#resolve(ref, command.output);
+    else if (op === "run" || op === "call") this.#startStep(command, run);
+    else if (op === "sleep") this.#setTimer(command.ms ?? command.until_ms - this.world.now, () => this.#resolve(ref));
     else if (op === "signal") this.#wait(command);
     else if (op === "start") this.#startChild(command);
     else if (op !== "changed") this.#tellChild(command);
   }
 
   #wait({ ref, name, key, timeout_ms }: Command): void {
-    this.#waits.set(ref, { name, key: encode(key) });
+    this.#waits.set(ref, { name, key: encodePlain(key) });
     if (timeout_ms === undefined) return;
     const expire = () => this.#waits.delete(ref) && this.#reject(ref, { cause: "timeout", message: "timed out" });
-    this.world.later(timeout_ms, expire);
+    this.#setTimer(timeout_ms, expire);
   }
 
-  #startStep(command: Command, run: Work | undefined): void {
+  /** What an attempt runs: the function of the step or run, or the test's replacement. */
+  #workOf(name: string, run: Run | undefined, args = "{}"): Work {
+    const step = this.world.step(name, run !== undefined);
+    if (!step) return run!;
+    const { exact, timeoutMs, context } = run ?? {};
+    return { exact, timeoutMs, context, work: (call) => step.handler(restore(decode(args)) as never, call as Attempt) };
+  }
+
+  #attempt(name: string, ref: number, number: number, work: Work): Begun {
+    const place = { process: name, instance: this.id, ref, attempt: number };
+    const call = new Attempt(place, undefined, (text) => (this.logged += text));
+    return { call, result: call.run(work) };
+  }
+
+  #beginRun(run: Run): boolean {
+    this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run)));
+    return true;
+  }
+
+  #startStep(command: Command, run: Run | undefined): void {
     const { ref, name } = command;
     const step = this.world.step(name, run !== undefined);
     if (!run && !step)
       return this.#reject(ref, { cause: "not_found", message: `there is no step ${name}; add it to \`steps\`` });
-    const args = encode(command.args ?? {});
-    const work = step
-      ? { ...run, work: (call: unknown) => step.handler(decode(args) as never, call as Attempt) }
-      : run!;
+    const args = encodePlain(command.args ?? {});
     const { retries, backoff_ms: backoffMs, backoff_max_ms: backoffMaxMs } = command;
     const settings = run ? { retries, backoffMs, backoffMaxMs } : step!.settings;
-    const attempt = async (number: number) => {
-      if (!this.#open.has(ref)) return;
-      const place = { process: name, instance: this.id, ref, attempt: number };
-      const call = new Attempt(place, undefined, (text) => (this.logged += text));
+    const attempt = async (number: number): Promise<void> => {
+      const begun = this.#begun.get(ref);
+      this.#begun.delete(ref);
+      if (!begun && !this.#open.has(ref)) return;
+      // The function cancels every open step when it gets the cancellation.
+      if (!begun && (this.#cancel === "asked" || this.#cancelSeq > this.#answered)) return;
+      const stoppedAt = this.#cancel === "recorded" ? this.#stoppedAt : 0;
+      if (stoppedAt > this.world.now) return this.world.later(stoppedAt - this.world.now, () => attempt(number));
+      if (!begun && this.world.absence() > 0) return this.world.later(this.world.absence(), () => attempt(number));
+      const { call, result } = begun ?? this.#attempt(name, ref, number, this.#workOf(name, run, args));
       const ms = this.world.attempted(name, call);
+      if (!this.#open.has(ref)) return call.cancel();
+      this.#attempted.set(ref, name);
       if (run) this.#running.add(ref);
-      const result = await call.run(work);
-      this.world.later(ms, () => finish(number, result));
+      this.#endsAt.set(ref, this.world.now + ms);
+      const ended = await result;
+      this.world.later(ms, () => finish(number, ended));
     };
     const finish = (number: number, result: Result) => {
+      this.#endsAt.delete(ref);
       if (this.#running.delete(ref)) this.world.wake(this);
       if (typeof result === "string") return this.#resolve(ref, decode(result));
-      const { type, message, traceback, retry, timedOut } = result;
+      const { type, message, traceback, retry, timedOut, extras = "" } = result;
+      const failure = { cause: timedOut ? "timeout" : "error", type, message, traceback };
       if (!retry || number > (settings.retries ?? 2))
-        return this.#reject(ref, { cause: timedOut ? "timeout" : "error", type, message, traceback });
+        return this.#reject(ref, { ...failure, ...(decode(`{${extras.slice(1)}}`) as object) });
       const delay = Math.min((settings.backoffMs ?? 1000) * 2 ** (number - 1), settings.backoffMaxMs ?? 60000);
       this.world.later(delay, () => attempt(number + 1));
     };
+    if (this.#begun.has(ref)) this.#running.add(ref);
     this.world.later(0, () => attempt(1));
   }
 
@@ -251,10 +361,13 @@ export class Model {
     else settle();
   }
 
-  #tellChild({ op, ref, child, name, key, value }: Command): void {
-    const model = this.#children.get(child)?.model;
+  #tellChild({ op, ref, child, instance, name, key, value }: Command): void {
+    const model = instance ? this.world.instance(instance) : this.#children.get(child)?.model;
     if (!model || (op === "send" && model.state !== "running"))
-      return this.#reject(ref, { cause: "not_found", message: "the child is not running" });
+      return this.#reject(ref, {
+        cause: "not_found",
+        message: `${instance ? `workflow ${instance}` : "the child"} is not running`,
+      });
     if (op === "send") model.signal(name, key, value);
     this.#resolve(ref, op === "identify" ? model.id : null);
     if (op === "stop") model.cancel();
@@ -266,8 +379,10 @@ export class Model {
     this.#running.delete(ref);
     this.#waits.delete(ref);
     const signal = this.#taken.get(ref);
-    if (signal) this.#signals.unshift(signal);
+    if (signal) this.#messages.unshift(signal);
     this.#taken.delete(ref);
+    this.#stoppedAt = Math.max(this.#stoppedAt, this.#endsAt.get(ref) ?? 0);
+    this.#attempted.delete(ref);
     const child = this.#children.get(ref);
     if (child?.attached) child.model.cancel();
   }

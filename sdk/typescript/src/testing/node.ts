@@ -3,10 +3,11 @@ import { spawn } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../client.js";
 import { ClusterdError } from "../errors.js";
+import type { Worker } from "../worker.js";
 
 const START_MS = 60000;
 
@@ -15,17 +16,31 @@ export interface TestNode {
   readonly client: Client;
   /** For other programs, as CLUSTERD_DATA_DIR. */
   readonly dataDir: string;
-  /** Ends the node and deletes its data. Stop the workers first. */
+  /** Declares a worker's functions in this node, and serves them there until `stop`. */
+  serve(worker: Worker): Promise<void>;
+  /** Ends the node and deletes its data. First stop the workers that `serve` has not started. */
   stop(): Promise<void>;
+}
+
+/** The daemon of the package clusterd-server, which is in PATH only while npm runs a script. */
+function installedProgram(): string | undefined {
+  for (const start of [process.cwd(), dirname(resolve(process.argv[1] ?? "."))]) {
+    for (let directory = start, below = ""; directory !== below; [directory, below] = [dirname(directory), directory]) {
+      const program = join(directory, "node_modules", ".bin", "clusterd");
+      if (existsSync(program)) return program;
+    }
+  }
+  return undefined;
 }
 
 /**
  * Starts a cluster of one node, and waits until it is ready.
- * @param options `program` is the daemon: by default CLUSTERD_PROGRAM, or else `clusterd` in PATH. `args` are more flags.
+ * @param options `program` is the daemon: by default CLUSTERD_PROGRAM, or else `clusterd` in node_modules/.bin or
+ * in PATH. `args` are more flags.
  * @throws ClusterdError if the node does not start, with the end of its log.
  */
 export async function startNode(options: { program?: string; args?: string[] } = {}): Promise<TestNode> {
-  const program = options.program ?? (process.env.CLUSTERD_PROGRAM || "clusterd");
+  const program = options.program ?? (process.env.CLUSTERD_PROGRAM || installedProgram() || "clusterd");
   const directory = await mkdtemp(join(tmpdir(), "clusterd-test-"));
   const dataDir = join(directory, "data");
   // The settings of a real cluster must not reach this node.
@@ -38,13 +53,32 @@ export async function startNode(options: { program?: string; args?: string[] } =
   let log = "";
   let ended = false;
   daemon.stderr.on("data", (text) => (log = `${log}${text}`.slice(-2000)));
-  daemon.on("error", (error) => (log += `${error.message}; install clusterd, or set CLUSTERD_PROGRAM`));
+  daemon.on(
+    "error",
+    (error) => (log += `${error.message}; install the package clusterd-server, or set CLUSTERD_PROGRAM`),
+  );
   const closed = new Promise<void>((resolve) => daemon.on("close", () => ((ended = true), resolve())));
   const remove = () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   const abandon = () => (daemon.kill("SIGKILL"), remove());
   process.once("exit", abandon);
   let client: Client | undefined;
+  const served = new Map<Worker, Promise<unknown>>();
+  const serve = async (worker: Worker) => {
+    worker.useClient(client);
+    await worker.declare();
+    served.set(
+      worker,
+      worker.serve().catch((error) => console.error("the test's worker has failed:", error)),
+    );
+  };
   const stop = async () => {
+    for (const [worker, serving] of served) {
+      worker.stop();
+      worker.stop(); // A test that has failed may have left a step waiting.
+      await serving;
+      worker.useClient(undefined);
+    }
+    served.clear();
     client?.close();
     daemon.kill("SIGTERM");
     await closed;
@@ -63,7 +97,7 @@ export async function startNode(options: { program?: string; args?: string[] } =
         () => undefined,
       )
     )
-      return { client, dataDir, stop };
+      return { client, dataDir, serve, stop };
   }
   await stop();
   throw new ClusterdError(`the node did not start: ${log}`);
