@@ -1,6 +1,10 @@
 // What the tests of the TypeScript SDK share.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "clusterd";
+import { TestCluster } from "clusterd/testing";
 
 /** Waits until `condition` gives something true, and returns that. */
 export async function until(condition) {
@@ -28,4 +32,33 @@ export async function serving(worker, test) {
     worker.stop();
     await served;
   }
+}
+
+/** Starts a function in a new TestCluster. */
+export function startFunction(body, { worker = new Worker(), schema, args, ...options } = {}) {
+  const workflow = worker.workflow("Main", body, { schema });
+  const cluster = new TestCluster(worker, { now: 0, ...options });
+  return Object.assign(cluster.start(workflow, args), { cluster });
+}
+
+export async function logOf(client, id) {
+  return (await collect(client.logs(id))).map((record) => record.text).join("");
+}
+
+/** Starts a worker in a process of its own, which ends with the test. `code` adds functions to `worker`. */
+export function spawnWorker(t, node, code, options = {}) {
+  const program = `
+    import { Worker } from "clusterd";
+    import { setTimeout as sleep } from "node:timers/promises";
+    const worker = new Worker(${JSON.stringify(options)});
+    ${code}
+    await worker.run();`;
+  const env = { ...process.env, CLUSTERD_DATA_DIR: node.dataDir };
+  const child = spawn(process.execPath, ["--input-type=module", "-e", program], { env });
+  t.after(() => child.kill("SIGKILL"));
+  child.printed = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (child.printed += text));
+  child.exited = once(child, "exit");
+  child.connected = until(async () => (await node.client.workers()).some(({ pid }) => pid === child.pid));
+  return child;
 }

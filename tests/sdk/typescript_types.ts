@@ -1,5 +1,5 @@
 // Compiled, never run. tsc fails if it accepts a line after @ts-expect-error, or refuses any other.
-import { Client, Worker, type Context } from "clusterd";
+import { Client, registerConverter, Worker, type Context } from "clusterd";
 import { TestCluster } from "clusterd/testing";
 import { z } from "zod";
 
@@ -60,4 +60,29 @@ export async function misuses(ctx: Context<{ cents: number }>): Promise<unknown[
   // @ts-expect-error: a restart takes the workflow's arguments
   await ctx.restart({ dollars: 1 });
   return [wrong, text];
+}
+
+class Money {
+  cents = 0;
+  toJSON = () => String(this.cents);
+}
+
+declare module "clusterd" {
+  interface Converted {
+    Money: Money;
+  }
+}
+
+export async function convertersAndArguments(ctx: Context): Promise<[Money, string]> {
+  registerConverter(Money, {
+    name: "Money",
+    encode: ({ cents }) => cents,
+    decode: (cents) => Object.assign(new Money(), { cents }),
+  });
+  const price = worker.step("Price", () => ({ total: new Money() }));
+  const greet = async (name: string, times: number) => name.repeat(times);
+  // @ts-expect-error: the arguments do not fit the function
+  await ctx.run("greet", greet, { args: [1, "a"] });
+  await ctx.run("inferred", (name) => name.toUpperCase(), { args: ["a"] });
+  return [(await ctx.call(price)).total, await ctx.run("greet", greet, { args: ["a", 1], retries: 0 })];
 }

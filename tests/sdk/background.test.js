@@ -1,0 +1,76 @@
+// Errors and steps that a workflow function does not wait for appear in its log.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NonRetryableError } from "clusterd";
+import { startFunction } from "./helpers.js";
+
+const failing = (ctx) => ctx.run("fail", () => Promise.reject(new NonRetryableError("refused")));
+
+async function logOf(body) {
+  const instance = startFunction(body);
+  await instance.result().catch(() => {});
+  return instance.log;
+}
+
+test("a bug in a background task is reported at once, and only once", async () => {
+  const instance = startFunction(async (ctx) => {
+    void (async () => {
+      await null;
+      (await ctx.signal("item")).missing();
+    })();
+    await ctx.signal("done");
+  });
+  instance.signal("item", {});
+  await instance.cluster.advance();
+  assert.match(instance.log, /^warning: .*nothing has awaited it: TypeError: .*missing.*background\.test\.js/s);
+  instance.signal("done");
+  await instance.result();
+  assert.equal(instance.log.match(/warning:/g).length, 1);
+});
+
+test("a failed step that is never awaited is reported at the end", async () => {
+  for (const begin of [failing, async (ctx) => failing(ctx), (ctx) => failing(ctx).finally(() => {})])
+    assert.match(await logOf(async (ctx) => void (begin(ctx), await ctx.sleep(10))), /awaited it: StepError: fail fa/);
+});
+
+test("errors that the function handles are not reported", async () => {
+  const log = await logOf(async (ctx) => {
+    const late = (async () => failing(ctx))();
+    const buggy = async () => (await ctx.sleep(1), assert.fail());
+    await Promise.allSettled([buggy(), failing(ctx)]);
+    await Promise.all([buggy(), buggy()]).catch(() => {});
+    await ctx.race([ctx.sleep(1), () => ctx.sleep(5), ctx.signal("never")]);
+    await assert.rejects(async () => await late);
+    await buggy();
+  });
+  assert.equal(log, "");
+});
+
+test("a step that the end of the function cuts off is reported", async () => {
+  const log = await logOf(async (ctx) => {
+    const cleanUp = (error) => ctx.run("undo", () => {}).then(() => Promise.reject(error));
+    await Promise.all([failing(ctx).catch(cleanUp), failing(ctx)]);
+  });
+  assert.match(log, /^warning: the function ended without waiting for the step undo/);
+});
+
+test("the clean-up of a generator runs, or is reported if nothing waits for it", async () => {
+  async function* pages(ctx) {
+    try {
+      yield 1;
+    } finally {
+      await ctx.sleep(0).cancel();
+      await ctx.run("close", () => {});
+    }
+  }
+  const closed = startFunction(async (ctx) => {
+    for await (const page of pages(ctx)) return page;
+  });
+  assert.deepEqual([await closed.result(), closed.cluster.attempts, closed.log], [1, ["close"], ""]);
+  const log = await logOf(async (ctx) => {
+    const generator = pages(ctx);
+    await generator.next();
+    void generator.return();
+  });
+  assert.match(log, /^warning: the step close does not run/);
+});

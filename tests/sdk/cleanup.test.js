@@ -1,0 +1,88 @@
+// A cancellation that has waited for a run does not stop the clean-up that the run's outcome begins.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { NonRetryableError, Worker } from "clusterd";
+import { startNode } from "clusterd/testing";
+import { startFunction } from "./helpers.js";
+
+// Each is cancelled during `use`. `step` records its name and `ctx.interrupted`.
+const cases = {
+  Finally: [
+    async (use, step) => {
+      try {
+        await use();
+      } finally {
+        await step("release");
+      }
+    },
+    ["release:use"],
+  ],
+  Catch: [
+    (use, step) =>
+      use(new NonRetryableError("no")).catch(async (error) => {
+        await step("undo");
+        throw error;
+      }),
+    ["undo:use"],
+  ],
+  ResultFirst: [
+    async (use, step) => {
+      const hold = await use();
+      await step("next").finally(() => step(`release ${hold}`));
+    },
+    ["release hold:"],
+  ],
+  Saga: [
+    async (use, step) => {
+      const undos = ["undo earlier"];
+      try {
+        undos.unshift(`undo ${await use()}`);
+        await step("next");
+      } finally {
+        for (const undo of undos) await step(undo);
+      }
+    },
+    ["undo hold:", "undo earlier:"],
+  ],
+};
+
+function functionOf(body, steps, during) {
+  return async (ctx) => {
+    const use = (error) => ctx.run("use", (call) => during(call).then(() => (error ? Promise.reject(error) : "hold")));
+    await body(use, (name) => ctx.run(name, () => void steps.push(`${name}:${ctx.interrupted}`)));
+  };
+}
+
+for (const [name, [body, expected]] of Object.entries(cases)) {
+  test(`${name} in a TestCluster`, async () => {
+    const steps = [];
+    const instance = startFunction(
+      functionOf(body, steps, async () => {}),
+      { stepMs: () => 10 },
+    );
+    instance.cancel({ delayMs: 5 });
+    await assert.rejects(instance.result(), { state: "cancelled" });
+    const isStopped = String(body).includes('"next"');
+    assert.deepEqual(
+      [steps, instance.log],
+      [expected, isStopped ? 'the cancellation stopped "next" before it began\n' : ""],
+    );
+  });
+}
+
+for (const cache of [1000, 0]) {
+  test(`all of them in a worker with a cache of ${cache}`, async (t) => {
+    t.mock.method(console, "error", () => {});
+    const node = await startNode();
+    t.after(node.stop);
+    const [worker, steps] = [new Worker({ cache }), []];
+    const during = (call) => sleep(300).then(() => node.client.cancel(call.instance));
+    for (const [name, [body]] of Object.entries(cases)) worker.workflow(name, functionOf(body, steps, during));
+    await node.serve(worker);
+    for (const [name, [, expected]] of Object.entries(cases)) {
+      await assert.rejects(node.client.run(name), { state: "cancelled" });
+      assert.deepEqual(steps.splice(0), expected);
+    }
+  });
+}

@@ -1,0 +1,87 @@
+// What a schema fills in is recorded once, and is the same in every replay.
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { test } from "node:test";
+import { Worker } from "clusterd";
+import { startNode } from "clusterd/testing";
+import { z } from "zod";
+import { collect, serving, startFunction, until } from "./helpers.js";
+
+const id = z.string().default(() => randomUUID());
+const line = z.object({ id, at: z.date().default(() => new Date(Math.random() * 1e12)) }).readonly();
+const schema = z.object({ id, lines: z.array(line) });
+
+/** Returns what each of its steps saw, and what it has itself in the end. */
+async function order(ctx, args) {
+  const seen = [await ctx.run("first", () => args)];
+  const [given, filled] = [ctx.signal("given", { schema: line }), ctx.signal("filled", { schema: line })];
+  const lines = [await given, await filled];
+  if (ctx.changed("after defaults")) seen.push(await ctx.run("second", () => lines));
+  await ctx.sleep(1);
+  return { seen, own: [args, lines] };
+}
+
+test("a TestCluster replays random defaults without a difference", async () => {
+  const instance = startFunction(order, { schema, args: { lines: [{}, { id: "mine" }] } });
+  instance.signal("given", { id: "given" });
+  instance.signal("filled", {});
+  const { seen, own } = await instance.result();
+  assert.deepEqual(seen, own);
+  assert.deepEqual([own[0].lines[1].id, instance.cluster.attempts, instance.log], ["mine", ["first", "second"], ""]);
+});
+
+test("a step's default that differs between attempts is reported", async () => {
+  const worker = new Worker();
+  const step = worker.step("Pay", () => {}, { schema: z.object({ id, cents: z.number().default(1) }) });
+  const instance = startFunction((ctx) => ctx.call(step), { worker });
+  await instance.result();
+  assert.match(instance.log, /^warning: the default of id differs in every attempt[^\n]*\n$/);
+});
+
+test("in a worker", async (t) => {
+  const node = await startNode();
+  t.after(node.stop);
+  const { client } = node;
+  const workerOf = async (name, body, options) => {
+    const worker = new Worker({ client, cache: 0 });
+    worker.workflow(name, body, options);
+    await worker.declare();
+    return worker;
+  };
+  const records = async (instance) =>
+    (await collect(client.calls(instance))).filter(({ process }) => process === "clusterd:defaults").length;
+
+  await t.test("defaults survive replays, and are recorded only where there are some", async () => {
+    await serving(await workerOf("Order", order, { schema }), async () => {
+      for (const [args, count] of [
+        [{ lines: [{}] }, 3],
+        [{ id: "mine", lines: [] }, 2],
+      ]) {
+        const instance = await client.start("Order", args);
+        await client.signal(instance, "filled", {});
+        await client.signal(instance, "given", { id: "given" });
+        const { seen, own } = await client.wait(instance);
+        assert.deepEqual([seen, await records(instance)], [own, count]);
+      }
+    });
+  });
+
+  await t.test("a journal fits code that fills in more, or less, than it records", async () => {
+    const body = async (ctx) => (await ctx.run("one", () => 1), ctx.publish("ready", true), ctx.signal("go"));
+    const withId = { schema: z.object({ id }) };
+    for (const [name, old, current] of [
+      ["More", {}, withId],
+      ["Less", withId, {}],
+    ]) {
+      const instance = await serving(await workerOf(name, body, old), async () => {
+        const instance = await client.start(name);
+        await until(async () => (await client.published(instance)).ready);
+        return instance;
+      });
+      const worker = await workerOf(name, body, current);
+      assert.deepEqual(await worker.check(), []);
+      await client.signal(instance, "go", "done");
+      assert.equal(await serving(worker, () => client.wait(instance)), "done");
+    }
+  });
+});

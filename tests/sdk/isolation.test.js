@@ -1,0 +1,119 @@
+// One bad function or step harms no other instance. Each test has its own node, and they wait at the same time.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "clusterd";
+import { startNode } from "clusterd/testing";
+import { logOf, serving, spawnWorker, until } from "./helpers.js";
+
+const BYSTANDER = `worker.workflow("Bystander", (ctx) =>
+  ctx.run("wait", () => (console.log("began"), sleep(2000, "done")), { retries: 0 }));`;
+
+async function nodeFor(t) {
+  const node = await startNode();
+  t.after(node.stop);
+  return node;
+}
+
+/** Starts the workflow Bad while a step without retries is running in the same worker. */
+async function besideBystander(t, code) {
+  const node = await nodeFor(t);
+  const child = spawnWorker(t, node, BYSTANDER + code);
+  await child.connected;
+  const bystander = await node.client.start("Bystander");
+  await until(() => child.printed.includes("began"));
+  const id = await node.client.start("Bad");
+  assert.equal(await node.client.wait(bystander), "done");
+  return { client: node.client, child, id };
+}
+
+describe("a worker", { concurrency: true, timeout: 120000 }, () => {
+  for (const loop of ["for (;;);", "await ctx.sleep(1); for (;;) await null;"]) {
+    test(`stops a function that runs ${loop}`, async (t) => {
+      const { client, child, id } = await besideBystander(t, `worker.workflow("Bad", async (ctx) => { ${loop} });`);
+      const { message } = await until(async () =>
+        (await client.waiting(id)).find(({ reason }) => reason === "stalled"),
+      );
+      assert.match(message, new RegExp(`Bad has not yielded for 10 s in workflow ${id}, and was stopped at .*eval1`));
+      assert.equal(await client.run("Bystander"), "done");
+      assert.equal(child.printed.match(/has not yielded/g).length, 1);
+    });
+  }
+
+  test("keeps its calls while a step blocks the event loop, and names that step", async (t) => {
+    const code = `
+      const { execSync } = await import("node:child_process");
+      worker.workflow("Bad", (ctx) => ctx.run("ask", () => (execSync("sleep 15"), "slow")));`;
+    const { client, child, id } = await besideBystander(t, code);
+    assert.equal(await client.wait(id), "slow");
+    assert.match(child.printed, new RegExp(`warning: ask in workflow ${id} blocks the event loop`));
+    await until(async () => /blocks the event loop/.test(await logOf(client, id)));
+  });
+
+  test("gets back the slot of a step that never ends, and exits on SIGTERM all the same", async (t) => {
+    const node = await nodeFor(t);
+    const code = `
+      const hang = worker.step("Hang", ({ ms }) => sleep(ms, "woke"), { timeoutMs: 500, retries: 0 });
+      worker.workflow("Fetch", (ctx, args) => ctx.call(hang, args));`;
+    const child = spawnWorker(t, node, code, { concurrency: 1 });
+    await child.connected;
+    await assert.rejects(node.client.run("Fetch", { ms: 1e9 }), /Hang failed/);
+    assert.equal(await node.client.run("Fetch", { ms: 0 }), "woke");
+    await until(() => /warning: Hang in workflow \d+ still runs after its timeout/.test(child.printed));
+    child.kill("SIGTERM");
+    assert.deepEqual(await child.exited, [0, null]);
+  });
+
+  test("exits on SIGTERM when its node is gone, after its step has finished", async (t) => {
+    const node = await nodeFor(t);
+    const code = `worker.workflow("Slow", (ctx) =>
+      ctx.run("slow", async () => (console.log("began"), await sleep(3000), console.log("finished"))));`;
+    const child = spawnWorker(t, node, code);
+    await child.connected;
+    await node.client.start("Slow");
+    await until(() => child.printed.includes("began"));
+    await node.stop();
+    child.kill("SIGTERM");
+    assert.deepEqual(await child.exited, [0, null]);
+    assert.match(child.printed, /finished.*no node has taken this worker's last results/s);
+  });
+
+  test("starts nothing from a response that arrived while it was frozen", async (t) => {
+    const node = await nodeFor(t);
+    const code = `worker.workflow("Once", (ctx, { word }) => ctx.run("say", () => console.log(word)));`;
+    const child = spawnWorker(t, node, code);
+    await child.connected;
+    await sleep(500); // Its next poll is open by then.
+    child.kill("SIGSTOP");
+    const id = await node.client.start("Once", { word: "stale" });
+    const other = new Worker({ client: node.client });
+    other.workflow("Once", (ctx) => ctx.run("say", () => {}));
+    await serving(other, () => node.client.wait(id));
+    child.kill("SIGCONT");
+    await node.client.run("Once", { word: "fresh" });
+    await until(() => child.printed.includes("fresh"));
+    assert.doesNotMatch(child.printed, /stale/);
+  });
+
+  test("offers no slot that a cancelled step still uses, and clean-up waits for that step", async (t) => {
+    const node = await nodeFor(t);
+    const [worker, events] = [new Worker({ concurrency: 3 }), []];
+    let finish;
+    const stubborn = worker.step("Stubborn", async () => {
+      await new Promise((resolve) => (finish = resolve));
+      events.push("ended");
+    });
+    const booking = worker.workflow("Booking", (ctx) =>
+      ctx.call(stubborn).catch(() => ctx.run("undo", () => (events.push("undone"), ctx.interrupted))),
+    );
+    await node.serve(worker);
+    const id = await node.client.start(booking);
+    await until(() => finish);
+    await node.client.cancel(id);
+    await until(async () => (await node.client.workers())[0].concurrency === 2);
+    await sleep(500);
+    finish();
+    assert.deepEqual([await node.client.wait(id), events], [["Stubborn"], ["ended", "undone"]]);
+    await until(async () => (await node.client.workers())[0].concurrency === 3);
+  });
+});
