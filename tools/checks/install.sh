@@ -15,7 +15,8 @@ chown -R 1000:1000 "$system/home/user"
 
 as_root() { in_root "$system" env -C /home/user/source "$@"; }
 as_user() { as_root setpriv --reuid 1000 --regid 1000 --clear-groups env HOME=/home/user CLUSTERD_HTTP=off "$@"; }
-services() { find "$system"/etc/{init.d,systemd/system} ! -type d | sort; }
+# CMake depends on procps, whose script only applies sysctl.conf at boot.
+services() { find "$system"/etc/{init.d,systemd/system} ! -type d ! -name procps | sort; }
 
 echo "Installing the build's packages"
 before=$(services)
