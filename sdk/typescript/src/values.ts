@@ -282,7 +282,7 @@ function endOfString(text: string, start: number): number {
 
 /** Like JSON.parse, but an integer that a number cannot hold exactly becomes a bigint. */
 export function decode(text: string): unknown {
-  hasSeenClass ||= text.includes('"$class"');
+  hasSeenClass ||= text.includes("$class");
   if (!MAYBE_LARGE_INTEGER.test(text)) return JSON.parse(text);
   const marker = randomUUID();
   const token = /"|-?\d[\d.eE+-]*/g;
@@ -320,6 +320,13 @@ const RESTORERS = new Map<string, (content: never) => unknown>([
 export function restoreExact(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(restoreExact);
+  const keys = Object.keys(value);
+  // Most objects are plain data, which a loop copies much faster than entries do.
+  if (keys[0]?.[0] !== "$" && !Object.hasOwn(value, "__proto__")) {
+    const copy: Record<string, unknown> = {};
+    for (const key of keys) copy[key] = restoreExact((value as Record<string, unknown>)[key]);
+    return copy;
+  }
   const entries = Object.entries(value).map(([key, member]) => [key, restoreExact(member)] as const);
   const restorer = entries.length === 1 ? RESTORERS.get(entries[0]![0]) : undefined;
   return restorer ? restorer(entries[0]![1] as never) : fromEntries(entries);

@@ -314,35 +314,40 @@ export class Host {
     const { instance, ref } = assignment;
     const stalled = this.#stalled.get(instance);
     if (stalled) return stalled;
-    const shared = this.#replays.get(instance);
-    const cached = this.#cache.get(instance)?.execution;
-    const known = cached?.openRun(ref) ?? (await shared?.catch(() => {}))?.openRun(ref);
-    if (known && !known.canStartLate()) await shared?.catch(() => {}); // That replay may bring its variables.
-    if (known?.name === name && known.canStartLate()) return known;
-    const own =
-      (this.#replays.get(instance) !== shared && this.#replays.get(instance)) || this.#replayForRuns(assignment);
-    const execution = await own;
-    if (execution.blocked?.reason === "stalled") this.#stalled.set(instance, execution.blocked.message);
-    const run = execution.openRun(ref);
-    if (known?.name === name) return ((known.variables ??= run?.variables), known);
-    if (run?.name === name) return run;
-    return (
-      execution.blocked?.message ?? `the code of ${assignment.process} does not reach the run ${name} (ref ${ref})`
-    );
+    let run = this.#cache.get(instance)?.execution?.openRun(ref);
+    // A replay that another run has begun may be too old for this one, but not the next.
+    for (let waits = 0; waits < 2 && !run?.canStartLate() && this.#replays.has(instance); waits++) {
+      const shared = await this.#replays.get(instance)!.catch(() => {});
+      run ??= shared?.openRun(ref);
+    }
+    if (run?.name !== name) {
+      const execution = await this.#replayForRuns(assignment, "samples");
+      if (execution.blocked?.reason === "stalled") this.#stalled.set(instance, execution.blocked.message);
+      run = execution.openRun(ref);
+      if (run?.name !== name)
+        return (
+          execution.blocked?.message ?? `the code of ${assignment.process} does not reach the run ${name} (ref ${ref})`
+        );
+    }
+    if (run.canStartLate()) return run;
+    const other = this.#replays.get(instance);
+    const shared = other && (await other.catch(() => {}))?.openRun(ref)?.variables;
+    run.variables ??= shared ?? (await this.#replayForRuns(assignment, "all")).openRun(ref)?.variables;
+    return run;
   }
 
-  #replayForRuns(assignment: Assignment): Promise<Execution> {
+  #replayForRuns(assignment: Assignment, captures: "samples" | "all"): Promise<Execution> {
     const { instance, ref } = assignment;
     const replayed = this.#read(assignment).then(async (recorded) => {
       const execution = this.#newExecution(assignment);
       const journal = await placeCancel(execution, recorded);
-      execution.captures = "all";
+      execution.captures = captures;
       await execution.replay(journal, journal.answered);
       // The run was issued after `answered` if its answer had more commands to follow.
       for (const outcome of journal.outcomes)
         if (outcome.seq > journal.answered && !execution.openRun(ref)) await execution.deliver([outcome]);
       execution.commands = [];
-      this.#cache.get(instance)?.execution?.adoptVariables(execution);
+      if (captures === "all") this.#cache.get(instance)?.execution?.adoptVariables(execution);
       if (!this.#cache.has(instance)) this.#keep(execution);
       return execution;
     });

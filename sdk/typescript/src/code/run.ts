@@ -6,7 +6,7 @@ import { Variables } from "./variables.js";
 // Reading the variables of a closure takes longer than a short step. Of many runs with the same source text, only the
 // first ones and then a few are read. If such a sample has changed, the worker replays the function to read them all.
 const FIRST_SAMPLES = 8;
-const SAMPLE_INTERVAL = 128;
+const SAMPLE_INTERVAL = 256;
 
 type AnyFunction = (...args: never) => unknown;
 
