@@ -1,22 +1,10 @@
-// The TypeScript worker for test_scenarios.py. scenario_worker.py has the same workflows, with the same results.
-//
-// SCENARIO_CACHE is the size of the worker's cache. Every step appends "INSTANCE REF LABEL" to the file SCENARIO_EFFECTS
-// and then takes 20 ms, so that a kill can find it running.
-import { appendFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
-import { currentCall, NonRetryableError, StepError, TimeoutError, Worker } from "clusterd";
-
-const worker = new Worker({ cache: Number(process.env.SCENARIO_CACHE) });
-const persistent = { retries: 20, backoffMs: 10 };
-const range = (n) => [...Array(n).keys()];
-
-function effect(label, result) {
-  const call = currentCall();
-  appendFileSync(process.env.SCENARIO_EFFECTS, `${call.instance} ${call.ref} ${label}\n`);
-  return sleep(20, result);
-}
-
-const step = (ctx, label, result) => ctx.run(label, () => effect(label, result), persistent);
+// The TypeScript worker for test_scenarios.py and test_generated.py. scenario_worker.py has the same workflows.
+import { NonRetryableError, StepError, TimeoutError } from "clusterd";
+import "./scenario_generated.js";
+import "./scenario_promises.js";
+import "./scenario_values.js";
+import { programs } from "./scenario_programs.js";
+import { effect, persistent, range, step, worker } from "./scenario_steps.js";
 
 const square = worker.step("Square", ({ n }) => effect(`square-${n}`, n * n), persistent);
 
@@ -87,4 +75,5 @@ worker.workflow("Rounds", async (ctx, { left, total }) => {
   return ctx.restart({ left: left - 1, total });
 });
 
-await worker.run();
+if (process.argv[2]) console.log(JSON.stringify(await programs[process.argv[2]]()));
+else await worker.run();

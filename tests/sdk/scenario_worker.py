@@ -1,28 +1,14 @@
-"""The Python worker for test_scenarios.py. scenario_worker.js has the same workflows, with the same results.
-
-SCENARIO_CACHE is the size of the worker's cache. Every step appends "INSTANCE REF LABEL" to the file SCENARIO_EFFECTS
-and then takes 20 ms, so that a kill can find it running.
-"""
+"""The Python worker for test_scenarios.py and test_generated.py. scenario_worker.js has the same workflows."""
 
 import asyncio
-import os
-import time
+import json
+import sys
 
 import clusterd
-
-worker = clusterd.Worker(cache=int(os.environ["SCENARIO_CACHE"]))
-
-
-def effect(label, result):
-    call = clusterd.current_call()
-    with open(os.environ["SCENARIO_EFFECTS"], "a") as effects:
-        effects.write(f"{call.instance} {call.ref} {label}\n")
-    time.sleep(0.02)
-    return result
-
-
-def step(ctx, label, result):
-    return ctx.run(label, lambda: effect(label, result), retries=20, backoff=0.01)
+import scenario_generated  # noqa: F401
+import scenario_values  # noqa: F401
+from scenario_programs import PROGRAMS
+from scenario_steps import effect, step, worker
 
 
 @worker.step(retries=20, backoff=0.01)
@@ -113,4 +99,7 @@ async def rounds(ctx, left, total):
     await ctx.restart(left - 1, total)
 
 
-worker.run()
+if len(sys.argv) > 1:
+    print(json.dumps(PROGRAMS[sys.argv[1]]()))
+else:
+    worker.run()

@@ -88,3 +88,9 @@ run_scenarios() {
 	SCENARIO_WORKER=$1 run_pytest "$tests/test_scenarios.py"
 	ok "the scenarios give the same results while workers and the leader are killed"
 }
+
+# run_generated COMMAND: the same for test_generated.py.
+run_generated() {
+	SCENARIO_WORKER=$1 run_pytest "$tests/test_generated.py"
+	ok "generated functions do what the model says, and generated values arrive equal or are refused"
+}

@@ -2,16 +2,18 @@
 
 SCENARIO_WORKER is the command of a worker like scenario_worker.py. The set first runs undisturbed. It then runs with
 kills, with and without the workers' cache, and must give the same results without repeating a recorded step.
+The other scenarios run once. operations.txt says which scenario uses which operation.
 """
 
+import json
 import os
 import random
-import shlex
 import subprocess
 import time
 
 import clusterd
 import pytest
+from scenario_support import WorkerProcess, log_of, result_of
 from support import until
 
 KILLS = ["worker", "leader", "workers"]
@@ -23,6 +25,23 @@ SCENARIOS = {
     "Saga": ({}, ["declined", "released hold-1"]),
     "Cancelled": ({}, "cancelled"),
     "Rounds": ({"left": 5, "total": 0}, 15),
+}
+WORKFLOWS = {
+    "Family": [["tea"], "cancelled", True, True],
+    "Details": [
+        [step, "NonRetryableError", "declined", {"code": 51}, True] for step in ("Decline", "Decline", "Failing")
+    ],
+}
+PROGRAMS = {
+    "Instances": {
+        "started": [True, True], "waiting": ["signal"], "result": ["tea", "jam"], "listed": True, "history": True,
+        "calls": ["add", "checkout"], "log": "items: 2\n", "workers": True, "run": 1,
+    },
+    "Control": [["paused", "running"], True, "cancelled", True, "conflict", 404, "not_found", True],
+    "Storage": [True, "precondition_failed", ["shop/a"], [True, True], False, "QUIET", [{"n": 2}]],
+    "Jobs": ["completed", ["hi\n"], [], [["idle", 2]], "stopped"],
+    "Deployment": [[["Wait"], ["Wait"]], {"doubled": 4}, 0, [True]],
+    "Kit": ["replaced", [60, 60], ["ask"], ["a", "b", "c"], "items: 3\n", True, "cancelled", {"items": ["d"]}, True],
 }
 
 
@@ -71,18 +90,16 @@ def cluster(tmp_path_factory):
 class Run:
     def __init__(self, cluster, effects, cache):
         self.cluster, self.client, self.effects = cluster, cluster.client, effects
-        self.environment = {**os.environ, **cluster.environment()}
-        self.environment.update(SCENARIO_CACHE=str(cache), SCENARIO_EFFECTS=str(effects))
+        self.cache = cache
         self.recorded = {}  # For each recorded step, how many effects there were when it was first seen recorded.
         self.instances = []
-        effects.touch()
         self.workers = [self.start_worker() for _ in range(2)]
 
     def start_worker(self):
-        return subprocess.Popen(shlex.split(os.environ["SCENARIO_WORKER"]), env=self.environment)
+        return WorkerProcess(self.client, self.cluster.environment(), self.effects).start(self.cache)
 
     def lines(self):
-        return [line.split() for line in self.effects.read_text().splitlines()]
+        return self.workers[0].lines()
 
     def observe(self):
         rows = self.client.sql("SELECT instance, ref FROM pi_call WHERE state = 'done' AND instance >= ?1", self.first)
@@ -110,7 +127,7 @@ class Run:
             self.observe()
             self.cluster.start(leader)
         for n in {"leader": [], "worker": [rng.randrange(2)], "workers": [0, 1]}[what]:
-            kill(self.workers[n])
+            self.workers[n].kill()
             self.observe()
             self.workers[n] = self.start_worker()
 
@@ -126,13 +143,7 @@ class Run:
         elif name == "Cancelled":
             self.client.cancel(instance)
         self.observe()
-        try:
-            result = self.client.wait(instance, 120)
-        except clusterd.WorkflowError as error:
-            result = error.state if error.state == "cancelled" else str(error)
-        except TimeoutError:
-            pytest.fail(f"{name} {instance} is stuck: {self.client.waiting(instance)}")
-        return name, result, self.client.published(instance)
+        return name, result_of(self.client, instance), self.client.published(instance)
 
     def results(self, kills):
         seed = int(os.environ.get("SEED", time.time()))
@@ -145,13 +156,9 @@ class Run:
                 self.disturb(what, rng)
             return [self.finish(name, instance) for name, instance in self.instances]
         finally:
-            for worker in self.workers:
-                worker.terminate()
-            for worker in self.workers:
-                try:
-                    worker.wait(10)
-                finally:
-                    kill(worker)
+            with self.workers[0], self.workers[1]:
+                for worker in self.workers:
+                    worker.stop()
 
 
 @pytest.fixture(scope="module")
@@ -178,3 +185,124 @@ def test_with_kills(cluster, undisturbed, tmp_path, cache):
     steps = {tuple(line) for line in effects}  # A step has the same ref in every attempt.
     assert len(steps) == len(undisturbed[1]) * sets
     assert len(run.recorded.keys() & {step[:2] for step in steps}) > len(steps) / 2
+
+
+@pytest.fixture
+def worker(cluster, tmp_path):
+    with WorkerProcess(cluster.client, cluster.environment(), tmp_path / "effects") as worker:
+        yield worker.connect()
+        for instance in cluster.client.instances(state="running"):
+            if instance["parent"] is None:
+                cluster.client.terminate(instance["id"])
+        worker.release()
+        worker.stop()
+
+
+@pytest.mark.parametrize("name", WORKFLOWS)
+def test_workflow(worker, name):
+    assert result_of(worker.client, worker.client.start(name)) == WORKFLOWS[name]
+
+
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_program(worker, name):
+    assert json.loads(worker.run_program(name)) == PROGRAMS[name]
+
+
+def test_signals_and_a_cancellation_keep_their_order_without_a_worker(worker):
+    client = worker.client
+    bought, dropped = client.start("Cart"), client.start("Cart")
+    until(lambda: client.published(bought) and client.published(dropped))
+    worker.stop()
+    unbegun = client.start("Cart")
+    for instance in bought, dropped, unbegun:
+        for item in "abcd":
+            client.signal(instance, "add", item)
+    client.cancel(dropped)
+    for instance in bought, unbegun:
+        client.signal(instance, "checkout")
+        client.signal(instance, "add", "too late")
+    worker.connect()
+    assert [result_of(client, each) for each in (bought, unbegun, dropped)] == [list("abcd"), list("abcd"), "cancelled"]
+    assert client.published(dropped) == {"items": list("abcd")}
+
+
+def test_defaults_are_filled_in_once(worker):
+    client = worker.client
+    instance = client.start("Defaults", {"order": {}})
+    client.signal(instance, "order", {})
+    until(lambda: client.published(instance))
+    worker.stop()
+    client.signal(instance, "go")
+    assert result_of(worker.connect().client, instance) is True
+
+
+def test_a_run_gets_the_variables_and_the_context_of_its_call(worker):
+    worker.stop()
+    instances = {name: worker.client.start("Closures", {"name": name}) for name in "xyz"}
+    worker.connect()
+    for name, instance in instances.items():
+        expected = [[f"{name}:ann", f"{name}:bob", f"{name}:cy"], ["ANN", "BOB", "CY"]]
+        assert result_of(worker.client, instance) == expected
+
+
+def test_the_error_of_a_background_task_is_logged(worker):
+    instance = worker.client.start("Background")
+    until(lambda: "the handler is broken" in log_of(worker.client, instance))
+
+
+def test_bad_functions_harm_no_other_instance(worker):
+    client = worker.client
+    innocent = client.start("Innocent")
+    until(lambda: "hold-began" in worker.labels(innocent))
+    for instance in [client.start("AwaitsClient") for _ in range(3)]:
+        assert "ctx.run" in result_of(client, instance)
+    spins = client.start("Spins")
+    until(lambda: "stalled" in [each["reason"] for each in client.waiting(spins)])
+    client.terminate(spins)
+    worker.release()
+    assert result_of(client, innocent) == "unharmed"
+    assert result_of(client, client.start("Chain", {"n": 2})) == 1
+
+
+def test_a_worker_stops_although_a_step_that_timed_out_still_runs(worker):
+    assert result_of(worker.client, worker.client.start("Overruns")) == "timeout"
+    worker.stop()
+
+
+def book(worker, how):
+    instance = worker.client.start("Booking", {"how": how})
+    until(lambda: worker.labels(instance) and any(call["attempts"] for call in worker.client.calls(instance)))
+    return instance
+
+
+@pytest.mark.parametrize("how, ending", [("run", ["reserve-ended"]), ("call", ["undo-began", "undo-ended"])])
+def test_clean_up_waits_for_a_running_attempt(worker, how, ending):
+    instance = book(worker, how)
+    worker.client.cancel(instance)
+    time.sleep(0.5)  # A clean-up that does not wait begins in this time.
+    worker.release()
+    assert result_of(worker.client, instance) == "cancelled"
+    assert worker.labels(instance) == ["reserve-began", *ending, "release"]
+
+
+def test_no_attempt_starts_after_a_cancellation(worker):
+    client = worker.client
+    instance = book(worker, "backoff")
+    worker.stop()
+    before = worker.labels(instance)
+    client.cancel(instance)
+    time.sleep(1.2)  # The retry is now due.
+    worker.connect()
+    assert result_of(client, instance) == "cancelled"
+    worker.stop()
+    assert worker.labels(instance) == [*before, "release"]
+    assert client.published(instance) == {"interrupted": ["Reserve"]}
+
+
+def test_a_function_learns_of_a_step_whose_worker_died_during_the_cancellation(worker):
+    instance = book(worker, "run")
+    worker.client.cancel(instance)
+    worker.kill()
+    assert result_of(worker.connect().client, instance) == "cancelled"
+    assert worker.labels(instance) == ["reserve-began", "release"]
+    assert worker.client.published(instance) == {"interrupted": ["Reserve"]}
