@@ -28,6 +28,9 @@ class Watch:
         self.stack: traceback.StackSummary | None = None
         self.ticks = 0
         self.halt = halt
+        # The function's thread takes it at the end, and keeps it. An interruption can skip the release of any lock, so
+        # that thread must take none that other functions need.
+        self.lock = threading.RLock()
 
     def describe(self) -> str:
         lines = "".join(self.stack.format()[-3:]).rstrip() if self.stack else ""
@@ -45,16 +48,18 @@ class Watch:
                 _watched[thread] = self
                 function()
             finally:
-                with _lock:
-                    _watched.pop(thread, None)
-                    if self.stack is not None:
-                        _raise_in(thread, None)
+                self._end(thread)
         except Interrupted:
-            _watched.pop(thread, None)
+            self._end(thread)
+
+    def _end(self, thread: int) -> None:
+        self.lock.acquire()
+        _watched.pop(thread, None)
+        if self.stack is not None:
+            _raise_in(thread, None)
 
 
 _watched: dict[int, Watch] = {}
-_lock = threading.Lock()
 _thread: threading.Thread | None = None
 
 
@@ -71,11 +76,13 @@ def _raise_in(thread: int, kind: type[BaseException] | None) -> None:
 def _watch() -> None:
     while True:
         time.sleep(TICK_SECONDS)
-        with _lock:
-            for thread, watch in list(_watched.items()):
-                watch.ticks += 1
-                if watch.ticks > TICKS:
+        for thread, watch in _watched.copy().items():
+            watch.ticks += 1
+            if watch.ticks > TICKS and watch.lock.acquire(blocking=False):
+                try:
                     _interrupt(thread, watch)
+                finally:
+                    watch.lock.release()
 
 
 def _interrupt(thread: int, watch: Watch) -> None:
@@ -89,8 +96,8 @@ def _interrupt(thread: int, watch: Watch) -> None:
 
 
 def _after_fork() -> None:
-    global _lock, _thread
-    _lock, _thread = threading.Lock(), None
+    global _thread
+    _thread = None
     _watched.clear()
 
 
