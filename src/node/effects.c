@@ -16,7 +16,6 @@ static void job_has_changed(struct node *node, const struct effect *effect)
 static void carry_out(struct node *node, const struct effect *effect)
 {
 	struct call_id call = {effect->instance, effect->ref, effect->attempt};
-	metrics_count_effect(node, effect);
 	switch (effect->kind) {
 	case EFFECT_ANSWER:
 		deliver_answer(node, effect);
@@ -96,12 +95,21 @@ static void carry_out(struct node *node, const struct effect *effect)
 	}
 }
 
+static bool may_change_cancellation(enum effect_kind kind)
+{
+	return kind == EFFECT_PAUSE_CHANGED || kind == EFFECT_FAILING || kind == EFFECT_FINISHED;
+}
+
 void node_effects(struct node *node)
 {
 	size_t count;
 	const struct effect *effects = machine_effects(node->machine, &count);
-	for (size_t i = 0; i < count && !node->failed; i++)
+	for (size_t i = 0; i < count && !node->failed; i++) {
+		metrics_count_effect(node, &effects[i]);
 		carry_out(node, &effects[i]);
+		if (may_change_cancellation(effects[i].kind))
+			stops_instance_changed(node, effects[i].instance);
+	}
 	machine_effects_done(node->machine);
 	if (!node->failed)
 		watches_answer(node);

@@ -25,7 +25,7 @@ static inline bool call_is_paused(const struct call *call)
 	return call->owner->paused && (call->process == NULL || call->process->duty != DUTY_STARTED);
 }
 
-/* Whether the function has been cancelled, so that this step may be part of its cleanup. */
+/* Whether the function has said that this step is part of a cleanup, or has been cancelled, so that it may be. */
 bool code_call_is_cleanup(const struct call *call);
 /* The same for any step: in a .flow workflow, those of an `undo` or a `finally`. */
 static inline bool call_is_cleanup(const struct call *call)
@@ -38,11 +38,12 @@ static inline bool call_is_cleanup(const struct call *call)
 
 static inline bool running_may_clean_up(const struct running *running)
 {
-	return running->workflow->scoped || running->phase == PHASE_CANCELLING;
+	return running->workflow->scoped || running->code != NULL;
 }
 
 /* Whether the step must not start until the function has answered its cancellation, which may cancel the step. */
 bool code_call_awaits_answer(const struct call *call);
+bool code_cancel_is_unanswered(const struct running *running);
 
 /* Which worker should get an activation or a run. */
 struct code_affinity {

@@ -139,6 +139,7 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	code = history(machine, running->id, "cancelling", 0, SLICE("{}"));
 	if (machine->version >= FEATURE_MESSAGE_ORDER)
 		state->is.cancel_seq = machine->history_seq;
+	effect_add(machine, EFFECT_PAUSE_CHANGED, running->id); /* The cleanup of its parent has to wait. */
 	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
 }
 
@@ -180,13 +181,21 @@ struct code_affinity code_affinity_of(const struct call *call)
 bool code_call_is_cleanup(const struct call *call)
 {
 	const struct code_state *state = call->owner->code;
-	return state->is.cancel == CANCEL_RAISED && call != state->activation && call->process->duty != DUTY_STARTED;
+	return (call->cleanup || state->is.cancel == CANCEL_RAISED) && call != state->activation &&
+	       call->process->duty != DUTY_STARTED;
+}
+
+bool code_cancel_is_unanswered(const struct running *running)
+{
+	const struct code_numbers *numbers = &running->code->is;
+	return numbers->cancel == CANCEL_PENDING || numbers->cancel_seq > numbers->answered;
 }
 
 bool code_call_awaits_answer(const struct call *call)
 {
 	const struct code_state *state = call->owner->code;
-	return state != NULL && state->is.cancel_seq > state->is.answered && code_call_is_cleanup(call);
+	return state != NULL && state->is.cancel == CANCEL_RAISED && code_cancel_is_unanswered(call->owner) &&
+	       code_call_is_cleanup(call);
 }
 
 struct text *code_call_input(const struct call *call)

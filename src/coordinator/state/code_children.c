@@ -92,6 +92,20 @@ static int check_start(const struct running *parent, const struct code_command *
 	return 0;
 }
 
+static int warn_of_other_arguments(struct machine *machine, const struct catalog_link *link, struct slice args)
+{
+	struct catalog_instance row;
+	if (machine->version < FEATURE_ORDERED_RETRIES)
+		return 0;
+	int code = catalog_instance_read(machine->catalog, link->child, &row);
+	if (code != 0 || same_value(row.args, args))
+		return code;
+	return history_format(machine, link->parent, "child_warning", link->ref,
+	                      "{\"message\":\"the key of operation %u had already started workflow %" PRIu64
+	                      " with different arguments; the new arguments were ignored\"}",
+	                      link->ref, link->child);
+}
+
 static int start_or_join(struct machine *machine, struct call *call, const struct code_command *command,
                          const struct instance_origin *origin)
 {
@@ -111,6 +125,8 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 	if (link.started)
 		link.child = machine->next_instance; /* The link comes first, since the child may finish at once. */
 	code = link_child(machine, call, &link);
+	if (code == 0 && !link.started)
+		code = warn_of_other_arguments(machine, &link, origin->args);
 	if (code != 0)
 		return code;
 	return link.started ? machine_start_instance(machine, origin, &link.child) : await_existing(machine, &link);

@@ -279,6 +279,7 @@ int operation_open(struct machine *machine, struct running *running, const struc
 {
 	struct json_writer detail = {.out = &machine->detail};
 	*ret_call = operation_create(machine, running, command->ref, command->op, command->name);
+	(*ret_call)->cleanup = command->cleanup;
 	buffer_clear(detail.out);
 	json_begin_object(&detail, NULL);
 	json_write_slice(&detail, "process", command->name);

@@ -96,7 +96,7 @@ int apply_control(struct machine *machine, const struct command *command, struct
 	return catalog_failed(machine, code, error);
 }
 
-static bool same_value(struct slice left, struct slice right)
+bool same_value(struct slice left, struct slice right)
 {
 	struct buffer forms[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
 	if (slice_equal(left, right))

@@ -16,4 +16,7 @@ int dispatch_compare_arguments(struct machine *machine, const struct command *co
  * an attempt that it replaces is recorded as lost. `call` may be NULL. Returns the catalog's code. */
 int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment);
 
+/* Whether two JSON texts mean the same. */
+bool same_value(struct slice left, struct slice right);
+
 #endif

@@ -73,6 +73,7 @@ struct call {
 	enum instance_stop_kind stop;     /* its scope has stopped and awaits it; restored from the engine */
 	uint64_t queued_seq;              /* a wait of a scoped workflow: the signal that is queued for it. 0 between commands,
 	                                     except in a workflow function */
+	bool cleanup;                     /* a function has marked it so; not stored, and only the leader acts on it */
 	bool dirty;
 	LIST_ENTRY(call) dirty_link;
 	struct call *prev, *next;         /* in the running instance, by reference */

@@ -116,6 +116,7 @@ void sites_turn(struct node *node);
 bool stops_hold(const struct node *node, const struct call *call);
 /* An instance for which that may have changed since the last call, or 0. */
 uint64_t stops_next_changed(struct node *node);
+void stops_instance_changed(struct node *node, uint64_t instance); /* its cancellation may have progressed */
 void stops_job_changed(struct node *node, uint64_t job);
 
 /* supply.c */

@@ -2,26 +2,28 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
+#include "catalog/tables/code.h"
 #include "coordinator/state/jobs.h"
 
 #define ASK_AGAIN_MS 1000
 
 /* Hashed as bytes. */
 struct stop_key {
-	uint64_t instance, ref, attempt;
-	uint64_t job; /* If this is not 0, the others are. */
+	uint64_t instance, ref, attempt; /* with `ref` 0: the instance's cancellation */
+	uint64_t job;                    /* If this is not 0, the others are. */
 };
 
 struct awaited_stop {
 	struct stop_key key;
 	uint64_t instance;
-	struct site *site; /* NULL for a job */
+	struct site *site; /* NULL unless it is an attempt on a node */
 	UT_hash_handle hh;
 };
 
 struct stopping_instance {
 	uint64_t id;
-	uint32_t count;
+	uint64_t parent; /* 0: none, or it is detached */
+	uint32_t count;  /* of its stops, and of its children that have any */
 	UT_hash_handle hh;
 };
 
@@ -50,6 +52,46 @@ static void review_instance(struct node *node, uint64_t id)
 	stops->changed[stops->changed_count++] = id;
 }
 
+static void note_parent(void *parent, const struct catalog_link *link)
+{
+	if (link->started && !link->detached)
+		*(uint64_t *)parent = link->parent;
+}
+
+static void count_up(struct node *node, uint64_t id)
+{
+	while (id != 0) {
+		struct stopping_instance *instance = find_instance(node, id);
+		if (instance != NULL) {
+			if (++instance->count == 2) /* The first may be its own cancellation. */
+				review_instance(node, id);
+			return;
+		}
+		instance = mem_zero(sizeof *instance);
+		*instance = (struct stopping_instance){.id = id, .count = 1};
+		HASH_ADD(hh, node->calls->stops.instances, id, sizeof instance->id, instance);
+		/* If the catalog fails, the next write stops the node. */
+		if (node_has_functions(node))
+			catalog_links_of_child(node->catalog, id, note_parent, &instance->parent);
+		review_instance(node, id);
+		id = instance->parent;
+	}
+}
+
+static void count_down(struct node *node, uint64_t id)
+{
+	struct stopping_instance *instance;
+	while ((instance = find_instance(node, id)) != NULL && --instance->count == 0) {
+		HASH_DELETE(hh, node->calls->stops.instances, instance);
+		if (node->calls->sites.leading)
+			review_instance(node, id);
+		id = instance->parent;
+		mem_free(instance);
+	}
+	if (instance != NULL && instance->count == 1 && node->calls->sites.leading)
+		review_instance(node, id);
+}
+
 static void add_stop(struct node *node, struct stop_key key, uint64_t id, struct site *site)
 {
 	struct stops *stops = &node->calls->stops;
@@ -60,28 +102,39 @@ static void add_stop(struct node *node, struct stop_key key, uint64_t id, struct
 	struct awaited_stop *stop = mem_zero(sizeof *stop);
 	*stop = (struct awaited_stop){.key = key, .instance = id, .site = site};
 	HASH_ADD(hh, stops->awaited, key, sizeof stop->key, stop);
-	struct stopping_instance *instance = find_instance(node, id);
-	if (instance == NULL) {
-		instance = mem_zero(sizeof *instance);
-		instance->id = id;
-		HASH_ADD(hh, stops->instances, id, sizeof instance->id, instance);
-	}
-	if (instance->count++ == 0)
-		review_instance(node, id);
+	count_up(node, id);
 }
 
 static void remove_stop(struct node *node, struct awaited_stop *stop)
 {
-	struct stops *stops = &node->calls->stops;
-	struct stopping_instance *instance = find_instance(node, stop->instance);
-	HASH_DELETE(hh, stops->awaited, stop);
+	HASH_DELETE(hh, node->calls->stops.awaited, stop);
+	count_down(node, stop->instance);
 	mem_free(stop);
-	if (--instance->count != 0)
-		return;
-	HASH_DELETE(hh, stops->instances, instance);
-	if (node->calls->sites.leading)
-		review_instance(node, instance->id);
-	mem_free(instance);
+}
+
+/* --- cancellations --- */
+
+/* A .flow workflow lets the calls that have an undo finish. */
+static bool has_cancellation_to_apply(const struct running *running)
+{
+	if (running == NULL || running->phase != PHASE_CANCELLING)
+		return false;
+	if (running->code != NULL)
+		return code_cancel_is_unanswered(running);
+	const struct call *call = running->calls;
+	while (call != NULL && (call->stop == INSTANCE_STOP_NONE || call->state >= CALL_DONE))
+		call = call->next;
+	return call != NULL;
+}
+
+void stops_instance_changed(struct node *node, uint64_t id)
+{
+	const struct stop_key key = {.instance = id};
+	struct awaited_stop *stop = find_stop(node, &key);
+	if (node->calls->sites.leading && has_cancellation_to_apply(machine_find(node->machine, id)))
+		add_stop(node, key, id, NULL);
+	else if (stop != NULL)
+		remove_stop(node, stop);
 }
 
 /* --- attempts on nodes --- */
@@ -148,6 +201,8 @@ void stops_turn(struct node *node, msec now)
 			remove_stop(node, stop);
 		else if (stop->site != NULL && stop->site->reported)
 			ask(node, stop->site, call);
+		else if (stop->site == NULL && stop->key.job == 0)
+			stops_instance_changed(node, stop->instance);
 	}
 }
 
@@ -181,7 +236,13 @@ bool stops_hold(const struct node *node, const struct call *call)
 {
 	if (call->kind != INSTANCE_CALL_PROCESS || call->state >= CALL_DONE)
 		return false;
-	return code_call_awaits_answer(call) || (find_instance(node, call->owner->id) != NULL && call_is_cleanup(call));
+	const struct stopping_instance *instance = find_instance(node, call->owner->id);
+	if (code_call_awaits_answer(call))
+		return true;
+	if (instance == NULL || !call_is_cleanup(call))
+		return false;
+	/* The instance's own cancellation may be waiting for this very step. */
+	return instance->count > 1 || find_stop(node, &(struct stop_key){.instance = instance->id}) == NULL;
 }
 
 void stops_lead(struct node *node)

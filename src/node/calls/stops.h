@@ -6,7 +6,8 @@
  * which is how a new leader learns of them. An attempt on a node that the leader gives up counts as lost. For a step that
  * is a job, the job's state says the same.
  *
- * While an instance has such an attempt, the leader starts none of its cleanup steps. Private to this directory. */
+ * While an instance has such an attempt, the leader starts none of its cleanup steps. It does the same while a child
+ * has one, or has a cancellation that has yet to reach its attempts. Private to this directory. */
 #ifndef CLUSTERD_NODE_CALLS_STOPS_H
 #define CLUSTERD_NODE_CALLS_STOPS_H
 

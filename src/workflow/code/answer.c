@@ -20,13 +20,13 @@ const char *const code_op_names[CODE_OP_COUNT + 1] = {
 enum {
 	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
-	DETAILS, CAUSED_BY, MEMBERS
+	DETAILS, CAUSED_BY, CLEANUP, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
 	"op", "ref", "name", "output", "value", "args", "key", "ms", "until_ms", "timeout_ms", "delay_ms", "queue",
 	"priority", "detached", "child", "instance", "retries", "backoff_ms", "backoff_max_ms", "started", "error",
-	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", NULL,
+	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup", NULL,
 };
 
 #define HAS(member) (1u << (member))
@@ -37,8 +37,8 @@ static const struct {
 	uint32_t required, either, optional;
 } shapes[CODE_OP_COUNT] = {
 	[CODE_RUN] = {HAS(REF) | HAS(NAME), 0, HAS(OUTPUT) | HAS(RETRIES) | HAS(BACKOFF) | HAS(BACKOFF_MAX) |
-	              HAS(STARTED) | EXCEPTION | HAS(RETRY) | HAS(TIMED_OUT)},
-	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS)},
+	              HAS(STARTED) | EXCEPTION | HAS(RETRY) | HAS(TIMED_OUT) | HAS(CLEANUP)},
+	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS) | HAS(CLEANUP)},
 	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
 	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT)},
 	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
@@ -159,9 +159,9 @@ static int read_numbers(const struct slice *values, struct code_command *command
 
 static int read_flags(const struct slice *values, struct code_command *command, struct error *error)
 {
-	static const int members[] = {DETACHED, STARTED, RETRY, TIMED_OUT, COMPENSATED};
-	bool *const flags[] = {&command->detached, &command->started, &command->retry, &command->timed_out,
-	                       &command->compensated};
+	static const int members[] = {DETACHED, STARTED, RETRY, TIMED_OUT, COMPENSATED, CLEANUP};
+	bool *const flags[] = {&command->detached,  &command->started,     &command->retry,
+	                       &command->timed_out, &command->compensated, &command->cleanup};
 	int code = 0;
 	for (size_t i = 0; i < sizeof members / sizeof members[0] && code == 0; i++)
 		code = member_flag(member_names[members[i]], values[members[i]], flags[i], error);

@@ -63,6 +63,7 @@ struct code_command {
 	uint64_t instance;
 	int32_t priority;
 	bool detached;
+	bool cleanup; /* of a run or a call */
 	/* Runs; a negative number stands for the default. */
 	int64_t retries, backoff_ms, backoff_max_ms;
 	bool started, failed, retry, timed_out;

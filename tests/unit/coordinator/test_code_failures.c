@@ -69,6 +69,15 @@ static void a_failed_child_brings_its_details_and_cause(void **state)
 	assert_non_null(strstr(function_journal(*state), "'message':'no','type':'Declined'," DETAILS));
 }
 
+static void a_child_key_with_other_arguments_warns(void **state)
+{
+	function_starts(*state);
+	function_answers(*state, "{'op':'start','ref':1,'name':'Child','key':'k','args':{'cents':1}},"
+	                         "{'op':'start','ref':2,'name':'Child','key':'k','args':{'cents':1.0}},"
+	                         "{'op':'start','ref':3,'name':'Child','key':'k','args':{'cents':2}}");
+	assert_tells(*state, "SELECT ref FROM pi_history WHERE kind = 'child_warning'", "3");
+}
+
 static void an_older_cluster_refuses_details_as_it_did(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -87,6 +96,7 @@ int main(void)
 		MACHINE_TEST(a_failed_run_brings_its_details_and_cause),
 		MACHINE_TEST(a_failed_result_brings_its_details),
 		MACHINE_TEST(a_failed_child_brings_its_details_and_cause),
+		MACHINE_TEST(a_child_key_with_other_arguments_warns),
 		MACHINE_TEST(an_older_cluster_refuses_details_as_it_did),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,6 +12,7 @@
 static const char source[] = "process Here() -> () { exec = [\"use\"] }\n"
 			     "process There() -> () { exec = [\"use\"]  on = \"far\" }\n"
 			     "process Next() -> () { exec = [\"next\"]  on = \"!far\" }\n"
+			     "workflow Plain() -> () { Here() }\n"
 			     "workflow Local() -> () { Here() finally Next() }\n"
 			     "workflow Remote() -> () { There() finally Next() }\n"
 			     "workflow Loser() -> () { race { Here() finally Next() -> ()  sleep(1s) -> () } }\n"
@@ -161,17 +162,16 @@ static void an_attempt_on_a_node_that_stays_away_is_lost(void **state)
 	assert_true(next_has_started(world));
 }
 
-/* Otherwise the worker would go on, and start the function's first run. */
-static void terminating_a_function_abandons_its_activation(void **state)
+/* --- functions --- */
+
+static void start_function(struct world *world)
 {
-	struct world *world = *state;
 	struct command_file file = {SLICE(DECLARATION_PATH), SLICE("{\"workflows\":[{\"name\":\"Main\"}]}")};
+	struct command declare = {.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}};
 	Clusterd__Wire__OfferedProcess process = CLUSTERD__WIRE__OFFERED_PROCESS__INIT;
 	Clusterd__Wire__OfferedProcess *processes[] = {&process};
 	Clusterd__Wire__Offer offer = CLUSTERD__WIRE__OFFER__INIT;
-	node_propose(world->fixture.node,
-	             &(struct command){.kind = COMMAND_REGISTER, .registering = {.files = &file, .file_count = 1}},
-	             true);
+	node_propose(world->fixture.node, &declare, true);
 	node_fixture_settle(&world->fixture);
 	process.name = (char *)(uintptr_t) "Main";
 	process.signature = (char *)(uintptr_t) "{\"workflow\":true}";
@@ -180,12 +180,81 @@ static void terminating_a_function_abandons_its_activation(void **state)
 	assert_int_equal(node_worker_offer(world->fixture.node, WORKER, &offer, NULL), 0);
 	start(world, "Main");
 	assert_int_equal(world->fixture.call_count, 1);
-	node_propose(
-		world->fixture.node,
-		&(struct command){.kind = COMMAND_CONTROL, .control = {.instance = 1, .action = CONTROL_TERMINATE}},
-		true);
+}
+
+/* Answers the activation that was handed out last. In `commands`, ' stands for ". */
+static void answer(struct world *world, const char *commands)
+{
+	char *text = mem_format("{'commands':[%s]}", commands);
+	for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
+		*quote = '"';
+	size_t last = world->fixture.call_count - 1;
+	assert_true(ref_is_activation(world->fixture.calls[last].id.ref));
+	assert_int_equal(node_fixture_return(&world->fixture, last, false, false, slice_of(text), SLICE("")), 0);
+	node_fixture_pass(&world->fixture, 50);
+	mem_free(text);
+}
+
+/* Otherwise the worker would go on, and start the function's first run. */
+static void terminating_a_function_abandons_its_activation(void **state)
+{
+	struct world *world = *state;
+	struct command terminate = {.kind = COMMAND_CONTROL, .control = {.instance = 1, .action = CONTROL_TERMINATE}};
+	start_function(world);
+	node_propose(world->fixture.node, &terminate, true);
 	node_fixture_settle(&world->fixture);
 	assert_int_equal(world->fixture.call_count, 0);
+}
+
+static void a_cleanup_waits_for_the_attempts_of_a_cancelled_child(void **state)
+{
+	struct world *world = *state;
+	start_function(world);
+	answer(world, "{'op':'start','ref':1,'name':'Plain'}");
+	struct call_id call = world->fixture.calls[0].id;
+	cancel(world);
+	answer(world, "{'op':'cancel','ref':1},{'op':'call','ref':2,'name':'Next'}");
+	expect_cleanup_after_stop(world, call);
+}
+
+static void a_cleanup_waits_until_a_child_has_answered_its_cancellation(void **state)
+{
+	struct world *world = *state;
+	start_function(world);
+	answer(world, "{'op':'start','ref':1,'name':'Main'}");
+	answer(world, "{'op':'signal','ref':1,'name':'never'}");
+	cancel(world);
+	answer(world, "{'op':'cancel','ref':1},{'op':'call','ref':2,'name':'Next'}");
+	assert_int_equal(world->fixture.call_count, 1);
+	answer(world, "{'op':'cancelled'}");
+	assert_true(next_has_started(world));
+}
+
+static void a_step_that_a_function_marks_as_a_cleanup_waits(void **state)
+{
+	struct world *world = *state;
+	start_function(world);
+	answer(world, "{'op':'call','ref':1,'name':'Here'},{'op':'sleep','ref':2,'ms':200}");
+	struct call_id call = world->fixture.calls[0].id;
+	node_fixture_pass(&world->fixture, 300);
+	answer(world, "{'op':'cancel','ref':1},{'op':'call','ref':3,'name':'Next','cleanup':true}");
+	expect_cleanup_after_stop(world, call);
+}
+
+/* The cancellation waits for the run, so the run must not wait for the cancellation. */
+static void a_pending_cancellation_does_not_hold_a_cleanup_run(void **state)
+{
+	struct world *world = *state;
+	start_function(world);
+	answer(world, "{'op':'call','ref':1,'name':'Here'},{'op':'sleep','ref':2,'ms':200}");
+	struct call_id call = world->fixture.calls[0].id;
+	node_fixture_pass(&world->fixture, 300);
+	answer(world, "{'op':'cancel','ref':1},{'op':'run','ref':3,'name':'release','cleanup':true}");
+	cancel(world);
+	assert_int_equal(world->fixture.call_count, 0);
+	node_call_stopped(world->fixture.node, call);
+	node_fixture_settle(&world->fixture);
+	assert_int_equal(world->fixture.call_count, 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -200,6 +269,10 @@ int main(void)
 		TEST(a_new_leader_learns_of_attempts_that_are_stopping),
 		TEST(an_attempt_on_a_node_that_stays_away_is_lost),
 		TEST(terminating_a_function_abandons_its_activation),
+		TEST(a_cleanup_waits_for_the_attempts_of_a_cancelled_child),
+		TEST(a_cleanup_waits_until_a_child_has_answered_its_cancellation),
+		TEST(a_pending_cancellation_does_not_hold_a_cleanup_run),
+		TEST(a_step_that_a_function_marks_as_a_cleanup_waits),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,6 +56,7 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 	*ret_details = (struct code_details){0};
 	buffer_append_string(&ret_details->children, "[]");
 	buffer_append_string(&ret_details->published, "[]");
+	buffer_append_string(&ret_details->warnings, "[]");
 	snprintf(text, sizeof text, "%" PRIu64, id);
 	int code = ask_number(context, "SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'", NULL, &has_tables);
 	if (code != 0 || !has_tables)
@@ -71,6 +72,11 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 	if (code == 0 && json_count(buffer_slice(&ret_details->children)) == CHILDREN_SHOWN)
 		fprintf(stderr, "clusterctl: showing the first %d children; the table \"instance_parent\" has all\n",
 		        CHILDREN_SHOWN);
+	if (code == 0 && context->form == OUTPUT_TABLE)
+		code = ask_rows(context,
+		                "SELECT ref, json_extract(detail, '$.message') FROM pi_history"
+		                " WHERE instance = ?1 AND kind GLOB '*_warning' ORDER BY seq DESC LIMIT 10",
+		                text, &ret_details->warnings);
 	snprintf(sql, sizeof sql, "SELECT name, %s FROM published WHERE instance = ?1 ORDER BY name",
 	         context->form == OUTPUT_TABLE ? "substr(value, 1, 256)" : "value");
 	return code != 0 ? code : ask_rows(context, sql, text, &ret_details->published);
@@ -118,10 +124,12 @@ void code_details_print(const struct code_details *details)
 {
 	print_table((const char *const[]){"ref", "child", "process", "state", NULL}, &details->children);
 	print_table((const char *const[]){"published", "value", NULL}, &details->published);
+	print_table((const char *const[]){"ref", "warning", NULL}, &details->warnings);
 }
 
 void code_details_finish(struct code_details *details)
 {
 	buffer_finish(&details->children);
+	buffer_finish(&details->warnings);
 	buffer_finish(&details->published);
 }

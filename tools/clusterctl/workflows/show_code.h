@@ -1,4 +1,4 @@
-/* What `workflow show` adds for workflows that are functions: the parent, the children and the published values. */
+/* What `workflow show` adds for workflows that are functions: the parent, children, published values and warnings. */
 #ifndef CLUSTERCTL_SHOW_CODE_H
 #define CLUSTERCTL_SHOW_CODE_H
 
@@ -8,6 +8,7 @@ struct code_details {
 	uint64_t parent;         /* 0: none */
 	struct buffer children;  /* rows of ref, id, process and state */
 	struct buffer published; /* rows of name and value */
+	struct buffer warnings;  /* rows of ref and message; the newest ones */
 };
 
 /* Returns an exit code. Call code_details_finish even after a failure. */
