@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NoReturn,
 
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
-from .operations import Child, Pending
+from .loop import end_of
+from .operations import Child, Pending, Wait
 from .transport import Seconds, milliseconds, timestamp
 from .values import MILLISECOND, from_json, from_tagged, to_json
 
@@ -56,12 +57,12 @@ class Context:
 
     @property
     def interrupted(self) -> list[str]:
-        """After a cancellation, the names of the steps with an attempt but no result. They may have taken effect."""
+        """The names of the steps that were cancelled or timed out without a result. They may have taken effect."""
         return list(self._execution.interrupted)
 
     def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Any:
         given = {key: value for key, value in members.items() if value is not None}
-        operation = self._execution.issue(op, name, given, Child if op == "start" else Pending)
+        operation = self._execution.issue(op, name, given, Child if op == "start" else Wait if op == "signal" else Pending)
         if hint is not Any:
             where = f"the signal {name}" if op == "signal" else "the result"
             operation.hint, operation.convert = hint, functools.partial(from_json, hint=hint, where=where)
@@ -309,17 +310,19 @@ class Context:
         """Waits for the first of several operations, tasks or coroutines, and cancels the others.
 
         Returns:
-            A future that gives the winner's result or raises its error. A losing wait consumes no signal.
+            A future that gives the winner's result or raises its error. Of those that have ended already, the
+            earliest wins. A losing wait consumes no signal.
         """
         if not racers or not all(map(inspect.isawaitable, racers)):
             raise TypeError("ctx.race needs one or more operations or coroutines, as separate arguments")
         loop = self._execution.loop
-        futures = [asyncio.ensure_future(each, loop=loop) for each in racers]
-        winner = loop.create_future()
+        futures = sorted((asyncio.ensure_future(each, loop=loop) for each in racers), key=end_of)
+        winner, losers = loop.create_future(), list(futures)
 
         def decide(first: asyncio.Future[Any]) -> None:
-            for each in futures:
-                each.cancel()
+            if losers:
+                self._execution.dismiss([each for each in losers if each is not first])
+                losers.clear()
             if winner.done():
                 return
             if first.cancelled():

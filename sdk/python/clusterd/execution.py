@@ -24,8 +24,8 @@ from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves
 from .logs import Log, current_log
-from .loop import HANDLED, Loop, note_handling
-from .operations import Operation
+from .loop import HANDLED, Loop, Task, in_cleanup, note_handling
+from .operations import Operation, Wait
 from .roundtrip import to_checked_json
 from .transport import encode, encode_value, milliseconds
 from .watchdog import Interrupted, Watch
@@ -82,6 +82,8 @@ class Execution:
         self.loop = Loop(lambda seconds: self.issue("sleep", "sleep", {"ms": milliseconds(seconds)}), instance * 40503)
         self.commands: list[Command] = []
         self.open: dict[int, Operation[Any]] = {}
+        self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
+        self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
         self.invoked: dict[str, Definition] = {}  # The functions that it has called or started.
         self.after = 0  # What the function did up to this outcome is recorded already.
         self.seq = 0
@@ -89,7 +91,7 @@ class Execution:
         self.token: str | None = None
         self.log = Log(None)
         self.ended = False
-        self.takes_details = True  # The cluster takes the details and causes of an error.
+        self.takes_details = True  # The cluster takes the details and causes of an error, and `cleanup`.
         self.cancelled = False
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
@@ -177,7 +179,8 @@ class Execution:
             self._begin(outcome)
         elif outcome["type"] == "cancel":
             begun = [each for each in self.open.values() if each.ref >= (self._overtaken_at or self.next_ref)]
-            self.cancelled, self.may_start, self.interrupted = True, False, outcome.get("interrupted", [])
+            self.cancelled, self.may_start = True, False
+            self.interrupted += outcome.get("interrupted", [])
             if self._main is not None:
                 self._main.cancel()
         elif outcome["ref"] >= self.next_ref:
@@ -192,6 +195,7 @@ class Execution:
             if operation.op in EFFECTS and (self.ended or operation.cancelled()):
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
         self._check_snapshots()
+        self._report_signals()
         self._report_tasks()
 
     def conclude(self) -> None:
@@ -290,6 +294,16 @@ class Execution:
                 self.warn(f"{name} was changed after ctx.run(\"{run.name}\", ...) was called, and the step may see "
                           "the change; give it a copy, as in ctx.run(name, function, list(items))")
 
+    def _report_signals(self) -> None:
+        for wait in self.abandoned:
+            if self.taken.pop(wait.ref, None):
+                self._warn_of_signal(wait.name)
+        self.abandoned.clear()
+
+    def _warn_of_signal(self, name: str) -> None:
+        self.warn(f"the signal {name} was taken by a wait or task that was then cancelled or lost a race, so it is no "
+                  "longer queued; keep the wait and read its result, or give ctx.race the wait itself")
+
     def _report_tasks(self) -> None:
         for error in self.loop.unnoticed_errors():
             if self._finished or not self.ended:
@@ -299,8 +313,11 @@ class Execution:
         for operation in self._failed:
             if operation._log_traceback:
                 self.warn(f"nothing awaited {operation.name}, and {operation.exception()}")
-        for operation in self.open.values() if returns else ():
-            if operation.op in ("run", "call") and not operation._callbacks:
+        for operation in self.open.values():
+            if operation.cleans_up:
+                self.warn(f"the end of the function cut off the clean-up at {operation.name}; await a cancelled task "
+                          "before the end, as TaskGroup, wait_for and gather(..., return_exceptions=True) do")
+            elif returns and operation.op in ("run", "call") and not operation._callbacks:
                 self.warn(f"the function ended without awaiting the step {operation.name}, which is cancelled")
 
     # The function's life
@@ -405,7 +422,10 @@ class Execution:
         if outcome["type"] == "result":
             try:
                 data, convert = outcome.get("value"), operation.convert
-                operation.set_result(convert(data) if operation.hint is Any else self._decode(data, convert))
+                value = convert(data) if operation.hint is Any else self._decode(data, convert)
+                if isinstance(operation, Wait):
+                    self.taken[operation.ref], operation.observed = operation, bool(operation._callbacks)
+                operation.set_result(value)
                 return
             except Exception as mistake:
                 if operation.op != "signal":
@@ -420,9 +440,15 @@ class Execution:
             else:
                 scope = self.definition.scope if operation.op == "run" else None
                 error = failures.step_error(operation.name, failure, scope)
+                if failure["cause"] == "timeout":
+                    self._note_interrupted(operation)
                 self._failed = [each for each in self._failed[-WARNINGS:] if each._log_traceback] + [operation]
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
+
+    def _note_interrupted(self, operation: Operation[Any]) -> None:
+        if operation.op in ("run", "call") and operation.name not in self.interrupted:
+            self.interrupted.append(operation.name)
 
     def _wait_again(self, wait: Operation[Any]) -> None:
         """Continues a wait for a signal as a new operation, for the rest of its time."""
@@ -458,8 +484,13 @@ class Execution:
                 found = f"{members[member]!r:.100}"
                 raise ValueError(f"{member} must be a whole number from {low} to {high}, but is {found}")
         named = {"op": op} if name == op and op in ("sleep", "stop", "identify") else {"op": op, "name": name}
-        text = encode_value({**named, **members})
+        cleans_up = not self.ended and in_cleanup()
+        waits = cleans_up and op in ("run", "call") and self.takes_details
+        text = encode_value({**named, **members, **({"cleanup": True} if waits else {})})
         operation = kind(self, op, name)
+        operation.cleans_up, operation.issued_seq = cleans_up, self.seq
+        if waits and self.seq > self.after:
+            self.may_start = False
         if op == "signal":
             operation.members, operation.issued_ms = members, self.time_ms
         if not self.ended:
@@ -491,12 +522,25 @@ class Execution:
     def cancel(self, operation: Operation[Any]) -> None:
         if self.ended or self.open.pop(operation.ref, None) is None:
             return
+        if operation.issued_seq < self.seq and not self.cancelled:
+            self._note_interrupted(operation)
         if operation.recorded.get("cancelled"):
             self._settled = self.seq
         else:
             self.may_start = self.may_start and operation.op not in ("run", "call")
             text = encode({"op": "cancel", "ref": operation.ref})
             self.commands.append(Command("cancel", operation.ref, self.seq, text))
+
+    def dismiss(self, losers: Sequence[asyncio.Future[Any]]) -> None:
+        """Cancels the losers of a race. Those that have ended come first, oldest first."""
+        for each in losers:
+            if not each.done():
+                each.cancel()
+        for each in reversed(losers):  # Each signal goes to the front of the queue.
+            if isinstance(each, Wait) and each.ref in self.taken:
+                each.cancel() if each.observed or each.abandoned else each.give_back()
+            elif isinstance(each, Task) and each.done() and each.signal:
+                self._warn_of_signal(each.signal)
 
     def publish(self, name: str, value: Any) -> None:
         text = encode_value({"op": "publish", "name": name, "value": value})
@@ -511,6 +555,8 @@ class Execution:
             encode_value(arguments)
             for operation in [each for each in self.open.values() if each.op == "signal"]:
                 operation.cancel()
+            for wait in reversed([each for each in self.taken.values() if not each.observed]):
+                wait.give_back()
             self.end("restart", {"args": arguments})
         return self.loop.create_future()
 

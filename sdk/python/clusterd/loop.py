@@ -11,6 +11,8 @@ import asyncio
 import collections
 import contextlib
 import contextvars
+import itertools
+import math
 import sys
 import weakref
 from types import FrameType
@@ -21,7 +23,10 @@ from .errors import NondeterminismError
 T = TypeVar("T")
 
 DROP_ROUNDS = 20
+CONTEXT_DEPTH = 20
 HANDLED = "_clusterd_handled"
+
+_ends = itertools.count()
 
 
 def in_workflow() -> bool:
@@ -35,6 +40,28 @@ def note_handling() -> None:
         error.__dict__[HANDLED] = True
 
 
+def in_cleanup() -> bool:
+    """Whether the running code handles a cancellation, or belongs to a task that such code has started."""
+    error = sys.exc_info()[1]
+    for _ in range(CONTEXT_DEPTH):
+        if error is None or isinstance(error, (asyncio.CancelledError, asyncio.TimeoutError)):
+            break
+        error = error.__context__
+    return isinstance(error, asyncio.CancelledError) or getattr(asyncio.current_task(), "cleans_up", False)
+
+
+def end_of(future: Any) -> float:
+    """Orders futures by when they ended."""
+    if not asyncio.Future.done(future):
+        return math.inf
+    children = getattr(future, "_children", None)  # Those of a gather.
+    return max(map(end_of, children)) if children else getattr(future, "_end", math.inf)
+
+
+def is_gather(frame: FrameType) -> bool:
+    return frame.f_code.co_name == "_done_callback" and frame.f_globals.get("__name__") == "asyncio.tasks"
+
+
 class Future(asyncio.Future[T]):
     """asyncio keeps futures in sets. Hashing by age instead of address makes their order repeatable."""
 
@@ -45,8 +72,21 @@ class Future(asyncio.Future[T]):
     def __hash__(self) -> int:
         return self._age
 
+    def set_result(self, result: T) -> None:
+        super().set_result(result)
+        self._end = next(_ends)
+
+    def set_exception(self, exception: Any) -> None:
+        super().set_exception(exception)
+        self._end = next(_ends)
+
 
 class Task(asyncio.Task[T]):
+    cleans_up = False
+    discarded = False  # A gather that had ended already has taken its exception.
+    signal: str | None = None  # The name of the last signal that it has received.
+    _end = math.inf
+
     def __init__(self, coroutine: Any, loop: Loop, **options: Any) -> None:
         self._age = loop.next_age()
         super().__init__(coroutine, loop=loop, **options)
@@ -54,6 +94,11 @@ class Task(asyncio.Task[T]):
 
     def __hash__(self) -> int:
         return self._age
+
+    def exception(self) -> BaseException | None:
+        caller = sys._getframe(1)
+        self.discarded = is_gather(caller) and bool(outer := caller.f_locals["outer"]) and outer.done()
+        return super().exception()
 
 
 def _not_durable(what: str) -> Callable[..., NoReturn]:
@@ -101,7 +146,7 @@ class Loop(_Base):  # type: ignore[misc]
         self._ready: collections.deque[asyncio.Handle] = collections.deque()
         self._timers: dict[int, asyncio.Future[Any]] = {}
         self._tasks: dict[asyncio.Task[Any], None] = {}
-        self._failed: list[asyncio.Task[Any]] = []
+        self._failed: list[Task[Any]] = []
         # Holding them keeps the garbage collector from closing one at a time that a replay could not repeat.
         self._generators: dict[Any, asyncio.Task[Any] | None] = {}
         self._ordered: weakref.WeakKeyDictionary[Any, asyncio.Task[Any]] | None = None
@@ -216,19 +261,21 @@ class Loop(_Base):  # type: ignore[misc]
         if asyncio.isfuture(coroutine):  # An operation. Cancelling the task must reach it even before the task starts.
             task.add_done_callback(lambda _: coroutine.cancel())
         note_handling()
+        task.cleans_up = in_workflow() and in_cleanup()
         self._tasks[task] = None
         task.add_done_callback(self._forget)
         return task
 
-    def _forget(self, task: asyncio.Task[Any]) -> None:
+    def _forget(self, task: Task[Any]) -> None:
         del self._tasks[task]
+        task._end = next(_ends)
         if task._log_traceback:  # asyncio clears this when somebody retrieves the exception.
             self._failed.append(task)
 
     def unnoticed_errors(self) -> list[BaseException]:
         """Returns the exceptions of the tasks that have failed since the last call, and that nobody has awaited."""
         failed, self._failed = self._failed, []
-        return [error for task in failed if task._log_traceback and (error := task.exception())]
+        return [error for task in failed if (task._log_traceback or task.discarded) and (error := task.exception())]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""

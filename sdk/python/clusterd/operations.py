@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
+import sys
 import types
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Mapping, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
 
 from .closures import Capture
-from .loop import Future
+from .loop import Future, Task, is_gather
 from .values import to_json
 
 if TYPE_CHECKING:
@@ -24,6 +26,8 @@ class Operation(Future[T]):
 
     recorded: Mapping[str, Any] = types.MappingProxyType({})
     ref = 0
+    issued_seq = 0
+    cleans_up = False  # It was issued while its task handled a cancellation.
     hint: Any = Any  # The type of its result.
     # Only a run has these:
     capture: Capture
@@ -45,6 +49,50 @@ class Operation(Future[T]):
         if not self.done():
             self._execution.cancel(self)
         return super().cancel(msg)
+
+
+class Wait(Operation[T]):
+    """A wait for a signal. It tells the execution whether the function has received the signal that it took."""
+
+    observed = False  # The function may have reacted to its outcome, so a replay needs that.
+    abandoned = False  # It was cancelled after it had ended.
+
+    def _observe(self) -> None:
+        if super().done() and sys._getframe(2).f_globals.get("__package__") != __package__:
+            self.observed = True
+
+    def done(self) -> bool:
+        self._observe()
+        return super().done()
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self._observe()
+        super().add_done_callback(callback, **options)
+
+    def result(self) -> T:
+        if super().done() and not (self.abandoned and is_gather(sys._getframe(1))):
+            self._execution.taken.pop(self.ref, None)
+        return super().result()
+
+    def __await__(self) -> Generator[Any, None, T]:
+        value = yield from super().__await__()
+        self._execution.taken.pop(self.ref, None)
+        if isinstance(task := asyncio.current_task(), Task):
+            task.signal = self.name
+        return value
+
+    def cancel(self, msg: Any = None) -> bool:
+        if self.ref in self._execution.taken:
+            self.abandoned = True
+            self._execution.abandoned.append(self)
+        return super().cancel(msg)
+
+    def give_back(self) -> None:
+        """Returns its signal to the queue. The journal loses the outcome, so become what a replay has: an open wait."""
+        del self._execution.taken[self.ref]
+        asyncio.Future.__init__(self, loop=self.get_loop())
+        self._execution.open[self.ref] = self
+        self.cancel()
 
 
 def _unchanged(value: Any) -> Any:

@@ -70,6 +70,7 @@ class _Instance:
     operations: dict[int, dict[str, Any]] = dataclasses.field(default_factory=dict)  # Their entries in the journal.
     open: dict[int, Entry] = dataclasses.field(default_factory=dict)  # The commands that have no outcome yet.
     signals: list[tuple[str, Any, Any]] = dataclasses.field(default_factory=list)
+    taken: dict[int, tuple[str, Any, Any]] = dataclasses.field(default_factory=dict)  # The signal of each wait.
     children: dict[int, _Instance] = dataclasses.field(default_factory=dict)
     owned: dict[int, _Instance] = dataclasses.field(default_factory=dict)  # The children that end with it.
     waiters: list[tuple[_Instance, int]] = dataclasses.field(default_factory=list)
@@ -346,6 +347,9 @@ class Simulation:
             instance.published[command["name"]] = command["value"]
         elif op == "cancel":
             instance.open.pop(ref, None)
+            if ref in instance.taken:
+                instance.signals.insert(0, instance.taken.pop(ref))
+                instance.journal = [each for each in instance.journal if "seq" not in each or each.get("ref") != ref]
             instance.operations[ref]["cancelled"] = True
             if ref in instance.owned:
                 self._later(0, functools.partial(self._cancel, instance.owned[ref]))
@@ -453,6 +457,7 @@ class Simulation:
         for (position, signal), wait in itertools.product(enumerate(instance.signals if waits else ()), waits):
             if _signal_of(wait)[:2] == signal[:2]:
                 del instance.signals[position], instance.open[wait["ref"]]
+                instance.taken[wait["ref"]] = signal
                 return {"type": "result", "ref": wait["ref"], "value": signal[2]}
         return None
 

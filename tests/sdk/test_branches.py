@@ -1,0 +1,135 @@
+"""A race, a deadline or a cancelled gather loses no signal, clean-up step or error without a word."""
+
+import asyncio
+import contextlib
+import json
+
+import pytest
+from clusterd.definitions import definition_of
+from clusterd.execution import Execution
+from clusterd.testing import Simulation
+
+
+def with_signals(workflow, *names):
+    instance = Simulation().start(workflow)
+    for position, name in enumerate(names, 1):
+        instance.signal(name, f"{name}{position}", after=position)
+    return instance.result(), instance.log
+
+
+def test_the_oldest_outcome_wins_a_race_and_the_other_signals_return():
+    async def workflow(ctx):
+        waits = [ctx.signal(name) for name in "abc"]
+        await ctx.sleep(10)
+        return [await ctx.race(*waits)] + [await ctx.race(*map(ctx.signal, "abc")) for _ in range(3)]
+
+    assert with_signals(workflow, *"cbab") == (["c1", "b2", "a3", "b4"], "")
+
+
+def test_a_restart_returns_a_signal_that_was_not_received():
+    async def workflow(ctx, again: bool = False):
+        wait = ctx.signal("a")
+        if again:
+            return await wait
+        await ctx.sleep(10)
+        wait.cancel()
+        await ctx.restart(True)
+
+    async def flag(ctx, again: bool = False):
+        wait = ctx.signal("a")
+        await ctx.sleep(10)
+        return wait.done() if again or not wait.done() else await ctx.restart(True)
+
+    assert with_signals(workflow, *"aa") == ("a1", "")
+    assert with_signals(flag, "a") == (False, "")
+
+
+def test_a_signal_that_cannot_return_is_reported():
+    async def deadline(ctx):
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(asyncio.gather(ctx.signal("a"), ctx.signal("never")), 10)
+        await ctx.sleep(1)
+
+    async def task(ctx):
+        waits = [asyncio.create_task(ctx.signal(name)) for name in "ab"]
+        await ctx.sleep(10)
+        return await ctx.race(*waits)
+
+    async def read(ctx):
+        wait = ctx.signal("a")
+        await ctx.sleep(10)
+        return wait.cancel() or wait.result()
+
+    assert "warning: the signal a " in with_signals(deadline, "a")[1]
+    result, log = with_signals(task, *"ba")
+    assert result == "b1" and "warning: the signal a " in log
+    assert with_signals(read, "a") == ("a1", "")
+
+
+async def branch(ctx, *names):
+    try:
+        await ctx.run("use", lambda: 1 / 0, backoff=60)
+    finally:
+        for name in names:
+            await ctx.run(name, int)
+
+
+def test_a_clean_up_that_the_end_cuts_off_is_reported():
+    async def race(ctx):
+        await ctx.race(branch(ctx, "release"), ctx.sleep(1))
+        return ctx.interrupted
+
+    async def gather(ctx):
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.gather(branch(ctx, "a"), branch(ctx, "b", "c"))
+
+    result, log = with_signals(race)
+    assert result == ["use"] and "cut off the clean-up at release" in log
+    instance = Simulation().start(gather)
+    instance.cancel(after=1)
+    instance.result()
+    assert "cut off the clean-up at " in instance.log
+
+
+@pytest.mark.parametrize("is_new", [False, True])
+def test_only_a_clean_up_waits_for_cancelled_attempts(is_new):
+    async def workflow(ctx):
+        try:
+            await asyncio.wait_for(branch(ctx, "release"), 1)
+        except asyncio.TimeoutError:
+            await ctx.run("fallback", int)
+
+    execution = Execution(definition_of(workflow, "workflow"), 1)
+    execution.takes_details = is_new
+    execution.deliver({"type": "start", "seq": 1, "time_ms": 1, "args": {}, "first_ref": 1, "seed": ""})
+    for seq, name in enumerate(["sleep", "release"], 2):
+        ref = next(ref for ref, each in execution.open.items() if each.name == name)
+        execution.deliver({"type": "result", "seq": seq, "time_ms": 2000, "ref": ref})
+    runs = [json.loads(each.text) for each in execution.commands if each.op == "run"]
+    execution.drop()
+    assert {run["name"]: "cleanup" in run for run in runs} == {"use": False, "release": is_new, "fallback": False}
+
+
+def test_errors_of_losers_later_branches_and_generators_are_reported():
+    async def fail(ctx, seconds, text):
+        try:
+            await ctx.sleep(seconds)
+        finally:
+            raise ValueError(text)
+
+    def generator():
+        try:
+            yield
+        finally:
+            raise ValueError("in a generator")
+
+    async def workflow(ctx):
+        await ctx.race(fail(ctx, 9, "in a loser"), ctx.sleep(1))
+        with contextlib.suppress(ValueError):
+            await asyncio.gather(fail(ctx, 1, "caught"), fail(ctx, 2, "too late"))
+        next(generator())
+        await ctx.sleep(5)
+
+    log = with_signals(workflow)[1]
+    assert all(f"ValueError: {text}" in log for text in ("in a loser", "too late", "in a generator"))
+    assert "ValueError: caught" not in log
