@@ -1,13 +1,19 @@
 """A run gets the variables and the context of its call, and the usual mistakes reach the instance's log."""
 
 import asyncio
+import collections
 import contextvars
 import dataclasses
+import datetime
 import functools
+import io
 import pickle
 import threading
+import typing
+import zoneinfo
 
 import clusterd
+import pytest
 from clusterd.testing import Simulation
 
 worker = clusterd.Worker()
@@ -179,3 +185,85 @@ def test_the_clean_up_of_an_abandoned_generator_runs():
     instance = test.start(workflow)
     assert (instance.result(), test.steps) == ("done", ["page", "after", "close"])
     assert "the generator pages was left unfinished" in instance.log
+
+
+def test_each_attempt_gets_its_own_arguments():
+    def drain(items):
+        taken = [items.pop() for _ in list(items)] if isinstance(items, list) else list(items)
+        return taken if clusterd.current_call().attempt > 1 else 1 / 0
+
+    async def workflow(ctx, lazy: bool):
+        return await ctx.run("drain", drain, iter([1, 2]) if lazy else [1, 2])
+
+    assert outcome(workflow, False) == ([2, 1], "")
+    assert "warning: argument 1 of the step drain is an iterator" in outcome(workflow, True)[1]
+
+
+class Slotted:
+    __slots__ = ("to",)
+
+    def read(self):
+        return self.to
+
+
+class Wrapper:
+    def __init__(self, function):
+        self.function = function
+
+    def __call__(self):
+        return self.function()
+
+
+def current_user():
+    return current
+
+
+@pytest.mark.parametrize("kind", ["slots", "method", "deque", "buffer", "table", "wrapper", "helper"])
+def test_a_change_that_a_step_sees_indirectly_is_reported(kind):
+    async def workflow(ctx):
+        global current
+        mail, queue, text, runs = Slotted(), collections.deque(), io.StringIO(), []
+        for user in "ab":
+            mail.to = current = user
+            queue.append(user)
+            text.write(user)
+            table = {"mail": lambda: user}
+            runs.append(ctx.run("mail", {
+                "slots": lambda: mail.to, "method": mail.read, "deque": lambda: queue[-1],
+                "buffer": lambda: text.getvalue(), "table": lambda: table["mail"](), "wrapper": Wrapper(lambda: user),
+                "helper": lambda: current_user(),
+            }[kind]))
+        await asyncio.gather(*runs)
+
+    assert "warning: " in outcome(workflow)[1]
+
+
+class Row(typing.TypedDict):
+    id: int
+
+
+@dataclasses.dataclass
+class Refund:
+    order: int
+
+
+@worker.step
+def load_rows() -> list[Row]:
+    return [{"id": 1, "email": "a"}]
+
+
+@worker.step
+def load_label() -> typing.Union[datetime.date, str]:
+    return "2030-01-01"
+
+
+def test_values_that_lose_a_member_a_zone_or_their_type_are_reported():
+    async def workflow(ctx):
+        await asyncio.gather(ctx.call(load_rows), ctx.call(load_label), ctx.signal("refund", Refund))
+        await ctx.run("time", lambda: datetime.time(9, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")))
+
+    instance = Simulation().start(workflow)
+    instance.signal("refund", {"order": 1, "cents": 5})
+    instance.result()
+    for text in ("[0].email is not a field", "as date instead of str", "refund.cents", "time zone Europe/Berlin"):
+        assert text in instance.log

@@ -142,11 +142,10 @@ def convert_output(convert: Callable[[Any], bytes], output: Any) -> Result:
 
 def encode_step_result(definition: Definition | None, output: Any) -> bytes:
     hint = definition.hints.get("return", object) if definition else Any
-    if not is_plain(output):
-        return encode(to_checked_json(output, hint, "the result"))
-    if hint not in (str, bool, float, type(None)) and (hint is not int or type(output) is float):
+    is_simple = hint in (str, bool, float, type(None)) or (hint is int and type(output) is not float)
+    if not is_simple and is_plain(output):
         from_json(output, hint, "the result")  # The cluster checks the simplest types.
-    return encode(output)
+    return encode(to_checked_json(output, hint, "the result"))
 
 
 class Runner:

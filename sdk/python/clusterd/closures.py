@@ -6,8 +6,12 @@ variables stay shared, since a step may have to change them. `Snapshot` notices 
 
 from __future__ import annotations
 
+import collections
+import collections.abc
+import contextlib
 import dis
 import functools
+import io
 import itertools
 import operator
 import threading
@@ -18,6 +22,7 @@ from .records import ATOMS, is_record
 
 WATCHED_OBJECTS = 16
 WATCHED_ITEMS = 64
+WATCHED_FUNCTIONS = 32
 CONTAINERS = (list, dict, set, bytearray)
 
 
@@ -31,8 +36,12 @@ def _assigned(code: types.CodeType, kind: str = "DEREF") -> frozenset[str]:
     return frozenset(names if kind == "GLOBAL" else names.intersection(code.co_freevars))
 
 
+def _is_function(value: Any) -> bool:
+    return issubclass(type(value), types.FunctionType)
+
+
 def _is_local(value: Any) -> bool:
-    return issubclass(type(value), types.FunctionType) and "<locals>" in value.__qualname__
+    return _is_function(value) and "<locals>" in value.__qualname__
 
 
 def _copy_containers(value: Any, copies: dict[int, Any]) -> Any:
@@ -48,7 +57,7 @@ def _copy_containers(value: Any, copies: dict[int, Any]) -> Any:
 
 
 class Capture:
-    """`function` takes no arguments. `assigned` names the variables that it must share, because it assigns them."""
+    """`assigned` names the variables that the function must share, because it assigns them."""
 
     def __init__(self, function: Callable[..., Any], arguments: Sequence[Any]) -> None:
         self.assigned: list[str] = []
@@ -59,17 +68,41 @@ class Capture:
         if arguments:
             function = functools.partial(function, *_copy_containers(tuple(arguments), {}))
         self._visit("the function", function, is_step=True)
-        self.function: Callable[[], Any] = self._copy(function)
+        self._function: Callable[[], Any] = self._copy(function)
+        self._arguments = len(arguments)
         self._functions, self._cells = {}, {}
 
+    @property
+    def function(self) -> Callable[[], Any]:
+        """The function for one attempt, with a copy of the arguments that no earlier attempt has changed."""
+        if not self._arguments or not isinstance(self._function, functools.partial):
+            return self._function
+        bound, given = self._function.args[:-self._arguments], self._function.args[-self._arguments:]
+        return functools.partial(self._function.func, *bound, *_copy_containers(given, {}), **self._function.keywords)
+
+    def iterators(self) -> list[str]:
+        """Names what an attempt would use up. An open file is usually there to be written, or can be rewound."""
+        return [
+            name for name, value in self.objects
+            if issubclass(type(value), (collections.abc.Iterator, collections.abc.AsyncIterator))
+            and not issubclass(type(value), (io.IOBase, itertools.count))
+        ]
+
     def uncaptured(self, workflow: Any, scope: Mapping[str, Any]) -> list[str]:
-        """Names the global and thread-local variables that the workflow function sets and this one mentions."""
+        """Names the global and thread-local variables that the workflow sets, and this function or a helper names."""
         code = getattr(workflow, "__code__", None)
         assigned = _assigned(code, "GLOBAL") if code else ()
-        return [
-            name for name in self.attributes
-            if name in assigned or (issubclass(type(scope.get(name)), threading.local) and vars(scope[name]))
-        ]
+        helpers: set[Any] = set()
+        found, waiting = set(), [(scope, sorted(self.attributes))]
+        for names, mentioned in waiting:
+            for name in mentioned:
+                value: Any = names.get(name)
+                if (names is scope and name in assigned) or (issubclass(type(value), threading.local) and vars(value)):
+                    found.add(name)
+                elif _is_function(value) and value not in helpers and len(helpers) < WATCHED_FUNCTIONS:
+                    helpers.add(value)
+                    waiting.append((value.__globals__, list(value.__code__.co_names)))
+        return sorted(found)
 
     def _visit(self, name: str, value: Any, is_step: bool = False) -> None:
         kind = type(value)  # Unlike isinstance, this does not evaluate a lazy proxy.
@@ -83,6 +116,7 @@ class Capture:
             self.attributes.update(getattr(getattr(value, "__code__", None), "co_names", ()))
             self.objects.append(("self", value.__self__))
         elif not issubclass(kind, types.FunctionType):
+            self.attributes.update(getattr(getattr(vars(kind).get("__call__"), "__code__", None), "co_names", ()))
             self.objects.append((name, value))
         elif (is_step or _is_local(value)) and value not in self._functions:
             self._visit_function(value)
@@ -146,13 +180,21 @@ class Snapshot:
     def _read(self, value: Any) -> tuple[int, list[Any]]:
         if issubclass(type(value), dict):
             return len(value), list(itertools.chain(*itertools.islice(dict.items(value), WATCHED_ITEMS)))
-        if issubclass(type(value), (*CONTAINERS, tuple)):
+        if issubclass(type(value), (*CONTAINERS, tuple, collections.deque)):
             return len(value), list(itertools.islice(value, WATCHED_ITEMS))
-        members = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
-        if type(members) is not dict:
-            return 0, []
+        if type(value) in (io.StringIO, io.BytesIO):
+            return value.tell(), []
+        if _is_local(value):  # It is inside an object, so it was not copied.
+            return 0, [cell.cell_contents for cell in value.__closure__ or ()]
+        found = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
+        members = dict(found) if type(found) is dict else {}
+        for base in type(value).__mro__:
+            for name, slot in vars(base).items() if "__slots__" in vars(base) else ():
+                if issubclass(type(slot), types.MemberDescriptorType):
+                    with contextlib.suppress(AttributeError):  # It has no value yet.
+                        members[name] = slot.__get__(value)
         whole = is_record(value)
-        return 0, [item for name, item in list(members.items()) if whole or name in self._attributes]
+        return 0, [item for name, item in members.items() if whole or name in self._attributes]
 
     def changed(self) -> str | None:
         """Names a variable whose object has changed."""

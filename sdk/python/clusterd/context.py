@@ -62,7 +62,8 @@ class Context:
 
     def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Any:
         given = {key: value for key, value in members.items() if value is not None}
-        operation = self._execution.issue(op, name, given, Child if op == "start" else Wait if op == "signal" else Pending)
+        kind: Any = Child if op == "start" else Wait if op == "signal" else Pending
+        operation = self._execution.issue(op, name, given, kind)
         if hint is not Any:
             where = f"the signal {name}" if op == "signal" else "the result"
             operation.hint, operation.convert = hint, functools.partial(from_json, hint=hint, where=where)
@@ -149,7 +150,8 @@ class Context:
             name: Identifies the step in listings and in replays. It need not be unique.
             function: It runs in a thread unless it is async. A closure sees the values that its variables and the
                 context variables have now.
-            args: Its arguments. They are not recorded, and lists, dictionaries and sets among them are copied.
+            args: Its arguments. They are not recorded, and lists, dictionaries and sets among them are copied
+                for each attempt.
             retries: The number of attempts after the first. Default: 2.
             timeout: The longest time for one attempt, in seconds or as a timedelta.
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.

@@ -26,7 +26,7 @@ from .errors import NondeterminismError, SignalTimeout, describe, leaves
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, in_cleanup, note_handling
 from .operations import Operation, Wait
-from .roundtrip import to_checked_json
+from .roundtrip import dropped_member, to_checked_json
 from .transport import encode, encode_value, milliseconds
 from .watchdog import Interrupted, Watch
 
@@ -279,6 +279,9 @@ class Execution:
         for name in run.capture.uncaptured(self.definition.function, self.definition.scope):
             self.warn(f"{name} is global or thread-local, so the step {run.name} may not see the value that it has "
                       "now; pass it as an argument, or use a ContextVar")
+        for name in run.capture.iterators():
+            self.warn(f"{name} of the step {run.name} is an iterator, which is read late and only once, so a retry "
+                      "gets only the rest; pass a list")
         self._take_snapshot(run)
 
     def _take_snapshot(self, run: Operation[Any]) -> None:
@@ -424,6 +427,8 @@ class Execution:
                 data, convert = outcome.get("value"), operation.convert
                 value = convert(data) if operation.hint is Any else self._decode(data, convert)
                 if isinstance(operation, Wait):
+                    if operation.hint is not Any and (lost := dropped_member(data, value)):
+                        self.warn(f"the signal {operation.name}{lost} is not a field of its type, and was dropped")
                     self.taken[operation.ref], operation.observed = operation, bool(operation._callbacks)
                 operation.set_result(value)
                 return

@@ -62,7 +62,48 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
             found = Difference((), f" cannot be read back: {error}", True)
         if found and (found.loses_data or hint is not Any):
             _report(found, where, refuses, warn)
+    elif found := next(_plain_changes(data, hint, ()), None):
+        warn(found.describe(where))
     return data
+
+
+def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
+    """Plain JSON changes only if a record lacks one of its members, or a union prefers another type for it."""
+    if hint is Any or hint is object or data is None or hint is type(data):
+        return
+    choices = [each for each in _alternatives(hint) if each is not values.NONE]
+    kind, parts = typing.get_origin(choices[0]) or choices[0] if choices else None, _type_arguments(type(data), hint)
+    if len(choices) != 1:
+        with contextlib.suppress(TypeError):
+            if type(data) is str and str in choices and type(got := from_json(data, hint)) is not str:
+                yield Difference(path, f" would arrive as {type(got).__name__} instead of str; put str first", False)
+    elif type(data) is dict and (known := values.fields(kind)) and not converter_for(kind):
+        for name, item in data.items():
+            if name in known:
+                yield from _plain_changes(item, known[name][0], (*path, name))
+            else:
+                yield Difference((*path, name), f" is not a field of {kind.__name__}, and may be dropped", False)
+    elif type(data) in (list, dict) and parts and kind is not tuple and parts[-1] not in (str, int, float, bool, Any):
+        for key, item in data.items() if type(data) is dict else enumerate(data):
+            yield from _plain_changes(item, parts[-1], (*path, [repr(key)]))
+
+
+def dropped_member(data: Any, value: Any) -> str:
+    """Gives the path of a member of `data` that is missing from `value`, which was decoded from it, or else ""."""
+    if type(data) not in (list, dict) or converter_for(type(value)):
+        return ""
+    parts = records.parts_of(value)
+    if type(data) is dict and is_record(value):
+        fields = records.model_fields(type(value)).values() if records.is_model(type(value)) else ()
+        aliases = [getattr(field, "validation_alias", None) or field.alias for field in fields]
+        known = all(isinstance(each, (str, type(None))) for each in aliases)  # An alias may also be a path.
+        for name in data if known else ():
+            if name not in parts and name not in aliases and not hasattr(type(value), name):
+                return f".{name}"
+    for key, item in (data if is_record(value) and type(data) is dict else records.parts_of(data)).items():
+        if key in parts and (inner := dropped_member(item, parts[key])):
+            return (f".{key}" if isinstance(key, str) else f"[{key}]") + inner
+    return ""
 
 
 def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: Callable[[str], None] = warn) -> Any:
@@ -135,6 +176,8 @@ def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterat
         zone = getattr(sent.tzinfo, "key", "UTC")
         if zone not in ("UTC", getattr(got.tzinfo, "key", None)):
             yield Difference(path, f" keeps its offset, but not its time zone {zone}", False)
+    elif isinstance(sent, datetime.time) and sent.tzinfo and not got.tzinfo:
+        yield Difference(path, f" would arrive without its time zone {sent.tzinfo}", False)
     elif _unequal(sent, got) and repr(sent) != repr(got):
         yield Difference(path, f" would arrive as {got!r:.80} instead of {sent!r:.80}", True)
 

@@ -35,6 +35,9 @@ class StepLoop:
         self._thread = threading.get_ident()
         self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
         self._ticks = 0
+        if self._loop.get_exception_handler() is None:
+            # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
+            self._loop.set_exception_handler(lambda loop, context: loop.default_exception_handler(context))
 
     def start(self, call: Call, work: Callable[[], Coroutine[Any, Any, T]], cancelled: T) -> asyncio.Future[T]:
         """The future ends when the step's code has."""
