@@ -37,7 +37,7 @@
 #define OUTPUT_MAX (4 << 20)
 #define MIB 1048576.0
 
-enum phase { ASKING, DOWNLOADING, WORKING };
+enum phase { ASKING, DOWNLOADING, WORKING, LISTING };
 
 static msec timeout;
 static char here[PATH_MAX]; /* the working directory */
@@ -112,7 +112,7 @@ static int await(pid_t pid, enum phase phase, const char *doing)
 		uint64_t more = phase == DOWNLOADING ? bytes_in(LAYOUT) + bytes_in(BLOBS) : 0;
 		moved = more != bytes ? now() : moved;
 		bytes = more;
-		if (phase != WORKING && now() - moved > timeout)
+		if (phase <= DOWNLOADING && now() - moved > timeout)
 			fail(PULL_TIMED_OUT,
 			     "the registry has sent nothing for %g s; see the node option image-timeout",
 			     (double)timeout / 1000);
@@ -172,7 +172,8 @@ static int run(const char *const *argv, enum phase phase, const char *doing)
 		fail(PULL_FAILED, "cannot execute %s: %s; install the package %s on the node", argv[0],
 		     strerror(failure), argv[0]);
 	int status = await(pid, phase, doing);
-	if (status != 0)
+	/* Some tools leave out the padding after the last file of a layer. umoci accepts that, and refuses a file that is cut off. */
+	if (status != 0 && (phase != LISTING || strstr(content_of(complaints).data, "Unexpected EOF") == NULL))
 		report_failure(argv[0], status, complaints);
 	close(complaints);
 	return output;
@@ -364,7 +365,7 @@ static void check_layer(struct slice digest)
 	const char *const argv[] = {"tar", "-tPf", path, NULL};
 	char *line = NULL;
 	size_t capacity = 0;
-	FILE *names = fdopen(run(argv, WORKING, "checking"), "r");
+	FILE *names = fdopen(run(argv, LISTING, "checking"), "r");
 	if (names == NULL || fseek(names, 0, SEEK_SET) != 0)
 		fail(PULL_FAILED, "cannot list a layer: %s", strerror(errno));
 	while (getline(&line, &capacity, names) > 0) {
