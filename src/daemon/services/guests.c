@@ -36,6 +36,7 @@ struct guest {
 	bool input_ended;
 	struct flow out;
 	struct flow err;
+	bool in_image;
 	bool exited;
 	struct child_exit how;
 	msec heard;
@@ -108,6 +109,10 @@ static void child_has_exited(void *context, const struct child_exit *how)
 	struct guest *guest = context;
 	guest->exited = true;
 	guest->how = *how;
+	if (guest->in_image && how->not_started && !how->refused) { /* as a shell would report it */
+		buffer_format(&guest->err.bytes, "%s\n", how->text);
+		guest->how.code = 127;
+	}
 }
 
 /* Up to `taken` it is with the client. */
@@ -209,8 +214,8 @@ static bool find_group(int pid, char *ret_path, size_t size)
 	return access(ret_path, W_OK) == 0;
 }
 
-/* A shell joins the group and becomes the command; so what cannot be run ends with 127 or 126 everywhere. */
-static const char *const *words_of(const Clusterd__Wire__BeginExec *body, const char *group, struct arena *arena)
+/* A shell joins the group and becomes the command; so what cannot be run ends with 127 or 126. An image may have no shell. */
+static const char *const *words_of(const Clusterd__Wire__BeginExec *body, const char *group, bool image, struct arena *arena)
 {
 	const char **words = arena_alloc(arena, (body->n_argv + 5) * sizeof *words);
 	size_t count = 0;
@@ -218,6 +223,8 @@ static const char *const *words_of(const Clusterd__Wire__BeginExec *body, const 
 	words[count++] = "-c";
 	words[count++] = group != NULL ? "echo 0 2>/dev/null >\"$0\"; exec \"$@\"" : "exec \"$@\"";
 	words[count++] = group != NULL ? group : "sh";
+	if (image)
+		count = 0;
 	for (size_t i = 0; i < body->n_argv; i++)
 		words[count++] = body->argv[i];
 	words[count] = NULL;
@@ -242,9 +249,10 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, str
 		code = read_environment(isolation.sandbox ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
 	if (code == 0) {
 		snprintf(work, sizeof work, "%s/work", directory);
+		guest->in_image = isolation.image.size != 0;
 		bool grouped = find_group(pid, group, sizeof group);
 		struct child_options options = {
-			.argv = words_of(body, grouped && isolation.beside == 0 ? group : NULL, &arena),
+			.argv = words_of(body, grouped && isolation.beside == 0 ? group : NULL, guest->in_image, &arena),
 			.env = env,
 			.directory = work,
 			.without_group = true,
