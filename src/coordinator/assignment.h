@@ -78,6 +78,7 @@ struct allocation_order {
 	uint64_t disk;      /* bytes in work/; 0: as the node says */
 	struct isolation_settings isolation;
 	int stop_signal;
+	bool stop_alone; /* as in struct job_settings */
 	msec stop_grace;
 	msec timeout;  /* 0: none */
 	msec deadline; /* on the node's clock: the task is killed then unless this is extended; 0: it is not fenced */

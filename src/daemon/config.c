@@ -106,6 +106,8 @@ static const struct option options[] = {
          "with --sandbox-strict, allow `read_only` and `writable` paths within PATH; may be repeated"},
 	{"sandbox-image-root", OPTION_SWITCH, offsetof(struct config, sandbox_image_root), 0, 0, "[true|false]",
          "with --sandbox-strict under a root daemon, allow images to run as any user, including root"},
+	{"image-runtime", OPTION_TEXT, offsetof(struct config, image_runtime), 0, 0, "PROGRAM",
+         "the OCI runtime with which a root daemon runs images, or off for bubblewrap (default: runc, if it is installed)"},
 	{"image-kept", OPTION_DURATION, offsetof(struct config, image_kept), 1000, 31536000000, "DURATION",
          "how long to keep an unpacked image after its last use (default 24h)"},
 	{"image-timeout", OPTION_DURATION, offsetof(struct config, image_timeout), 100, 86400000, "DURATION",
@@ -623,6 +625,7 @@ void config_finish(struct config *config)
 	mem_free(config->tls_cert);
 	mem_free(config->tls_key);
 	mem_free(config->dns);
+	mem_free(config->image_runtime);
 	mem_free(config->datacenter);
 	mem_free(config->tags);
 	mem_free(config->salvage);

@@ -54,6 +54,7 @@ struct config {
 	bool sandbox;
 	bool sandbox_strict;
 	bool sandbox_image_root;
+	char *image_runtime; /* NULL: not set */
 	msec image_kept;
 	msec image_timeout;
 	struct buffer sandbox_users; /* these three are lists like `extensions` */

@@ -143,7 +143,7 @@ static void asked_to_reload(void *context)
 		          "reloaded log_level and tag from %s; other options take effect after a restart",
 		          host->config->config_file);
 	log_set_level(host->config->log_level);
-	node_set_isolation_level(host->node, host_isolation_level());
+	node_set_isolation_level(host->node, host_isolation_level(host));
 	network_check_secret(host->network);
 	http_reload_certificate(host->http);
 	notify_service_manager("READY=1");

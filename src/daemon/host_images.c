@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/services/node_isolation.h"
 
 #include <stdlib.h>
 
@@ -55,9 +56,13 @@ void host_pull_image(void *context, const struct image_settings *image, struct s
 	secret_values_release(values);
 }
 
-enum isolation_level host_isolation_level(void)
+enum isolation_level host_isolation_level(const struct host *host)
 {
-	const char *obstacle = isolation_image_obstacle();
+	const struct isolation_runtime runtime = node_isolation_runtime(host->config);
+	const char *obstacle = isolation_image_obstacle(&runtime);
+	if (obstacle == NULL && runtime.program.size != 0 && !isolation_has_runtime(&runtime))
+		log_write(LOG_INFO, "node",
+		          "images run under bubblewrap; to run them as Docker does, install runc (Linux 5.12)");
 	if (obstacle == NULL)
 		return ISOLATES_IMAGES;
 	log_write(LOG_INFO, "node", "this node cannot run images: %s", obstacle);

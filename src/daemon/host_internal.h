@@ -132,6 +132,6 @@ host_request_handler host_serve_volumes;
 void host_open_images(struct host *host);
 void host_resolve_image(void *context, uint64_t token, struct slice name, struct slice secrets);
 void host_pull_image(void *context, const struct image_settings *image, struct slice secrets);
-enum isolation_level host_isolation_level(void); /* tries the programs, and logs what is missing */
+enum isolation_level host_isolation_level(const struct host *host); /* tries the programs, and logs what is missing */
 
 #endif

@@ -223,7 +223,7 @@ static int open_all(struct host *host, struct error *error)
 	node.address = network_address(host->network);
 	node.datacenter = config->datacenter;
 	node.tags = config->tags;
-	node.isolation_level = host_isolation_level();
+	node.isolation_level = host_isolation_level(host);
 	node.secret = network_secret(host->network);
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;

@@ -478,6 +478,7 @@ static int write_order(const struct supervised_options *options)
 	char *mark = strays_mark(options->directory);
 	const struct supervisor_order settings = {
 		.stop_signal = options->stop_signal,
+		.stop_alone = options->stop_alone,
 		.secret_count = options->secret_count,
 		.stop_grace = options->stop_grace,
 		.deadline = options->deadline,

@@ -3,6 +3,7 @@
 #include "process/cgroup.h"
 #include "process/descendants.h"
 #include "process/inherited.h"
+#include "process/isolation/isolation.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
@@ -38,6 +39,8 @@ struct supervisor {
 	struct order_file command;            /* closed when the command has started */
 	const struct supervisor_order *order; /* its settings; NULL from then on */
 	int stop_signal;
+	bool stop_alone;
+	bool has_image;
 	msec stop_grace;
 	int listener;
 	int connection; /* to the daemon; −1: there is none now */
@@ -173,7 +176,16 @@ static void stop(struct supervisor *supervisor)
 	supervisor->stopping = true;
 	supervisor->kill_at = clock_ms(CLOCK_MONOTONIC) + supervisor->stop_grace;
 	if (supervisor->pid > 0)
-		kill(-supervisor->pid, supervisor->stop_signal);
+		kill(supervisor->stop_alone ? supervisor->pid : -supervisor->pid, supervisor->stop_signal);
+}
+
+/* The kernel drops a signal to process 1 unless that has a handler for it. */
+static void end_grace(struct supervisor *supervisor)
+{
+	if (supervisor->has_image && supervisor->stop_grace > 0 && isolation_runs_process_one(supervisor->pid))
+		snprintf(supervisor->exit.text, sizeof supervisor->exit.text,
+		         "killed after stop_grace; if its program does not handle the stop signal, set `init = true`");
+	end_all(supervisor);
 }
 
 static bool is_past_deadline(const struct supervisor *supervisor)
@@ -278,7 +290,7 @@ static void watch_over(struct supervisor *supervisor)
 		if (ready[LISTENER].revents != 0)
 			take_connection(supervisor);
 		if (time_left(supervisor) == 0)
-			end_all(supervisor);
+			end_grace(supervisor);
 	}
 	end_all(supervisor);
 	for (int i = 0; i < OUTPUTS; i++) {
@@ -501,6 +513,8 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 	supervisor->order = order;
 	supervisor->has_secrets = order->secret_count > 0;
 	supervisor->stop_signal = order->stop_signal;
+	supervisor->stop_alone = order->stop_alone;
+	supervisor->has_image = supervisor->command.isolation != NULL && supervisor->command.isolation->image.size != 0;
 	supervisor->stop_grace = order->stop_grace;
 	supervisor->exit.code = -1;
 	const char *directory = supervisor->command.directory;

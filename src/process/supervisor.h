@@ -51,6 +51,7 @@ struct supervised_options {
 	/* The last entries of `env` are secrets. Their values are masked in the output, and the task dumps no core. */
 	uint32_t secret_count;
 	int stop_signal;
+	bool stop_alone; /* it goes to the command, not to its process group */
 	msec stop_grace;
 	struct cgroup_limits limits; /* they apply only where cgroup_enable_limits has succeeded */
 	/* On loop_now's clock; 0: none. At that time the supervisor kills the task, with or without a daemon, and the task is lost. */

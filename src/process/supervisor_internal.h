@@ -21,6 +21,7 @@
 struct supervisor_order {
 	uint32_t secret_count;
 	int stop_signal;
+	bool stop_alone;
 	uint32_t log_files;
 	msec stop_grace;
 	msec deadline;

@@ -13,6 +13,9 @@
 
 enum sandbox_setting { SANDBOX_UNSET, SANDBOX_ON, SANDBOX_OFF }; /* sent in a TaskIsolation message */
 
+/* Whether our init is process 1 of an image. Sent in a TaskIsolation message. */
+enum init_setting { INIT_OURS, INIT_IF_NEEDED /* only without an OCI runtime */, INIT_NEVER };
+
 struct isolation_settings {
 	struct slice user; /* empty: not set */
 	enum sandbox_setting sandbox;
@@ -21,6 +24,8 @@ struct isolation_settings {
 	uint32_t read_only_count;
 	uint32_t writable_count;
 	struct image_settings image;
+	enum init_setting init;
+	uint64_t root_disk;                        /* bytes of changes to the image's root; 0: as the node says */
 	bool network;                              /* a job has a port with `to`, so its tasks have their own network */
 	uint16_t inner_ports[ISOLATION_PORTS_MAX]; /* the `to` of each port; 0: the same number as outside */
 };

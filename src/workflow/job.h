@@ -80,6 +80,7 @@ struct job_update {
 #define JOB_FENCE_MIN_MS 1000
 #define JOB_TAG_NO_FENCING "clusterd.no-fencing" /* the leader gives it to nodes that are too old to fence tasks */
 #define JOB_TAG_BEFORE_0_3 "clusterd.before-0.3" /* and this to nodes that would ignore a task setting of release 0.3 */
+#define JOB_TAG_BEFORE_0_4 "clusterd.before-0.4"
 
 enum job_check_kind { JOB_CHECK_NONE, JOB_CHECK_EXEC, JOB_CHECK_TCP, JOB_CHECK_HTTP };
 
@@ -162,6 +163,7 @@ struct job_settings {
 	msec backoff_max;       /* default 1 min */
 	msec timeout;           /* BATCH, PERIODIC: of an attempt; default 0: none */
 	int stop_signal;        /* `stop_signal = "TERM"`; default SIGTERM */
+	bool stop_alone;        /* `stop_children = false`: the signal goes to the command, not to its process group */
 	msec stop_grace;        /* from it to SIGKILL; default 10 s */
 	struct job_check check; /* `health = {tcp: "http", interval: 5s}`; SERVICE, SYSTEM */
 

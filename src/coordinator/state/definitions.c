@@ -185,8 +185,10 @@ static int unit_loaded(void *context, uint64_t id, struct slice files_json, stru
 		attachments[i].hash.data = member_text(&arena, row, "hash", &attachments[i].hash.size);
 		attachments[i].content.data = member_text(&arena, row, "text", &attachments[i].content.size);
 	}
-	int code = registry_register(loading->machine->registry, files, file_count, attachments, attachment_count, false,
-	                             &registration, &diagnostics, loading->error);
+	/* The defaults of a job depend on whether it was registered before this feature. */
+	bool old = loading->machine->version < FEATURE_CONTAINERS || id <= loading->machine->last_old_unit;
+	int code = registry_register_at(loading->machine->registry, old ? FEATURE_CONTAINERS - 1 : MACHINE_VERSION, files,
+	                                file_count, attachments, attachment_count, false, &registration, &diagnostics, loading->error);
 	if (code == 0)
 		registration_finish(&registration);
 	else

@@ -176,7 +176,7 @@ static int load_numbers(struct machine *machine)
 		{"next_unit", &machine->next_unit},               {"kv_compacted", &machine->changes.compacted},
 		{"next_job", &machine->next_job},                 {"next_allocation", &machine->next_allocation},
 		{"machine_version", &machine->version},           {"compared_ms", &machine->compared_ms},
-		{"last_old_job", &machine->last_old_job},
+		{"last_old_job", &machine->last_old_job},         {"last_old_unit", &machine->last_old_unit},
 	};
 	for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
 		int code = catalog_meta_number(machine->catalog, numbers[i].key, numbers[i].value);
@@ -192,6 +192,7 @@ static int load_numbers(struct machine *machine)
 	machine->saved.next_allocation = machine->next_allocation;
 	machine->saved.version = machine->version;
 	machine->saved.last_old_job = machine->last_old_job;
+	machine->saved.last_old_unit = machine->last_old_unit;
 	machine->saved.compared_ms = machine->compared_ms;
 	if (machine->next_instance == 0)
 		machine->next_instance = 1;
@@ -392,6 +393,8 @@ static int save_numbers(struct machine *machine)
 		code = save_changed(machine, "machine_version", machine->version, &machine->saved.version);
 	if (code == 0)
 		code = save_changed(machine, "last_old_job", machine->last_old_job, &machine->saved.last_old_job);
+	if (code == 0)
+		code = save_changed(machine, "last_old_unit", machine->last_old_unit, &machine->saved.last_old_unit);
 	if (code == 0)
 		code = save_changed(machine, "compared_ms", machine->compared_ms, &machine->saved.compared_ms);
 	return code != 0 ? code : machine_clock_save(machine);
@@ -651,6 +654,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
+	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
+		machine->last_old_unit = machine->next_unit - 1;
 	if (command->machine_version > machine->version)
 		machine->version = command->machine_version;
 	catalog_recent_at(machine->catalog, index);

@@ -42,6 +42,12 @@ int node_isolation_check(const struct config *config, struct error *error)
 	}
 	if (config->sandbox_image_root && !config->sandbox_strict)
 		return error_set(error, ERR_INVALID, "sandbox-image-root has no effect without sandbox-strict");
+	const char *runtime = config->image_runtime;
+	if (runtime != NULL && (runtime[0] == '\0' || (runtime[0] != '/' && strchr(runtime, '/') != NULL)))
+		return error_set(error, ERR_INVALID,
+		                 "image-runtime must be a name, an absolute path or off, not \"%s\"", runtime);
+	if (runtime != NULL && strcmp(runtime, "off") != 0 && geteuid() != 0)
+		return error_set(error, ERR_INVALID, "image-runtime has no effect unless the daemon runs as root");
 	int code = check_paths(config, &config->sandbox_read_only, "sandbox-read-only", error);
 	return code != 0 ? code : check_paths(config, &config->sandbox_writable, "sandbox-writable", error);
 }
@@ -55,6 +61,14 @@ static struct slice absolute(const char *path, struct arena *arena)
 	struct slice kept = slice_of(arena_string(arena, slice_of(joined)));
 	mem_free(joined);
 	return kept;
+}
+
+struct isolation_runtime node_isolation_runtime(const struct config *config)
+{
+	const char *named = config->image_runtime;
+	if (geteuid() != 0 || (named != NULL && strcmp(named, "off") == 0))
+		return (struct isolation_runtime){SLICE(""), false};
+	return (struct isolation_runtime){slice_of(named != NULL ? named : "runc"), named != NULL};
 }
 
 struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena)
@@ -83,6 +97,7 @@ struct isolation_policy node_isolation_policy(const struct config *config, struc
 		.writable = values_of(&config->sandbox_writable, arena),
 		.hidden = {hidden, count},
 		.image_root = config->sandbox_image_root,
+		.runtime = node_isolation_runtime(config),
 		.dns = slice_of(config->dns != NULL ? config->dns : ""),
 		.port_low = config->port_low,
 		.port_high = config->port_high,

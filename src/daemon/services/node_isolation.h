@@ -9,5 +9,6 @@
 int node_isolation_check(const struct config *config, struct error *error);
 /* The policy borrows from `config` and `arena`. */
 struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena);
+struct isolation_runtime node_isolation_runtime(const struct config *config); /* borrows from it */
 
 #endif

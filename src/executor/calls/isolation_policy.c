@@ -39,6 +39,10 @@ static void plan_image(const struct isolation_policy *policy, const struct isola
 	request->image = images_path(policy->images, &settings->image, arena);
 	request->image_stop_signal = !settings->image.own_stop_signal;
 	request->image_root = policy->image_root;
+	request->runtime = policy->runtime;
+	request->process_one = settings->init != INIT_OURS;
+	request->needs_process_one = settings->init == INIT_NEVER;
+	request->root_limited = settings->root_disk != 0;
 	request->allowed_users = policy->user_count != 0 ? (struct isolation_paths){policy->users, policy->user_count}
 	                                                 : (struct isolation_paths){&nobody, 1};
 }

@@ -18,7 +18,8 @@ struct isolation_policy {
 	struct isolation_paths hidden;
 	struct images *images; /* NULL: work with an image is refused */
 	bool image_root;       /* with `strict`, an image may still run as any user */
-	struct slice dns;      /* a task with its own network can reach this address and these ports of the node */
+	struct isolation_runtime runtime;
+	struct slice dns; /* a task with its own network can reach this address and these ports of the node */
 	uint16_t port_low;
 	uint16_t port_high;
 };

@@ -51,6 +51,7 @@ struct task_facts {
 	uint64_t memory;    /* 0: no limit */
 	uint64_t processes; /* 0: no limit */
 	uint64_t disk;
+	uint64_t root_disk; /* 0: no limit, or no image */
 };
 
 void task_facts_of(const struct allocations_options *options, const struct allocation_order *order, const char *home,
@@ -112,6 +113,7 @@ struct task_limit {
 	uint64_t processes; /* with their threads, of all that is below its supervisor; 0: no limit */
 	uint64_t uncounted; /* processes that belong to its sandbox */
 	uint64_t disk;      /* bytes; 0: no limit */
+	uint64_t root_disk; /* the same for TASK_ROOT_CHANGES, which lies beside `directory` */
 	uint64_t memory;    /* resident bytes of all its processes; 0: no limit */
 };
 

@@ -129,6 +129,7 @@ void retention_add(struct retention *retention, uint64_t id, const char *directo
 	char *path = path_of(retention, id);
 	/* Even an empty one goes to the thread: freeing its block can wait for the disk. */
 	workdirs_remove(retention->workdirs, mem_format("%s/work", directory));
+	workdirs_remove(retention->workdirs, mem_format("%s/" TASK_ROOT_CHANGES, directory));
 	if (rename(directory, path) == 0)
 		push(retention, (struct kept){id, now, directory_size(path), false});
 	else

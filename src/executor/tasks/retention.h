@@ -14,6 +14,8 @@
 #define KEPT_MS ((msec)24 * 3600 * 1000)
 #define KEPT_BYTES ((uint64_t)1 << 30)
 
+#define TASK_ROOT_CHANGES "root" /* in the directory of a task, has its changes to its image */
+
 struct retention;
 struct workdirs;
 

@@ -27,6 +27,8 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 		.processes = order->processes > 0 ? order->processes : options->processes,
 		.disk = order->disk > 0 ? order->disk : options->disk};
 	struct job_check *check = &facts.check;
+	if (order->isolation.image.name.size != 0)
+		facts.root_disk = order->isolation.root_disk > 0 ? order->isolation.root_disk : options->disk;
 	if (order->volume_count > 0)
 		facts.volume_job = slice_of(arena_string(arena, order->job_name));
 	facts.result_path = slice_of(arena_string(arena, order->call.result_path));
@@ -111,6 +113,8 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	buffer_format(&text, ",\"processes\":%llu,\"disk\":%llu", (unsigned long long)facts->processes,
 	              (unsigned long long)facts->disk);
 	buffer_format(&text, ",\"cpu\":%u,\"memory\":%llu", facts->cpu, (unsigned long long)facts->memory);
+	if (facts->root_disk != 0)
+		buffer_format(&text, ",\"root_disk\":%llu", (unsigned long long)facts->root_disk);
 	if (facts->volume_job.size != 0)
 		buffer_append_string(&text, ",\"volumes\":1");
 	if (facts->isolation.sandbox)
@@ -225,6 +229,7 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 			.memory = (uint64_t)number(object, "memory"),
 			.processes = (uint64_t)number(object, "processes"),
 			.disk = (uint64_t)number(object, "disk"),
+			.root_disk = (uint64_t)number(object, "root_disk"),
 		};
 		if (json_member(object, SLICE("check"), &check) && json_kind(check) == JSON_OBJECT)
 			parse_check(check, arena, &facts);

@@ -12,6 +12,7 @@
 #include "base/hex.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -149,6 +150,21 @@ static void describe_network(const struct allocations *allocations, const struct
 	request->port_high = options->isolation.port_high;
 }
 
+/* A host name has up to 63 letters, digits and hyphens. */
+static void describe_container(const struct task *task, const struct allocation_order *order,
+                               struct isolation_request *request, struct arena *arena)
+{
+	char name[64];
+	char *changes = mem_format("%s/" TASK_ROOT_CHANGES, task->directory);
+	request->root_changes = slice_of(arena_string(arena, slice_of(changes)));
+	mem_free(changes);
+	snprintf(name, sizeof name, "%.*s-%u", order->job_name.size < 50 ? (int)order->job_name.size : 50,
+	         order->job_name.data, order->task);
+	for (char *at = name; *at != '\0'; at++)
+		*at = isalnum((unsigned char)*at) ? *at : at == name ? 'x' : '-';
+	request->host_name = slice_of(arena_string(arena, slice_of(name)));
+}
+
 void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
                   struct arena *arena)
 {
@@ -160,6 +176,10 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	assert(code == 0);
 	request->program = order->program.path;
 	request->memory = facts->memory;
+	request->signal_alone = order->stop_alone;
+	request->new_volumes = ~order->created_volumes;
+	if (request->image.size != 0)
+		describe_container(task, order, request, arena);
 	request->image_directory = facts->isolation.image_directory;
 	request->entry_point = request->image.size != 0 && slice_is(order->argv[0], IMAGE_ENTRY_POINT);
 	task_templates_describe(task, request, arena);

@@ -37,6 +37,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 			.env = task_environment(options, order, work, &arena),
 			.secret_count = secret_values_count(task->facts.secrets),
 			.stop_signal = order->stop_signal,
+			.stop_alone = order->stop_alone,
 			.stop_grace = order->stop_grace,
 			.limits = task_cgroup_limits(&task->facts),
 			.deadline = order->deadline,

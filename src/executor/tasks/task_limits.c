@@ -38,6 +38,7 @@ struct subject {
 	pid_t supervisor;        /* of a close look; 0: not known */
 	uint64_t count;          /* found */
 	uint64_t bytes;
+	uint64_t root_bytes;
 	uint64_t resident_bound; /* the sum of its resident set sizes, which is quick to read but too high */
 	struct resident resident; /* its processes are measured only if the bound exceeds the limit */
 	UT_hash_handle hh;
@@ -142,6 +143,15 @@ static uint64_t directory_takes(char *path, bool in_files, uint64_t enough)
 	return takes;
 }
 
+/* The same for an entry of a task's directory. */
+static uint64_t entry_takes(const char *directory, const char *name, bool in_files, uint64_t enough)
+{
+	char *path = mem_format("%s/%s", directory, name);
+	uint64_t takes = directory_takes(path, in_files, enough);
+	mem_free(path);
+	return takes;
+}
+
 static void look_closely(struct job *job)
 {
 	struct close_look *look = (struct close_look *)job;
@@ -153,6 +163,8 @@ static void look_closely(struct job *job)
 		measure = measure || limit->memory > 0;
 		if (limit->disk > 0)
 			look->subjects[i].bytes = directory_takes(limit->directory, false, limit->disk);
+		if (limit->root_disk > 0)
+			look->subjects[i].root_bytes = entry_takes(limit->directory, "../" TASK_ROOT_CHANGES, false, limit->root_disk);
 	}
 	if (count || measure)
 		count_processes(look);
@@ -180,6 +192,10 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 	} else if (seen->limit.disk > 0 && seen->bytes > seen->limit.disk) {
 		snprintf(text, sizeof text, "its working directory used %" PRIu64 " bytes; the limit is %" PRIu64, seen->bytes,
 		         seen->limit.disk);
+		limits->exceeded(limits->context, seen->limit.id, "disk usage too high", text);
+	} else if (seen->root_bytes > seen->limit.root_disk) {
+		snprintf(text, sizeof text, "its changes to the image used %" PRIu64 " bytes; the limit is %" PRIu64,
+		         seen->root_bytes, seen->limit.root_disk);
 		limits->exceeded(limits->context, seen->limit.id, "disk usage too high", text);
 	}
 }
@@ -255,9 +271,11 @@ static char *find_largest(const char *root, bool in_files, uint64_t *ret_total)
 	DIR *directory = opendir(root);
 	*ret_total = 0;
 	while (directory != NULL && (entry = readdir(directory)) != NULL) {
-		char *work = mem_format("%s/%s/work", root, entry->d_name);
-		uint64_t takes = strtoull(entry->d_name, NULL, 10) > 0 ? directory_takes(work, in_files, UINT64_MAX) : 0;
-		mem_free(work);
+		char *task = mem_format("%s/%s", root, entry->d_name);
+		uint64_t takes = strtoull(entry->d_name, NULL, 10) > 0 ? entry_takes(task, "work", in_files, UINT64_MAX) +
+		                                                                 entry_takes(task, TASK_ROOT_CHANGES, in_files, UINT64_MAX)
+		                                                       : 0;
+		mem_free(task);
 		*ret_total += takes > (in_files ? FEW : LITTLE) ? takes : 0;
 		if (takes <= most)
 			continue;
@@ -279,6 +297,9 @@ static void end_for_room(const char *directory)
 	remove_tree(work);
 	strays_end(directory);
 	remove_tree(work); /* what it has written meanwhile */
+	char *changes = mem_format("%s/" TASK_ROOT_CHANGES, directory);
+	remove_tree(changes);
+	mem_free(changes);
 	task_reason_write(directory, why);
 	mem_free(work);
 }
@@ -341,6 +362,8 @@ static void on_time(void *context)
 			processes = subject->limit.processes;
 		if (subject->limit.disk > 0 && subject->limit.disk < disk)
 			disk = subject->limit.disk;
+		if (subject->limit.root_disk > 0 && subject->limit.root_disk < disk)
+			disk = subject->limit.root_disk;
 		if (subject->limit.memory > 0 && subject->limit.memory < memory)
 			memory = subject->limit.memory;
 	}
@@ -413,7 +436,7 @@ void task_limits_destroy(struct task_limits *limits)
 
 void task_limits_add(struct task_limits *limits, const struct task_limit *limit)
 {
-	if (limit->processes == 0 && limit->disk == 0 && limit->memory == 0)
+	if (limit->processes == 0 && limit->disk == 0 && limit->root_disk == 0 && limit->memory == 0)
 		return;
 	task_limits_remove(limits, limit->id);
 	if (limits->subjects == NULL)

@@ -17,6 +17,8 @@ struct cgroup_limits task_cgroup_limits(const struct task_facts *facts)
 {
 	/* pids.max only makes fork fail. It is set higher, so that the task exceeds its own limit and is killed with a clear message. */
 	uint64_t processes = 2 * facts->processes + uncounted_processes(facts);
+	if (processes != 0 && facts->isolation.image.size != 0)
+		processes += ISOLATION_RUNTIME_THREADS;
 	return (struct cgroup_limits){.cpu = facts->cpu, .memory = facts->memory, .processes = processes};
 }
 
@@ -26,13 +28,15 @@ void task_enforce_limits(const struct task *task)
 {
 	const struct cgroup_limits limits = task_cgroup_limits(&task->facts);
 	bool by_kernel = (task->adopted || limits.memory > 0) && supervised_limit(task->supervised, &limits);
+	uint64_t uncounted = uncounted_processes(&task->facts);
 	const struct task_limit limit = {
 		.id = task->id,
 		.pid = task->pid,
 		.directory = mem_format("%s/work", task->directory),
 		.processes = task->facts.processes,
-		.uncounted = uncounted_processes(&task->facts),
+		.uncounted = uncounted > 0 && isolation_runs_process_one(task->pid) ? uncounted - 1 : uncounted,
 		.disk = task->facts.disk,
+		.root_disk = task->facts.root_disk,
 		.memory = by_kernel && !task->adopted ? 0 : limits.memory,
 	};
 	task_limits_add(task->allocations->limits, &limit);

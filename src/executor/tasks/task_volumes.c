@@ -130,6 +130,20 @@ static int link_volume(const char *volume, const char *work, struct slice path, 
 	return code;
 }
 
+/* The volume of an image may be open to everybody, so the directory above it keeps the host's users out. A task without a
+ * sandbox has to pass through that directory. */
+static void guard_volume(const struct task *task, const char *volume)
+{
+	struct stat status;
+	char *parent = mem_format("%.*s", (int)(strrchr(volume, '/') - volume), volume);
+	bool found = stat(parent, &status) == 0;
+	if (found && task->facts.isolation.image.size != 0)
+		chmod(parent, status.st_mode & 07700);
+	else if (found && !task->facts.isolation.sandbox)
+		chmod(parent, (status.st_mode & 07777) | S_IXGRP | S_IXOTH);
+	mem_free(parent);
+}
+
 int task_volumes_install(const struct task *task, const struct allocation_order *order, const char *work,
                          struct error *error)
 {
@@ -138,8 +152,10 @@ int task_volumes_install(const struct task *task, const struct allocation_order 
 		char *path = path_of(task, order, i);
 		if ((order->created_volumes >> i & 1) == 0 && (code = volume_create(path, error)) != 0)
 			error_prefix(error, "no volume in the node's volume-dir");
-		if (code == 0)
+		if (code == 0) {
 			record_writer(task, path);
+			guard_volume(task, path);
+		}
 		if (code == 0 && !task->facts.isolation.sandbox)
 			code = link_volume(path, work, order->volumes[i].path, error);
 		mem_free(path);

@@ -89,11 +89,13 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
-	mem_grow(tags, capacity, tag_count + 2 + ISOLATION_TAGS_MAX);
+	mem_grow(tags, capacity, tag_count + 3 + ISOLATION_TAGS_MAX);
 	if (seen && versions_of_member(&member) < 3)
 		tags[tag_count++] = SLICE(JOB_TAG_NO_FENCING);
 	if (seen && versions_of_member(&member) < FEATURE_STOP_FIRST)
 		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_3);
+	if (seen && versions_of_member(&member) < FEATURE_CONTAINERS)
+		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_4);
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
 	struct scheduler_node known = {
 		.id = use->id,

@@ -9,6 +9,8 @@ void task_image_pack(const struct isolation_settings *isolation, Clusterd__Wire_
 	packed->image = to_bytes(isolation->image.name);
 	packed->image_pin = to_bytes(isolation->image.pin);
 	packed->own_stop_signal = isolation->image.own_stop_signal;
+	packed->init = isolation->init;
+	packed->root_disk = isolation->root_disk;
 	if (!isolation->network)
 		return;
 	packed->inner_ports = arena_alloc(arena, ISOLATION_PORTS_MAX * sizeof *packed->inner_ports);
@@ -26,6 +28,10 @@ int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct isolat
 	isolation->image = (struct image_settings){.name = to_slice(packed->image),
 	                                           .pin = to_slice(packed->image_pin),
 	                                           .own_stop_signal = packed->own_stop_signal != 0};
+	if (packed->init > INIT_NEVER)
+		return ERR_INVALID;
+	isolation->init = (enum init_setting)packed->init;
+	isolation->root_disk = packed->root_disk;
 	isolation->network = packed->n_inner_ports != 0;
 	for (size_t i = 0; i < packed->n_inner_ports; i++) {
 		if (i == ISOLATION_PORTS_MAX || packed->inner_ports[i] > UINT16_MAX)

@@ -197,6 +197,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->processes = settings->processes;
 	order->disk = settings->disk;
 	order->stop_signal = (uint32_t)settings->stop_signal;
+	order->stop_alone = settings->stop_alone;
 	order->stop_grace_ms = (uint64_t)settings->stop_grace;
 	order->timeout_ms = (uint64_t)settings->timeout;
 	order->workers = settings->workers;
@@ -401,6 +402,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.disk = packed->disk,
 		.isolation = isolation,
 		.stop_signal = (int)packed->stop_signal,
+		.stop_alone = packed->stop_alone != 0,
 		.stop_grace = (msec)packed->stop_grace_ms,
 		.timeout = (msec)packed->timeout_ms,
 		.check = check,

@@ -90,7 +90,7 @@ static void describe_mount(struct isolated *isolated, const struct plan_mount *m
 		words_add(words, "--symlink", mount->source, NULL);
 		break;
 	case MOUNT_COPY:
-		words_add(words, "--ro-bind", host_file_copy(isolated, mount->source, isolated->directory), NULL);
+		words_add(words, "--ro-bind", host_file_copy(isolated, mount), NULL);
 		break;
 	case MOUNT_TEXT:
 		words_add(words, "--perms", "0444", "--file", text_file(isolated, mount), NULL);

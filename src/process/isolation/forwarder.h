@@ -4,12 +4,9 @@
 
 #include "base/time.h"
 #include "net/address.h"
+#include "process/isolation/frames.h"
 
 #include <sys/queue.h>
-
-/* An address of the sandbox to which the task's ports are forwarded. Clients appear to come from it. It must not be a
- * loopback address, because programs such as PostgreSQL let those in without a password. */
-#define FORWARDED_HOST "169.254.78.1"
 
 #define TAP_MTU 65520
 #define TAP_MTU_TEXT "65520"

@@ -77,6 +77,18 @@ static const char *find_memory_cgroup(struct isolated *isolated)
 	return enforced ? arena_string(&isolated->arena, slice_of(group)) : NULL;
 }
 
+void host_choose_runtime(struct isolated *isolated)
+{
+	const struct isolation_runtime *runtime = &isolated->request.runtime;
+	const char *name = runtime->program.data;
+	if (runtime->program.size != 0 && runtime_fits_kernel())
+		isolated->runtime = name[0] != '/'       ? host_find_program(isolated, name)
+		                    : launch_finds(name) ? name
+		                                         : NULL;
+	if (isolated->runtime == NULL && runtime->required)
+		isolated_fail(isolated, 0, RUNTIME_MISSING);
+}
+
 void host_make_plan(struct isolated *isolated)
 {
 	const struct file_view view = {&isolated->arena, isolated, inspect, open_path, list};
@@ -89,6 +101,7 @@ void host_make_plan(struct isolated *isolated)
 		.image = isolated->request.image.size != 0 ? &isolated->image : NULL,
 		.clusterctl = host_find_program(isolated, "clusterctl"),
 		.memory_cgroup = find_memory_cgroup(isolated),
+		.has_runtime = isolated->runtime != NULL,
 		.view = &view,
 	};
 	struct plan_failure failure;

@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -28,6 +29,7 @@ static void refresh(struct host_file *file)
 		return;
 	while ((size = read(source, buffer_reserve(&text, CHUNK), CHUNK)) > 0)
 		text.size += (size_t)size;
+	buffer_append_string(&text, file->appended);
 	if (size == 0 && pwrite(file->copy, text.data, text.size, 0) == (ssize_t)text.size &&
 	    ftruncate(file->copy, (off_t)text.size) == 0)
 		file->status = status;
@@ -35,14 +37,18 @@ static void refresh(struct host_file *file)
 	buffer_finish(&text);
 }
 
-const char *host_file_copy(struct isolated *isolated, const char *source, const char *directory)
+const char *host_file_copy(struct isolated *isolated, const struct plan_mount *mount)
 {
-	char *path = path_join(&isolated->arena, directory, ".clusterd-copy-XXXXXX");
+	char *path = path_join(&isolated->arena, isolated->directory, ".clusterd-copy-XXXXXX");
 	assert(isolated->host_file_count < PLAN_COPIES_MAX);
 	struct host_file *file = &isolated->host_files[isolated->host_file_count++];
-	*file = (struct host_file){.source = source, .path = path, .copy = mkostemp(path, O_CLOEXEC)};
+	*file = (struct host_file){.source = mount->source,
+	                           .appended = mount->appended != NULL ? mount->appended : "",
+	                           .path = path,
+	                           .copy = mkostemp(path, O_CLOEXEC)};
 	if (file->copy < 0 || fchmod(file->copy, 0644) != 0)
-		isolated_fail(isolated, errno, "cannot copy %s", source);
+		isolated_fail(isolated, errno, "cannot copy %s", mount->source);
+	dprintf(file->copy, "%s", file->appended); /* in case the host has no such file */
 	refresh(file);
 	return path;
 }

@@ -42,14 +42,31 @@ struct image {
 	struct slice config; /* a JSON object */
 };
 
-/* Links in the path cannot lead out of `root`. Returns NULL unless it is a regular file of a reasonable size. */
-static FILE *open_inside(int root, const char *path)
+/* Links in the path cannot lead out of `root`. */
+static int open_below(int root, const char *path, unsigned flags)
 {
-	struct open_how how = {.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK, .resolve = RESOLVE_IN_ROOT};
-	struct stat status;
+	struct open_how how = {.flags = flags | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
 	int file;
 	while ((file = (int)syscall(SYS_openat2, root, path, &how, sizeof how)) < 0 && errno == EAGAIN)
 		continue;
+	return file;
+}
+
+bool image_inspect(const struct isolated *isolated, const char *path, struct stat *ret_status)
+{
+	int root = open(isolated->image.root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int file = open_below(root, path, O_PATH);
+	bool found = file >= 0 && fstat(file, ret_status) == 0;
+	close(file);
+	close(root);
+	return found;
+}
+
+/* Returns NULL unless it is a regular file of a reasonable size. */
+static FILE *open_inside(int root, const char *path)
+{
+	struct stat status;
+	int file = open_below(root, path, O_RDONLY | O_NONBLOCK);
 	if (file < 0 || fstat(file, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > FILE_SIZE_MAX)
 		return NULL;
 	return fdopen(file, "r");

@@ -8,7 +8,8 @@
 /* A file of the host of which the sandbox has a copy. */
 struct host_file {
 	const char *source;
-	const char *path; /* of the copy, until it is mounted */
+	const char *appended; /* to the copy */
+	const char *path;     /* of the copy, until it is mounted */
 	int copy;
 	struct stat status; /* of the source, when it was copied */
 };
@@ -24,6 +25,7 @@ struct isolated {
 	struct host_file host_files[PLAN_COPIES_MAX];
 	size_t host_file_count;
 	const char *bwrap;
+	const char *runtime; /* NULL: the back end is bwrap */
 	pid_t parent;
 	int report; /* a pipe to the parent, which takes a struct start_report; closing it means success */
 	struct arena arena;
@@ -54,6 +56,8 @@ _Noreturn void account_execute(struct isolated *isolated);
 
 /* Finds a program in the absolute directories of `request.search`. Returns NULL if there is none. */
 const char *host_find_program(struct isolated *isolated, const char *name);
+/* Sets `runtime` for a new sandbox that is to be a container. */
+void host_choose_runtime(struct isolated *isolated);
 void host_make_plan(struct isolated *isolated);
 
 /* ---- volumes.c ---- */
@@ -64,14 +68,16 @@ void volumes_give(const struct isolated *isolated);
 
 /* Reads the image's configuration, and finds the account in the image. It replaces account_find. */
 void image_open(struct isolated *isolated);
+/* The status of a path in the image. Returns false if it is missing. */
+bool image_inspect(const struct isolated *isolated, const char *path, struct stat *ret_status);
 /* Parts of the kernel's file systems that root in an image must not change, or not see. The lists end with NULL. */
 extern const char *const image_read_only_paths[];
 extern const char *const image_masked_paths[];
 
 /* ---- host_files.c ---- */
 
-/* Copies the host's file `source` into `directory`, and returns the path of the copy. */
-const char *host_file_copy(struct isolated *isolated, const char *source, const char *directory);
+/* Makes the copy for a MOUNT_COPY in the working directory, and returns its path. */
+const char *host_file_copy(struct isolated *isolated, const struct plan_mount *mount);
 void host_files_unlink(struct isolated *isolated);  /* once they are mounted */
 void host_files_refresh(struct isolated *isolated); /* copies those that have changed */
 
@@ -97,6 +103,9 @@ bool bwrap_lacks(const char *bwrap, const char *option);
 #define BWRAP_TOO_OLD \
 	"bubblewrap is too old: it has no --bind-fd; install its security updates, or version 0.10 or later"
 
+bool runtime_fits_kernel(void);
+#define RUNTIME_MISSING "the program of the option image-runtime is not installed, or Linux is older than 5.12"
+
 /* ---- network.c ---- */
 
 /* Moves the monitor into a new network and connects that to the host's. Returns a socket to the forwarder. */
@@ -115,6 +124,8 @@ void templates_mount_memory(const struct isolated *isolated);
 
 /* ---- sandbox.c ---- */
 
+/* Takes the wait status that an init has sent before it exited. Without one, the command counts as killed. */
+int sandbox_receive_status(int channel);
 /* Runs the command in a sandbox, passes signals on to it, and ends in the same way as the command. */
 _Noreturn void sandbox_run(struct isolated *isolated);
 

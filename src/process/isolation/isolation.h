@@ -1,4 +1,4 @@
-/* Runs a command as another user, or in a bubblewrap sandbox.
+/* Runs a command as another user, in a bubblewrap sandbox, or in a container of an OCI runtime.
  *
  * The request travels in the order file of a shim or supervisor, whose launch_start calls isolation_start. The new
  * process derives a launch plan from it (plan.h). Nothing that can block, such as looking up a
@@ -11,7 +11,8 @@
 
 #define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
 
-#define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap and init */
+#define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap or keeper, and init */
+#define ISOLATION_RUNTIME_THREADS 64  /* that an OCI runtime may have while it starts a container */
 #define ISOLATION_NETWORK_PROCESSES 2 /* and with a network of its own: the forwarder and its uplink */
 #define ISOLATION_FORWARDED_MAX 16
 /* This variable holds the credentials for the image's registry. The command does not get it. */
@@ -33,6 +34,12 @@ struct isolation_port {
 	uint16_t inner;
 };
 
+/* The OCI runtime for images. */
+struct isolation_runtime {
+	struct slice program; /* a name or an absolute path; empty: bubblewrap runs images */
+	bool required;        /* otherwise bubblewrap does if it is missing */
+};
+
 /* Every slice and list must also be in a table of request.c. */
 struct isolation_request {
 	struct slice user; /* empty: the caller's */
@@ -48,16 +55,24 @@ struct isolation_request {
 	struct isolation_paths writable;
 	struct isolation_paths volume_sources; /* directories for the user */
 	struct isolation_paths volume_targets; /* the absolute path of each in a sandbox */
+	uint32_t new_volumes;                  /* bit N: no task has used volume N yet */
+	bool signal_alone;                     /* signals go to the command, not to its process group */
 	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
 	bool restricted;               /* `read_only` and `writable` must lie within the next two */
 	struct isolation_paths allowed_read_only;
 	struct isolation_paths allowed_writable;
 	/* The directory of an unpacked image, with rootfs/ and config.json. `user` is then a user of the image. */
 	struct slice image;
-	bool entry_point;       /* the arguments follow the image's entry point; without any, its command does */
-	bool image_directory;   /* the command starts in the image's working directory */
-	bool image_stop_signal; /* SIGTERM is replaced by the image's stop signal */
-	bool image_root;        /* with `restricted`: the image may run as any user, even root */
+	struct isolation_runtime runtime;
+	bool process_one;          /* under a runtime, the command replaces init */
+	bool needs_process_one;    /* and without one it must not run */
+	struct slice root_changes; /* under a runtime, this directory takes them; empty: they are in memory */
+	bool root_limited;         /* they must go there */
+	struct slice host_name;    /* under a runtime, in a network of its own */
+	bool entry_point;          /* the arguments follow the image's entry point; without any, its command does */
+	bool image_directory;      /* the command starts in the image's working directory */
+	bool image_stop_signal;    /* SIGTERM is replaced by the image's stop signal */
+	bool image_root;           /* with `restricted`: the image may run as any user, even root */
 	struct isolation_paths allowed_users; /* with `restricted`: those as which an image may use declared paths */
 	bool network;                         /* the sandbox has a network of its own */
 	struct isolation_port ports[ISOLATION_FORWARDED_MAX];
@@ -78,9 +93,13 @@ void isolation_request_pack(const struct isolation_request *request, struct buff
 const struct isolation_request *isolation_request_unpack(void *memory);
 /* The command's own process, given the process that was started for a sandbox. Returns 0 if it has exited. */
 pid_t isolation_sandbox_command(pid_t started);
+/* Whether that command is process 1 of its sandbox. */
+bool isolation_runs_process_one(pid_t started);
 /* Why this process cannot start sandboxes, or sandboxes with an image; NULL if it can. They take a few milliseconds. */
 const char *isolation_sandbox_obstacle(void);
-const char *isolation_image_obstacle(void);
+const char *isolation_image_obstacle(const struct isolation_runtime *runtime);
+bool isolation_has_runtime(
+	const struct isolation_runtime *runtime); /* on this process's PATH, and Linux is new enough */
 /* What the sandboxes of this process lack; NULL if nothing. */
 const char *isolation_sandbox_limitation(void);
 

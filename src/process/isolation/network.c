@@ -53,9 +53,12 @@ static _Noreturn void forward(struct isolated *isolated, struct uplink uplink, i
 	_exit(0);
 }
 
-/* Any user may listen on any port there, as images expect. */
-static bool prepare_network(void)
+/* Any user may listen on any port there, and ping, as images expect. A user namespace has only one group. */
+static bool prepare_network(struct isolated *isolated)
 {
+	unsigned group = (unsigned)getegid();
+	file_write_text("/proc/sys/net/ipv4/ping_group_range",
+	                geteuid() == 0 ? "0 2147483647" : text_format(&isolated->arena, "%u %u", group, group));
 	return interface_configure("lo", "127.0.0.1:1", "255.0.0.0:1") &&
 	       interface_configure("lo:1", FORWARDED_HOST ":1", "255.255.255.255:1") &&
 	       file_write_text("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
@@ -95,7 +98,7 @@ int network_start(struct isolated *isolated)
 	close(pair[1]);
 	waitpid(between, NULL, 0);
 	const char *restriction = namespaces_restriction();
-	if (namespaces_enter(CLONE_NEWNET) != 0 || !prepare_network())
+	if (namespaces_enter(CLONE_NEWNET) != 0 || !prepare_network(isolated))
 		isolated_fail(isolated, errno, "%s", restriction != NULL ? restriction : "cannot create a network");
 	int tap = uplink_prepare(isolated, uplink);
 	if (tap < 0)

@@ -114,15 +114,30 @@ static void plan_image(const struct plan_input *input, struct launch_plan *plan,
 	}
 }
 
+/* bubblewrap cannot report how a process 1 has ended, and keeps the changes to a root in memory. */
+static void plan_container(const struct plan_input *input, struct launch_plan *plan, struct plan_failure *failure)
+{
+	const struct isolation_request *request = input->request;
+	if (!input->has_runtime && (request->needs_process_one || request->root_limited))
+		plan_fail(failure, 0, "`%s` needs a root daemon with runc, but this node runs images under bubblewrap",
+		          request->needs_process_one ? "init = false" : "root_disk");
+	plan->process_one = input->has_runtime && request->process_one;
+	if (input->has_runtime && request->network && request->host_name.size != 0)
+		plan->host_name = request->host_name.data;
+}
+
 bool plan_make(const struct plan_input *input, struct launch_plan *ret_plan, struct plan_failure *ret_failure)
 {
 	struct plan_failure failure = {0};
 	struct launch_plan plan = {.account = input->account,
 	                           .argv = input->argv,
 	                           .env = plan_environment(input),
-	                           .directory = input->directory};
-	if (input->image != NULL)
+	                           .directory = input->directory,
+	                           .signal_alone = input->request->signal_alone};
+	if (input->image != NULL) {
 		plan_image(input, &plan, &failure);
+		plan_container(input, &plan, &failure);
+	}
 	if (input->request->sandbox && input->request->beside == 0)
 		plan_mounts(input, &plan, &failure);
 	if (failure.text[0] != '\0')

@@ -1,6 +1,6 @@
 /* Private to process/isolation. The launch plan says exactly how an isolated command runs: its arguments, environment,
  * directory and mounts. plan_make derives it from the request, and all rules about what a command may see are there. It
- * makes no system call of its own. A back end, such as bwrap.c, only translates the plan. */
+ * makes no system call of its own. A back end (bwrap.c, runtime.h) only translates the plan. */
 #ifndef CLUSTERD_PROCESS_ISOLATION_PLAN_H
 #define CLUSTERD_PROCESS_ISOLATION_PLAN_H
 
@@ -31,6 +31,7 @@ struct plan_input {
 	const struct image_config *image; /* NULL: none */
 	const char *clusterctl;           /* NULL: it is not installed */
 	const char *memory_cgroup;        /* the cgroup that enforces `request->memory`; NULL: none does */
+	bool has_runtime;                 /* the back end is an OCI runtime */
 	const struct file_view *view;
 };
 
@@ -63,7 +64,8 @@ struct plan_mount {
 	const char *source;
 	int descriptor; /* of `source`, which must be mounted through it; -1: by its name */
 	bool writable;
-	bool optional; /* `source` may have vanished */
+	bool optional;        /* `source` may have vanished */
+	const char *appended; /* to a MOUNT_COPY; may be NULL */
 };
 
 struct launch_plan {
@@ -73,6 +75,9 @@ struct launch_plan {
 	const char *directory;       /* where the command starts */
 	const char *image_directory; /* has to be created in the image; NULL: none */
 	int stop_signal;             /* replaces SIGTERM; 0: nothing does */
+	bool signal_alone;           /* signals go to the command, not to its process group */
+	bool process_one;            /* the command replaces init */
+	const char *host_name;       /* NULL: that of the host */
 	struct plan_mount *mounts;   /* sorted by target, so a directory comes before what lies in it */
 	size_t mount_count;
 };

@@ -9,6 +9,7 @@
 #include "process/isolation/plan.h"
 
 #include "base/memory.h"
+#include "process/isolation/frames.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +17,6 @@
 
 static const char *const system_paths[] = {"/usr", "/etc",   "/opt",   "/bin",   "/sbin",
                                            "/lib", "/lib32", "/lib64", "/libx32"};
-static const char *const name_files[PLAN_COPIES_MAX] = {"/etc/resolv.conf", "/etc/hosts"};
 
 /* A directory or file of the host that the sandbox gets. */
 struct share {
@@ -360,7 +360,7 @@ static const char *join_link(struct arena *arena, const char *directory, const c
 
 /* Such a file is often a link into /run, and is replaced by a rename, which a mount of the file would not follow. The
  * sandbox gets a copy at the place where the links leave what it can see. */
-static void mount_name_file(struct planner *planner, const char *name)
+static void mount_name_file(struct planner *planner, const char *name, const char *appended)
 {
 	const char *real = view_real(planner->view, name);
 	const char *path = name;
@@ -380,6 +380,18 @@ static void mount_name_file(struct planner *planner, const char *name)
 		path = join_link(planner->arena, directory, file.link);
 	}
 	add(planner, MOUNT_COPY, LAYER_NODE, target_of(planner, path), name);
+	planner->mounts[planner->mount_count - 1].appended = appended;
+}
+
+static void mount_name_files(struct planner *planner, const char *host_name)
+{
+	struct arena *arena = planner->arena;
+	mount_name_file(planner, "/etc/resolv.conf", NULL);
+	mount_name_file(planner, "/etc/hosts",
+	                host_name != NULL ? text_format(arena, "\n" FORWARDED_HOST "\t%s\n", host_name) : NULL);
+	if (host_name != NULL)
+		add(planner, MOUNT_TEXT, LAYER_BASE, target_of(planner, "/etc/hostname"),
+		    text_format(arena, "%s\n", host_name));
 }
 
 /* Where the link to a template has to be made, or NULL. It hides what the host has at that place. The links in an
@@ -474,8 +486,7 @@ void plan_mounts(const struct plan_input *input, struct launch_plan *plan, struc
 		const char *program = path_join(arena, input->directory, request->program.data);
 		add(&planner, MOUNT_BIND, LAYER_NODE, target_of(&planner, program), program);
 	}
-	for (size_t i = 0; i < PLAN_COPIES_MAX; i++)
-		mount_name_file(&planner, name_files[i]);
+	mount_name_files(&planner, plan->host_name);
 	qsort(planner.mounts, planner.mount_count, sizeof *planner.mounts, outer_mount_first);
 	plan->mount_count = planner.mount_count;
 	plan->mounts = arena_alloc(arena, planner.mount_count * sizeof *plan->mounts);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -128,15 +129,28 @@ const char *isolation_sandbox_limitation(void)
 	               : NULL;
 }
 
-const char *isolation_image_obstacle(void)
+bool runtime_fits_kernel(void)
+{
+	return syscall(SYS_mount_setattr, -1, NULL, 0, NULL, 0) != 0 && errno == EINVAL;
+}
+
+bool isolation_has_runtime(const struct isolation_runtime *runtime)
+{
+	return runtime->program.size != 0 && launch_finds(runtime->program.data) && runtime_fits_kernel();
+}
+
+/* A runtime needs the same privileges as a sandbox, which is much quicker to try. */
+const char *isolation_image_obstacle(const struct isolation_runtime *runtime)
 {
 	if (!launch_finds("skopeo") || !launch_finds("umoci") || !launch_finds("tar"))
 		return "skopeo, umoci and tar must be on the daemon's PATH; install these packages";
 	const char *obstacle = isolation_sandbox_obstacle();
-	if (obstacle != NULL)
+	if (obstacle != NULL || isolation_has_runtime(runtime))
 		return obstacle;
+	if (runtime->required)
+		return RUNTIME_MISSING;
 	if (bwrap_lacks("bwrap", "--overlay-src"))
-		return "bubblewrap is too old for images, which need version 0.11";
+		return "bubblewrap is too old for images, which need version 0.11, or runc under a root daemon";
 	if (try_bwrap((const char *const[]){"--overlay-src", "/usr/share", "--tmp-overlay", "/usr/share", NULL}))
 		return NULL;
 	return "bwrap cannot mount an overlay, which needs Linux 5.11";

@@ -1,11 +1,11 @@
 /* The monitor: the process that stands for a sandboxed command outside the sandbox.
  *
- * It starts an init process (sandbox_init/) in a new sandbox by running bwrap, or in an existing one by joining its
- * namespaces. bwrap does not pass signals on, and reports death by a signal as an exit code. The monitor and init
+ * It starts an init process (sandbox_init/) in a new sandbox by running bwrap or an OCI runtime (runtime.h), or in an
+ * existing one by joining its namespaces. bwrap does not pass signals on, and reports death by a signal as an exit code. The monitor and init
  * therefore exchange both over a socket, and the monitor ends exactly as the command did.
  *
  * The command's environment is only applied by init. Variables such as LD_PRELOAD must not affect bwrap. */
-#include "process/isolation/internal.h"
+#include "process/isolation/runtime.h"
 
 #include "base/buffer.h"
 #include "process/strays.h"
@@ -27,7 +27,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define INIT_DEPTH 2 /* generations below the monitor */
+#define INIT_DEPTH 2 /* process 1 of a sandbox is this many generations below the monitor */
 #define STRAY_MARK "CLUSTERD_DIRECTORY="
 #define REFRESH_MS 1000 /* how often the host's files are compared with their copies */
 
@@ -37,10 +37,11 @@ extern const char init_program_end[];
 
 struct monitor {
 	struct isolated *isolated;
-	struct words words;
+	struct words words; /* the child's command line, unless it is the keeper of `bundle` */
+	const char *bundle;
 	int theirs[INIT_DESCRIPTORS];
 	int channel;
-	int errors[2]; /* a pipe for the messages of bwrap */
+	int errors[2]; /* a pipe for the messages of bwrap or the runtime */
 	int signals;
 	int forwarder; /* -1: the sandbox has the network of the host */
 	pid_t child;
@@ -61,9 +62,21 @@ static pid_t find_descendant(pid_t pid, int depth)
 	return pid;
 }
 
+bool isolation_runs_process_one(pid_t started)
+{
+	char path[64];
+	char name[32] = "";
+	snprintf(path, sizeof path, "/proc/%d/comm", (int)find_descendant(started, INIT_DEPTH));
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	bool found = file >= 0 && read(file, name, sizeof name - 1) > 0;
+	if (file >= 0)
+		close(file);
+	return found && strcmp(name, INIT_NAME "\n") != 0;
+}
+
 pid_t isolation_sandbox_command(pid_t started)
 {
-	return find_descendant(started, INIT_DEPTH + 1);
+	return find_descendant(started, isolation_runs_process_one(started) ? INIT_DEPTH : INIT_DEPTH + 1);
 }
 
 /* ---- Starting ---- */
@@ -85,6 +98,8 @@ static int write_order(const struct isolated *isolated)
 	order.capabilities = account->capabilities;
 	order.filters = isolated->request.image.size != 0;
 	order.one_user = order.filters && !account->switches;
+	order.replaces = isolated->plan.process_one;
+	order.signal_alone = isolated->plan.signal_alone;
 	order.group_count = (uint32_t)account->group_count;
 	buffer_append(&text, &order, sizeof order);
 	for (size_t i = 0; i < account->group_count; i++)
@@ -136,7 +151,8 @@ static void join_sandbox(const struct isolated *isolated)
 {
 	struct stat outside;
 	struct stat inside;
-	int namespaces = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC | (isolated->account.switches ? 0 : CLONE_NEWUSER);
+	int namespaces = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC |
+	                 (isolated->account.switches ? CLONE_NEWUTS | CLONE_NEWCGROUP : CLONE_NEWUSER);
 	namespaces |= isolated->request.network ? CLONE_NEWNET : 0;
 	pid_t init = find_descendant(isolated->request.beside, INIT_DEPTH);
 	int handle = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
@@ -155,7 +171,7 @@ static void join_sandbox(const struct isolated *isolated)
 }
 
 /* The mark by which process/strays.c finds a task's processes is the only variable that bwrap gets. */
-static _Noreturn void execute(const struct monitor *monitor)
+static _Noreturn void execute(const struct monitor *monitor, int init)
 {
 	char *first = monitor->isolated->plan.env[0];
 	char *env[] = {first != NULL && strncmp(first, STRAY_MARK, strlen(STRAY_MARK)) == 0 ? first : NULL, NULL};
@@ -164,9 +180,11 @@ static _Noreturn void execute(const struct monitor *monitor)
 	setsid();
 	ambient_capabilities_drop();
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	sigprocmask(SIG_SETMASK, &none, NULL);
 	for (int i = 0; i <= STDERR_FILENO; i++)
 		dup2(monitor->errors[i != STDIN_FILENO], i);
+	if (monitor->bundle != NULL)
+		keeper_run(monitor->isolated, monitor->bundle, monitor->theirs, init);
+	sigprocmask(SIG_SETMASK, &none, NULL);
 	execve(monitor->words.all[0], monitor->words.all, env);
 	dprintf(STDERR_FILENO, "cannot execute %s: %s", monitor->words.all[0], strerror(errno));
 	_exit(127);
@@ -179,9 +197,14 @@ static void start(struct monitor *monitor)
 	if (isolated->request.network && isolated->request.beside == 0)
 		monitor->forwarder = network_start(isolated);
 	templates_mount_memory(isolated);
+	host_choose_runtime(isolated);
+	if (isolated->runtime != NULL)
+		bundle_begin(isolated);
 	host_make_plan(isolated);
 	if (isolated->request.beside != 0)
 		join_sandbox(isolated);
+	else if (isolated->runtime != NULL)
+		monitor->bundle = bundle_create(isolated);
 	else
 		bwrap_describe(isolated, &monitor->words);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* switching users has cleared it */
@@ -197,11 +220,13 @@ static void start(struct monitor *monitor)
 		snprintf(number, sizeof number, "%d", monitor->theirs[i]);
 		words_add(&monitor->words, number, NULL);
 	}
+	if (monitor->bundle != NULL && unshare(CLONE_NEWPID) != 0)
+		isolated_fail(isolated, errno, "cannot create a PID namespace");
 	monitor->child = fork();
 	if (monitor->child < 0)
 		isolated_fail(isolated, errno, "cannot create a process");
 	if (monitor->child == 0)
-		execute(monitor);
+		execute(monitor, init);
 	/* The command's pipes must end when the command closes them. */
 	close_range(0, STDERR_FILENO, 0);
 	close(init);
@@ -213,11 +238,15 @@ static void start(struct monitor *monitor)
 
 static _Noreturn void report_setup_failure(const struct monitor *monitor)
 {
-	char text[200] = "";
+	char text[400] = "";
 	waitpid(monitor->child, NULL, 0);
 	if (read(monitor->errors[0], text, sizeof text - 1) <= 0)
 		isolated_fail(monitor->isolated, 0, "the sandbox was killed during its setup");
 	text[strcspn(text, "\n")] = '\0';
+	const char *message = strstr(text, "msg=\""); /* runc starts with the time and a level */
+	if (monitor->bundle != NULL)
+		isolated_fail(monitor->isolated, 0, "the OCI runtime has failed (see the option image-runtime): %s",
+		              message != NULL ? message + strlen("msg=") : text);
 	if (monitor->isolated->bwrap != NULL && bwrap_lacks(monitor->isolated->bwrap, "--bind-fd"))
 		isolated_fail(monitor->isolated, 0, BWRAP_TOO_OLD);
 	const char *restriction = namespaces_restriction();
@@ -238,6 +267,17 @@ static void await_start(const struct monitor *monitor)
 		_exit(write(monitor->isolated->report, &report, sizeof report) > 0 ? 127 : 126);
 	}
 	close(monitor->isolated->report);
+}
+
+int sandbox_receive_status(int channel)
+{
+	int status;
+	/* If init exits with a signal unread, the first call fails with ECONNRESET although the status is there. */
+	ssize_t size = recv(channel, &status, sizeof status, MSG_DONTWAIT);
+	if (size < 0)
+		size = recv(channel, &status, sizeof status, MSG_DONTWAIT);
+	close(channel);
+	return size == (ssize_t)sizeof status ? status : W_EXITCODE(0, SIGKILL);
 }
 
 /* Returns false once the child has exited. */
@@ -262,7 +302,6 @@ static int await_end(const struct monitor *monitor)
 	struct pollfd ready[] = {{.fd = monitor->channel, .events = POLLIN},
 	                         {.fd = monitor->signals, .events = POLLIN},
 	                         {.fd = monitor->forwarder, .events = POLLIN}};
-	int status;
 	while (ready[0].revents == 0) {
 		int count = poll(ready, 3, monitor->isolated->host_file_count != 0 ? REFRESH_MS : -1);
 		host_files_refresh(monitor->isolated);
@@ -271,12 +310,7 @@ static int await_end(const struct monitor *monitor)
 		if (count > 0 && ready[2].revents != 0 && !network_serve(monitor->forwarder))
 			break;
 	}
-	/* If init exits with a signal unread, the first call fails with ECONNRESET although the status is there. */
-	ssize_t size = recv(monitor->channel, &status, sizeof status, MSG_DONTWAIT);
-	if (size < 0)
-		size = recv(monitor->channel, &status, sizeof status, MSG_DONTWAIT);
-	close(monitor->channel);
-	return size == (ssize_t)sizeof status ? status : W_EXITCODE(0, SIGKILL);
+	return sandbox_receive_status(monitor->channel);
 }
 
 void sandbox_run(struct isolated *isolated)

@@ -1,6 +1,7 @@
 /* Hands a task's volumes to its user. */
 #include "process/isolation/internal.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fts.h>
 #include <sys/stat.h>
@@ -21,10 +22,34 @@ static void give(const struct isolated *isolated, const char *path)
 	fts_close(walk);
 }
 
+static bool is_empty(const char *path)
+{
+	size_t entries = 0;
+	DIR *directory = opendir(path);
+	while (directory != NULL && entries <= 2 && readdir(directory) != NULL)
+		entries++;
+	return directory != NULL && closedir(directory) == 0 && entries <= 2;
+}
+
+/* As under Docker, a new volume gets the owner and mode of the directory that it hides in the image. */
+static void imitate_image(const struct isolated *isolated, const char *volume, const char *target)
+{
+	struct stat model;
+	if (!image_inspect(isolated, target, &model) || !S_ISDIR(model.st_mode))
+		model = (struct stat){.st_mode = 0755};
+	if ((isolated->account.switches && chown(volume, model.st_uid, model.st_gid) != 0) ||
+	    chmod(volume, (model.st_mode & 07777) | S_IRWXU) != 0)
+		isolated_fail(isolated, errno, "cannot change the owner or mode of %s", volume);
+}
+
 void volumes_give(const struct isolated *isolated)
 {
 	const struct isolation_paths *volumes = &isolated->request.volume_sources;
 	struct stat status;
+	for (size_t i = 0; i < volumes->count && isolated->request.image.size != 0; i++) {
+		if ((isolated->request.new_volumes >> i & 1) != 0 && is_empty(volumes->all[i].data))
+			imitate_image(isolated, volumes->all[i].data, isolated->request.volume_targets.all[i].data);
+	}
 	/* A task that runs as root may have given its files to another user on purpose. */
 	for (size_t i = 0; i < volumes->count && isolated->account.switches && isolated->account.uid != 0; i++) {
 		if (stat(volumes->all[i].data, &status) != 0)

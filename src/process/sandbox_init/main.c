@@ -1,6 +1,6 @@
 /* The parent of a command inside a sandbox. It drops privileges, starts the command, delivers the signals that the
  * monitor (isolation/sandbox.c) sends, and reports the command's wait status. In a new sandbox it is process 1, so that
- * its exit ends everything there.
+ * its exit ends everything there. Under an OCI runtime, it can instead replace itself with the command.
  *
  * It is a static program of its own, so that it starts quickly and in any root. The daemon contains a copy. */
 #include "base/memory.h"
@@ -96,6 +96,17 @@ __attribute__((noinline)) static int start(struct init *init)
 	return pid < 0 ? errno : failure;
 }
 
+/* The channel closes if the command is executed. */
+static _Noreturn void become_command(const struct init *init)
+{
+	struct start_report report = {0};
+	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
+	report.failure = chdir(init->directory) != 0 ? errno : launch_execute(init->argv, init->env);
+	launch_describe(report.text, sizeof report.text, init->argv[0], init->directory, report.failure);
+	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
+	_exit(127);
+}
+
 static int open_signals(void)
 {
 	static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP};
@@ -130,7 +141,7 @@ static void watch(struct init *init, int signals)
 		if (ready[0].revents != 0) {
 			if (recv(CHANNEL, &number, sizeof number, 0) != (ssize_t)sizeof number)
 				return;
-			kill(-init->command, number);
+			kill(init->order->signal_alone ? init->command : -init->command, number);
 		}
 		if (ready[2].revents != 0 && filter_take_change(init->user_watch))
 			init->needed_others = true;
@@ -153,12 +164,14 @@ int main(int argc, char **argv)
 		fail("drop privileges");
 	if (init.order->filters && filter_install() != 0)
 		fail("filter system calls");
-	prctl(PR_SET_NAME, "clusterd-init");
+	prctl(PR_SET_NAME, INIT_NAME);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	for (int i = INIT_STDIN; i <= INIT_STDERR; i++)
 		dup2(descriptors[i], i);
 	dup3(descriptors[INIT_CHANNEL], CHANNEL, O_CLOEXEC);
 	close_range(CHANNEL + 1, ~0U, 0);
+	if (init.order->replaces)
+		become_command(&init);
 	int signals = open_signals();
 	if (signals < 0)
 		fail("create a descriptor");

@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#define INIT_NAME "clusterd-init"
+
 struct account {
 	const char *name; /* NULL: the caller's own */
 	bool switches;    /* the process has to change its user or groups */
@@ -23,8 +25,10 @@ struct init_order {
 	uint32_t uid;
 	uint32_t gid;
 	uint32_t capabilities;
-	uint32_t filters;  /* system calls */
-	uint32_t one_user; /* no other user exists in the sandbox */
+	uint32_t filters;      /* system calls */
+	uint32_t one_user;     /* no other user exists in the sandbox */
+	uint32_t replaces;     /* init executes the command in its own process */
+	uint32_t signal_alone; /* signals go to the command, not to its process group */
 	uint32_t group_count;
 	uint32_t argc;
 	uint32_t envc;

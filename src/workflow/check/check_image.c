@@ -193,6 +193,7 @@ static void use_entry_point(const struct setting_context *context, struct job_se
 		words[i + 1] = job->exec[i];
 	job->exec = words;
 	job->exec_count++;
+	job_default_to_docker(context);
 }
 
 void job_check_image(const struct setting_context *context)

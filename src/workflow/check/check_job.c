@@ -201,6 +201,9 @@ const struct setting_rule job_rules[] = {
 	{.name = "volumes", .apply = job_volumes, .since = FEATURE_VOLUMES},
 	{.name = "templates", .apply = job_templates, .since = FEATURE_TEMPLATES},
 	{.name = "on_change", .apply = job_on_change, .since = FEATURE_TEMPLATES},
+	{.name = "init", .apply = job_init, .since = FEATURE_CONTAINERS},
+	{.name = "stop_children", .apply = job_stop_children, .since = FEATURE_CONTAINERS},
+	{.name = "root_disk", .apply = job_root_disk, .since = FEATURE_CONTAINERS},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 

@@ -134,8 +134,8 @@ void job_cpu(struct setting_context *context, const struct syntax_setting *setti
 	diagnostics_hint(context->checker->diagnostics, diagnostic, "for half a CPU: cpu = 0.5");
 }
 
-static void take_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
-                       uint64_t *ret_bytes)
+void setting_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
+                   uint64_t *ret_bytes)
 {
 	const struct syntax_value *value = setting->value;
 	struct diagnostics *diagnostics = context->checker->diagnostics;
@@ -162,12 +162,12 @@ static void take_bytes(struct setting_context *context, const struct syntax_sett
 
 void job_memory(struct setting_context *context, const struct syntax_setting *setting)
 {
-	take_bytes(context, setting, "no limit", &context->definition->job->memory);
+	setting_bytes(context, setting, "no limit", &context->definition->job->memory);
 }
 
 void job_disk(struct setting_context *context, const struct syntax_setting *setting)
 {
-	take_bytes(context, setting, "the node's default", &context->definition->job->disk);
+	setting_bytes(context, setting, "the node's default", &context->definition->job->disk);
 }
 
 void job_processes(struct setting_context *context, const struct syntax_setting *setting)

@@ -176,6 +176,16 @@ void job_target(struct setting_context *context, const struct syntax_setting *se
 /* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
 void job_volumes(struct setting_context *context, const struct syntax_setting *setting);
 
+/* check_place.c; `nothing` says what 0 stands for */
+void setting_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
+                   uint64_t *ret_bytes);
+
+/* job_container.c */
+void job_init(struct setting_context *context, const struct syntax_setting *setting);
+void job_stop_children(struct setting_context *context, const struct syntax_setting *setting);
+void job_root_disk(struct setting_context *context, const struct syntax_setting *setting);
+void job_default_to_docker(const struct setting_context *context); /* for a job that runs its image's entry point */
+
 /* job_needs.c */
 void job_needs(struct setting_context *context, const struct syntax_setting *setting);
 

@@ -11,7 +11,7 @@ echo "SEED=$SEED"
 # Whoever takes the file gates/PROGRAM writes its process id to gates/waiting, and waits there to be killed.
 mkdir -m 777 gates
 mkdir wrappers
-for program in skopeo umoci tar bwrap; do
+for program in skopeo umoci tar $back_end; do
 	cat >wrappers/$program <<END
 #!/bin/sh
 if /bin/rm "$work/gates/$program" 2>/dev/null; then echo \$\$ >"$work/gates/waiting"; exec /bin/sleep 300; fi
@@ -29,7 +29,7 @@ begin() {
 	round=$((round + 1))
 	make_image app.tar "{\"Cmd\": [\"sleep\", \"600\"], \"Env\": [\"ROUND=$round\"]}" base
 	service app 'image = "oci-archive:app.tar" ports = {p: {to: 80}} templates = {"/word": "word.in"}
-		update = {drain: 0s}' >/dev/null || fail "cannot run the job"
+		update = {drain: 0s} stop_grace = 0s' >/dev/null || fail "cannot run the job"
 }
 strike() { # clusterd, or the name of other processes, which need not exist yet
 	if [ "$1" = clusterd ]; then
@@ -46,7 +46,7 @@ recovers() { # WHEN
 	same "and no mount" "$(grep -ls " $data/" /proc/[0-9]*/mountinfo)" ""
 }
 
-for point in skopeo:clusterd-pull umoci:clusterd-pull tar:clusterd-pull bwrap:clusterd-{super,mon,net}; do
+for point in skopeo:clusterd-pull umoci:clusterd-pull tar:clusterd-pull "$back_end":clusterd-{super,mon,net}; do
 	for victim in clusterd "${point#*:}" itself; do
 		[[ $point != *:clusterd-[mn]* || $victim = clusterd-* ]] || continue
 		rm -f gates/waiting
@@ -56,13 +56,13 @@ for point in skopeo:clusterd-pull umoci:clusterd-pull tar:clusterd-pull bwrap:cl
 		held=$(cat gates/waiting)
 		if [ "$victim" = itself ]; then kill -9 "$held"; else strike "$victim"; fi
 		# A start goes on without the daemon, and notices the end of its forwarder only once it is complete.
-		case $point:$victim in bwrap:*:clusterd | *:clusterd-net) kill -9 "$held" ;; esac
+		case $point:$victim in "$back_end":*:clusterd | *:clusterd-net) kill -9 "$held" ;; esac
 		until_true "it does not outlive that" test ! -e "/proc/$held/exe"
 		recovers "after kill -9 of $victim during ${point%:*}"
 	done
 done
 
-victims=(clusterd clusterd clusterd-pull clusterd-super clusterd-mon bwrap)
+victims=(clusterd clusterd clusterd-pull clusterd-super clusterd-mon "$holder")
 for victim in "${victims[@]}" "${victims[@]}"; do
 	begin
 	sleep "0.$((RANDOM % 4))$((RANDOM % 10))"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Jobs, steps and pools in container images, under a root daemon or an unprivileged one.
-#   images.sh CLUSTERD CLUSTERCTL [unprivileged]
+#   images.sh CLUSTERD CLUSTERCTL [unprivileged|bubblewrap]
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2 mode=${3:-root}
 # shellcheck source=/dev/null
@@ -36,7 +36,7 @@ same "volumes follow the image's links" "$(task "$root volumes = {a: \"/var/run/
 ./a.0/x ./b.0/y"
 has "they need absolute paths" "$(task "$app volumes = {a: \"a\"}")" "must be absolute"
 has "and so do templates" "$(task "$app templates = {\"a\": \"app.tar\"}")" "must be absolute"
-has "changes to the root count as memory" "$(task "$root memory = \"16MiB\"
+[ "$back_end" = runc ] || has "changes to the root count as memory" "$(task "$root memory = \"16MiB\"
 	exec = [\"sh\", \"-c\", \"head -c 30000000 /dev/zero >/large; sleep 60\"]")" "out of memory"
 has "an unknown user is reported" "$(step "$root user = \"nemo\"" true)" 'no user "nemo" in the image'
 has "and so is an image without a command" "$(task "$root")" "no entry point or command"
@@ -48,9 +48,19 @@ same "the memory limit is visible" \
 same "each image was pulled once" "$(grep -c 'pulled oci-archive' node.log)" 2
 
 cp base/bin/busybox bare/echo
+ln -s echo bare/sleep
 make_image bare.tar '{"Entrypoint": ["/echo", "no shell"], "User": "4321:4321"}' bare
 skopeo --tmpdir "$work" copy --quiet oci-archive:bare.tar docker-archive:docker.tar || fail "cannot convert an archive"
 same "a Docker archive without a shell or users runs" "$(task 'image = "docker-archive:docker.tar"')" "no shell"
+
+service bare 'image = "oci-archive:bare.tar" exec = ["/sleep", "600"] update = {drain: 0s}' >/dev/null
+until_true "so does a service" is_running bare
+same "and exec needs no shell there" "$(ctl allocation exec "$(running bare)" -- /echo beside </dev/null 2>&1)" beside
+ctl allocation exec "$(running bare)" -- /none </dev/null 2>/dev/null
+same "also to report a missing program" $? 127
+stop_job bare
+make_image short.tar '{"Cmd": ["cat", "/note"]}' base short:note
+same "a layer may end right after its last file" "$(task 'image = "oci-archive:short.tar"')" attached
 
 cat >pool.sh <<'END'
 while read -r line; do echo "{\"call\":$(echo "$line" | sed 's/.*"call":\([^,}]*\).*/\1/'),\"output\":\"$A\"}"; done
@@ -96,7 +106,7 @@ same "it gets the image's stop signal" "$(ctl allocation logs "$allocation" 2>/d
 service idle "$root exec = [\"sleep\", \"600\"]" >/dev/null
 until_true "another service runs" is_running idle
 same "exec as root has the same privileges" "$(beside idle "$privileges")" "00000000000405fb 00000000000405fb 1 2"
-for victim in sleep clusterd-init bwrap clusterd-mon clusterd-super; do
+for victim in sleep clusterd-init $holder clusterd-mon clusterd-super; do
 	allocation=$(running idle) old=$(processes sleep)
 	# shellcheck disable=SC2046 # one id for each word
 	kill -9 $(processes $victim) || fail "there is no $victim"

@@ -1,5 +1,6 @@
 # For tests of container images: builds them from busybox, and serves them from registries on loopback. Source it with
-# CLUSTERD and CLUSTERCTL set, and `mode` set to "unprivileged" for a daemon that is not root.
+# CLUSTERD and CLUSTERCTL set, and `mode` set to "unprivileged" for a daemon that is not root, or to "bubblewrap" for
+# a root daemon without an OCI runtime.
 # shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with node.sh and the tests
 images_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=/dev/null
@@ -14,7 +15,14 @@ for program in skopeo umoci docker-registry busybox python3; do
 done
 ! ldd "$(command -v busybox)" >/dev/null 2>&1 || skip "busybox is not static"
 unset HTTP_PROXY HTTPS_PROXY http_proxy https_proxy
-as_daemon=()
+as_daemon=() back_end=bwrap
+[ "${mode:-root}" != root ] || ! command -v runc >/dev/null || back_end=runc
+if [ "${mode:-root}" = bubblewrap ]; then
+	export CLUSTERD_IMAGE_RUNTIME=off
+	mode=root
+fi
+# The process between the monitor and process 1 of an image.
+[ $back_end = runc ] && holder=clusterd-keep || holder=bwrap
 if [ "${mode:-root}" = root ]; then
 	[ "$(id -u)" = 0 ] || skip "only root can start a root daemon"
 elif [ "$(id -u)" = 0 ]; then
@@ -86,7 +94,7 @@ task() {
 		workflow Main() -> Text { T() }\n' "$1" >task.flow
 	ctl run task.flow 2>&1 | plain
 }
-# service NAME SETTINGS [OPTION...]
+# service NAME SETTINGS [OPTION...]: an entry point that ignores signals needs a short `stop_grace` or `init = true`.
 service() {
 	printf 'job %s { type = service backoff = 100ms %s }\n' "$1" "$2" >"$1.flow"
 	ctl job run "$1.flow" "${@:3}" 2>&1

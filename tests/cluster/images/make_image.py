@@ -4,7 +4,8 @@
 
 CONFIG is the JSON of the image's `config`, such as {"Cmd": ["sh"]}. With a member "platforms", a list of architectures,
 the archive has an index with one image for each; "own" stands for this machine's. A LAYER is a directory, in which
-`.wh.NAME` deletes NAME, or `file:PATH` for a layer with one empty file of exactly that path.
+`.wh.NAME` deletes NAME, or `file:PATH` for a layer with one empty file of exactly that path, or `short:FILE` for one
+with that file and no padding after it.
 """
 
 import gzip
@@ -45,6 +46,9 @@ def pack(layer: str) -> bytes:
     with tarfile.open(fileobj=content, mode="w") as archive:
         if layer.startswith("file:"):
             archive.addfile(tarfile.TarInfo(layer.removeprefix("file:")))
+        elif layer.startswith("short:"):
+            archive.add(layer.removeprefix("short:"), filter=owned_by_root)
+            return content.getvalue().rstrip(b"\0")
         else:
             for name in sorted(os.listdir(layer)):
                 archive.add(os.path.join(layer, name), name, filter=owned_by_root)

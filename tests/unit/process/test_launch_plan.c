@@ -340,6 +340,24 @@ static void the_image_names_its_directory_and_stop_signal(void **state)
 	refused("is unknown");
 }
 
+static void only_a_runtime_makes_a_container(void **state)
+{
+	(void)state;
+	input.image = &image;
+	request.process_one = request.network = true;
+	request.host_name = SLICE("web-0");
+	assert_string_equal(mounts("/etc"), "copy:/etc/hosts copy:/etc/resolv.conf");
+	assert_false(plan.process_one);
+	request.needs_process_one = true;
+	refused("`init = false` needs");
+	input.has_runtime = true;
+	assert_string_equal(mounts("/etc"), "text:/etc/hostname=web-0\n copy:/etc/hosts copy:/etc/resolv.conf");
+	assert_true(plan.process_one);
+	request.network = false;
+	make();
+	assert_null(plan.host_name);
+}
+
 static void a_request_survives_its_order_file(void **state)
 {
 	struct buffer packed = BUFFER_EMPTY;
@@ -379,6 +397,7 @@ int main(void)
 		CASE(the_entry_point_takes_the_arguments_or_the_command),
 		CASE(the_environment_has_defaults_and_no_secrets_of_the_node),
 		CASE(the_image_names_its_directory_and_stop_signal),
+		CASE(only_a_runtime_makes_a_container),
 		CASE(a_request_survives_its_order_file),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,56 @@
+/* Checks the settings that say how a task's process starts and stops: `init`, `stop_children` and `root_disk`. */
+#include "workflow/check/check_settings.h"
+
+static bool take_switch(const struct setting_context *context, const struct syntax_setting *setting)
+{
+	if (setting->value->kind != SYNTAX_VALUE_TRUE && setting->value->kind != SYNTAX_VALUE_FALSE)
+		setting_refuse(context, &setting->key, setting->value, "true or false");
+	return setting->value->kind == SYNTAX_VALUE_TRUE;
+}
+
+static void need_image(const struct setting_context *context, const struct syntax_setting *setting)
+{
+	if (settings_get(context, "image") == NULL)
+		diagnostics_error(context->checker->diagnostics, setting->key.span, "`%.*s` needs `image`",
+		                  SLICE_ARGS(setting->key.text));
+}
+
+static void avoid_nodes_before_0_4(const struct setting_context *context)
+{
+	job_avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_4);
+}
+
+void job_init(struct setting_context *context, const struct syntax_setting *setting)
+{
+	need_image(context, setting);
+	context->definition->job->isolation.init = take_switch(context, setting) ? INIT_OURS : INIT_NEVER;
+	if (context->definition->job->isolation.init == INIT_NEVER)
+		avoid_nodes_before_0_4(context);
+}
+
+void job_stop_children(struct setting_context *context, const struct syntax_setting *setting)
+{
+	context->definition->job->stop_alone = !take_switch(context, setting);
+	if (context->definition->job->stop_alone)
+		avoid_nodes_before_0_4(context);
+}
+
+void job_root_disk(struct setting_context *context, const struct syntax_setting *setting)
+{
+	need_image(context, setting);
+	setting_bytes(context, setting, "the node's default", &context->definition->job->isolation.root_disk);
+	if (context->definition->job->isolation.root_disk != 0)
+		avoid_nodes_before_0_4(context);
+}
+
+/* A version from before FEATURE_CONTAINERS was written for our init, and is always compiled as it was then. */
+void job_default_to_docker(const struct setting_context *context)
+{
+	struct job_settings *job = context->definition->job;
+	if (context->checker->version < FEATURE_CONTAINERS)
+		return;
+	if (settings_get(context, "init") == NULL)
+		job->isolation.init = INIT_IF_NEEDED;
+	if (settings_get(context, "stop_children") == NULL)
+		job->stop_alone = true;
+}
