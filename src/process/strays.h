@@ -7,7 +7,8 @@
 
 /* "NAME=value" for the environment of all that is started in an allocation's directory; the caller's (mem_free). */
 char *strays_mark(const char *directory);
-/* Gives this process a second mark, which all that it starts from now on inherit and do not lose with their environment. NULL removes it. */
+/* Gives this process a second mark, which its new descendants inherit and do not lose with their environment.
+ * NULL removes it. */
 void strays_mark_children(const char *directory);
 /* Ends what runs in the control group of an allocation's directory, and whatever of this user has one of its marks; looks
  * through all processes, so it is for a thread. */

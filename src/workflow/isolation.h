@@ -4,6 +4,7 @@
 #define CLUSTERD_WORKFLOW_ISOLATION_H
 
 #include "base/arena.h"
+#include "workflow/container.h"
 #include "workflow/image.h"
 
 #include <stdint.h>
@@ -24,6 +25,7 @@ struct isolation_settings {
 	uint32_t read_only_count;
 	uint32_t writable_count;
 	struct image_settings image;
+	struct container_settings container;
 	enum init_setting init;
 	uint64_t root_disk;                        /* bytes of changes to the image's root; 0: as the node says */
 	bool network;                              /* a job has a port with `to`, so its tasks have their own network */

@@ -143,7 +143,6 @@ if since 0.3; then
 	export CLUSTERD_URL CLUSTERD_TOKEN
 	install_sdks released
 	install_sdks current
-	mkdir -p "$work/layer/bin" && ln -s /usr/bin/busybox "$work/layer/bin/sh" # for allocation exec
 	run_jobs_with_volumes
 	begin_functions released
 	start_workers released first

@@ -31,6 +31,42 @@ static bool allows_user(const struct isolation_policy *policy, struct slice user
 	return slice_equal(default_user(policy), user);
 }
 
+_Static_assert(CONTAINER_MOUNTS_MAX == ISOLATION_MOUNTS_MAX && CONTAINER_ULIMITS == ISOLATION_ULIMITS,
+               "a request holds them all");
+
+static void plan_container(const struct container_settings *container, struct arena *arena,
+                           struct isolation_request *request)
+{
+	static const enum isolation_source sources[] = {[MOUNT_FROM_HOST] = ISOLATION_FROM_HOST,
+	                                                [MOUNT_FROM_FILES] = ISOLATION_FROM_WORK,
+	                                                [MOUNT_FROM_MEMORY] = ISOLATION_FROM_MEMORY};
+	struct slice *texts = arena_alloc(arena, 2 * (size_t)(container->mount_count + container->sysctl_count) *
+	                                                 sizeof *texts);
+	struct slice *targets = texts + container->mount_count;
+	struct slice *names = targets + container->mount_count;
+	struct slice *values = names + container->sysctl_count;
+	for (uint32_t i = 0; i < container->mount_count; i++) {
+		const struct container_mount *mount = &container->mounts[i];
+		texts[i] = mount->source;
+		targets[i] = mount->target;
+		request->mounts[i] = (struct isolation_mount){sources[mount->from], !mount->read_only, mount->size};
+	}
+	for (uint32_t i = 0; i < container->sysctl_count; i++) {
+		names[i] = container->sysctls[i].name;
+		values[i] = container->sysctls[i].value;
+	}
+	for (uint32_t i = 0; i < container->ulimit_count; i++) {
+		const struct container_ulimit *limit = &container->ulimits[i];
+		request->ulimits[limit->resource] = (struct isolation_ulimit){true, limit->soft, limit->hard};
+	}
+	request->mount_sources = (struct isolation_paths){texts, container->mount_count};
+	request->mount_targets = (struct isolation_paths){targets, container->mount_count};
+	request->sysctl_names = (struct isolation_paths){names, container->sysctl_count};
+	request->sysctl_values = (struct isolation_paths){values, container->sysctl_count};
+	request->added_capabilities = container->added_capabilities;
+	request->dropped_capabilities = container->dropped_capabilities;
+}
+
 static void plan_image(const struct isolation_policy *policy, const struct isolation_settings *settings,
                        struct arena *arena, struct isolation_request *request)
 {
@@ -39,6 +75,7 @@ static void plan_image(const struct isolation_policy *policy, const struct isola
 	request->image = images_path(policy->images, &settings->image, arena);
 	request->image_stop_signal = !settings->image.own_stop_signal;
 	request->image_root = policy->image_root;
+	plan_container(&settings->container, arena, request);
 	request->runtime = policy->runtime;
 	request->process_one = settings->init != INIT_OURS;
 	request->needs_process_one = settings->init == INIT_NEVER;
@@ -51,6 +88,7 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
                      struct arena *arena, struct isolation_request *ret_request, struct error *error)
 {
 	const char *path = getenv("PATH");
+	const struct container_settings *container = &settings->container;
 	bool image = settings->image.name.size != 0;
 	if (image && (policy->images == NULL || image_hash(&settings->image).size == 0))
 		return error_set(error, ERR_DENIED, "only a node can run a process that has an `image`");
@@ -61,6 +99,11 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		return error_set(error, ERR_DENIED,
 		                 "this node does not allow the user \"%.*s\"; see its option sandbox-user",
 		                 SLICE_ARGS(settings->user));
+	if (policy->strict &&
+	    (container->added_capabilities != 0 || container->ulimit_count + container->sysctl_count != 0))
+		return error_set(error, ERR_DENIED,
+		                 "this node has the option sandbox-strict, which allows no added `capabilities`, "
+		                 "`ulimits` or `sysctls`");
 	if (!is_sandboxed(policy, settings)) {
 		*ret_request = (struct isolation_request){.user = settings->user};
 		return 0;

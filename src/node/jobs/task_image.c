@@ -3,12 +3,85 @@
 
 #include "wire/bytes.h"
 
+static void pack_container(const struct container_settings *container, Clusterd__Wire__TaskIsolation *packed,
+                           struct arena *arena)
+{
+	packed->added_capabilities = container->added_capabilities;
+	packed->dropped_capabilities = container->dropped_capabilities;
+	packed->mounts = arena_alloc(arena, container->mount_count * sizeof(void *));
+	packed->ulimits = arena_alloc(arena, container->ulimit_count * sizeof(void *));
+	packed->sysctls = arena_alloc(arena, container->sysctl_count * sizeof(void *));
+	for (uint32_t i = 0; i < container->mount_count; i++) {
+		Clusterd__Wire__TaskMount *mount = packed->mounts[packed->n_mounts++] = arena_alloc(arena,
+		                                                                                    sizeof *mount);
+		clusterd__wire__task_mount__init(mount);
+		mount->from = container->mounts[i].from;
+		mount->target = to_bytes(container->mounts[i].target);
+		mount->source = to_bytes(container->mounts[i].source);
+		mount->read_only = container->mounts[i].read_only;
+		mount->size = container->mounts[i].size;
+	}
+	for (uint32_t i = 0; i < container->ulimit_count; i++) {
+		Clusterd__Wire__TaskUlimit *limit = packed->ulimits[packed->n_ulimits++] = arena_alloc(arena,
+		                                                                                       sizeof *limit);
+		clusterd__wire__task_ulimit__init(limit);
+		limit->resource = container->ulimits[i].resource;
+		limit->soft = container->ulimits[i].soft;
+		limit->hard = container->ulimits[i].hard;
+	}
+	for (uint32_t i = 0; i < container->sysctl_count; i++) {
+		Clusterd__Wire__TaskVariable *sysctl = packed->sysctls[packed->n_sysctls++] = arena_alloc(
+			arena, sizeof *sysctl);
+		clusterd__wire__task_variable__init(sysctl);
+		sysctl->name = to_bytes(container->sysctls[i].name);
+		sysctl->value = to_bytes(container->sysctls[i].value);
+	}
+}
+
+static bool unpack_container(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
+                             struct container_settings *container)
+{
+	bool valid = packed->n_mounts <= CONTAINER_MOUNTS_MAX && packed->n_ulimits <= CONTAINER_ULIMITS &&
+	             packed->n_sysctls <= CONTAINER_SYSCTLS_MAX;
+	if (!valid)
+		return false;
+	*container = (struct container_settings){
+		.mounts = arena_alloc(arena, packed->n_mounts * sizeof *container->mounts),
+		.ulimits = arena_alloc(arena, packed->n_ulimits * sizeof *container->ulimits),
+		.sysctls = arena_alloc(arena, packed->n_sysctls * sizeof *container->sysctls),
+		.mount_count = (uint32_t)packed->n_mounts,
+		.ulimit_count = (uint32_t)packed->n_ulimits,
+		.sysctl_count = (uint32_t)packed->n_sysctls,
+		.added_capabilities = packed->added_capabilities,
+		.dropped_capabilities = packed->dropped_capabilities,
+	};
+	for (size_t i = 0; i < packed->n_mounts; i++) {
+		const Clusterd__Wire__TaskMount *mount = packed->mounts[i];
+		container->mounts[i] = (struct container_mount){(enum mount_from)mount->from, to_slice(mount->target),
+		                                                to_slice(mount->source), mount->read_only != 0,
+		                                                mount->size};
+		valid = valid && container_mount_is_valid(&container->mounts[i]);
+	}
+	for (size_t i = 0; i < packed->n_ulimits; i++) {
+		const Clusterd__Wire__TaskUlimit *limit = packed->ulimits[i];
+		container->ulimits[i] = (struct container_ulimit){limit->resource, limit->soft, limit->hard};
+		valid = valid && limit->resource < CONTAINER_ULIMITS && limit->soft <= limit->hard;
+	}
+	for (size_t i = 0; i < packed->n_sysctls; i++) {
+		container->sysctls[i] = (struct container_sysctl){to_slice(packed->sysctls[i]->name),
+		                                                  to_slice(packed->sysctls[i]->value)};
+		valid = valid && container_sysctl_is_valid(&container->sysctls[i]);
+	}
+	return valid;
+}
+
 void task_image_pack(const struct isolation_settings *isolation, Clusterd__Wire__TaskIsolation *packed,
                      struct arena *arena)
 {
 	packed->image = to_bytes(isolation->image.name);
 	packed->image_pin = to_bytes(isolation->image.pin);
 	packed->own_stop_signal = isolation->image.own_stop_signal;
+	pack_container(&isolation->container, packed, arena);
 	packed->init = isolation->init;
 	packed->root_disk = isolation->root_disk;
 	if (!isolation->network)
@@ -23,12 +96,13 @@ static bool is_valid(const struct image_settings *image)
 	return image_name_is_valid(image->name) && image_hash(image).size != 0;
 }
 
-int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct isolation_settings *isolation)
+int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
+                      struct isolation_settings *isolation)
 {
 	isolation->image = (struct image_settings){.name = to_slice(packed->image),
 	                                           .pin = to_slice(packed->image_pin),
 	                                           .own_stop_signal = packed->own_stop_signal != 0};
-	if (packed->init > INIT_NEVER)
+	if (packed->init > INIT_NEVER || !unpack_container(packed, arena, &isolation->container))
 		return ERR_INVALID;
 	isolation->init = (enum init_setting)packed->init;
 	isolation->root_disk = packed->root_disk;

@@ -114,7 +114,7 @@ static ProtobufCBinaryData *pack_slices(const struct slice *slices, uint32_t cou
 
 static uint32_t isolation_elements(const struct isolation_settings *isolation)
 {
-	uint32_t paths = isolation->read_only_count + isolation->writable_count;
+	uint32_t paths = isolation->read_only_count + isolation->writable_count + container_elements(&isolation->container);
 	return paths != 0 || isolation->user.size != 0 || isolation->sandbox != SANDBOX_UNSET ? paths + 1 : 0;
 }
 
@@ -209,11 +209,16 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	return order;
 }
 
+static size_t packed_isolation_elements(const Clusterd__Wire__TaskIsolation *packed)
+{
+	return 1 + packed->n_read_only + packed->n_writable + packed->n_mounts + packed->n_ulimits + packed->n_sysctls;
+}
+
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 {
 	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
 	       order->n_ports + (order->templates != NULL ? 1 + order->templates->n_files : 0) +
-	       (order->isolation != NULL ? 1 + order->isolation->n_read_only + order->isolation->n_writable : 0) +
+	       (order->isolation != NULL ? packed_isolation_elements(order->isolation) : 0) +
 	       order->n_volumes + (order->check != NULL ? order->check->n_exec : 0) +
 	       (order->program != NULL ? order->program->n_at : 0);
 }
@@ -321,7 +326,7 @@ static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct 
 		.read_only_count = (uint32_t)packed->n_read_only,
 		.writable_count = (uint32_t)packed->n_writable,
 	};
-	return task_image_unpack(packed, ret_isolation);
+	return task_image_unpack(packed, arena, ret_isolation);
 }
 
 static int unpack_volumes(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *order)

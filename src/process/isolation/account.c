@@ -1,6 +1,7 @@
 /* The user that an isolated command runs as: looking it up, handing over the working directory, and switching. */
 #include "process/isolation/internal.h"
 
+#include "base/capabilities.h"
 #include "net/self_contained.h"
 
 #include <errno.h>
@@ -102,23 +103,11 @@ void account_return(const struct isolated *isolated)
 
 struct words account_start_capabilities(struct isolated *isolated)
 {
-	static const char *const names[] = {
-		[CAP_CHOWN] = "CAP_CHOWN",
-		[CAP_DAC_OVERRIDE] = "CAP_DAC_OVERRIDE",
-		[CAP_FOWNER] = "CAP_FOWNER",
-		[CAP_FSETID] = "CAP_FSETID",
-		[CAP_KILL] = "CAP_KILL",
-		[CAP_SETGID] = "CAP_SETGID",
-		[CAP_SETUID] = "CAP_SETUID",
-		[CAP_SETPCAP] = "CAP_SETPCAP",
-		[CAP_NET_BIND_SERVICE] = "CAP_NET_BIND_SERVICE",
-		[CAP_SYS_CHROOT] = "CAP_SYS_CHROOT",
-	};
 	struct words words = {.arena = &isolated->arena};
 	uint32_t to_switch = isolated->account.switches ? 1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_SETPCAP : 0;
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+	for (unsigned i = 0; i < CAPABILITIES; i++) {
 		if (((isolated->account.capabilities | to_switch) >> i & 1) != 0)
-			words_add(&words, names[i], NULL);
+			words_add(&words, capability_name(i), NULL);
 	}
 	return words;
 }

@@ -40,7 +40,8 @@ static void write_process(struct isolated *isolated, struct json_writer *json)
 	json_write_raw(json, "user", SLICE("{\"uid\":0,\"gid\":0}"));
 	json_write_string(json, "cwd", "/");
 	json_write_bool(json, "noNewPrivileges", true);
-	write_list(json, "env", LIST("HOME=/")); /* or the runtime would read the image's /etc/passwd */
+	/* Without HOME, the runtime would read the image's /etc/passwd. */
+	write_list(json, "env", LIST("HOME=/", sandbox_mark(isolated)));
 	json_begin_array(json, "args");
 	json_write_string(
 		json, NULL,
@@ -63,8 +64,6 @@ static bool needs_cgroup_directory(const struct plan_mount *mount)
 
 static void write_mounts(struct isolated *isolated, const char *const *sources, bool on_disk, struct json_writer *json)
 {
-	uint64_t memory = isolated->request.memory;
-	const char *size = memory != 0 ? text_format(&isolated->arena, "size=%" PRIu64, memory) : NULL;
 	json_begin_array(json, "mounts");
 	write_mount(json, "/proc", "proc", "proc", LIST("nosuid", "noexec", "nodev"));
 	write_mount(json, "/dev", "tmpfs", "tmpfs", LIST("nosuid", "strictatime", "mode=755", "size=65536k"));
@@ -77,10 +76,12 @@ static void write_mounts(struct isolated *isolated, const char *const *sources, 
 		write_mount(json, SANDBOX_MARK, "tmpfs", "tmpfs", LIST("ro", "size=4k"));
 	for (size_t i = 0; i < isolated->plan.mount_count; i++) {
 		const struct plan_mount *mount = &isolated->plan.mounts[i];
+		const char *size = mount->size != 0 ? text_format(&isolated->arena, "size=%" PRIu64, mount->size)
+		                                    : NULL;
 		if (needs_cgroup_directory(mount))
 			write_mount(json, PLAN_CGROUP, "tmpfs", "tmpfs", LIST("nosuid", "noexec", "nodev", "mode=755"));
 		if (mount->kind == MOUNT_TEMPORARY)
-			write_mount(json, mount->target, "tmpfs", "shm", LIST("nosuid", "nodev", "mode=1777", size));
+			write_mount(json, mount->target, "tmpfs", "tmpfs", LIST("nosuid", "nodev", "mode=1777", size));
 		else if (sources[i] != NULL) /* it has its options already */
 			write_mount(json, mount->target, "bind", sources[i], LIST("rbind"));
 	}
@@ -88,9 +89,17 @@ static void write_mounts(struct isolated *isolated, const char *const *sources, 
 }
 
 /* There is no network namespace: the monitor has already entered the right one. Nor is there a cgroup (see keeper.c). */
-static void write_linux(const struct launch_plan *plan, struct json_writer *json)
+static void write_linux(const struct isolated *isolated, struct json_writer *json)
 {
+	const struct isolation_request *request = &isolated->request;
+	const struct launch_plan *plan = &isolated->plan;
 	json_begin_object(json, "linux");
+	json_begin_object(json, "sysctl");
+	for (size_t i = 0; i < request->sysctl_names.count; i++) {
+		if (!sysctl_is_of_network(request->sysctl_names.all[i]))
+			json_write_slice(json, request->sysctl_names.all[i].data, request->sysctl_values.all[i]);
+	}
+	json_end_object(json);
 	json_begin_array(json, "namespaces");
 	for (const char *const *type = LIST("pid", "ipc", "uts", "mount", "cgroup"); *type != NULL; type++) {
 		json_begin_object(json, NULL);
@@ -122,6 +131,6 @@ void bundle_describe(struct isolated *isolated, const char *const *sources, bool
 		json_write_string(&json, "hostname", isolated->plan.host_name);
 	write_process(isolated, &json);
 	write_mounts(isolated, sources, on_disk, &json);
-	write_linux(&isolated->plan, &json);
+	write_linux(isolated, &json);
 	json_end_object(&json);
 }

@@ -78,9 +78,8 @@ static void describe_mount(struct isolated *isolated, const struct plan_mount *m
 		words_add(words, "--dev-bind", mount->source, NULL);
 		break;
 	case MOUNT_TEMPORARY:
-		if (sized)
-			words_add(words, "--size", text_format(&isolated->arena, "%" PRIu64, isolated->request.memory),
-			          NULL);
+		if (sized && mount->size != 0)
+			words_add(words, "--size", text_format(&isolated->arena, "%" PRIu64, mount->size), NULL);
 		words_add(words, "--perms", "1777", "--tmpfs", NULL);
 		break;
 	case MOUNT_COVER:
@@ -103,7 +102,7 @@ static void describe_mounts(struct isolated *isolated, struct words *words)
 {
 	const struct launch_plan *plan = &isolated->plan;
 	bool image = isolated->request.image.size != 0;
-	bool sized = isolated->request.memory != 0 && (image || !bwrap_lacks(isolated->bwrap, "--size"));
+	bool sized = image || (isolated->request.memory != 0 && !bwrap_lacks(isolated->bwrap, "--size"));
 	if (image)
 		describe_image(isolated, words);
 	else

@@ -190,7 +190,10 @@ static void check_strict(struct isolated *isolated)
 		isolated_fail(isolated, 0,
 		              "the image runs as root, which a node with sandbox-strict refuses; set `user`, or give "
 		              "the node the option sandbox-image-root");
-	if (request->read_only.count + request->writable.count == 0)
+	size_t paths = request->read_only.count + request->writable.count;
+	for (size_t i = 0; i < request->mount_targets.count; i++)
+		paths += request->mounts[i].from == ISOLATION_FROM_HOST;
+	if (paths == 0)
 		return;
 	for (size_t i = 0; i < request->allowed_users.count; i++) {
 		const struct passwd *entry = getpwnam(request->allowed_users.all[i].data);
@@ -219,7 +222,9 @@ static void apply_user(struct image *image)
 		isolated_fail(isolated, 0, "the image's user \"%s\" has an invalid id", account->name);
 	if (account->switches && request->restricted && !request->image_root)
 		check_strict(isolated);
-	account->capabilities = account->uid == 0 ? ROOT_CAPABILITIES : 0;
+	if (account->uid == 0)
+		account->capabilities = (ROOT_CAPABILITIES & ~request->dropped_capabilities) |
+		                        request->added_capabilities;
 }
 
 void image_open(struct isolated *isolated)

@@ -15,6 +15,8 @@
 #define ISOLATION_RUNTIME_THREADS 64  /* that an OCI runtime may have while it starts a container */
 #define ISOLATION_NETWORK_PROCESSES 2 /* and with a network of its own: the forwarder and its uplink */
 #define ISOLATION_FORWARDED_MAX 16
+#define ISOLATION_MOUNTS_MAX 32
+#define ISOLATION_ULIMITS 16
 /* This variable holds the credentials for the image's registry. The command does not get it. */
 #define ISOLATION_IMAGE_SECRET "CLUSTERD_IMAGE_SECRET"
 /* Nor does it get those with this prefix. They hold the secrets of templates, so that its output is masked. */
@@ -32,6 +34,20 @@ struct isolation_paths {
 struct isolation_port {
 	uint16_t outer;
 	uint16_t inner;
+};
+
+enum isolation_source { ISOLATION_FROM_HOST, ISOLATION_FROM_WORK, ISOLATION_FROM_MEMORY };
+
+struct isolation_mount {
+	enum isolation_source from;
+	bool writable;
+	uint64_t size; /* of a tmpfs */
+};
+
+struct isolation_ulimit {
+	bool set;
+	uint64_t soft; /* UINT64_MAX: unlimited */
+	uint64_t hard;
 };
 
 /* The OCI runtime for images. */
@@ -63,6 +79,15 @@ struct isolation_request {
 	struct isolation_paths allowed_writable;
 	/* The directory of an unpacked image, with rootfs/ and config.json. `user` is then a user of the image. */
 	struct slice image;
+	struct isolation_mount mounts[ISOLATION_MOUNTS_MAX];
+	struct isolation_paths
+		mount_sources; /* for each of `mounts`: absolute, relative to the working directory, or empty */
+	struct isolation_paths mount_targets;
+	struct isolation_ulimit ulimits[ISOLATION_ULIMITS]; /* by the number of the resource */
+	struct isolation_paths sysctl_names;
+	struct isolation_paths sysctl_values;
+	uint32_t added_capabilities;
+	uint32_t dropped_capabilities;
 	struct isolation_runtime runtime;
 	bool process_one;          /* under a runtime, the command replaces init */
 	bool needs_process_one;    /* and without one it must not run */

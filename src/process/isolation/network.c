@@ -64,6 +64,19 @@ static bool prepare_network(struct isolated *isolated)
 	       file_write_text("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
 }
 
+static void set_sysctls(struct isolated *isolated)
+{
+	const struct isolation_request *request = &isolated->request;
+	for (size_t i = 0; i < request->sysctl_names.count; i++) {
+		char *path = text_format(&isolated->arena, "/proc/sys/%s", request->sysctl_names.all[i].data);
+		for (char *dot = strchr(path, '.'); dot != NULL; dot = strchr(dot, '.'))
+			*dot = '/';
+		if (sysctl_is_of_network(request->sysctl_names.all[i]) &&
+		    !file_write_text(path, request->sysctl_values.all[i].data))
+			isolated_fail(isolated, errno, "cannot set the sysctl %s", request->sysctl_names.all[i].data);
+	}
+}
+
 /* Returns the size of the message: 0 at the end, 1 when the forwarder has become ready. */
 static ssize_t serve(int forwarder)
 {
@@ -109,6 +122,7 @@ int network_start(struct isolated *isolated)
 		continue;
 	if (size != 1) /* if it has reported a reason, that comes first */
 		isolated_fail(isolated, 0, "the forwarder has exited");
+	set_sysctls(isolated);
 	return pair[0];
 }
 

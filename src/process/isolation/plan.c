@@ -114,6 +114,11 @@ static void plan_image(const struct plan_input *input, struct launch_plan *plan,
 	}
 }
 
+bool sysctl_is_of_network(struct slice name)
+{
+	return starts_with(name.data, "net.");
+}
+
 /* bubblewrap cannot report how a process 1 has ended, and keeps the changes to a root in memory. */
 static void plan_container(const struct plan_input *input, struct launch_plan *plan, struct plan_failure *failure)
 {
@@ -121,6 +126,15 @@ static void plan_container(const struct plan_input *input, struct launch_plan *p
 	if (!input->has_runtime && (request->needs_process_one || request->root_limited))
 		plan_fail(failure, 0, "`%s` needs a root daemon with runc, but this node runs images under bubblewrap",
 		          request->needs_process_one ? "init = false" : "root_disk");
+	for (size_t i = 0; i < request->sysctl_names.count; i++) {
+		bool of_network = sysctl_is_of_network(request->sysctl_names.all[i]);
+		if (of_network ? !request->network : !input->has_runtime)
+			plan_fail(failure, 0, "the sysctl %s needs %s", request->sysctl_names.all[i].data,
+			          of_network ? "a network of the task's own" : "a root daemon with runc");
+	}
+	if (request->added_capabilities != 0 && (!input->account->switches || input->account->uid != 0))
+		plan_fail(failure, 0,
+		          "`capabilities` can be added only to a task that runs as root, under a root daemon");
 	plan->process_one = input->has_runtime && request->process_one;
 	if (input->has_runtime && request->network && request->host_name.size != 0)
 		plan->host_name = request->host_name.data;

@@ -38,7 +38,7 @@ struct plan_input {
 enum mount_kind {
 	MOUNT_BIND,      /* `source` is a file or directory of the host */
 	MOUNT_DEVICE,    /* the same, and its devices work */
-	MOUNT_TEMPORARY, /* a tmpfs for everybody, as large as the memory limit */
+	MOUNT_TEMPORARY, /* a tmpfs for everybody */
 	MOUNT_COVER,     /* an empty directory, which becomes read-only after the mounts within it */
 	MOUNT_LINK,      /* a symbolic link to `source` */
 	MOUNT_COPY,      /* a read-only copy of the host's file `source`, which follows its changes */
@@ -65,6 +65,7 @@ struct plan_mount {
 	int descriptor; /* of `source`, which must be mounted through it; -1: by its name */
 	bool writable;
 	bool optional;        /* `source` may have vanished */
+	uint64_t size;        /* of a MOUNT_TEMPORARY; 0: the kernel's default */
 	const char *appended; /* to a MOUNT_COPY; may be NULL */
 };
 
@@ -89,6 +90,9 @@ struct plan_failure {
 
 /* The plan is in the view's arena. It has mounts only for a new sandbox. Returns false if the command must not run. */
 bool plan_make(const struct plan_input *input, struct launch_plan *ret_plan, struct plan_failure *ret_failure);
+
+/* Whether a sysctl belongs to the network. The others belong to the IPC namespace. */
+bool sysctl_is_of_network(struct slice name);
 
 /* For the planner's own files. Only the first failure is kept. */
 void plan_fail(struct plan_failure *failure, int number, const char *format, ...) __attribute__((format(printf, 3, 4)));

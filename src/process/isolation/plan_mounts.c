@@ -20,14 +20,15 @@ static const char *const system_paths[] = {"/usr", "/etc",   "/opt",   "/bin",  
 
 /* A directory or file of the host that the sandbox gets. */
 struct share {
-	enum { SYSTEM, DECLARED, WORK, VOLUME } origin;
-	const char *name;   /* that was asked for */
-	const char *source; /* on the host; contains no links if the origin is SYSTEM or DECLARED */
+	enum origin { SYSTEM, DECLARED, MOVED, WORK, VOLUME, MEMORY } origin; /* MOVED is from `mounts` */
+	const char *name;                                                     /* that was asked for */
+	const char *source; /* on the host; contains no links up to the origin MOVED; NULL for MEMORY */
 	const char *place;  /* where the command finds it */
 	const char *target; /* the same, without the image's links; NULL: it is not mounted, or not yet */
 	int descriptor;
 	bool writable;
-	bool covered; /* another share contains it, so only its name may be missing */
+	uint64_t size; /* of MEMORY */
+	bool covered;  /* another share contains it, so only its name may be missing */
 };
 
 struct planner {
@@ -140,7 +141,8 @@ static bool is_allowed(const struct planner *planner, const char *path, const st
 	return false;
 }
 
-static void share_declared(struct planner *planner, const char *name, bool writable)
+/* `place` is NULL if the command is to find the path under its own name. */
+static void share_declared(struct planner *planner, const char *name, const char *place, bool writable)
 {
 	const struct isolation_request *request = planner->request;
 	struct plan_failure *failure = planner->failure;
@@ -165,7 +167,28 @@ static void share_declared(struct planner *planner, const char *name, bool writa
 		          name, hidden_below(planner, real));
 	else
 		share(planner,
-		      (struct share){DECLARED, name, real, real, .descriptor = descriptor, .writable = writable});
+		      (struct share){place != NULL ? MOVED : DECLARED, name, real, place != NULL ? place : real,
+		                     .descriptor = descriptor, .writable = writable});
+}
+
+static void share_mounts(struct planner *planner)
+{
+	const struct isolation_request *request = planner->request;
+	for (size_t i = 0; i < request->mount_targets.count; i++) {
+		const struct isolation_mount *mount = &request->mounts[i];
+		const char *source = request->mount_sources.all[i].data;
+		const char *place = request->mount_targets.all[i].data;
+		struct share added = {
+			MEMORY, place, NULL, place, .descriptor = -1, .writable = mount->writable, .size = mount->size};
+		if (mount->from == ISOLATION_FROM_WORK) {
+			added.origin = WORK;
+			added.source = path_join(planner->arena, planner->input->directory, source);
+		}
+		if (mount->from == ISOLATION_FROM_HOST)
+			share_declared(planner, source, place, mount->writable);
+		else
+			share(planner, added);
+	}
 }
 
 /* The node has created these directories and chosen their paths, so they are not checked like those that a job declares. */
@@ -215,20 +238,11 @@ static const struct share *share_around(const struct planner *planner, const cha
 	return around;
 }
 
-/* The target for a mount that the command is to find at `place`. bwrap does not follow the links of an image, and an
- * earlier task may have left a link in a volume to have a mount point created elsewhere. */
+/* The target for a mount that the command is to find at `place`. bwrap does not follow the links of an image. */
 static const char *target_of(const struct planner *planner, const char *place)
 {
 	const struct image_config *image = planner->input->image;
 	const struct share *around = share_around(planner, place);
-	if (around != NULL && around->origin == VOLUME) {
-		const char *inner = path_move(planner->arena, place, around->place, "/");
-		const char *followed = view_follow(planner->view, around->source, inner);
-		if (followed == NULL || strcmp(followed, inner) != 0)
-			plan_fail(planner->failure, 0,
-			          "cannot mount %s, because the volume at %s has a link in that path", place,
-			          around->place);
-	}
 	if (around != NULL)
 		return path_move(planner->arena, place, around->place, around->target);
 	const char *target = image != NULL ? view_follow(planner->view, image->root, place) : place;
@@ -252,17 +266,22 @@ static void mount_share(struct planner *planner, struct share *one)
 	const struct share *around = share_around(planner, one->place);
 	if (one->covered || (one->origin == SYSTEM && around != NULL && around->origin == VOLUME))
 		return;
-	if (one->origin == VOLUME && around != NULL && around->origin == DECLARED &&
+	if (one->origin > DECLARED && around != NULL && around->origin == DECLARED &&
 	    strcmp(around->place, one->place) == 0)
-		plan_fail(planner->failure, 0, "%s is the path of a volume, and also a %s path", one->place,
-		          around->writable ? "writable" : "read_only");
-	bool device = one->origin == DECLARED && one->writable && path_within(one->source, "/dev") &&
+		plan_fail(planner->failure, 0, "%s is the path of a %s, and also a %s path", one->place,
+		          one->origin == VOLUME ? "volume" : "mount", around->writable ? "writable" : "read_only");
+	bool device = one->origin <= MOVED && one->writable && path_within(one->source, "/dev") &&
 	              !path_within(one->source, "/dev/shm");
 	enum mount_layer layer = one->origin > DECLARED ? LAYER_TASK : one->writable ? LAYER_WRITABLE : LAYER_READ_ONLY;
 	one->target = target_of(planner, one->place);
-	add(planner, device ? MOUNT_DEVICE : MOUNT_BIND, layer, one->target, one->source);
+	add(planner,
+	    one->origin == MEMORY ? MOUNT_TEMPORARY
+	    : device              ? MOUNT_DEVICE
+	                          : MOUNT_BIND,
+	    layer, one->target, one->source);
 	planner->mounts[planner->mount_count - 1].descriptor = one->descriptor;
 	planner->mounts[planner->mount_count - 1].writable = one->writable;
+	planner->mounts[planner->mount_count - 1].size = one->size;
 }
 
 /* A name that leads through a link of the host becomes a link. An image may have its own file or link there, so it gets
@@ -317,7 +336,8 @@ static void cover(struct planner *planner, const struct share *one, const char *
 		return;
 	const char *place = path_move(planner->arena, directory, one->source, one->place);
 	const char *target = path_move(planner->arena, directory, one->source, one->target);
-	if (share_around(planner, place)->origin == VOLUME || has_mount(planner, layer, target))
+	/* A later share may lie on top. If that shows the same directory, it gets the cover itself. */
+	if (share_around(planner, place) != one || has_mount(planner, layer, target))
 		return;
 	add(planner, MOUNT_COVER, layer, target, NULL);
 	if (layer == LAYER_FILTER)
@@ -327,7 +347,7 @@ static void cover(struct planner *planner, const struct share *one, const char *
 static void cover_hidden(struct planner *planner)
 {
 	for (const struct share *one = planner->shares; one < planner->shares + planner->share_count; one++) {
-		for (size_t i = 0; one->origin <= DECLARED && one->target != NULL && i < planner->hidden.count; i++)
+		for (size_t i = 0; one->origin <= MOVED && one->target != NULL && i < planner->hidden.count; i++)
 			cover(planner, one, planner->hidden.all[i]);
 	}
 }
@@ -364,7 +384,9 @@ static void mount_name_file(struct planner *planner, const char *name, const cha
 {
 	const char *real = view_real(planner->view, name);
 	const char *path = name;
-	if (real != NULL && is_hidden(planner, real))
+	const struct share *around = share_around(planner, name);
+	if ((real != NULL && is_hidden(planner, real)) ||
+	    (around != NULL && around->origin > DECLARED && strcmp(around->place, name) == 0))
 		return;
 	for (int i = 0; planner->input->image == NULL && has_directory(planner, path_parent(planner->arena, path));
 	     i++) {
@@ -442,7 +464,46 @@ static void mount_memory_limit(struct planner *planner)
 		    text_format(planner->arena, "%" PRIu64 "\n", planner->request->memory));
 }
 
+static void mount_temporary(struct planner *planner, const char *target)
+{
+	add(planner, MOUNT_TEMPORARY, LAYER_BASE, target, NULL);
+	planner->mounts[planner->mount_count - 1].size = planner->request->memory;
+}
+
 /* ---- The plan ---- */
+
+/* The share that is mounted closest above a target, or NULL. */
+static const struct share *share_above(const struct planner *planner, const char *target)
+{
+	const struct share *above = NULL;
+	for (const struct share *one = planner->shares; one < planner->shares + planner->share_count; one++) {
+		if (one->target != NULL && path_within(target, one->target) && strcmp(target, one->target) != 0 &&
+		    (above == NULL || strlen(one->target) >= strlen(above->target)))
+			above = one;
+	}
+	return above;
+}
+
+/* A link within a share would move a mount elsewhere, or separate it from its covers. A task may have left it there. */
+static void check_mount_point(const struct planner *planner, const struct plan_mount *mount)
+{
+	const char *target = mount->kind == MOUNT_LINK ? path_parent(planner->arena, mount->target) : mount->target;
+	const struct share *above = share_above(planner, target);
+	if (above == NULL || above->source == NULL || mount->layer == LAYER_ENTRY ||
+	    (above->origin <= DECLARED && mount->layer == LAYER_NODE))
+		return;
+	const char *inner = path_move(planner->arena, target, above->target, "/");
+	const char *followed = view_follow(planner->view, above->source, inner);
+	if (followed == NULL || strcmp(followed, inner) != 0)
+		plan_fail(planner->failure, 0, "cannot mount %s, because the %s at %s has a link in that path",
+		          mount->target, above->origin == VOLUME ? "volume" : "mount", above->place);
+	/* Another task could still make such a link before the mount. */
+	if (planner->request->restricted && above->origin <= MOVED && above->writable &&
+	    (mount->source == NULL || strcmp(mount->source, path_move(planner->arena, inner, "/", above->source)) != 0))
+		plan_fail(planner->failure, 0,
+		          "a node with sandbox-strict cannot mount %s within the writable mount %s", mount->target,
+		          above->place);
+}
 
 static void collect_shares(struct planner *planner)
 {
@@ -451,11 +512,12 @@ static void collect_shares(struct planner *planner)
 	for (size_t i = 0; of_host && i < sizeof system_paths / sizeof *system_paths; i++)
 		share_if_present(planner, system_paths[i]);
 	for (size_t i = 0; i < request->read_only.count; i++)
-		share_declared(planner, request->read_only.all[i].data, false);
+		share_declared(planner, request->read_only.all[i].data, NULL, false);
 	for (size_t i = 0; i < request->writable.count; i++)
-		share_declared(planner, request->writable.all[i].data, true);
+		share_declared(planner, request->writable.all[i].data, NULL, true);
 	if (of_host)
 		share_if_present(planner, planner->input->clusterctl);
+	share_mounts(planner);
 	share_own(planner);
 }
 
@@ -478,15 +540,17 @@ void plan_mounts(const struct plan_input *input, struct launch_plan *plan, struc
 	mount_shares(&planner);
 	mount_templates(&planner);
 	cover_hidden(&planner);
-	add(&planner, MOUNT_TEMPORARY, LAYER_BASE, "/dev/shm", NULL);
+	mount_temporary(&planner, "/dev/shm");
 	if (input->image == NULL)
-		add(&planner, MOUNT_TEMPORARY, LAYER_BASE, "/tmp", NULL);
+		mount_temporary(&planner, "/tmp");
 	mount_memory_limit(&planner);
 	if (request->program.size != 0) {
 		const char *program = path_join(arena, input->directory, request->program.data);
 		add(&planner, MOUNT_BIND, LAYER_NODE, target_of(&planner, program), program);
 	}
 	mount_name_files(&planner, plan->host_name);
+	for (size_t i = 0; i < planner.mount_count; i++)
+		check_mount_point(&planner, &planner.mounts[i]);
 	qsort(planner.mounts, planner.mount_count, sizeof *planner.mounts, outer_mount_first);
 	plan->mount_count = planner.mount_count;
 	plan->mounts = arena_alloc(arena, planner.mount_count * sizeof *plan->mounts);

@@ -20,6 +20,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -100,6 +101,7 @@ static int write_order(const struct isolated *isolated)
 	order.one_user = order.filters && !account->switches;
 	order.replaces = isolated->plan.process_one;
 	order.signal_alone = isolated->plan.signal_alone;
+	memcpy(order.ulimits, isolated->request.ulimits, sizeof order.ulimits);
 	order.group_count = (uint32_t)account->group_count;
 	buffer_append(&text, &order, sizeof order);
 	for (size_t i = 0; i < account->group_count; i++)
@@ -147,7 +149,37 @@ static void open_descriptors(struct monitor *monitor)
 	}
 }
 
-static void join_sandbox(const struct isolated *isolated)
+/* Init has no right to do this. It sets the exact limits. */
+static void raise_hard_limits(const struct isolated *isolated)
+{
+	for (int i = 0; i < ISOLATION_ULIMITS; i++) {
+		const struct isolation_ulimit *wanted = &isolated->request.ulimits[i];
+		struct rlimit limit;
+		if (!wanted->set || getrlimit((__rlimit_resource_t)i, &limit) != 0 || limit.rlim_max >= wanted->hard)
+			continue;
+		if (setrlimit((__rlimit_resource_t)i, &(struct rlimit){limit.rlim_cur, wanted->hard}) != 0)
+			isolated_fail(isolated, errno, "cannot raise one of the `ulimits` above the daemon's %llu",
+			              (unsigned long long)limit.rlim_max);
+	}
+}
+
+/* The task may have been started with other capabilities than the default. Its bounding set has them. */
+static uint32_t capabilities_of(pid_t pid)
+{
+	char line[256];
+	uint32_t capabilities = 0;
+	snprintf(line, sizeof line, "/proc/%d/status", (int)pid);
+	FILE *file = fopen(line, "re");
+	while (file != NULL && fgets(line, sizeof line, file) != NULL) {
+		if (strncmp(line, "CapBnd:", strlen("CapBnd:")) == 0)
+			capabilities = (uint32_t)strtoull(line + strlen("CapBnd:"), NULL, 16);
+	}
+	if (file != NULL)
+		fclose(file);
+	return capabilities;
+}
+
+static void join_sandbox(struct isolated *isolated)
 {
 	struct stat outside;
 	struct stat inside;
@@ -158,6 +190,8 @@ static void join_sandbox(const struct isolated *isolated)
 	int handle = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
 	if (handle < 0 || stat(".", &outside) != 0)
 		isolated_fail(isolated, 0, "the task has just exited");
+	if (isolated->account.capabilities != 0)
+		isolated->account.capabilities = capabilities_of(init);
 	if (setns(handle, namespaces) != 0)
 		isolated_fail(isolated, errno, "cannot enter the task's sandbox");
 	close(handle);
@@ -170,11 +204,15 @@ static void join_sandbox(const struct isolated *isolated)
 		isolated_fail(isolated, errno, "cannot drop privileges");
 }
 
-/* The mark by which process/strays.c finds a task's processes is the only variable that bwrap gets. */
+char *sandbox_mark(const struct isolated *isolated)
+{
+	char *first = isolated->plan.env[0];
+	return first != NULL && strncmp(first, STRAY_MARK, strlen(STRAY_MARK)) == 0 ? first : NULL;
+}
+
 static _Noreturn void execute(const struct monitor *monitor, int init)
 {
-	char *first = monitor->isolated->plan.env[0];
-	char *env[] = {first != NULL && strncmp(first, STRAY_MARK, strlen(STRAY_MARK)) == 0 ? first : NULL, NULL};
+	char *env[] = {sandbox_mark(monitor->isolated), NULL};
 	sigset_t none;
 	sigemptyset(&none);
 	setsid();
@@ -196,6 +234,7 @@ static void start(struct monitor *monitor)
 	char number[32];
 	if (isolated->request.network && isolated->request.beside == 0)
 		monitor->forwarder = network_start(isolated);
+	raise_hard_limits(isolated);
 	templates_mount_memory(isolated);
 	host_choose_runtime(isolated);
 	if (isolated->runtime != NULL)

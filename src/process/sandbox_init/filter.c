@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <link.h>
 #include <linux/audit.h>
+#include <linux/capability.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <sched.h>
@@ -27,16 +28,28 @@
 extern const ElfW(Ehdr) __ehdr_start;
 
 /* clang-format off */
-static const unsigned refused[] = {
-	SYS_mount, SYS_umount2, SYS_pivot_root, SYS_open_tree, SYS_move_mount, SYS_fsopen, SYS_fsconfig, SYS_fsmount,
-	SYS_fspick, SYS_mount_setattr, SYS_setns, SYS_open_by_handle_at, SYS_swapon, SYS_swapoff, SYS_quotactl,
-	SYS_init_module, SYS_finit_module, SYS_delete_module, SYS_kexec_load, SYS_reboot, SYS_acct, SYS_syslog,
-	SYS_settimeofday, SYS_clock_settime, SYS_sethostname, SYS_setdomainname, SYS_vhangup, SYS_fanotify_init,
-	SYS_add_key, SYS_request_key, SYS_keyctl, SYS_bpf, SYS_perf_event_open, SYS_userfaultfd, SYS_kcmp,
-	SYS_pidfd_getfd, SYS_migrate_pages, SYS_move_pages, SYS_io_uring_setup, SYS_io_uring_enter,
-	SYS_io_uring_register,
+#define NEVER 0U
+#define ADMIN (1U << CAP_SYS_ADMIN)
+#define WITH(capability) (1U << CAP_##capability)
+
+static const struct refusal {
+	unsigned call;
+	uint32_t unless; /* the command has this capability */
+} refused[] = {
+	{SYS_mount, ADMIN}, {SYS_umount2, ADMIN}, {SYS_open_tree, ADMIN}, {SYS_move_mount, ADMIN}, {SYS_fsopen, ADMIN},
+	{SYS_fsconfig, ADMIN}, {SYS_fsmount, ADMIN}, {SYS_fspick, ADMIN}, {SYS_mount_setattr, ADMIN}, {SYS_setns, ADMIN},
+	{SYS_quotactl, ADMIN}, {SYS_syslog, ADMIN}, {SYS_sethostname, ADMIN}, {SYS_setdomainname, ADMIN},
+	{SYS_fanotify_init, ADMIN}, {SYS_bpf, ADMIN}, {SYS_perf_event_open, ADMIN},
+	{SYS_open_by_handle_at, WITH(DAC_READ_SEARCH)}, {SYS_init_module, WITH(SYS_MODULE)},
+	{SYS_finit_module, WITH(SYS_MODULE)}, {SYS_delete_module, WITH(SYS_MODULE)}, {SYS_reboot, WITH(SYS_BOOT)},
+	{SYS_acct, WITH(SYS_PACCT)}, {SYS_settimeofday, WITH(SYS_TIME)}, {SYS_clock_settime, WITH(SYS_TIME)},
+	{SYS_vhangup, WITH(SYS_TTY_CONFIG)}, {SYS_kcmp, WITH(SYS_PTRACE)}, {SYS_pidfd_getfd, WITH(SYS_PTRACE)},
+	{SYS_migrate_pages, WITH(SYS_NICE)}, {SYS_move_pages, WITH(SYS_NICE)},
+	{SYS_pivot_root, NEVER}, {SYS_swapon, NEVER}, {SYS_swapoff, NEVER}, {SYS_kexec_load, NEVER}, {SYS_add_key, NEVER},
+	{SYS_request_key, NEVER}, {SYS_keyctl, NEVER}, {SYS_userfaultfd, NEVER}, {SYS_io_uring_setup, NEVER},
+	{SYS_io_uring_enter, NEVER}, {SYS_io_uring_register, NEVER},
 #ifdef __x86_64__
-	SYS_iopl, SYS_ioperm, SYS_kexec_file_load, SYS_uselib,
+	{SYS_iopl, WITH(SYS_RAWIO)}, {SYS_ioperm, WITH(SYS_RAWIO)}, {SYS_kexec_file_load, NEVER}, {SYS_uselib, NEVER},
 #endif
 };
 
@@ -97,7 +110,7 @@ static int install(struct program *program, unsigned flags)
 	return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_SPEC_ALLOW, &whole);
 }
 
-int filter_install(void)
+int filter_install(uint32_t capabilities)
 {
 	struct program program = {.count = 0};
 	unsigned own = __ehdr_start.e_machine | (sizeof(long) == 8 ? __AUDIT_ARCH_64BIT : 0) |
@@ -108,12 +121,16 @@ int filter_install(void)
 	give(&program, SECCOMP_RET_KILL_PROCESS);
 	load(&program, offsetof(struct seccomp_data, nr));
 	give_if(&program, BPF_JGE, X32_CALLS, SECCOMP_RET_ERRNO | ENOSYS);
-	for (size_t i = 0; i < COUNT(refused); i++)
-		give_if(&program, BPF_JEQ, refused[i], SECCOMP_RET_ERRNO | EPERM);
-	/* A filter cannot read the flags of clone3. C libraries fall back to clone. */
-	give_if(&program, BPF_JEQ, SYS_clone3, SECCOMP_RET_ERRNO | ENOSYS);
-	refuse_argument(&program, SYS_clone, BPF_JSET, NAMESPACES);
-	refuse_argument(&program, SYS_unshare, BPF_JSET, NAMESPACES);
+	for (size_t i = 0; i < COUNT(refused); i++) {
+		if ((refused[i].unless & capabilities) == 0)
+			give_if(&program, BPF_JEQ, refused[i].call, SECCOMP_RET_ERRNO | EPERM);
+	}
+	if ((capabilities & ADMIN) == 0) {
+		/* A filter cannot read the flags of clone3. C libraries fall back to clone. */
+		give_if(&program, BPF_JEQ, SYS_clone3, SECCOMP_RET_ERRNO | ENOSYS);
+		refuse_argument(&program, SYS_clone, BPF_JSET, NAMESPACES);
+		refuse_argument(&program, SYS_unshare, BPF_JSET, NAMESPACES);
+	}
 	refuse_argument(&program, SYS_socket, BPF_JEQ, AF_VSOCK);
 	return install(&program, 0);
 }

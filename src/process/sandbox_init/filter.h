@@ -3,9 +3,11 @@
 #define CLUSTERD_PROCESS_SANDBOX_INIT_FILTER_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
-/* Refuses the system calls that administer the machine or create namespaces. Returns 0, or -1 with errno set. */
-int filter_install(void);
+/* Refuses the system calls that administer the machine or create namespaces, unless one of `capabilities` (bit N:
+ * capability N) is meant for them. Returns 0, or -1 with errno set. */
+int filter_install(uint32_t capabilities);
 /* Returns a descriptor that becomes readable when a process changes its user or the owner of a file; -1 if the kernel
  * cannot provide one. The process waits until filter_take_change is called. */
 int filter_watch_users(void);

@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -74,6 +75,17 @@ static void read_order(struct init *init, int file)
 	init->env = take_strings(&at, order->envc);
 }
 
+/* In the command's own process. Returns errno's value. */
+static int execute(const struct init *init)
+{
+	for (int i = 0; i < ISOLATION_ULIMITS; i++) {
+		const struct isolation_ulimit *limit = &init->order->ulimits[i];
+		if (limit->set && setrlimit((__rlimit_resource_t)i, &(struct rlimit){limit->soft, limit->hard}) != 0)
+			return errno;
+	}
+	return launch_execute(init->argv, init->env);
+}
+
 /* Returns 0, or errno's value if the command could not be executed. The child writes that in the shared memory. */
 __attribute__((noinline)) static int start(struct init *init)
 {
@@ -88,7 +100,7 @@ __attribute__((noinline)) static int start(struct init *init)
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		setsid();
 		sigprocmask(SIG_SETMASK, &none, NULL);
-		failure = launch_execute(init->argv, init->env);
+		failure = execute(init);
 		_exit(127);
 	}
 	/* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
@@ -101,7 +113,7 @@ static _Noreturn void become_command(const struct init *init)
 {
 	struct start_report report = {0};
 	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
-	report.failure = chdir(init->directory) != 0 ? errno : launch_execute(init->argv, init->env);
+	report.failure = chdir(init->directory) != 0 ? errno : execute(init);
 	launch_describe(report.text, sizeof report.text, init->argv[0], init->directory, report.failure);
 	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
 	_exit(127);
@@ -162,7 +174,7 @@ int main(int argc, char **argv)
 	read_order(&init, descriptors[INIT_ORDER]);
 	if (account_confine(&init.account) != 0)
 		fail("drop privileges");
-	if (init.order->filters && filter_install() != 0)
+	if (init.order->filters && filter_install(init.account.capabilities) != 0)
 		fail("filter system calls");
 	prctl(PR_SET_NAME, INIT_NAME);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);

@@ -2,6 +2,8 @@
 #ifndef CLUSTERD_PROCESS_SANDBOX_INIT_ORDER_H
 #define CLUSTERD_PROCESS_SANDBOX_INIT_ORDER_H
 
+#include "process/isolation/isolation.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -21,6 +23,7 @@ struct account {
 /* The start of a file in memory. The groups follow, and then strings with their NULs: the working directory, the
  * arguments and the environment. */
 struct init_order {
+	struct isolation_ulimit ulimits[ISOLATION_ULIMITS]; /* none needs a higher hard limit than init has */
 	uint32_t switches;
 	uint32_t uid;
 	uint32_t gid;

@@ -204,6 +204,10 @@ const struct setting_rule job_rules[] = {
 	{.name = "init", .apply = job_init, .since = FEATURE_CONTAINERS},
 	{.name = "stop_children", .apply = job_stop_children, .since = FEATURE_CONTAINERS},
 	{.name = "root_disk", .apply = job_root_disk, .since = FEATURE_CONTAINERS},
+	{.name = "mounts", .apply = job_mounts, .since = FEATURE_CONTAINERS},
+	{.name = "capabilities", .apply = job_capabilities, .since = FEATURE_CONTAINERS},
+	{.name = "ulimits", .apply = job_ulimits, .since = FEATURE_CONTAINERS},
+	{.name = "sysctls", .apply = job_sysctls, .since = FEATURE_CONTAINERS},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 

@@ -176,11 +176,22 @@ void job_target(struct setting_context *context, const struct syntax_setting *se
 /* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
 void job_volumes(struct setting_context *context, const struct syntax_setting *setting);
 
-/* check_place.c; `nothing` says what 0 stands for */
+/* check_place.c; `nothing` says what 0 stands for, and may be NULL */
 void setting_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
                    uint64_t *ret_bytes);
 
+/* job_mounts.c, job_privileges.c; after `files`, `ports`, `update`, `volumes` and `templates` */
+void job_mounts(struct setting_context *context, const struct syntax_setting *setting);
+void job_capabilities(struct setting_context *context, const struct syntax_setting *setting);
+void job_ulimits(struct setting_context *context, const struct syntax_setting *setting);
+void job_sysctls(struct setting_context *context, const struct syntax_setting *setting);
+
 /* job_container.c */
+bool setting_switch(const struct setting_context *context, const struct syntax_name *key,
+                    const struct syntax_value *value); /* returns its value */
+/* For a setting that needs an image and takes an object. Returns whether there are entries to take. */
+bool job_container_object(const struct setting_context *context, const struct syntax_setting *setting,
+                          const char *expected, uint32_t limit);
 void job_init(struct setting_context *context, const struct syntax_setting *setting);
 void job_stop_children(struct setting_context *context, const struct syntax_setting *setting);
 void job_root_disk(struct setting_context *context, const struct syntax_setting *setting);

@@ -1,11 +1,12 @@
 /* Checks the settings that say how a task's process starts and stops: `init`, `stop_children` and `root_disk`. */
 #include "workflow/check/check_settings.h"
 
-static bool take_switch(const struct setting_context *context, const struct syntax_setting *setting)
+bool setting_switch(const struct setting_context *context, const struct syntax_name *key,
+                    const struct syntax_value *value)
 {
-	if (setting->value->kind != SYNTAX_VALUE_TRUE && setting->value->kind != SYNTAX_VALUE_FALSE)
-		setting_refuse(context, &setting->key, setting->value, "true or false");
-	return setting->value->kind == SYNTAX_VALUE_TRUE;
+	if (value->kind != SYNTAX_VALUE_TRUE && value->kind != SYNTAX_VALUE_FALSE)
+		setting_refuse(context, key, value, "true or false");
+	return value->kind == SYNTAX_VALUE_TRUE;
 }
 
 static void need_image(const struct setting_context *context, const struct syntax_setting *setting)
@@ -20,17 +21,32 @@ static void avoid_nodes_before_0_4(const struct setting_context *context)
 	job_avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_4);
 }
 
+bool job_container_object(const struct setting_context *context, const struct syntax_setting *setting,
+                          const char *expected, uint32_t limit)
+{
+	const struct syntax_value *value = setting->value;
+	need_image(context, setting);
+	if (value->kind != SYNTAX_VALUE_OBJECT) {
+		setting_refuse(context, &setting->key, value, expected);
+		return false;
+	}
+	if (value->entry_count > 0)
+		avoid_nodes_before_0_4(context);
+	return value->entry_count > 0 && setting_fits(context, &setting->key, value, value->entry_count, limit);
+}
+
 void job_init(struct setting_context *context, const struct syntax_setting *setting)
 {
 	need_image(context, setting);
-	context->definition->job->isolation.init = take_switch(context, setting) ? INIT_OURS : INIT_NEVER;
+	context->definition->job->isolation.init = setting_switch(context, &setting->key, setting->value) ? INIT_OURS
+	                                                                                                  : INIT_NEVER;
 	if (context->definition->job->isolation.init == INIT_NEVER)
 		avoid_nodes_before_0_4(context);
 }
 
 void job_stop_children(struct setting_context *context, const struct syntax_setting *setting)
 {
-	context->definition->job->stop_alone = !take_switch(context, setting);
+	context->definition->job->stop_alone = !setting_switch(context, &setting->key, setting->value);
 	if (context->definition->job->stop_alone)
 		avoid_nodes_before_0_4(context);
 }

@@ -25,7 +25,7 @@ same "unless the job asks for an init" "$(run 'init = true' 'cat /proc/1/comm')"
 same "which exec gets too" "$(task "$app"' exec = ["cat", "/proc/1/comm"]')" clusterd-init
 same "unless it refuses" "$(task "$app"' init = false exec = ["cat", "/proc/1/comm"]')" cat
 has "its exit code passes through" "$(run '' 'exit 137')" "exit code 137"
-has "death by a signal is not an exit code" "$(run '' 'ulimit -t 1; while :; do :; done')" "SIGKILL"
+has "death by a signal is not an exit code" "$(run '' 'ulimit -t 1; while :; do :; done')" "signal 9"
 has "a missing program is explained" "$(task "$app"' init = false exec = ["/none"]')" "could not be executed: /none: No such file"
 same "it has only its three descriptors" "$(run '' 'ls /proc/1/fd; true')" "0 1 2"
 same "which others can open" "$(run '' 'su app -c \"echo reopened >/dev/stdout\"; (echo first >/proc/1/fd/1)')" "reopened first"

@@ -9,7 +9,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/nodes.sh"
 
 for name in one two; do
-	make_image $name.tar "{\"Cmd\": [\"sleep\", \"600\"], \"Env\": [\"V=$name\"]}" base
+	make_image $name.tar "{\"Cmd\": [\"sleep\", \"600\"], \"StopSignal\": \"KILL\", \"Env\": [\"V=$name\"]}" base
 done
 make_image foreign.tar '{"Cmd": ["sleep", "600"], "platforms": ["s390x"]}' base
 start a --tag near=1

@@ -15,7 +15,7 @@ chmod +x site/www/cgi-bin/client
 head -c 6000000 /dev/urandom >site/www/large
 make_image web.tar '{"User": "app", "Cmd": ["sh", "-c",
 	"until [ -e /tmp/go ]; do sleep 0.05; done; exec httpd -f -p $CLUSTERD_PORT_HTTP -h /www"]}' base site
-web='image = "oci-archive:web.tar" ports = {http: {to: 80}} update = {drain: 0s}
+web='image = "oci-archive:web.tar" ports = {http: {to: 80}} update = {drain: 0s} init = true
 	health = {tcp: "http", interval: 100ms, grace: 1m}'
 port_of() { running "$1" ports | tr -d '[]'; }
 get() { busybox wget -q -O - "http://127.0.0.1:$1/${2:-}" 2>&1; }

@@ -6,7 +6,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 mode=unprivileged
 # shellcheck source=/dev/null
 . "$(dirname "$0")/images_lib.sh"
 
-version() { make_image "$1.tar" "{\"Cmd\": [\"sleep\", \"600\"], \"Env\": [\"V=$1\"]${2:-}}" base "${@:3}"; }
+version() { make_image "$1.tar" "{\"Cmd\": [\"sleep\", \"600\"], \"StopSignal\": \"KILL\", \"Env\": [\"V=$1\"]${2:-}}" base "${@:3}"; }
 roll_out() { service "$@" && ctl job rollout "$1" --wait 2>&1; }
 start_registry private robot sesame-open
 private=$registry

@@ -8,3 +8,8 @@ set_tests_properties(cluster/image_kills cluster/image_kills_unprivileged PROPER
 add_test(NAME cluster/images_bubblewrap COMMAND ${own_network} bash ${CMAKE_CURRENT_LIST_DIR}/images.sh
   $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> bubblewrap)
 set_tests_properties(cluster/images_bubblewrap PROPERTIES TIMEOUT 200 SKIP_RETURN_CODE 77)
+foreach(mode unprivileged bubblewrap)
+  add_test(NAME cluster/container_settings_${mode} COMMAND ${own_network} bash ${CMAKE_CURRENT_LIST_DIR}/container_settings.sh
+    $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${mode})
+  set_tests_properties(cluster/container_settings_${mode} PROPERTIES TIMEOUT 200 SKIP_RETURN_CODE 77)
+endforeach()

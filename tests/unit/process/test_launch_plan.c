@@ -358,6 +358,30 @@ static void only_a_runtime_makes_a_container(void **state)
 	assert_null(plan.host_name);
 }
 
+static void mounts_nest_and_keep_their_covers(void **state)
+{
+	(void)state;
+	input.image = &image;
+	request.hidden = LIST("/etc/node/secret");
+	request.mount_sources = LIST("conf", "/srv/to-etc", "");
+	request.mount_targets = LIST("/var/run/c", "/run/host", "/run");
+	request.mounts[0] = (struct isolation_mount){ISOLATION_FROM_WORK, true, 0};
+	request.mounts[2] = (struct isolation_mount){ISOLATION_FROM_MEMORY, true, 4096};
+	assert_string_equal(mounts("/run"), "tmp:/run rw:/run/c=" WORK "/conf ro:/run/host=/etc cover:/run/host/node "
+	                                    "ro:/run/host/node/notes=/etc/node/notes");
+}
+
+static void a_link_of_the_image_does_not_lead_to_one_in_a_volume(void **state)
+{
+	(void)state;
+	input.image = &image;
+	request.volume_sources = LIST("/volumes/linked");
+	request.volume_targets = LIST("/run");
+	request.mount_sources = LIST("/srv/site");
+	request.mount_targets = LIST("/var/run/uploads");
+	refused("the volume at /run has a link");
+}
+
 static void a_request_survives_its_order_file(void **state)
 {
 	struct buffer packed = BUFFER_EMPTY;
@@ -398,6 +422,8 @@ int main(void)
 		CASE(the_environment_has_defaults_and_no_secrets_of_the_node),
 		CASE(the_image_names_its_directory_and_stop_signal),
 		CASE(only_a_runtime_makes_a_container),
+		CASE(mounts_nest_and_keep_their_covers),
+		CASE(a_link_of_the_image_does_not_lead_to_one_in_a_volume),
 		CASE(a_request_survives_its_order_file),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,130 @@
+/* Checks the setting `mounts` of a job. Whether a path of the host may be used is decided by the node. */
+#include "workflow/check/check_settings.h"
+
+#define EXAMPLE "{host: \"/srv/media\"}, {file: \"app.conf\"} or {tmpfs: 64MiB}"
+
+static bool lies_in(struct slice path, struct slice directory)
+{
+	return path.size >= directory.size && memcmp(path.data, directory.data, directory.size) == 0 &&
+	       (path.size == directory.size || path.data[directory.size] == '/');
+}
+
+static bool is_target(struct slice path)
+{
+	struct slice own = SLICE("/.clusterd-");
+	return path.size > 1 && isolation_path_is_valid(path) && !lies_in(path, SLICE("/proc")) &&
+	       !slice_is(path, "/dev") && !(path.size >= own.size && memcmp(path.data, own.data, own.size) == 0);
+}
+
+bool container_mount_is_valid(const struct container_mount *mount)
+{
+	if (mount->from == MOUNT_FROM_HOST)
+		return is_target(mount->target) && isolation_path_is_valid(mount->source);
+	if (mount->from == MOUNT_FROM_FILES)
+		return is_target(mount->target) && mount->source.size > 0 && check_path_fault(mount->source) == NULL;
+	return mount->from == MOUNT_FROM_MEMORY && is_target(mount->target) && mount->size > 0 && !mount->read_only;
+}
+
+static bool is_shipped(const struct job_settings *job, struct slice path)
+{
+	for (uint32_t i = 0; i < job->file_count; i++) {
+		if (lies_in(job->files[i].path, path))
+			return true;
+	}
+	return false;
+}
+
+static void take_source(struct setting_context *context, const struct syntax_entry *entry,
+                        struct container_mount *mount)
+{
+	if (mount->from == MOUNT_FROM_MEMORY) {
+		const struct syntax_setting size = {.key = entry->key, .value = entry->value};
+		size_t errors = context->checker->diagnostics->error_count;
+		setting_bytes(context, &size, NULL, &mount->size);
+		if (mount->size == 0 && context->checker->diagnostics->error_count == errors)
+			setting_refuse(context, &entry->key, entry->value, "a size of at least a MiB");
+		return;
+	}
+	if (!setting_text(context, &entry->key, entry->value, "a path in quotes", &mount->source))
+		return;
+	while (mount->source.size > 1 && mount->source.data[mount->source.size - 1] == '/')
+		mount->source.size--;
+	if (mount->from == MOUNT_FROM_HOST && !isolation_path_is_valid(mount->source))
+		setting_refuse(context, &entry->key, entry->value,
+		               "an absolute path below /, without `.`, `..` or `//`");
+	if (mount->from == MOUNT_FROM_FILES && !is_shipped(context->definition->job, mount->source))
+		setting_refuse(context, &entry->key, entry->value, "a file or directory that is in `files`");
+}
+
+static void take_mount(struct setting_context *context, const struct syntax_entry *entry, struct container_mount *mount)
+{
+	static const char *const sources[] = {"host", "file", "tmpfs"}; /* by enum mount_from */
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	const struct syntax_value *value = entry->value;
+	uint32_t found = 0;
+	mount->target = unit_keep(context->checker->unit, entry->key.text);
+	if (!is_target(mount->target))
+		diagnostics_error(
+			diagnostics, entry->key.span,
+			"a mount needs an absolute path without `.`, `..` or `//`, other than /, /dev and /proc");
+	for (uint32_t i = 0; value->kind == SYNTAX_VALUE_OBJECT && i < value->entry_count; i++) {
+		const struct syntax_entry *member = &value->entries[i];
+		uint32_t from = 0;
+		while (from <= MOUNT_FROM_MEMORY && !slice_is(member->key.text, sources[from]))
+			from++;
+		if (from <= MOUNT_FROM_MEMORY) {
+			mount->from = (enum mount_from)from;
+			take_source(context, member, mount);
+			found++;
+		} else if (slice_is(member->key.text, "read_only")) {
+			mount->read_only = setting_switch(context, &member->key, member->value);
+		} else {
+			diagnostics_error(diagnostics, member->key.span,
+			                  "a mount has host, file or tmpfs, and read_only, but no `%.*s`",
+			                  SLICE_ARGS(member->key.text));
+		}
+	}
+	if (found != 1)
+		diagnostics_error(diagnostics, value->span, "a mount needs one source: " EXAMPLE);
+	else if (mount->from == MOUNT_FROM_MEMORY && mount->read_only)
+		diagnostics_error(diagnostics, value->span, "a tmpfs cannot be read-only");
+}
+
+static const char *clash(const struct job_settings *job, const struct container_mount *mount)
+{
+	for (const struct container_mount *other = job->isolation.container.mounts; other < mount; other++) {
+		if (slice_equal(other->target, mount->target))
+			return "this path is mounted twice";
+	}
+	for (uint32_t i = 0; i < job->volume_count; i++) {
+		if (slice_equal(job->volumes[i].path, mount->target))
+			return "this is also the path of a volume";
+	}
+	for (uint32_t i = 0; i < job->templates.count; i++) {
+		if (lies_in(job->templates.all[i].path, mount->target))
+			return "this mount would hide a template";
+	}
+	return NULL;
+}
+
+void job_mounts(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct job_settings *job = context->definition->job;
+	struct container_settings *container = &job->isolation.container;
+	const struct syntax_value *value = setting->value;
+	if (!job_container_object(context, setting, "an object such as {\"/media\": {host: \"/srv/media\"}}",
+	                          CONTAINER_MOUNTS_MAX))
+		return;
+	container->mounts = arena_alloc(&context->checker->unit->arena, value->entry_count * sizeof *container->mounts);
+	for (uint32_t i = 0; i < value->entry_count; i++) {
+		struct container_mount *mount = &container->mounts[container->mount_count++];
+		take_mount(context, &value->entries[i], mount);
+		if (clash(job, mount) != NULL)
+			diagnostics_error(context->checker->diagnostics, value->entries[i].key.span, "%s",
+			                  clash(job, mount));
+		/* An old and a new task would write to the same files. */
+		if (mount->from == MOUNT_FROM_HOST && !mount->read_only &&
+		    job->update.stop_first == JOB_STOP_FIRST_UNSET)
+			job->update.stop_first = JOB_STOP_FIRST_ON;
+	}
+}
