@@ -1,8 +1,8 @@
 /* The monitor: the process that stands for a sandboxed command outside the sandbox.
  *
  * It starts an init process (sandbox_init/) in a new sandbox by running bwrap or an OCI runtime (runtime.h), or in an
- * existing one by joining its namespaces. bwrap does not pass signals on, and reports death by a signal as an exit code. The monitor and init
- * therefore exchange both over a socket, and the monitor ends exactly as the command did.
+ * existing one by joining its namespaces. bwrap does not pass signals on, and reports death by a signal as an exit
+ * code. The monitor and init therefore exchange both over a socket, and the monitor ends exactly as the command did.
  *
  * The command's environment is only applied by init. Variables such as LD_PRELOAD must not affect bwrap. */
 #include "process/isolation/runtime.h"

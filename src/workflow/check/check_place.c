@@ -149,7 +149,8 @@ void setting_bytes(struct setting_context *context, const struct syntax_setting 
 		diagnostics_hint(diagnostics, diagnostic, "for example 256M, 1.5GiB or 500MB");
 	} else if (bytes != 0 && bytes < JOB_MEMORY_MIN) {
 		diagnostic = setting_refuse(context, &setting->key, value,
-		                            nothing != NULL ? check_format(context->checker, "at least a MiB, or 0 for %s", nothing) : "at least a MiB");
+		                            nothing != NULL ? check_format(context->checker, "at least a MiB, or 0 for %s", nothing)
+		                                            : "at least a MiB");
 		if (value->kind == SYNTAX_VALUE_NUMBER)
 			diagnostics_hint(diagnostics, diagnostic, "a plain number means bytes; did you mean \"%.*sMiB\"?",
 			                 SLICE_ARGS(text));
