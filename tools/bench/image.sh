@@ -46,7 +46,7 @@ mkdir bulk
 head -c 32M /dev/urandom >bulk/data
 make_image sleep.tar '{"Cmd": ["sleep", "600"]}' base bulk
 start=$(now_us)
-service many "image = \"oci-archive:sleep.tar\" count = $tasks" >/dev/null
+service many "image = \"oci-archive:sleep.tar\" count = $tasks stop_grace = 0s" >/dev/null
 patience=300 until_true "the tasks run" eval '[ "$(running many | wc -l)" = "$tasks" ]' >/dev/null
 echo "$tasks tasks    $((($(now_us) - start) / 1000)) ms, $(grep -c 'pulled oci-archive:sleep.tar' node.log) pull"
 stop_job many >/dev/null

@@ -109,7 +109,7 @@ static void write_linux(const struct isolated *isolated, struct json_writer *jso
 	json_end_array(json);
 	json_begin_array(json, "maskedPaths");
 	write_all(json, image_masked_paths);
-	write_all(json, LIST("/sys/firmware", "/sys/devices/virtual/powercap"));
+	write_all(json, LIST("/sys/firmware", "/sys/dev/block", "/sys/devices/virtual/powercap"));
 	json_end_array(json);
 	json_begin_array(json, "readonlyPaths");
 	write_all(json, image_read_only_paths);

@@ -164,7 +164,7 @@ static void find_groups(const struct image *image, const char *group, struct acc
 {
 	FILE *file = open_inside(image->root, "etc/group");
 	bool found = group == NULL || parse_id(group, &account->gid);
-	account->groups = arena_alloc(&image->isolated->arena, GROUPS_MAX * sizeof *account->groups);
+	account->groups = arena_alloc(&image->isolated->arena, (GROUPS_MAX + 1) * sizeof *account->groups);
 	for (const struct group *entry; file != NULL && (entry = fgetgrent(file)) != NULL;) {
 		if (!found && strcmp(entry->gr_name, group) == 0) {
 			account->gid = entry->gr_gid;
@@ -222,6 +222,11 @@ static void apply_user(struct image *image)
 		isolated_fail(isolated, 0, "the image's user \"%s\" has an invalid id", account->name);
 	if (account->switches && request->restricted && !request->image_root)
 		check_strict(isolated);
+	size_t listed = 0;
+	while (listed < account->group_count && account->groups[listed] != account->gid)
+		listed++;
+	if (listed == account->group_count) /* as after a login, the primary group is also a supplementary one */
+		account->groups[account->group_count++] = account->gid;
 	if (account->uid == 0)
 		account->capabilities = (ROOT_CAPABILITIES & ~request->dropped_capabilities) |
 		                        request->added_capabilities;

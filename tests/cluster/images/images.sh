@@ -84,6 +84,7 @@ if [ "$mode" = root ]; then
 	same "an entry point can chown and drop its privileges" "$(step "$root" "$switch")" app
 	same "and then open its output" "$(step "$root" 'su app -c "echo reopened >/dev/stdout"')" reopened
 	same "the user has its groups" "$(step "$app" 'id -Gn')" "app extra"
+	same "including its primary one" "$(step "$app" 'echo $(grep Groups /proc/self/status)')" "Groups: 55 1234"
 	same "the kernel's settings are read-only" "$(step "$root" 'grep -c " /proc/sys proc ro" /proc/mounts')" 1
 else
 	has "an image that needs two users is explained" "$(step "$root" "$switch")" "needs a second user"
