@@ -11,13 +11,13 @@ echo "SEED=$SEED"
 # Whoever takes the file gates/PROGRAM writes its process id to gates/waiting, and waits there to be killed.
 mkdir -m 777 gates
 mkdir wrappers
-for program in skopeo umoci tar $back_end; do
-	cat >wrappers/$program <<END
+for program in skopeo umoci tar "$back_end"; do
+	cat >"wrappers/$program" <<END
 #!/bin/sh
 if /bin/rm "$work/gates/$program" 2>/dev/null; then echo \$\$ >"$work/gates/waiting"; exec /bin/sleep 300; fi
-exec $(command -v $program) "\$@"
+exec $(command -v "$program") "\$@"
 END
-	chmod +x wrappers/$program
+	chmod +x "wrappers/$program"
 done
 PATH=$work/wrappers:$PATH
 echo '{{ secret("word") }}' >word.in

@@ -107,10 +107,10 @@ same "it gets the image's stop signal" "$(ctl allocation logs "$allocation" 2>/d
 service idle "$root exec = [\"sleep\", \"600\"]" >/dev/null
 until_true "another service runs" is_running idle
 same "exec as root has the same privileges" "$(beside idle "$privileges")" "00000000000405fb 00000000000405fb 1 2"
-for victim in sleep clusterd-init $holder clusterd-mon clusterd-super; do
+for victim in sleep clusterd-init "$holder" clusterd-mon clusterd-super; do
 	allocation=$(running idle) old=$(processes sleep)
 	# shellcheck disable=SC2046 # one id for each word
-	kill -9 $(processes $victim) || fail "there is no $victim"
+	kill -9 $(processes "$victim") || fail "there is no $victim"
 	until_true "after kill -9 of $victim the task is replaced" eval \
 		'[ ! -e "/proc/$old/exe" ] && is_running idle && [ "$(running idle)" != "$allocation" ]'
 done
