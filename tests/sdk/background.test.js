@@ -74,3 +74,34 @@ test("the clean-up of a generator runs, or is reported if nothing waits for it",
   });
   assert.match(log, /^warning: the step close does not run/);
 });
+
+test("an error in the loser of a race is reported", async () => {
+  const loser = (ctx) => () => ctx.signal("never").finally(() => assert.fail("a bug"));
+  assert.match(await logOf((ctx) => ctx.race([loser(ctx), ctx.sleep(1)])), /^warning: a loser of ctx.race.*a bug/s);
+  assert.equal(await logOf((ctx) => ctx.race([() => failing(ctx), ctx.signal("never")])), "");
+});
+
+test("a clean-up that the end of the function leaves behind is reported", async () => {
+  const waiting = async (ctx) => void ctx.signal("never").finally(() => ctx.run("release", () => {}));
+  assert.match(await logOf(waiting), /^warning: the step release does not run/);
+  async function* numbers() {
+    yield 1;
+  }
+  assert.match(await logOf(async () => void (await numbers().next())), /^warning: .* without closing an async gen/);
+  const exhaust = async () => {
+    for await (const number of numbers()) assert.ok(number);
+  };
+  assert.equal(await logOf(exhaust), "");
+});
+
+test("a signal that the loser of a race had already taken is reported", async () => {
+  const instance = startFunction(async (ctx) => {
+    const waits = [ctx.signal("checkout"), ctx.signal("add")];
+    await ctx.sleep(10);
+    await ctx.race(waits);
+  });
+  instance.signal("add");
+  instance.signal("checkout");
+  await instance.result();
+  assert.match(instance.log, /^warning: the wait for the signal add lost a race[^\n]*\n$/);
+});

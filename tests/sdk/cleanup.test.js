@@ -86,3 +86,53 @@ for (const cache of [1000, 0]) {
     }
   });
 }
+
+test("the clean-up of a race's loser waits for its attempt, but the fallback does not", async (t) => {
+  const node = await startNode();
+  t.after(node.stop);
+  const [worker, events] = [new Worker(), []];
+  worker.workflow("Deadline", async (ctx) => {
+    let undone;
+    const book = () => ctx.run("book", () => sleep(2000).then(() => void events.push("booked")));
+    const undo = () => (undone = ctx.run("undo", () => void events.push(`undo ${ctx.interrupted}`)));
+    await ctx.race([() => book().catch(undo), ctx.sleep(100)]);
+    await ctx.run("fallback", () => void events.push("fallback"));
+    await undone;
+  });
+  await node.serve(worker);
+  await node.client.run("Deadline");
+  assert.deepEqual(events, ["fallback", "booked", "undo book"]);
+});
+
+test("a step that has timed out counts as interrupted", async () => {
+  const slow = (ctx) => ctx.run("slow", () => sleep(100), { timeoutMs: 5, retries: 0 });
+  assert.deepEqual(await startFunction((ctx) => slow(ctx).catch(() => ctx.interrupted)).result(), ["slow"]);
+});
+
+test("ctx.shield holds back a cancellation until its function has ended", async (t) => {
+  const steps = [];
+  const during = (wait) => async (ctx) => {
+    await ctx.shield(async () => {
+      await ctx.run("detach", wait);
+      await ctx.run("delete", () => void steps.push("delete"));
+    });
+    await ctx.run("more", () => void steps.push("more"));
+  };
+  const quick = during(() => {});
+  const instance = startFunction(quick, { stepMs: () => 10 });
+  instance.cancel({ delayMs: 5 });
+  await assert.rejects(instance.result(), { state: "cancelled" });
+  const racing = async (ctx) => (await ctx.race([() => quick(ctx), ctx.sleep(5)]), ctx.sleep(100));
+  await startFunction(racing, { stepMs: () => 10 }).result();
+
+  const node = await startNode();
+  t.after(node.stop);
+  const worker = new Worker({ cache: 0 });
+  worker.workflow(
+    "Shielded",
+    during((call) => sleep(300).then(() => node.client.cancel(call.instance))),
+  );
+  await node.serve(worker);
+  await assert.rejects(node.client.run("Shielded"), { state: "cancelled" });
+  assert.deepEqual(steps, ["delete", "delete", "delete"]);
+});

@@ -117,6 +117,57 @@ describe("in a worker", () => {
     });
   }
 
+  const changes = {
+    AfterAwait(ctx) {
+      let page = 1;
+      const run = ctx.run("a", async () => {
+        await sleep(20);
+        return page;
+      });
+      page = 2;
+      return run;
+    },
+    InALaterTurn(ctx) {
+      const rows = [1];
+      const run = ctx.run("a", () => sleep(1000).then(() => rows.length));
+      return ctx.sleep(1).then(() => (rows.pop(), run));
+    },
+    Bound(ctx) {
+      const rows = [1];
+      return [ctx.run("a", ((all) => (failFirst(), all.length)).bind(null, rows), AGAIN), rows.pop()][0];
+    },
+    Method(ctx) {
+      let page = 1;
+      const pages = { current: () => page };
+      return [ctx.run("a", () => (failFirst(), pages.current()), AGAIN), page++][0];
+    },
+    Bytes(ctx) {
+      const bytes = Buffer.from([1]);
+      return [ctx.run("a", () => (failFirst(), bytes[0]), AGAIN), bytes.fill(2)][0];
+    },
+    Large(ctx) {
+      const rows = Array.from({ length: 9000 }, () => ({ n: 1 }));
+      return [ctx.run("a", () => (failFirst(), rows[8000].n), AGAIN), rows[8000].n++][0];
+    },
+    OwnAttempt(ctx) {
+      const rows = [1, 2];
+      return ctx.run("a", () => [rows.shift(), failFirst()], AGAIN);
+    },
+  };
+  for (const [name, body] of Object.entries(changes)) {
+    test(`a change that a run may see is reported: ${name}`, async () => {
+      const worker = new Worker({ client });
+      worker.workflow(name, body);
+      await worker.declare();
+      await serving(worker, async () => {
+        const id = await client.start(name);
+        await client.wait(id);
+        await sleep(200);
+        assert.match(await logOf(client, id), /warning: the run a .* changed/);
+      });
+    });
+  }
+
   test("a client that a function uses directly is reported in the instance's log", async () => {
     const worker = new Worker({ client });
     worker.workflow("Direct", async (ctx) => void (client.put("note", "text"), await ctx.sleep(1)));

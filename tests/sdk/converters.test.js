@@ -160,3 +160,35 @@ test("details that cannot be sent are left out with a warning, and the error sta
     await instance.result();
   }
 });
+
+test("a converter that loses a public member or digits is refused", async () => {
+  class Bill {
+    constructor(id, cents = 0) {
+      Object.assign(this, { id, cents, _loadedAt: Math.random() });
+    }
+  }
+  class Digits {
+    #text;
+    constructor(text) {
+      this.#text = String(text);
+    }
+    toString() {
+      return this.#text;
+    }
+  }
+  registerConverter(Bill, { name: "Bill", encode: ({ id }) => id, decode: (id) => new Bill(id) });
+  registerConverter(Digits, { name: "Digits", encode: Number, decode: (number) => new Digits(number) });
+  const keep = (value) => startFunction(async (ctx) => void (await ctx.run("keep", () => value))).result();
+  await assert.rejects(keep(new Bill(1, 450)), /the converter Bill changes its member cents/);
+  await assert.rejects(keep(new Digits("0.12345678901234567891")), /the converter Digits changes .* toString/);
+  await keep([new Bill(1), new Digits("0.5")]);
+});
+
+test("a member that is not enumerable is reported", async () => {
+  for (const value of [{ a: 1 }, [1], new Map()]) {
+    Object.defineProperty(value, "total", { value: 7 });
+    const instance = startFunction(async (ctx) => void (await ctx.run("keep", () => value)));
+    await instance.result();
+    assert.match(instance.log, /^warning: .* arrives without its members total/);
+  }
+});

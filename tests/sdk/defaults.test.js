@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import { Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
 import { z } from "zod";
@@ -84,4 +85,35 @@ test("in a worker", async (t) => {
       assert.equal(await serving(worker, () => client.wait(instance)), "done");
     }
   });
+});
+
+test("a random value behind a transform is the same in every replay", async () => {
+  const item = z.object({ n: z.number(), id });
+  const items = [{ n: 2, id: "given" }, { n: 1 }];
+  class Box {
+    constructor(content) {
+      this.content = content;
+    }
+  }
+  for (const [member, value] of [
+    [z.array(item).transform((all) => all.filter(({ n }) => n < 2)), items],
+    [z.array(item).transform((all) => all.sort((left, right) => left.n - right.n)), items],
+    [z.array(item).transform((all) => new Map(all.map((one) => [one.n, one.id]))), items],
+    [z.array(item).transform((all) => Object.fromEntries(all.map((one) => [one.id, one.n]))), items],
+    [z.preprocess((n) => ({ n }), item), 1],
+    [z.preprocess((n) => ({ n }), item).transform((one) => new Box(one)), 1],
+    [
+      z
+        .string()
+        .uuid()
+        .catch(() => randomUUID()),
+      "bad",
+    ],
+    [z.string().transform((text) => new URL(text)), "http://localhost/"],
+  ]) {
+    const body = async (ctx, args) => (await ctx.sleep(1), inspect(args, { depth: 9 }));
+    const instance = startFunction(body, { schema: z.object({ member }), args: { member: value } });
+    await instance.result();
+    assert.equal(instance.log, "");
+  }
 });

@@ -28,6 +28,26 @@ async function besideBystander(t, code) {
 }
 
 describe("a worker", { concurrency: true, timeout: 120000 }, () => {
+  for (const stray of [
+    `await ctx.run("a", async () => { void Promise.reject(new Error("stray")); });`,
+    `await ctx.run("a", () => (setTimeout(() => { throw new Error("stray"); }), sleep(100)));`,
+    `queueMicrotask(() => { throw new Error("stray"); }); await ctx.sleep(1);`,
+  ]) {
+    test(`survives ${stray}`, { timeout: 20000 }, async (t) => {
+      const { client, id } = await besideBystander(t, `worker.workflow("Bad", async (ctx) => { ${stray} });`);
+      await client.wait(id);
+      assert.match(await logOf(client, id), /warning: nothing has caught an error.*stray/);
+    });
+  }
+
+  test("still ends for a stray error of the rest of the program", async (t) => {
+    const code = `${BYSTANDER} process.on("SIGUSR2", () => Promise.reject(new Error("stray")));`;
+    const child = spawnWorker(t, await nodeFor(t), code);
+    await child.connected;
+    child.kill("SIGUSR2");
+    assert.equal((await child.exited)[0], 1);
+  });
+
   for (const loop of ["for (;;);", "await ctx.sleep(1); for (;;) await null;"]) {
     test(`stops a function that runs ${loop}`, async (t) => {
       const { client, child, id } = await besideBystander(t, `worker.workflow("Bad", async (ctx) => { ${loop} });`);

@@ -1,13 +1,20 @@
 // What the running code belongs to. The value follows the code across awaits.
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Call } from "./calls.js";
+import type { Player } from "./code/turns.js";
 import { ClusterdError } from "./errors.js";
 
 export interface Scope {
   /** Set in a step, and not in a workflow function. */
   readonly call?: Call;
-  /** Set in an entrant of `ctx.race`, which can be cancelled as a whole. */
+  /** Set in a workflow function. */
+  readonly player?: Player;
+  /** Set in an entrant of `ctx.race`, which can be cancelled as a whole, and in `ctx.shield`. */
   readonly parent?: Scope;
+  /** Whether the function of a `ctx.shield` is running. */
+  isShield?: boolean;
+  /** Why it was cancelled, or, for a shield, why it will be. */
+  cancellation?: string;
 }
 
 export const scopes = new AsyncLocalStorage<Scope>();

@@ -87,12 +87,24 @@ function writeArray(values: readonly unknown[], exact: boolean, depth: number): 
   return `[${text}]`;
 }
 
+/** Notes the members that are not enumerable, if the object has more than `known`. */
+function noteHidden(value: object, what: string, known: number): void {
+  const names = Object.getOwnPropertyNames(value);
+  if (names.length === known) return;
+  const hidden = names.filter((name) => {
+    const member = Object.getOwnPropertyDescriptor(value, name)!;
+    return !member.enumerable && typeof member.value !== "function" && !(name === "length" && Array.isArray(value));
+  });
+  if (hidden.length > 0) noteChange(`${what} arrives without its members ${hidden.join(", ")}`);
+}
+
 function writeMembers(value: object, exact: boolean, depth: number): string {
   for (const key of Object.getOwnPropertySymbols(value)) {
     if (Object.prototype.propertyIsEnumerable.call(value, key))
       noteChange(`an object arrives without its member ${String(key)}`);
   }
   const keys = Object.keys(value);
+  noteHidden(value, "an object", keys.length);
   let text = "";
   for (const key of keys) {
     const member = (value as Record<string, unknown>)[key];
@@ -114,6 +126,35 @@ function isPlain(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null; // Also for objects of another realm.
 }
 
+function isSame(left: unknown, right: unknown, depth: number): boolean {
+  if (isDeepStrictEqual(left, right)) return true;
+  try {
+    return isDeepStrictEqual(decode(write(left, true, depth)), decode(write(right, true, depth)));
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Names what the copy of a converted value has lost. A class with `toJSON` says itself what its data is, so its other
+ * members only cause a warning. Names that begin with _ or $ are private by convention.
+ */
+function findLoss(value: object, copy: object, depth: number): string | undefined {
+  const [before, after] = [value, copy] as [Record<string, unknown>, Record<string, unknown>];
+  for (const name of ["toJSON", "toString"]) {
+    const method = before[name];
+    if (typeof method === "function" && !isSame(method.call(value), method.call(copy), depth))
+      return `the result of its ${name}()`;
+  }
+  const lost = Object.keys(value).find(
+    (key) => !/^[_$]/.test(key) && typeof before[key] !== "function" && !isSame(before[key], after[key], depth),
+  );
+  if (lost === undefined) return undefined;
+  if (typeof before.toJSON !== "function") return `its member ${lost}`;
+  noteChange(`the converter of ${className(value)} changes its member ${lost}`);
+  return undefined;
+}
+
 /** The converter's data is always stored exactly. This fails now if the receiver would not get the same value. */
 function writeConverted(value: object, converter: Converter<unknown>, depth: number): string {
   const refuse = (problem: string) =>
@@ -127,6 +168,8 @@ function writeConverted(value: object, converter: Converter<unknown>, depth: num
     const again = write(converter.encode(copy), true, depth + 2);
     if (again !== text && !isDeepStrictEqual(decode(again), decode(text)))
       throw refuse("decodes it to a different value");
+    const loss = findLoss(value, copy as object, depth + 2);
+    if (loss) throw refuse(`changes ${loss}`);
     return `{"$class":${JSON.stringify(converter.name)},"value":${text}}`;
   } catch (error) {
     throw error instanceof Refusal ? error : refuse(`throws ${String(error)}`);
@@ -145,6 +188,7 @@ function writeList(list: unknown[], exact: boolean, depth: number): string {
     if (converter) return writeConverted(list, converter, depth);
     noteChange(`an instance of ${className(list)} arrives as a plain array`);
   }
+  noteHidden(list, "an array", list.length + 1);
   const members = namedMembers(list);
   if (members.length === 0) return writeArray(list, exact, depth);
   if (exact) {
@@ -170,7 +214,7 @@ function writeBuiltIn(value: object, depth: number): [name: string, text: string
 
 /** The names of an object's members. Listing them is slow for bytes, so those are first compared with a bare view. */
 function membersOf(value: object): string[] {
-  if (!types.isUint8Array(value)) return Object.keys(value);
+  if (!types.isUint8Array(value)) return Object.getOwnPropertyNames(value);
   return isDeepStrictEqual(value, value.subarray()) ? [] : Object.keys(value).slice(value.length);
 }
 

@@ -31,6 +31,7 @@ import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
+import { catchStrayErrors } from "./strays.js";
 import { backoff, readJson } from "./transport.js";
 import { encode } from "./values.js";
 import { watch } from "./watchdog.js";
@@ -64,6 +65,14 @@ export interface ProcessOptions {
   parameters?: string[];
 }
 
+interface WorkflowOptions {
+  /**
+   * Declares all parameters, so that the cluster refuses other arguments. A periodic job passes its time to
+   * `{ name: "scheduled", type: "text" }`. Without this option, the cluster accepts any object.
+   */
+  parameters?: { name: string; type?: "json" | "text" | "number" | "bool"; default?: unknown }[];
+}
+
 /** The functions of a worker. */
 export interface Functions {
   readonly handlers: Map<string, Handler>;
@@ -85,7 +94,7 @@ async function validateForStep(schema: Schema, args: unknown, call: Call): Promi
   const output = await validate(schema, args, "arguments", NonRetryableError);
   const filled = findFilled(given, output);
   if (filled.length === 0) return output;
-  const again = findFilled(given, await validate(schema, outline(given), "arguments", NonRetryableError));
+  const again = findFilled(given, await validate(schema, outline(given), "arguments").catch(() => output));
   for (const [index, [path, value]] of filled.entries()) {
     if (!isDeepStrictEqual(value, again[index]?.[1]))
       call.log(`warning: the default of ${path.join(".")} differs in every attempt; let the caller pass that argument`);
@@ -107,6 +116,7 @@ export class Worker {
   /** For the testing module. Not part of the stable interface. */
   readonly functions: Functions = { handlers: new Map(), workflows: new Map(), settings: new Map() };
   readonly #offered = new Map<string, Offered>();
+  readonly #parameters = new Map<string, WorkflowOptions["parameters"]>();
   readonly #concurrency: number;
   readonly #cache: number;
   #client?: Client;
@@ -190,13 +200,22 @@ export class Worker {
   workflow<Input, Args, Result>(
     name: string,
     body: WorkflowFunction<Args, Result, Input>,
-    options: { schema: Schema<Input, Args> },
+    options: WorkflowOptions & { schema: Schema<Input, Args> },
   ): Workflow<Input, Result>;
-  workflow<Args, Result>(name: string, body: WorkflowFunction<Args, Result>): Workflow<Args, Result>;
-  workflow(name: string, body: WorkflowFunction<unknown, unknown>, options: { schema?: Schema } = {}): Workflow {
-    checkOptions("worker.workflow()", options, ["schema"]);
+  workflow<Args, Result>(
+    name: string,
+    body: WorkflowFunction<Args, Result>,
+    options?: WorkflowOptions & { schema?: undefined },
+  ): Workflow<Args, Result>;
+  workflow(
+    name: string,
+    body: WorkflowFunction<unknown, unknown>,
+    options: WorkflowOptions & { schema?: Schema } = {},
+  ): Workflow {
+    checkOptions("worker.workflow()", options, ["schema", "parameters"]);
     this.#offer({ name, workflow: true }, body);
     this.functions.workflows.set(name, { body, schema: options.schema });
+    this.#parameters.set(name, options.parameters);
     return { kind: "workflow", name };
   }
 
@@ -229,7 +248,7 @@ export class Worker {
       name,
       settings: declaredSettings(settings),
     }));
-    const workflows = [...this.functions.workflows.keys()].map((name) => ({ name }));
+    const workflows = [...this.#parameters].map(([name, parameters]) => ({ name, parameters }));
     if (steps.length + workflows.length === 0) return [];
     const request = { method: "POST", path: "/v1/declarations", body: encode({ steps, workflows }) };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
@@ -281,6 +300,7 @@ export class Worker {
     if (isPool && handlers.size === 0)
       throw new ClusterdError("a pool program cannot serve workflow functions; start it as a worker");
     this.#serving = true;
+    catchStrayErrors();
     try {
       if (isPool) return await servePool(handlers, this.#concurrency);
       const { signal } = (this.#starting = new AbortController());

@@ -3,12 +3,12 @@ import { scopes, type Scope } from "../ambient.js";
 import { logLine, type Call } from "../calls.js";
 import { checkOptions, integerIn, nameOf, ofType, wholeNumber } from "../definitions.js";
 import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definitions.js";
-import { describe, NonRetryableError } from "../errors.js";
+import { CancelledError, describe, NonRetryableError } from "../errors.js";
 import { checkSize, encode, restore, restoreExact, type Json } from "../values.js";
 import { DEFAULTS } from "./defaults.js";
 import type { Execution } from "./execution.js";
 import { Run } from "./run.js";
-import { createUnwatched, runningFunction, watchPromise } from "./turns.js";
+import { createUnwatched, isHandled, runningFunction, watchPromise } from "./turns.js";
 
 const NAME_BYTES = 256;
 const RETRIES_MAX = 1_000_000;
@@ -64,7 +64,28 @@ type ResultOf<R> = R extends () => infer Returned ? Awaited<Returned> : Awaited<
 
 const REF = Symbol("ref");
 
-type Issued<T> = Operation<T> & { [REF]: number };
+const TAKEN = Symbol("taken"); // The name of the signal that a wait has received.
+
+type Issued<T> = Operation<T> & { [REF]: number; [TAKEN]?: string };
+
+/** Warns of what a race would hide: the error of a function that loses, and a signal that a loser has taken. */
+function reportLosers({ warn }: Execution, racers: readonly Racer[], entrants: Promise<unknown>[]): void {
+  const unread = entrants.map((entrant) => !isHandled(entrant) && (entrant as Issued<unknown>)[TAKEN]);
+  if (!unread.some(Boolean) && !racers.some((racer) => typeof racer === "function")) return;
+  let settled = 0;
+  for (const [index, entrant] of entrants.entries()) {
+    const onResult = () => {
+      if (settled++ === 0 || !unread[index]) return;
+      warn(`the wait for the signal ${unread[index]} lost a race after it had taken one; begin it inside ctx.race()`);
+    };
+    const onError = (error: unknown) => {
+      if (settled++ === 0 || typeof racers[index] !== "function" || error instanceof CancelledError) return;
+      const { message, traceback } = describe(error);
+      warn(`a loser of ctx.race() has thrown an error: ${traceback || message}`);
+    };
+    entrant.then(onResult, onError);
+  }
+}
 
 function encodeName(name: string): string {
   if (typeof name !== "string" || name === "" || Buffer.byteLength(name) > NAME_BYTES)
@@ -106,7 +127,7 @@ export class Context<Args = object> {
     return this.#execution.instance;
   }
 
-  /** After a cancellation, the names of the steps that had an attempt but no result. They may have taken effect. */
+  /** The names of the steps that were cancelled or have timed out, and may have taken effect without a result. */
   get interrupted(): string[] {
     return [...this.#execution.interrupted];
   }
@@ -130,7 +151,10 @@ export class Context<Args = object> {
     let fail!: (error: unknown) => void;
     const operation = createUnwatched<unknown>((resolve, reject) => ((settle = resolve), (fail = reject))) as Issued<T>;
     const reject = (error: unknown) => (watchPromise(operation), fail(error));
-    const resolve = (value: unknown) => settle(convert(value));
+    const resolve = (value: unknown) => {
+      if (op === "signal") operation[TAKEN] = name;
+      settle(convert(value));
+    };
     const ref = execution.issue({ op, name, resolve, reject }, members, run);
     operation[REF] = ref;
     operation.cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);
@@ -282,7 +306,7 @@ export class Context<Args = object> {
     const execution = this.#durable;
     if (racers.length === 0 || !racers.every((racer) => typeof racer === "function" || REF in Object(racer)))
       throw new TypeError("ctx.race() needs operations of ctx, or async functions; it cannot cancel other promises");
-    const branch: Scope = { parent: scopes.getStore() };
+    const branch: Scope = { parent: scopes.getStore(), player: execution };
     const message = "it lost a race";
     const cancel = () => {
       for (const racer of racers) {
@@ -296,8 +320,28 @@ export class Context<Args = object> {
     const entrants = racers.map((racer) =>
       typeof racer === "function" ? scopes.run(branch, async () => racer()) : racer,
     );
+    reportLosers(execution, racers, entrants);
     const result = Promise.race(entrants).finally(cancel);
     return Object.assign(result, { cancel, [REF]: -1 }) as Issued<ResultOf<Racers[number]>>;
+  }
+
+  /**
+   * Runs an async function to its end, even if the instance is cancelled or a race is lost meanwhile.
+   * @returns Its result.
+   * @throws CancelledError afterwards, if it has held back a cancellation.
+   * @example await ctx.shield(async () => { await ctx.call(detach); await ctx.call(remove); });
+   */
+  async shield<T>(work: () => Promise<T>): Promise<T> {
+    if (typeof work !== "function") throw new TypeError("ctx.shield() needs a function: ctx.shield(async () => …)");
+    const shield: Scope = { parent: scopes.getStore(), player: this.#durable, isShield: true };
+    try {
+      const result = await scopes.run(shield, work);
+      if (shield.cancellation) throw new CancelledError(shield.cancellation);
+      return result;
+    } finally {
+      shield.isShield = false;
+      shield.cancellation = undefined;
+    }
   }
 
   /** The time of the last outcome that the function has received. It is the same in every replay. */

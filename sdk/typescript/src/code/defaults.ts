@@ -1,6 +1,7 @@
 // Finds what a schema has filled into a value, and puts recorded values there again. A default such as a new UUID must be
 // the same in every replay.
 import { isDeepStrictEqual } from "node:util";
+import { decode, encodeExact, restoreExact } from "../values.js";
 
 /** The name of the run that records them. */
 export const DEFAULTS = "clusterd:defaults";
@@ -19,14 +20,40 @@ export function outline(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, outline(member)]));
 }
 
-/** Lists the places where `output` has a value and `input` has none. */
+/** Whether `output` has another value than `input` in some place where that has one. */
+function isTransformed(input: unknown, output: unknown): boolean {
+  if (input === undefined || input === null || Object.is(input, output)) return false;
+  if (!isObject(input) || !isObject(output) || Object.getPrototypeOf(input) !== Object.getPrototypeOf(output))
+    return true;
+  if (Array.isArray(input) && input.length !== output.length) return true;
+  return Object.keys(output).some((key) => Object.hasOwn(input, key) && isTransformed(input[key], output[key]));
+}
+
+function canBeRecorded(value: unknown): boolean {
+  try {
+    return isDeepStrictEqual(restoreExact(decode(encodeExact(value))), value);
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Lists the places where `output` has a value that `input` does not have. A transform can hide or move a default, so its
+ * whole result counts. If that cannot be recorded, its members count.
+ */
 export function findFilled(input: unknown, output: unknown, path: string[] = [], found: Filled[] = []): Filled[] {
+  if (Object.is(input, output) || typeof output === "function") return found;
+  const isRecord = (value: unknown) => isObject(value) && Object.getPrototypeOf(value) === Object.prototype;
   if (input === undefined || input === null) {
-    if (output !== input && output !== undefined && typeof output !== "function") found.push([path, output]);
-  } else if (isObject(input) && isObject(output)) {
+    if (output !== undefined) found.push([path, output]);
+  } else if (!(isRecord(input) && isRecord(output)) && isTransformed(input, output) && canBeRecorded(output)) {
+    found.push([path, output]);
+  } else if (output instanceof Map || output instanceof Set) {
+    found.push([path, output]); // The attempt to record it gives a warning.
+  } else if (isObject(output)) {
     for (const key of Object.keys(output)) {
-      const given = Object.hasOwn(input, key) ? input[key] : undefined;
-      if (given !== output[key]) findFilled(given, output[key], [...path, key], found);
+      const given = isObject(input) && Object.hasOwn(input, key) ? input[key] : undefined;
+      findFilled(given, output[key], [...path, key], found);
     }
   }
   return found;

@@ -24,6 +24,7 @@ import { currentPlayer, isHandled, takeTurns } from "./turns.js";
 
 const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
+const WATCHED_MAX = 8;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
 const NOT_DURABLE =
   "the function awaits something that is not durable, such as a timer, a file or fetch(); use ctx.sleep() to wait, " +
@@ -74,6 +75,24 @@ function isOptional({ op, name }: Recorded): boolean {
   return op === "changed" || (op === "run" && name === DEFAULTS);
 }
 
+function isStep({ op }: { op: string }): boolean {
+  return op === "run" || op === "call";
+}
+
+/** Lists a scope and those around it, the innermost first. */
+function ancestry(scope: Scope | undefined): Scope[] {
+  const all = [];
+  for (; scope; scope = scope.parent) all.push(scope);
+  return all;
+}
+
+/** Leaves a cancellation with the outermost shield among these scopes. Returns false if there is none. */
+function holdBack(inside: Scope[], message: string): boolean {
+  const shield = inside.filter(({ isShield }) => isShield).pop();
+  if (shield) shield.cancellation = message;
+  return shield !== undefined;
+}
+
 function extrasOf({ details, caused_by: cause }: Partial<SentCause>): Pick<Cause, "details" | "causedBy"> {
   return {
     ...(details !== undefined && { details: restore(details) }),
@@ -100,8 +119,10 @@ export class Execution {
   startRun?: (run: Run) => boolean;
   /** Of which runs it reads the variables: none, samples of those that start late, or all. */
   captures: "none" | "samples" | "all" = "none";
-  /** The steps that the cancellation has interrupted. */
-  interrupted: string[] = [];
+  captured = 0;
+  /** The steps that were cancelled or have timed out. */
+  readonly interrupted: string[] = [];
+  openGenerators?: Set<object>;
   /** The function has ended, or is blocked. Its operations now do nothing. */
   over = false;
   /** The position and the time of the last outcome that was delivered. */
@@ -121,6 +142,7 @@ export class Execution {
   #samples?: Samples;
   #warnings?: Set<string>;
   #rejections?: Map<Promise<unknown>, unknown>;
+  #watched: Run[] = []; // Runs that have started, and may read variables after an await.
   #hasNewDefaults = false;
   #cancelComes = false;
   #answered = 0;
@@ -161,11 +183,16 @@ export class Execution {
     const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
+      for (const run of this.#watched) run.reportChanges(this.warn);
       if (this.over) return this.#reportRejections();
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0) this.#fail(new ClusterdError(NOT_DURABLE), false);
       if (this.over) return this.#reportRejections();
       if (!outcome || outcome.seq > until) return false;
+      if (this.#watched.length > 0)
+        this.#watched = this.#watched.filter(
+          (run) => this.#open.has(run.ref) && !("ref" in outcome && outcome.ref === run.ref) && run.watch(),
+        );
       try {
         this.#receive(outcome);
       } catch (error) {
@@ -261,22 +288,24 @@ export class Execution {
       this.#firstRef = this.#nextRef = outcome.first_ref;
       this.#seed = outcome.seed;
       const args = restore(outcome.args);
-      void this.#context.runInAsyncScope(() => scopes.run({}, () => this.#main(args)));
+      void this.#context.runInAsyncScope(() => scopes.run({ player: this }, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
-      this.interrupted = [...(outcome.interrupted ?? [])];
-      for (const [ref, { op, name, position }] of [...this.#open]) {
-        const isStep = op === "run" || op === "call";
-        if (isStep && outcome.overtaken?.includes(ref)) this.interrupted.push(name);
+      for (const name of outcome.interrupted ?? []) this.interrupted.push(name);
+      for (const [ref, { op, name, position, branch }] of [...this.#open]) {
+        if (holdBack(ancestry(branch), "the workflow was cancelled")) continue;
+        if (isStep({ op }) && outcome.overtaken?.includes(ref)) this.interrupted.push(name);
         if (position > (outcome.since ?? Infinity) && op !== "sleep" && op !== "signal")
           this.log(`the cancellation stopped ${JSON.stringify(name)} before it began\n`);
         const issue = this.#issues?.get(ref);
         if (issue) issue.isCancelled = true;
-        this.cancel(ref, "the workflow was cancelled");
+        this.#cancel(ref, "the workflow was cancelled");
       }
     } else {
       const open = this.#open.get(outcome.ref);
       this.#open.delete(outcome.ref);
+      if (open && isStep(open) && outcome.type === "failure" && outcome.error.cause === "timeout")
+        this.interrupted.push(open.name);
       if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref, this.#state());
       else if (outcome.type === "result") open?.resolve(outcome.value);
       else open?.reject(errorOf(open, outcome.error));
@@ -297,12 +326,23 @@ export class Execution {
       if (this.#cancelled && error instanceof CancelledError) this.#end('{"op":"cancelled"}', "ends as cancelled");
       else this.#fail(error);
     }
+    this.#unwind();
+  }
+
+  /** Lets the tasks that the function leaves behind reach their clean-up, so that its steps are reported. */
+  #unwind(): void {
+    if (this.openGenerators?.size)
+      this.warn(
+        "the function ended without closing an async generator, so a finally block in it does not run; " +
+          "use for await, or await generator.return()",
+      );
+    for (const open of this.#open.values()) open.reject(new CancelledError("the function has ended"));
   }
 
   #end(text: string, ending: string, extras?: string): void {
     if (this.over) return;
     for (const open of this.#open.values()) {
-      if (open.op === "run" || open.op === "call")
+      if (isStep(open))
         this.warn(`the function ended without waiting for the step ${open.name}, which is therefore cancelled`);
     }
     this.over = true;
@@ -331,10 +371,14 @@ export class Execution {
       this.#block("error", error.message);
     }
     if (this.over || this.#replaying || this.#recorded?.has(this.#nextRef)) return output;
+    let all = "";
     const filled = findFilled(given, output).flatMap((one) => {
       try {
         const what = `the default of ${one[0].join(".") || "a signal"}`;
-        return `[${encodeExact(one[0])},${encodeExact(one[1], what, this.warn)}]`;
+        const text = `[${encodeExact(one[0])},${encodeExact(one[1], what, this.warn)}]`;
+        checkSize(all + text, "what the schema has filled in");
+        all += `${text},`;
+        return text;
       } catch (error) {
         this.warn(`a replay may get another value, because ${describe(error).message}`);
         return [];
@@ -436,7 +480,7 @@ export class Execution {
    * its command, as JSON with a leading comma.
    */
   issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run): number {
-    if (this.#ending && (run || open.op === "call") && currentPlayer() === this)
+    if (this.#ending && (isStep(open) || open.op === "start" || open.op === "send") && currentPlayer() === this)
       this.warn(
         `the step ${open.name} does not run, because the function has already ended; await the task that calls it`,
       );
@@ -453,7 +497,11 @@ export class Execution {
     this.#issues?.set(ref, { op, name, position: this.position, isCancelled: false });
     this.#settled = Math.ceil(this.position);
     errorClock.now = ++this.#issued;
-    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, run });
+    // The clean-up of a race's loser must not overtake the attempts that were cancelled with it.
+    const isCleanUp = isStep(open) && ancestry(scopes.getStore()).some((one) => one.cancellation && !one.isShield);
+    const extras = isCleanUp ? ',"cleanup":true' : undefined;
+    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run });
+    if (run) run.isCleanUp = isCleanUp;
     if (run) this.#begin(run, ref, recorded);
     return ref;
   }
@@ -463,12 +511,20 @@ export class Execution {
     run.ref = ref;
     const needsFunction = !recorded || !(recorded.cancelled || this.#settledRefs?.has(ref));
     if (needsFunction && this.captures === "all") run.capture();
-    const started = !recorded && !this.#replaying && this.mayStartRuns && this.startRun?.(run);
+    const started = !recorded && !this.#replaying && this.mayStartRuns && !run.isCleanUp && this.startRun?.(run);
+    if (started && this.#watched.length < WATCHED_MAX && run.watch()) this.#watched.push(run);
     if (needsFunction && !started && this.captures === "samples") run.capture((this.#samples ??= new Map()));
     run.isAtCall = false;
   }
 
+  /** Cancels an operation for the function itself. */
   cancel(ref: number, message: string): void {
+    const open = this.#open.get(ref);
+    if (open && isStep(open)) this.interrupted.push(open.name);
+    this.#cancel(ref, message);
+  }
+
+  #cancel(ref: number, message: string): void {
     const open = this.#open.get(ref);
     if (!open || !this.#isAlive()) return;
     this.#open.delete(ref);
@@ -478,10 +534,11 @@ export class Execution {
   }
 
   cancelBranch(branch: Scope, message: string): void {
+    branch.cancellation = message;
     for (const [ref, open] of this.#open) {
-      let inside = open.branch;
-      while (inside && inside !== branch) inside = inside.parent;
-      if (inside) this.cancel(ref, message);
+      const around = ancestry(open.branch);
+      const depth = around.indexOf(branch);
+      if (depth >= 0 && !holdBack(around.slice(0, depth), message)) this.cancel(ref, message);
     }
   }
 

@@ -75,6 +75,7 @@ export class Host {
   readonly #cache = new Map<number, Cached>(); // The least recently used comes first.
   readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
   readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
+  readonly #abandoned = new Map<number, Promise<void>>(); // The end of cancelled attempts that never got their call.
   readonly #stalled = new Map<number, string>(); // The same code would hold up the worker again.
   readonly #tokenPrefix = randomUUID().slice(-12);
   #answers = 0;
@@ -224,7 +225,7 @@ export class Host {
       const { run } = command;
       if (!run) continue;
       const isOpen = !execution.over && execution.openRun(run.ref) !== undefined;
-      if (isOpen && !serving.begun.has(run.ref) && execution.mayStartRuns && run.canStartLate())
+      if (isOpen && !serving.begun.has(run.ref) && execution.mayStartRuns && !run.isCleanUp && run.canStartLate())
         this.#beginOnce(serving, run);
       const early = serving.begun.get(run.ref);
       if (early && (isOpen || early.ended !== undefined)) begun.push({ command, early });
@@ -247,7 +248,8 @@ export class Host {
   #report({ call, instance }: Assignment, command: Command, early: Early): void {
     if (early.ended === undefined) return extend(command, '"started":true');
     this.#takeEarly(instance, early.attempt.ref);
-    if (early.logged) this.session.log(call, early.logged, early.attempt.ref);
+    early.attempt.writeLog = (text) => this.session.log(call, text, early.attempt.ref);
+    if (early.logged) early.attempt.writeLog(early.logged);
     extend(command, resultMembers(early.ended, this.session.protocol));
   }
 
@@ -279,7 +281,13 @@ export class Host {
   }
 
   #abandon(instance: number, ref: number): void {
-    this.#takeEarly(instance, ref)?.attempt.cancel();
+    const early = this.#takeEarly(instance, ref);
+    if (!early) return;
+    early.attempt.cancel();
+    const ended = Promise.all([this.#abandoned.get(instance), early.result]).then(() => {
+      if (this.#abandoned.get(instance) === ended) this.#abandoned.delete(instance);
+    });
+    this.#abandoned.set(instance, ended);
   }
 
   #abandonAll(instance: number): void {
@@ -303,7 +311,11 @@ export class Host {
     const { name } = (assignment.input as { run: { name: string } }).run;
     const attempt = new Attempt({ ...assignment, process: name }, this.client, writeLog);
     const result = this.#findRun(assignment, name).then(
-      (run) => (typeof run === "string" ? failed(run, true, "Mismatch") : this.slots.run(attempt, run)),
+      async (run) => {
+        if (typeof run === "string") return failed(run, true, "Mismatch");
+        if (run.isCleanUp) await this.#abandoned.get(assignment.instance);
+        return this.slots.run(attempt, run);
+      },
       (error: unknown) => failed(`the worker cannot read the journal: ${describe(error).message}`, true, "Mismatch"),
     );
     return finishWith(attempt, result, finish);

@@ -9,6 +9,7 @@ import { scopes } from "../ambient.js";
 import { errorClock } from "../errors.js";
 
 const SLICE_MS = 10; // After this time, the event loop gets to send heartbeats and results.
+const GENERATORS_MAX = 1000;
 const PROMISES_MAX = 1_000_000;
 
 const HANDLERS = Symbol("handlers");
@@ -25,6 +26,8 @@ export interface Player {
   /** Its turn was interrupted, and it cannot continue. */
   stall(message: string): void;
   readonly warn: (message: string) => void;
+  /** The async generators that it has left at a `yield`. */
+  openGenerators?: Set<object>;
 }
 
 interface Request {
@@ -102,6 +105,28 @@ export function watchPromise(promise: Promise<unknown>): void {
   created.push(promise);
 }
 
+/** JavaScript has no hook for generators, so their methods are wrapped. Outside a turn, the wrappers only pass the call on. */
+function watchGenerators(): void {
+  type Method = (this: object, value: unknown) => Promise<IteratorResult<unknown>>;
+  const prototype = Object.getPrototypeOf(async function* () {}.prototype) as Record<string, Method>;
+  for (const name of ["next", "return", "throw"]) {
+    const method = prototype[name]!;
+    Reflect.set(prototype, name, function (this: object, value: unknown) {
+      const result = method.call(this, value);
+      const player = runningFunction();
+      if (!player) return result;
+      const open = (player.openGenerators ??= new Set());
+      open.delete(this);
+      result.then(
+        ({ done }) => done || open.size >= GENERATORS_MAX || open.add(this),
+        () => {},
+      );
+      (result as Tracked)[HANDLERS]!--; // That handler is not the function's.
+      return result;
+    });
+  }
+}
+
 /** Ends the current turn, before Node.js looks for unhandled rejections. */
 function endTurn(): void {
   const player = current?.player;
@@ -158,6 +183,7 @@ export function abandonTurn(message: string): void {
 /** Calls `resume` at the start of one turn after another until it returns false, and then `done`. Neither may throw. */
 export function takeTurns(player: Player, resume: () => boolean, done: () => void): void {
   if (!hooked) promiseHooks.createHook({ init: noteCreated, settled: noteSettled });
+  if (!hooked) watchGenerators();
   hooked = true;
   if (!active) setImmediate(beginSlice);
   active = true;

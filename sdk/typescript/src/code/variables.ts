@@ -8,6 +8,8 @@ import type { Session } from "node:inspector";
 import { types } from "node:util";
 
 const MEMBERS_MAX = 500; // Of one value, to compare.
+const DEEP_MEMBERS_MAX = 100_000;
+const BYTES_PER_MEMBER = 16;
 const READERS_MAX = 8;
 const HOLDER = Symbol.for("clusterd.variables");
 const PATH = /(?<![\w$]|[^.]\.)[\p{L}_$][\p{L}\w$]*(?:\??\.[\p{L}\w$]+)*/gu;
@@ -45,8 +47,8 @@ export function loadInspector(): Promise<void> {
     .catch(() => {}));
 }
 
-/** Copies of the scopes around a function, the innermost first, without the global one. */
-function scopesOf(closure: AnyFunction): Scope[] {
+/** Returns a hidden property of a function, such as "[[Scopes]]", if it is an object. */
+function internal(closure: AnyFunction, property: string): unknown {
   const objectGroup = HOLDER.description;
   const onHolder = { objectId: holderId, objectGroup };
   holder.value = closure;
@@ -56,18 +58,25 @@ function scopesOf(closure: AnyFunction): Scope[] {
       functionDeclaration: "function () { return this.value; }",
     });
     const { internalProperties } = post("Runtime.getProperties", { objectId: result.objectId, ownProperties: true });
-    const list = internalProperties?.find(({ name }) => name === "[[Scopes]]");
-    if (!list) return [];
+    const list = internalProperties?.find(({ name }) => name === property);
+    if (!list?.value.objectId) return undefined;
     post("Runtime.callFunctionOn", {
       ...onHolder,
       functionDeclaration: "function (value) { this.value = value; }",
       arguments: [{ objectId: list.value.objectId }],
     });
-    return Array.from(holder.value as Scope[]).filter(({ description }) => description !== "Global");
+    return holder.value;
   } finally {
     holder.value = undefined;
     post("Runtime.releaseObjectGroup", { objectGroup });
   }
+}
+
+/** Copies of the scopes around a function, the innermost first, without the global one. */
+function scopesOf(closure: AnyFunction): Scope[] {
+  return Array.from((internal(closure, "[[Scopes]]") ?? []) as Scope[]).filter(
+    ({ description }) => description !== "Global",
+  );
 }
 
 function lookUp(scopes: Scope[], name: string): Scope | undefined {
@@ -98,18 +107,22 @@ function follow(value: unknown, keys: string[]): unknown {
 }
 
 /** Lists a value and the first members of the data inside it. It does not look into instances of other classes. */
-function flatten(value: unknown): unknown[] {
+function flatten(value: unknown, limit: number): unknown[] {
   const parts = [value];
-  for (let index = 0; index < parts.length && parts.length < MEMBERS_MAX; index++) {
+  for (let index = 0; index < parts.length && parts.length < limit; index++) {
     const part = parts[index];
     if (typeof part !== "object" || part === null || types.isProxy(part)) continue;
     let members: Iterable<unknown> = [];
-    if (Array.isArray(part)) members = [part.length, ...part.slice(0, MEMBERS_MAX)];
+    if (Array.isArray(part)) members = [part.length, ...part.slice(0, limit)];
     else if (types.isMap(part) || types.isSet(part)) members = (parts.push(part.size), part.values());
+    else if (ArrayBuffer.isView(part))
+      members = [
+        Buffer.from(part.buffer, part.byteOffset, part.byteLength).toString("latin1", 0, limit * BYTES_PER_MEMBER),
+      ];
     else if (types.isDate(part)) members = [part.getTime()];
     else if (Object.getPrototypeOf(part) === Object.prototype)
       members = Object.values(Object.getOwnPropertyDescriptors(part)).map((member) => member.value as unknown);
-    for (const member of members) if (parts.push(member) >= MEMBERS_MAX) break;
+    for (const member of members) if (parts.push(member) >= limit) break;
   }
   return parts;
 }
@@ -131,34 +144,73 @@ export interface Comparison {
 
 /** What the closure of a `ctx.run` and its arguments were at the call. */
 export class Variables {
-  readonly #closure: AnyFunction;
+  readonly closure: AnyFunction;
+  readonly isDeep: boolean;
   readonly #values = new Map<string, unknown>();
   readonly #indirect = new Map<AnyFunction, Map<string, unknown>>();
   readonly #watched: Watched[] = [];
 
-  constructor(closure: AnyFunction, args: readonly unknown[], workflow: AnyFunction) {
-    this.#closure = closure;
+  /** With `source`, it reads only the variables in that part of the closure. */
+  constructor(
+    closure: AnyFunction,
+    args: readonly unknown[],
+    workflow: AnyFunction,
+    { isDeep = false, source = String(closure) },
+  ) {
+    this.isDeep = isDeep;
+    this.closure = closure;
     args.forEach((value, index) => this.#watch(`args[${index}]`, () => value));
     if (!holderId) return;
     const readers = new Set([closure]); // With the local functions that it calls.
     for (const reader of readers) {
+      if (String(reader).endsWith("{ [native code] }")) {
+        const [target, self, bound] = ["TargetFunction", "BoundThis", "BoundArgs"].map((name) =>
+          internal(reader, `[[${name}]]`),
+        );
+        if (typeof target !== "function") continue;
+        readers.add(target as AnyFunction);
+        const given = [self, bound];
+        this.#watch("a bound argument", () => given);
+        continue;
+      }
       const scopes = scopesOf(reader);
       const shared = new Set(scopes.filter((scope) => isShared(scope, workflow)));
-      for (const path of new Set(String(reader).match(PATH))) {
+      for (const path of new Set((reader === closure ? source : String(reader)).match(PATH))) {
         const [name, ...keys] = path.split(/\??\./) as [string, ...string[]];
         const scope = lookUp(scopes, name);
         if (!scope || shared.has(scope)) continue;
         const value = scope.object[name];
         if (reader === closure) this.#values.set(name, value);
         else this.#indirect.set(reader, (this.#indirect.get(reader) ?? new Map<string, unknown>()).set(name, value));
-        if (typeof value === "function" && readers.size < READERS_MAX) readers.add(value as AnyFunction);
-        else this.#watch(name, () => follow(value, keys));
+        const member = follow(value, keys);
+        if (typeof member === "function" && readers.size < READERS_MAX) readers.add(member as AnyFunction);
+        if (typeof value !== "function") this.#watch(name, () => follow(value, keys));
       }
     }
   }
 
   #watch(label: string, read: () => unknown): void {
-    this.#watched.push({ label, read, parts: flatten(read()) });
+    this.#watched.push({ label, read, parts: this.#flatten(read()) });
+  }
+
+  #flatten(value: unknown): unknown[] {
+    return flatten(value, this.isDeep ? DEEP_MEMBERS_MAX : MEMBERS_MAX);
+  }
+
+  /** Names the data that is different in another execution of the same function. */
+  differences(other: Variables): string[] {
+    const differs = ({ parts }: Watched, index: number) => {
+      const theirs = other.#watched[index]?.parts ?? parts;
+      const isOther = (part: unknown, at: number) =>
+        Object(part) !== part && typeof part !== "symbol" && !Object.is(part, theirs[at]);
+      return typeof parts[0] === "object" && (parts.length !== theirs.length || parts.some(isOther));
+    };
+    return [...new Set(this.#watched.filter(differs).map(({ label }) => label))];
+  }
+
+  /** Names everything that has changed. */
+  changes(): string[] {
+    return holderId ? this.compare(false).lost : [];
   }
 
   /** True if the run reads nothing that its workflow function could change. */
@@ -166,18 +218,18 @@ export class Variables {
     return holderId !== "" && this.#values.size + this.#watched.length === 0;
   }
 
-  compare(): Comparison {
+  compare(mayRestore = true): Comparison {
     if (!holderId) return { lost: ["any variable (this Node.js has no inspector to tell)"] };
     const lost = new Set<string>();
     for (const { label, read, parts } of this.#watched) {
-      const now = flatten(read());
+      const now = this.#flatten(read());
       if (now.length !== parts.length || now.some((part, index) => !Object.is(part, parts[index]))) lost.add(label);
     }
     for (const [reader, values] of this.#indirect) {
       const scopes = scopesOf(reader);
       for (const [name, value] of values) if (!Object.is(lookUp(scopes, name)?.object[name], value)) lost.add(name);
     }
-    const scopes = this.#values.size > 0 ? scopesOf(this.#closure) : [];
+    const scopes = this.#values.size > 0 ? scopesOf(this.closure) : [];
     const earlier = new Map<string, unknown>();
     for (const [name, value] of this.#values) {
       if (Object.is(lookUp(scopes, name)?.object[name], value)) continue;
@@ -185,14 +237,14 @@ export class Variables {
       if (value === undefined) lost.add(name);
       else earlier.set(name, value);
     }
-    const closure = earlier.size > 0 ? this.#compile(scopes, earlier) : undefined;
+    const closure = mayRestore && earlier.size > 0 ? this.#compile(scopes, earlier) : undefined;
     if (!closure) for (const name of earlier.keys()) lost.add(name);
     return { closure, lost: [...lost] };
   }
 
   /** Returns a copy of the closure that sees the earlier values, unless the copy could behave differently. */
   #compile(scopes: Scope[], earlier: Map<string, unknown>): AnyFunction | undefined {
-    const source = String(this.#closure);
+    const source = String(this.closure);
     const assigned = source.matchAll(/(?<![\w$.])([\w$]+)\s*(?:[-+*/%&|^?]*=(?![=>])|\+\+|--)|(?:\+\+|--)([\w$]+)/g);
     if (NOT_PORTABLE.test(source) || [...assigned].some((match) => lookUp(scopes, match[1] ?? match[2]!)))
       return undefined;
@@ -204,7 +256,7 @@ export class Variables {
         get: (_, name) => {
           if (typeof name !== "string") return undefined;
           // A shared variable without a value may get one during the run.
-          return earlier.has(name) ? earlier.get(name) : (read(scopes, name) ?? read(scopesOf(this.#closure), name));
+          return earlier.has(name) ? earlier.get(name) : (read(scopes, name) ?? read(scopesOf(this.closure), name));
         },
       },
     );

@@ -34,6 +34,7 @@ interface Command {
   queue?: string;
   delay_ms?: number;
   detached?: boolean;
+  cleanup?: boolean;
 }
 
 interface Signal {
@@ -101,6 +102,7 @@ export class Model {
   readonly #waits = new Map<number, Omit<Signal, "value">>();
   readonly #taken = new Map<number, Signal>();
   readonly #children = new Map<number, { model: Model; attached: boolean }>();
+  readonly #held: (() => unknown)[] = []; // Attempts that wait until the function has answered its cancellation.
   #seq = 0;
   #answered = 0;
   #nextRef = 1;
@@ -224,6 +226,7 @@ export class Model {
     execution.logged = "";
     for (const command of execution.commands.splice(0))
       this.#carryOut(decode(textOf(command, 2)) as Command, command.run);
+    for (const attempt of this.#held.splice(0)) this.world.later(0, attempt);
     this.#recordMessage();
   }
 
@@ -319,9 +322,9 @@ export class Model {
       const begun = this.#begun.get(ref);
       this.#begun.delete(ref);
       if (!begun && !this.#open.has(ref)) return;
-      // The function cancels every open step when it gets the cancellation.
-      if (!begun && (this.#cancel === "asked" || this.#cancelSeq > this.#answered)) return;
-      const stoppedAt = this.#cancel === "recorded" ? this.#stoppedAt : 0;
+      if (!begun && (this.#cancel === "asked" || this.#cancelSeq > this.#answered))
+        return void this.#held.push(() => attempt(number));
+      const stoppedAt = this.#cancel === "recorded" || command.cleanup ? this.#stoppedAt : 0;
       if (stoppedAt > this.world.now) return this.world.later(stoppedAt - this.world.now, () => attempt(number));
       if (!begun && this.world.absence() > 0) return this.world.later(this.world.absence(), () => attempt(number));
       const { call, result } = begun ?? this.#attempt(name, ref, number, this.#workOf(name, run, args));
