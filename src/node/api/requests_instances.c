@@ -204,6 +204,7 @@ void request_cancel(const struct request *request)
 		node_calls_cancel_warning(request->node, running, &warning);
 	machine_trim(request->node->machine);
 	command.cancel.warning = buffer_slice(&warning);
+	node_calls_propose_assigned(request->node); /* The cancellation must know which attempts have begun. */
 	request_propose(request, &command);
 	buffer_finish(&warning);
 }
