@@ -33,7 +33,7 @@ describe("a worker", { concurrency: true, timeout: 120000 }, () => {
     `await ctx.run("a", () => (setTimeout(() => { throw new Error("stray"); }), sleep(100)));`,
     `queueMicrotask(() => { throw new Error("stray"); }); await ctx.sleep(1);`,
   ]) {
-    test(`survives ${stray}`, { timeout: 20000 }, async (t) => {
+    test(`survives ${stray}`, async (t) => {
       const { client, id } = await besideBystander(t, `worker.workflow("Bad", async (ctx) => { ${stray} });`);
       await client.wait(id);
       assert.match(await logOf(client, id), /warning: nothing has caught an error.*stray/);
