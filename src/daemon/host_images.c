@@ -63,15 +63,15 @@ enum isolation_level host_isolation_level(const struct host *host)
 	if (obstacle == NULL && runtime.program.size != 0 && !isolation_has_runtime(&runtime))
 		log_write(LOG_INFO, "node",
 		          "images run under bubblewrap; to run them as Docker does, install runc (Linux 5.12)");
-	if (obstacle == NULL)
-		return ISOLATES_IMAGES;
-	log_write(LOG_INFO, "node", "this node cannot run images: %s", obstacle);
-	obstacle = isolation_sandbox_obstacle();
-	const char *limitation = obstacle == NULL ? isolation_sandbox_limitation() : NULL;
+	if (obstacle != NULL)
+		log_write(LOG_INFO, "node", "this node cannot run images: %s", obstacle);
+	enum isolation_level level = obstacle == NULL ? ISOLATES_IMAGES : ISOLATES_SANDBOXES;
+	if (obstacle != NULL && (obstacle = isolation_sandbox_obstacle()) != NULL) {
+		log_write(LOG_INFO, "node", "this node cannot run sandboxes: %s", obstacle);
+		return ISOLATES_NOTHING;
+	}
+	const char *limitation = isolation_sandbox_limitation();
 	if (limitation != NULL)
 		log_write(LOG_WARNING, "node", "%s", limitation);
-	if (obstacle == NULL)
-		return ISOLATES_SANDBOXES;
-	log_write(LOG_INFO, "node", "this node cannot run sandboxes: %s", obstacle);
-	return ISOLATES_NOTHING;
+	return level;
 }

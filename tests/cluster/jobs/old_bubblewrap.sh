@@ -25,7 +25,9 @@ without '--size|--overlay-src' # as in Ubuntu 22.04
 ctl job run boxed.flow --wait >/dev/null || fail "a sandbox with a memory limit does not run"
 same "a sandbox with a memory limit runs" "$(ctl job logs boxed)" ran
 has "the log says what is not limited" "$(cat node.log)" "does not limit the size of /tmp"
-has "and that images need a newer one" "$(cat node.log)" "bubblewrap is too old for images"
+stop_node
+PATH=$work/bin:$PATH start_node --image-runtime off
+has "and that images need a newer one, without runc" "$(cat node.log)" "bubblewrap is too old for images"
 stop_node
 
 without '--bind-fd|--ro-bind-fd' # without the security updates of 2024
