@@ -62,6 +62,34 @@ sleep 1
 same "and the loop does not resume" "$(starts)" 6
 stop_dev
 
+write_worker '. ./value.sh; echo "running $value"'
+echo value=0 >value.sh
+start_dev -- sh worker.sh
+for i in 1 2 3 4 5 6; do
+	until_true "save $((i - 1)) in a quick series takes effect" said "running $((i - 1))"
+	[ "$i" = 6 ] || echo "value=$i" >value.sh
+done
+stop_dev
+
+write_worker 'cp input.ts output.js'
+echo 1 | tee input.ts >output.js
+start_dev -- sh worker.sh
+until_true "a worker with a build starts" has_started 1
+append input.ts
+until_true "its output is pointed out" said "builds output.js, exclude its output with --ignore"
+stop_dev
+
+save_in_one_second() { echo "value = $1" >.saving && touch -d @1700000000 .saving && mv .saving cached.py; }
+write_worker 'env -u PYTHONDONTWRITEBYTECODE python3 -c "import cached; print(\"imported\", cached.value)"'
+for prefix in "" "$work/bytecode"; do
+	save_in_one_second 1
+	PYTHONPYCACHEPREFIX=$prefix start_dev -- sh worker.sh
+	until_true "a Python worker starts" has_started 1
+	restarts "a save of the same size and time" cached.py save_in_one_second 2
+	has "  is not hidden by bytecode" "$(cat "$log")" "imported 2"
+	stop_dev
+done
+
 # Once the worker has started without writing a file, no number of quick edits is taken for its own.
 write_worker
 create module.py

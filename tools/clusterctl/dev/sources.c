@@ -1,8 +1,9 @@
 /* Watches a worker's files by scanning them. Unlike inotify, a scan works in directories shared with a container or a
  * virtual machine, and needs no special cases for new directories or for editors that save by renaming.
  *
- * The kernel does not say who wrote a file, so three rules keep the worker's own output from restarting it forever: only
- * source files count, only new contents count, and a series of restarts that each follow a start closely is cut off. */
+ * The kernel does not say who wrote a file, so three rules keep the worker's own output from restarting it constantly:
+ * only source files count, only new contents count, and a series of restarts that each follow a start closely is slowed
+ * down more and more. No change is dropped, because it may be the user's. */
 #include "sources.h"
 
 #include "command.h"
@@ -14,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -34,6 +36,9 @@ struct source {
 	uint64_t hash;
 	unsigned scan;  /* the last one that found it */
 	msec changed;   /* when it was last written; 0 if not since the first scan */
+	msec due;       /* when a change that is held back will be reported; 0 if there is none */
+	bool fresh;     /* written since the last start */
+	bool missing;   /* deleted, but kept until it is due */
 	bool named;     /* in the worker's command */
 	bool edited;    /* it has stayed the same during a startup, so the worker does not write it then */
 	bool generated; /* the worker seems to write it */
@@ -55,6 +60,9 @@ struct sources {
 	msec pending_since;
 	bool pending_is_edit; /* one of the pending changes is certainly not the worker's */
 	int quick_restarts;
+	msec hold;   /* how long a generated file must stay the same before it causes a restart */
+	char *cause; /* the file that was reported last, or NULL */
+	bool hinted;
 };
 
 /* --- which files count --------------------------------------------------------------------------------------------- */
@@ -126,6 +134,27 @@ static bool is_skipped_directory(const struct sources *sources, const char *path
 
 /* --- which changes count ------------------------------------------------------------------------------------------- */
 
+static void make_pending(struct sources *sources, const struct source *file)
+{
+	if (sources->pending == NULL) {
+		sources->pending = mem_string(file->path);
+		sources->pending_since = sources->now;
+	}
+}
+
+static bool is_cause(const struct sources *sources, const struct source *file)
+{
+	return sources->cause != NULL && strcmp(sources->cause, file->path) == 0;
+}
+
+static void suggest_ignoring(struct sources *sources, const struct source *file)
+{
+	if (!sources->hinted && sources->recording)
+		fprintf(stderr, "dev: if your command builds %s, exclude its output with --ignore to start only once\n",
+		        file->path);
+	sources->hinted |= sources->recording;
+}
+
 static void note_change(struct sources *sources, struct source *file, bool certainly_edited)
 {
 	bool in_startup = sources->now - sources->started < STARTUP_MS;
@@ -136,18 +165,46 @@ static void note_change(struct sources *sources, struct source *file, bool certa
 	if (suspect && !file->generated && sources->quick_restarts >= QUICK_RESTARTS_MAX) {
 		file->generated = true;
 		fprintf(stderr,
-		        "dev: not restarting for %s, which the worker seems to write itself; exclude it with "
-		        "--ignore\n",
+		        "dev: not restarting for %s until it stops changing; if the worker writes it, exclude it "
+		        "with --ignore\n",
 		        file->path);
 	}
-	if (suspect && file->generated)
+	if (suspect && file->generated) {
+		file->due = sources->now + sources->hold;
 		return;
+	}
+	if (suspect && sources->pending == NULL && sources->cause != NULL && !is_cause(sources, file))
+		suggest_ignoring(sources, file);
 	sources->scan_found_change = true;
 	sources->pending_is_edit |= !suspect;
-	if (sources->pending == NULL) {
-		sources->pending = mem_string(file->path);
-		sources->pending_since = sources->now;
+	make_pending(sources, file);
+}
+
+/* Python takes its bytecode for current if the source has the same size and was written in the same second. */
+static void remove_bytecode(const char *path)
+{
+	const char *extension = strrchr(path, '.');
+	if (extension == NULL || strcmp(extension, ".py") != 0)
+		return;
+	const char *slash = strrchr(path, '/');
+	const char *name = slash != NULL ? slash + 1 : path;
+	const char *prefix = getenv("PYTHONPYCACHEPREFIX");
+	char *parent = mem_format("%.*s.", (int)(name - path), path);
+	char absolute[PATH_MAX];
+	char *cache = prefix != NULL && prefix[0] != '\0' && realpath(parent, absolute) != NULL
+	                      ? mem_format("%s%s", prefix, absolute)
+	                      : mem_format("%s/__pycache__", parent);
+	DIR *directory = opendir(cache);
+	const struct dirent *entry;
+	while (directory != NULL && (entry = readdir(directory)) != NULL) {
+		if (strncmp(entry->d_name, name, (size_t)(extension - name) + 1) == 0 &&
+		    fnmatch("*.pyc", entry->d_name, 0) == 0)
+			unlinkat(dirfd(directory), entry->d_name, 0);
 	}
+	if (directory != NULL)
+		closedir(directory);
+	mem_free(cache);
+	mem_free(parent);
 }
 
 /* FNV-1a of the contents. The time of modification stands in for a file that is large or cannot be read. */
@@ -185,12 +242,16 @@ static void visit_file(struct sources *sources, const char *path, const struct s
 		HASH_ADD_KEYPTR(hh, sources->files, file->path, strlen(file->path), file);
 	}
 	file->scan = sources->scan;
+	file->missing = false;
 	if (!is_new && same_status(&file->status, status))
 		return;
 	uint64_t hash = hash_file(path, status);
 	bool differs = is_new || hash != file->hash || status->st_mode != file->status.st_mode;
 	if (differs || file->named) /* `touch shop.py` is the usual way to ask for a restart */
 		note_change(sources, file, differs && file->named);
+	else if (is_cause(sources, file)) /* a slow build has written the same output again */
+		suggest_ignoring(sources, file);
+	file->fresh |= differs && sources->scan > 1;
 	file->status = *status;
 	file->hash = hash;
 	file->changed = sources->recording ? sources->now : file->changed;
@@ -256,14 +317,24 @@ static void scan(struct sources *sources, bool recording)
 			visit_file(sources, without_dot(path), &status, false);
 	}
 	bool ends_startup = recording && !sources->startup_over && sources->now - sources->started >= STARTUP_MS;
+	bool holding = false;
 	struct source *file, *next;
 	HASH_ITER (hh, sources->files, file, next) {
 		file->edited |= ends_startup && file->changed < sources->started;
-		if (file->scan == sources->scan)
-			continue;
-		note_change(sources, file, false);
-		forget(sources, file);
+		if (file->scan != sources->scan && !file->missing) {
+			file->missing = true;
+			note_change(sources, file, false);
+		}
+		holding |= file->due != 0;
+		if (recording && file->due != 0 && sources->now >= file->due && sources->pending == NULL) {
+			make_pending(sources, file);
+			sources->hold *= 2;
+		}
+		if (file->missing && (file->due == 0 || !recording))
+			forget(sources, file);
 	}
+	if (ends_startup && !holding)
+		sources->hold = STARTUP_MS;
 	sources->startup_over |= ends_startup;
 	msec pause = (monotonic_now() - sources->now) * SCAN_COST_FACTOR;
 	sources->next_scan = sources->now + (pause > SCAN_INTERVAL_MS ? pause : SCAN_INTERVAL_MS);
@@ -274,6 +345,7 @@ struct sources *sources_create(const struct arguments *arguments, const char *da
 	struct sources *sources = mem_zero(sizeof *sources);
 	sources->arguments = arguments;
 	sources->data_dir = data_dir;
+	sources->hold = STARTUP_MS;
 	for (int i = 0; i < arguments->given_count; i++) {
 		const char *path = option_at(sources, i, "--watch");
 		if (path != NULL && access(path, R_OK) != 0) {
@@ -298,12 +370,19 @@ void sources_destroy(struct sources *sources)
 		file = next;
 	}
 	mem_free(sources->pending);
+	mem_free(sources->cause);
 	mem_free(sources);
 }
 
 void sources_note_start(struct sources *sources)
 {
 	scan(sources, false);
+	for (struct source *file = sources->files; file != NULL; file = file->hh.next) {
+		if (file->fresh)
+			remove_bytecode(file->path);
+		file->fresh = false;
+		file->due = 0;
+	}
 	sources->started = monotonic_now();
 	sources->startup_over = false;
 	mem_free(sources->pending);
@@ -327,6 +406,8 @@ char *sources_poll(struct sources *sources)
 	    (sources->scan_found_change && sources->now - sources->pending_since < SETTLE_MAX_MS))
 		return NULL;
 	char *path = sources->pending;
+	mem_free(sources->cause);
+	sources->cause = mem_string(path);
 	sources->quick_restarts = sources->pending_is_edit ? 0 : sources->quick_restarts + 1;
 	sources->pending = NULL;
 	sources->pending_is_edit = false;

@@ -14,7 +14,8 @@ struct sources;
  * Both arguments must outlive the result. Prints an error and returns NULL if a path of --watch does not exist. */
 struct sources *sources_create(const struct arguments *arguments, const char *data_dir);
 void sources_destroy(struct sources *sources); /* NULL is fine */
-/* Call just before each start of the worker. Earlier changes are not reported. */
+/* Call just before each start of the worker. Earlier changes are not reported, and
+ * the Python bytecode of the changed files is removed. */
 void sources_note_start(struct sources *sources);
 /* Call often; it limits its own rate. Once changes have settled, returns the path of a changed file, which the caller
  * frees. Otherwise returns NULL. */
