@@ -97,8 +97,6 @@ const char *flag_value(const struct arguments *arguments, const char *name);
 /* reference.c: prints the manual in Markdown. */
 void print_reference(void);
 
-/* The address to use when none was specified. It depends on which sockets exist at the time of the call. */
-const char *default_address(void);
 struct client_options client_options_of(const struct context *context);
 /* Connects; an exit code when it cannot. */
 int need_client(struct context *context);

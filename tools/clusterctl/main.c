@@ -1,4 +1,5 @@
 #include "command.h"
+#include "default_node.h"
 #include "hints.h"
 #include "safe_streams.h"
 
@@ -100,8 +101,10 @@ int need_client(struct context *context)
 	struct client_options options = client_options_of(context);
 	if (context->client != NULL)
 		return 0;
-	if (client_open(&options, &context->client, &context->error) == 0)
+	if (client_open(&options, &context->client, &context->error) == 0) {
+		tell_of_fallback(context);
 		return 0;
+	}
 	int code = report(context);
 	if (context->error.code == ERR_INVALID) /* no address at all */
 		return EXIT_USAGE;
@@ -125,17 +128,6 @@ int need_client(struct context *context)
 static char *socket_in(const char *directory)
 {
 	return mem_format("%s/clusterd.sock", directory);
-}
-
-/* ./clusterd-data, then the system service if this user may use its socket, then the default port. */
-const char *default_address(void)
-{
-	static const char local[] = "clusterd-data/clusterd.sock";
-	static const char service[] = "/var/lib/clusterd/clusterd.sock";
-	struct stat status;
-	if (stat(local, &status) == 0)
-		return local;
-	return access(service, W_OK) == 0 ? service : "127.0.0.1:9189";
 }
 
 /* --address, --data-dir, CLUSTERD_SOCKET (tasks have it), CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR; NULL if none of them is set. */

@@ -38,7 +38,9 @@ void print_reference(void)
 		"`clusterctl [OPTION]… COMMAND` controls a clusterd cluster.\n\n"
 		"Exit codes: " EXIT_CODES_TEXT ".\n\n"
 		"If no option or environment variable names a node, clusterctl uses the socket in `./clusterd-data`, "
-		"then the socket in `/var/lib/clusterd`, then `127.0.0.1:9189`.\n\n"
+		"then a node that runs in the nearest `clusterd-data` of yours in a parent directory, "
+		"then the socket in `/var/lib/clusterd`, then `127.0.0.1:9189`. "
+		"If it passes over a `clusterd-data`, it says so on standard error.\n\n"
 		"## Global options\n\n");
 	append_flags(&out, global_flags);
 	for (const struct command_topic *const *topic = command_topics; *topic != NULL; topic++) {

@@ -82,7 +82,15 @@ else
 	until_true "a second project gets a node too" said "the node is ready"
 	has "on another port" "$(cat "$log")" "port 9189 is in use"
 	same "and clusterctl reaches the one of this directory" "$("$CLUSTERCTL" kv get colour)" blue
+	same "also from a subdirectory" "$(mkdir src && cd src && "$CLUSTERCTL" kv get colour 2>&1)" blue
 	stop_dev
+	if [ ! -e /var/lib/clusterd/clusterd.sock ]; then
+		for place in . src; do
+			same "in $place of a stopped project, clusterctl names the node that it uses" \
+				"$(cd $place && "$CLUSTERCTL" --token-file "$work/project/elsewhere/token" status 2>&1 >/dev/null)" \
+				"clusterctl: no node is running in $(pwd -P)/clusterd-data; using the node at 127.0.0.1:9189"
+		done
+	fi
 	dev=$first stop_dev
 fi
 finish

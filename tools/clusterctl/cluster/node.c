@@ -1,4 +1,5 @@
 #include "backup.h"
+#include "default_node.h"
 #include "files.h"
 
 #include "base/duration.h"
@@ -40,6 +41,7 @@ static int await_node(struct context *context)
 		if (context->address_is_default) /* the node may have created its socket by now */
 			options.address = context->address = default_address();
 	}
+	tell_of_fallback(context);
 	return 0;
 }
 
