@@ -8,7 +8,7 @@ import pytest
 from clusterd.testing import Node
 
 
-def test_the_service_is_used_when_nothing_else_is_given(tmp_path, monkeypatch):
+def test_the_service_is_used_when_nothing_else_is_given(tmp_path, monkeypatch, caplog):
     def write_node(directory, url):
         (tmp_path / directory).mkdir()
         (tmp_path / directory / "http-endpoint").write_text(url + "\n")
@@ -17,13 +17,18 @@ def test_the_service_is_used_when_nothing_else_is_given(tmp_path, monkeypatch):
     for name in "CLUSTERD_URL", "CLUSTERD_TOKEN", "CLUSTERD_DATA_DIR":
         monkeypatch.delenv(name, raising=False)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(clusterd.client, "SERVICE_DIRECTORY", tmp_path / "service")
+    monkeypatch.setattr(clusterd.local, "SERVICE_DIRECTORY", tmp_path / "service")
     with pytest.raises(clusterd.Error, match="clusterd-data"):
         clusterd.Client()
     write_node("service", "http://service.invalid")
     assert clusterd.Client().transport.node.url == "http://service.invalid"
     with pytest.raises(clusterd.Error, match="elsewhere"):
         clusterd.Client(data_dir="elsewhere")
+    assert not caplog.text
+    (tmp_path / "clusterd-data").mkdir()
+    assert clusterd.Client().transport.node.url == "http://service.invalid"
+    assert f"using the node in {tmp_path / 'service'}" in caplog.text
+    (tmp_path / "clusterd-data").rmdir()
     write_node("clusterd-data", "http://local.invalid")
     assert clusterd.Client().transport.node.url == "http://local.invalid"
 

@@ -20,6 +20,7 @@ from typing import (
 
 from .definitions import Arguments, target_of
 from .errors import APIError, DefinitionWarning, Error, WorkflowError
+from .local import default_directory, read_line
 from .lock import Lock
 from .logs import log
 from .roundtrip import to_checked_json
@@ -42,7 +43,6 @@ EVENT_SILENCE_SECONDS = 40.0  # A node sends a comment every 15 s.
 FILE_SECONDS = 120.0
 CHUNK_BYTES = 1 << 20
 PART_BYTES = 8 << 20
-SERVICE_DIRECTORY = Path("/var/lib/clusterd")
 
 
 class File(TypedDict):
@@ -120,25 +120,6 @@ def _once(idempotency_key: str | None) -> dict[str, str]:
     return {} if idempotency_key is None else {"Idempotency-Key": idempotency_key}
 
 
-def _from_data_dir(data_dir: StrPath | None, name: str) -> str:
-    """Without a directory, it looks where clusterctl does: in ./clusterd-data, and then in that of the service."""
-    given = data_dir or os.environ.get("CLUSTERD_DATA_DIR")
-    path = Path(given or "clusterd-data", name)
-    if not given and not os.path.exists(path.with_name("http-endpoint")):
-        if os.path.exists(SERVICE_DIRECTORY / "http-endpoint"):
-            path = SERVICE_DIRECTORY / name
-    try:
-        return path.read_text().partition("\n")[0]
-    except OSError as error:
-        if isinstance(error, PermissionError) and name == "token":
-            raise Error(
-                f"cannot read {path}: {error.strerror}; set CLUSTERD_TOKEN to a token from `clusterctl token create`"
-            ) from error
-        raise Error(
-            f"cannot read {path}: {error.strerror}; start a node there, or set CLUSTERD_URL and CLUSTERD_TOKEN"
-        ) from error
-
-
 def _attachments(files: Mapping[str, StrPath]) -> list[dict[str, Any]]:
     return [
         {"path": name, "base64": base64.b64encode(Path(path).read_bytes()).decode()} for name, path in files.items()
@@ -194,10 +175,16 @@ class Client:
         ssl_context: ssl.SSLContext | None = None,
     ) -> None:
         environment = {} if data_dir else dict(os.environ)
-        urls = urls or environment.get("CLUSTERD_URL") or _from_data_dir(data_dir, "http-endpoint")
-        token = token or environment.get("CLUSTERD_TOKEN") or _from_data_dir(data_dir, "token")
+        urls = urls or environment.get("CLUSTERD_URL")
+        token = token or environment.get("CLUSTERD_TOKEN")
+        local = None
+        if not (urls and token):
+            directory = Path(data_dir or environment.get("CLUSTERD_DATA_DIR") or default_directory()).absolute()
+            local = None if urls else directory
+            urls = urls or read_line(directory / "http-endpoint")
+            token = token or read_line(directory / "token")
         addresses = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
-        self.transport = Transport(addresses, token.strip(), retry_for, ssl_context)
+        self.transport = Transport(addresses, token.strip(), retry_for, ssl_context, local)
 
     def close(self) -> None:
         """Closes idle connections. The client remains usable."""

@@ -16,9 +16,11 @@ import time
 import urllib.parse
 import uuid
 import weakref
+from pathlib import Path
 from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
 
 from .errors import APIError, UnavailableError
+from .local import current_url
 from .logs import warn
 from .loop import in_workflow
 from .values import to_json
@@ -145,19 +147,24 @@ def _is_open(idle: socket.socket) -> bool:
 
 
 class Node:
-    """One address, with its idle connections."""
+    """One address, with its idle connections. With a data directory, each new connection looks the address up there."""
 
-    def __init__(self, url: str, context: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, context: ssl.SSLContext | None, directory: Path | None = None) -> None:
+        self.directory = directory
+        self._given_context = context
+        self._set_url(url)
+        self._idle: list[tuple[http.client.HTTPConnection, float]] = []
+        self.busy: set[socket.socket] = set()
+        self._lock = threading.Lock()
+
+    def _set_url(self, url: str) -> None:
         self.url = url if "://" in url else f"http://{url}"
         parts = urllib.parse.urlsplit(self.url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
             raise ValueError(f"{url!r} is not an http or https URL")
         self.prefix = parts.path.rstrip("/")
         self._host = parts.netloc
-        self._context = (context or ssl.create_default_context()) if parts.scheme == "https" else None
-        self._idle: list[tuple[http.client.HTTPConnection, float]] = []
-        self.busy: set[socket.socket] = set()
-        self._lock = threading.Lock()
+        self._context = (self._given_context or ssl.create_default_context()) if parts.scheme == "https" else None
 
     def connect(self, timeout: float) -> http.client.HTTPConnection:
         with self._lock:
@@ -166,6 +173,8 @@ class Node:
                 if time.monotonic() - since < IDLE_SECONDS and _is_open(connection.sock):
                     return connection
                 connection.close()
+            if self.directory and (url := current_url(self.directory)) != self.url:
+                self._set_url(url)
         if self._context:
             connection = http.client.HTTPSConnection(self._host, timeout=timeout, context=self._context)
         else:
@@ -206,11 +215,14 @@ class Transport:
     Threads may share a transport. A copy that is forked or pickled opens its own connections.
     """
 
-    def __init__(self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None) -> None:
+    def __init__(
+        self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None,
+        directory: Path | None = None,
+    ) -> None:
         if not urls:
             raise ValueError("at least one URL is required")
         self.retry_for = retry_for
-        self._nodes = [Node(url, context) for url in urls]
+        self._nodes = [Node(url, context, directory) for url in urls]
         self.node = self._nodes[0]
         self.leader: Node | None = None  # The node that led at the last check, unless it has failed since.
         self._token = token
@@ -225,7 +237,7 @@ class Transport:
     def __reduce__(self) -> tuple[Any, ...]:
         if self._context is not None:
             raise TypeError("a client with an ssl_context cannot be pickled; create the client in the other process")
-        return Transport, ([node.url for node in self._nodes], self._token, self.retry_for, None)
+        return Transport, ([node.url for node in self._nodes], self._token, self.retry_for, None, self.node.directory)
 
     def notice_fork(self) -> None:
         """Also called before each request, because a server written in C may fork without telling Python."""

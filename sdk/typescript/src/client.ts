@@ -1,14 +1,14 @@
 // The client: workflows, events, files, SQL, keys and locks.
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
-import { basename, join } from "node:path";
+import { basename, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
 import { download, upload, type FileValue } from "./files.js";
 import { Jobs } from "./jobs.js";
+import { defaultDirectory, readLine } from "./local.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
 import type {
   CallRecord,
@@ -36,8 +36,6 @@ import {
 import { decode, encode, restore, type Json } from "./values.js";
 
 const EVENT_SILENCE_MS = 40000; // A node sends a comment every 15 s.
-const LOCAL_DATA_DIR = "clusterd-data";
-const SERVICE_DATA_DIR = "/var/lib/clusterd";
 
 export interface ClientOptions {
   /** The nodes. The default is CLUSTERD_URL (comma-separated), or else the node in `dataDir`. */
@@ -128,28 +126,6 @@ function warnOnce(warning: string): void {
   warned.add(warning);
 }
 
-/** As in clusterctl, a node in the current directory comes before the service, which this user must be allowed to use. */
-function defaultDataDir(): string {
-  if (existsSync(join(LOCAL_DATA_DIR, "clusterd.sock"))) return LOCAL_DATA_DIR;
-  try {
-    accessSync(join(SERVICE_DATA_DIR, "clusterd.sock"), constants.W_OK);
-    return SERVICE_DATA_DIR;
-  } catch {
-    return LOCAL_DATA_DIR;
-  }
-}
-
-function fromDataDir(dataDir: string | undefined, name: string): string {
-  const path = join(dataDir || process.env.CLUSTERD_DATA_DIR || defaultDataDir(), name);
-  try {
-    return readFileSync(path, "utf8").split("\n")[0]!;
-  } catch (cause) {
-    throw new ClusterdError(`cannot read ${path}; start a node there, or set CLUSTERD_URL and CLUSTERD_TOKEN`, {
-      cause,
-    });
-  }
-}
-
 function precondition(version: number | undefined): Record<string, string> {
   if (version === undefined) return {};
   return version ? { "if-match": `"${version}"` } : { "if-none-match": "*" };
@@ -215,10 +191,17 @@ export class Client {
   /** @throws ClusterdError if neither the options, the environment nor a data directory name a cluster. */
   constructor(options: ClientOptions = {}) {
     const environment = options.dataDir ? {} : process.env;
-    const urls = options.urls || environment.CLUSTERD_URL || fromDataDir(options.dataDir, "http-endpoint");
-    const token = options.token || environment.CLUSTERD_TOKEN || fromDataDir(options.dataDir, "token");
+    let urls = options.urls || environment.CLUSTERD_URL;
+    let token = options.token || environment.CLUSTERD_TOKEN;
+    let local: string | undefined;
+    if (!urls || !token) {
+      const directory = resolve(options.dataDir || environment.CLUSTERD_DATA_DIR || defaultDirectory());
+      if (!urls) local = directory;
+      urls ||= readLine(directory, "http-endpoint");
+      token ||= readLine(directory, "token");
+    }
     const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
-    this.transport = new Transport(addresses, token.trim(), options.retryForMs ?? 30000, options.tls);
+    this.transport = new Transport(addresses, token.trim(), options.retryForMs ?? 30000, options.tls, local);
     this.jobs = new Jobs(this.transport);
   }
 

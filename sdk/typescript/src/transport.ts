@@ -5,6 +5,7 @@ import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runningFunction } from "./code/turns.js";
 import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
+import { currentUrl } from "./local.js";
 import { decode } from "./values.js";
 
 const POLL_MS = 20000;
@@ -111,6 +112,10 @@ function createNode(address: string, tls: https.AgentOptions | undefined): Node 
   return { url, agent: url.protocol === "https:" ? new https.Agent({ ...options, ...tls }) : new http.Agent(options) };
 }
 
+function hasIdleConnection(node: Node): boolean {
+  return Object.values(node.agent.freeSockets).some((sockets) => sockets?.some((socket) => !socket.destroyed));
+}
+
 /** Requests go to one node until it fails or another is found to lead. */
 export class Transport {
   node: Node;
@@ -122,13 +127,16 @@ export class Transport {
   readonly #nodes: Node[];
   readonly #authorization: string;
   readonly #tls: https.AgentOptions;
+  readonly #directory?: string; // The data directory in which each new connection looks up the address.
 
   constructor(
     urls: string[],
     token: string,
     readonly retryForMs: number,
     tls?: https.AgentOptions,
+    directory?: string,
   ) {
+    this.#directory = directory;
     this.#nodes = urls.map((url) => createNode(url, tls));
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
     this.node = this.#nodes[0];
@@ -215,7 +223,19 @@ export class Transport {
     throw new ApiError(response.statusCode ?? 0, problem ?? {});
   }
 
-  #send(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+  async #locate(node: Node, directory: string): Promise<void> {
+    const url = await currentUrl(directory);
+    if (!url)
+      throw new NetworkError(
+        `no node is running in ${directory}; start one there, or set CLUSTERD_URL and CLUSTERD_TOKEN`,
+      );
+    if (new URL(url).href === node.url.href) return;
+    node.agent.destroy();
+    Object.assign(node, createNode(url, this.#tls));
+  }
+
+  async #send(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+    if (this.#directory && !hasIdleConnection(node)) await this.#locate(node, this.#directory);
     const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
     return new Promise((resolve, reject) => {
       const outgoing = (node.url.protocol === "https:" ? https : http).request(node.url, {
