@@ -54,6 +54,19 @@ test("a step that the end of the function cuts off is reported", async () => {
   assert.match(log, /^warning: the function ended without waiting for the step undo/);
 });
 
+test("a start or send whose failure the function cannot see any more is reported", async () => {
+  for (const begin of [(ctx) => ctx.start("Missing", {}, { detached: true }), (ctx) => ctx.send(99, "paid")]) {
+    assert.match(await logOf(async (ctx) => void begin(ctx)), /^warning: .* "(Missing|paid)", which may have failed/);
+    assert.equal(await logOf((ctx) => begin(ctx).catch(() => {})), "");
+    const endsFirst = async (ctx) => {
+      const first = ctx.send(ctx.instance, "other");
+      begin(ctx);
+      await first;
+    };
+    assert.match(await logOf(endsFirst), /^warning: .* "(Missing|paid)", which has failed: /);
+  }
+});
+
 test("the clean-up of a generator runs, or is reported if nothing waits for it", async () => {
   async function* pages(ctx) {
     try {

@@ -1,4 +1,4 @@
-// What a schema fills in is recorded once, and is the same in every replay.
+// What a schema accepts, drops or produces is recorded once, and is the same in every replay.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
 import { z } from "zod";
-import { collect, serving, startFunction, until } from "./helpers.js";
+import { collect, logOf, serving, startFunction, until } from "./helpers.js";
 
 const id = z.string().default(() => randomUUID());
 const line = z.object({ id, at: z.date().default(() => new Date(Math.random() * 1e12)) }).readonly();
@@ -52,19 +52,39 @@ test("in a worker", async (t) => {
   const records = async (instance) =>
     (await collect(client.calls(instance))).filter(({ process }) => process === "clusterd:defaults").length;
 
-  await t.test("defaults survive replays, and are recorded only where there are some", async () => {
+  await t.test("defaults survive replays, with one record for each validation", async () => {
     await serving(await workerOf("Order", order, { schema }), async () => {
-      for (const [args, count] of [
-        [{ lines: [{}] }, 3],
-        [{ id: "mine", lines: [] }, 2],
-      ]) {
+      for (const args of [{ lines: [{}] }, { id: "mine", lines: [] }]) {
         const instance = await client.start("Order", args);
         await client.signal(instance, "filled", {});
         await client.signal(instance, "given", { id: "given" });
         const { seen, own } = await client.wait(instance);
-        assert.deepEqual([seen, await records(instance)], [own, count]);
+        assert.deepEqual([seen, await records(instance)], [own, 3]);
       }
     });
+  });
+
+  await t.test("the default of a field that newer code adds is recorded once", async () => {
+    const body = async (ctx, args) => {
+      ctx.publish("ready", true);
+      await ctx.signal("go");
+      const seen = [await ctx.run("one", () => args.id), await ctx.run("two", () => args.id), args.id];
+      return ctx.changed("at the end") && seen;
+    };
+    for (const [name, old] of [
+      ["Field", { schema: z.object({}) }],
+      ["Schema", {}],
+    ]) {
+      const instance = await serving(await workerOf(name, body, old), async () => {
+        const instance = await client.start(name);
+        await until(async () => (await client.published(instance)).ready);
+        return instance;
+      });
+      const worker = await workerOf(name, body, { schema: z.object({ id }) });
+      await client.signal(instance, "go");
+      const [first, ...others] = await serving(worker, () => client.wait(instance));
+      assert.deepEqual([first.length, others, await logOf(client, instance)], [36, [first, first], ""]);
+    }
   });
 
   await t.test("a journal fits code that fills in more, or less, than it records", async () => {
@@ -115,5 +135,32 @@ test("a random value behind a transform is the same in every replay", async () =
     const instance = startFunction(body, { schema: z.object({ member }), args: { member: value } });
     await instance.result();
     assert.equal(instance.log, "");
+  }
+});
+
+test("a schema whose rules depend on the time decides only once", async () => {
+  let isLate = false;
+  const early = z.number().refine((n) => n < 10 !== isLate);
+  for (const [schema, args] of [
+    [z.object({ n: early }), { n: 1 }],
+    [z.object({ n: early, at: z.coerce.date() }), { at: 0, n: 1 }],
+    [z.object({ n: z.number().transform((n) => (isLate ? 0 : n)) }), { n: 1 }],
+    [z.object({ coupon: z.optional(z.string()).transform((text) => (isLate ? "late" : text)) }), {}],
+    [z.object({}).transform(() => (isLate ? { late: true } : { early: true })), {}],
+  ]) {
+    isLate = false;
+    const body = async (ctx, given) => {
+      const bid = await ctx.signal("bid", { schema: early });
+      await ctx.signal("go");
+      return [bid, inspect(given)];
+    };
+    const expected = [2, inspect(schema.parse(args))];
+    const instance = startFunction(body, { schema, args });
+    for (const bid of [20, 2]) instance.signal("bid", bid);
+    await instance.cluster.advance();
+    isLate = true;
+    instance.signal("go");
+    assert.deepEqual(await instance.result(), expected);
+    assert.match(instance.log, /^ignored a signal[^\n]*\n$/);
   }
 });

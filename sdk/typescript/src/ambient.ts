@@ -5,6 +5,8 @@ import type { Player } from "./code/turns.js";
 import { ClusterdError } from "./errors.js";
 
 export interface Scope {
+  /** A schema runs only to show its fields, so operations have no effect. */
+  isProbe?: boolean;
   /** Set in a step, and not in a workflow function. */
   readonly call?: Call;
   /** Set in a workflow function. */

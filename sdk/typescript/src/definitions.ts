@@ -120,9 +120,12 @@ export async function validate<Output>(
   value: unknown,
   what: string,
   ErrorClass: new (message: string) => Error = TypeError,
-  finish = (output: Output) => output,
 ): Promise<Output> {
   const result = await schema["~standard"].validate(value);
-  if (result.issues) throw new ErrorClass(`invalid ${what}: ${result.issues.map(describeIssue).join("; ")}`);
-  return finish(result.value);
+  if (result.issues) throw new ErrorClass(describeIssues(what, result.issues));
+  return result.value;
+}
+
+export function describeIssues(what: string, issues: readonly Parameters<typeof describeIssue>[0][]): string {
+  return `invalid ${what}: ${issues.map(describeIssue).join("; ")}`;
 }

@@ -5,10 +5,10 @@ import { checkOptions, integerIn, nameOf, ofType, wholeNumber } from "../definit
 import type { Arguments, RetryOptions, Schema, Step, Workflow } from "../definitions.js";
 import { CancelledError, describe, NonRetryableError } from "../errors.js";
 import { checkSize, encode, restore, restoreExact, type Json } from "../values.js";
-import { DEFAULTS } from "./defaults.js";
 import type { Execution } from "./execution.js";
 import { Run } from "./run.js";
 import { createUnwatched, isHandled, runningFunction, watchPromise } from "./turns.js";
+import { DEFAULTS } from "./verdicts.js";
 
 const NAME_BYTES = 256;
 const RETRIES_MAX = 1_000_000;

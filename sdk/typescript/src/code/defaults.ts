@@ -1,15 +1,11 @@
-// Finds what a schema has filled into a value, and puts recorded values there again. A default such as a new UUID must be
-// the same in every replay.
+// Finds what a schema has filled into a value.
 import { isDeepStrictEqual } from "node:util";
 import { decode, encodeExact, restoreExact } from "../values.js";
-
-/** The name of the run that records them. */
-export const DEFAULTS = "clusterd:defaults";
 
 /** A place in the output of a schema, and the value there. */
 export type Filled = [path: string[], value: unknown];
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null;
 }
 
@@ -29,7 +25,7 @@ function isTransformed(input: unknown, output: unknown): boolean {
   return Object.keys(output).some((key) => Object.hasOwn(input, key) && isTransformed(input[key], output[key]));
 }
 
-function canBeRecorded(value: unknown): boolean {
+export function canBeRecorded(value: unknown): boolean {
   try {
     return isDeepStrictEqual(restoreExact(decode(encodeExact(value))), value);
   } catch {
@@ -49,7 +45,7 @@ export function findFilled(input: unknown, output: unknown, path: string[] = [],
   } else if (!(isRecord(input) && isRecord(output)) && isTransformed(input, output) && canBeRecorded(output)) {
     found.push([path, output]);
   } else if (output instanceof Map || output instanceof Set) {
-    found.push([path, output]); // The attempt to record it gives a warning.
+    found.push([path, output]);
   } else if (isObject(output)) {
     for (const key of Object.keys(output)) {
       const given = isObject(input) && Object.hasOwn(input, key) ? input[key] : undefined;
@@ -57,14 +53,4 @@ export function findFilled(input: unknown, output: unknown, path: string[] = [],
     }
   }
   return found;
-}
-
-/** Returns `target` with a value at a path. A frozen object on the way is replaced by a copy. */
-export function withFilled(target: unknown, [[key, ...rest], value]: Filled): unknown {
-  if (key === undefined) return isDeepStrictEqual(target, value) ? target : value;
-  if (!isObject(target)) return target;
-  const member = withFilled(target[key], [rest, value]);
-  if (member === target[key] || Reflect.set(target, key, member)) return target;
-  const copy: unknown = Array.isArray(target) ? [] : Object.create(Object.getPrototypeOf(target) as object | null);
-  return Object.freeze(Object.assign(copy as object, target, { [key]: member }));
 }

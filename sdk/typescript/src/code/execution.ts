@@ -4,7 +4,7 @@ import { AsyncResource } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { scopes, type Scope } from "../ambient.js";
 import { ConversionError } from "../converters.js";
-import { validate, type Schema, type WorkflowCode } from "../definitions.js";
+import { describeIssues, type Schema, type WorkflowCode } from "../definitions.js";
 import {
   CancelledError,
   ClusterdError,
@@ -17,10 +17,11 @@ import {
 import type { Cause, SentCause } from "../errors.js";
 import { checkSize, encode, encodeExact, restore, restoreExact, sendableText } from "../values.js";
 import { Context } from "./context.js";
-import { DEFAULTS, findFilled, outline, withFilled, type Filled } from "./defaults.js";
+import { outline } from "./defaults.js";
 import type { Failure, Journal, Outcome, Recorded } from "./journal.js";
 import type { Run, Samples } from "./run.js";
 import { currentPlayer, isHandled, takeTurns } from "./turns.js";
+import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, toPart, type Verdict } from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
@@ -35,6 +36,8 @@ export interface Command {
   text: string;
   /** More members, which only protocol 2 has. */
   extras?: string;
+  /** Set for an operation that the function can await. */
+  ref?: number;
   /** The operation, if this is a run that the worker may still start before it sends the command. */
   run?: Run;
 }
@@ -136,7 +139,10 @@ export class Execution {
   readonly body: WorkflowCode["body"];
   #recorded?: Map<number, Recorded>;
   #settledRefs?: Set<number>; // The operations whose outcome the replay will deliver.
-  #defaults?: Map<unknown, { ref: number; filled: unknown }>; // The recorded ones, by what they belong to.
+  #verdicts?: Map<unknown, { ref: number; value: unknown }>; // The last recorded one of each validation.
+  #unrecorded: string[] = []; // Verdicts that wait for a free ref, which a replay has only at its end.
+  #hasNewFields = false;
+  #hasRefusedVerdict = false;
   #defaultRefs?: Set<number>;
   #issues?: Map<number, Issue>;
   #samples?: Samples;
@@ -145,6 +151,7 @@ export class Execution {
   #watched: Run[] = []; // Runs that have started, and may read variables after an await.
   #hasNewDefaults = false;
   #cancelComes = false;
+  #outcomes: readonly Outcome[] = []; // Those that are being delivered.
   #answered = 0;
   #firstRef = 0;
   #nextRef = 0;
@@ -200,7 +207,8 @@ export class Execution {
       }
       return true;
     };
-    takeTurns(this, resume, done);
+    this.#outcomes = outcomes;
+    takeTurns(this, resume, () => ((this.#outcomes = []), done()));
   }
 
   /** Like `deliver`, but compares with the recorded operations. The outcomes up to `answered` have had their effects. */
@@ -214,8 +222,8 @@ export class Execution {
       const recorded = journal.operations.get(outcome.ref);
       if (!recorded || !isOptional(recorded)) continue;
       (this.#defaultRefs ??= new Set()).add(outcome.ref);
-      const { of, filled } = Object(outcome.type === "result" && outcome.value) as { of?: unknown; filled?: unknown };
-      if (filled) (this.#defaults ??= new Map()).set(of, { ref: outcome.ref, filled });
+      if (outcome.type !== "result") this.#hasRefusedVerdict = true;
+      else (this.#verdicts ??= new Map()).set((Object(outcome.value) as Verdict).of, outcome);
     }
     return this.deliver(journal.outcomes, until);
   }
@@ -279,7 +287,12 @@ export class Execution {
 
   #receive(outcome: Outcome): void {
     this.position = outcome.seq;
-    if ("ref" in outcome && this.#defaultRefs?.has(outcome.ref)) return;
+    this.#recordVerdicts();
+    if ("ref" in outcome && this.#defaultRefs?.has(outcome.ref)) {
+      if (outcome.ref === this.#nextRef) this.#nextRef++;
+      if (outcome.type === "failure") this.#warnOfLostVerdict(outcome.error.message);
+      return;
+    }
     this.timeMs = outcome.time_ms;
     this.#source = "ref" in outcome ? String(outcome.ref) : outcome.type;
     this.#draws = 0;
@@ -339,58 +352,117 @@ export class Execution {
     for (const open of this.#open.values()) open.reject(new CancelledError("the function has ended"));
   }
 
+  /** Warns of the starts and sends whose failure comes too late for the function. The cluster refuses one at once. */
+  #reportUnseen(): void {
+    const report = (ref: number | undefined, state: string) => {
+      const open = this.#open.get(ref ?? 0);
+      if (open?.op === "start" || open?.op === "send")
+        this.warn(`the function ended without waiting for ${label(open)}, which ${state}`);
+    };
+    for (const outcome of this.#outcomes)
+      if (outcome.type === "failure") report(outcome.ref, `has failed: ${outcome.error.message}`);
+    for (const { ref } of this.commands) report(ref, "may have failed; await a send, or the id() of a child");
+  }
+
   #end(text: string, ending: string, extras?: string): void {
     if (this.over) return;
     for (const open of this.#open.values()) {
       if (isStep(open))
         this.warn(`the function ended without waiting for the step ${open.name}, which is therefore cancelled`);
     }
+    this.#reportUnseen();
     this.over = true;
     this.#ending = ending;
     this.commands.push({ text, extras });
   }
 
   /**
-   * Validates the arguments, or the signal of the wait `of`. What the schema fills in is recorded, and a replay gets the same.
-   * It must take as many microtasks as `validate`, because their order decides that of recorded operations.
+   * Validates the arguments, or the signal of the wait `of`, and records the verdict. A replay gets the recorded one, but
+   * also runs the schema and awaits it once, because the order of microtasks decides that of recorded operations.
    */
-  validate<T>(schema: Schema<unknown, T>, value: unknown, what: string, of: "start" | number): Promise<T> {
-    // A validator may fill in the object that it is given. This copy tells what was there before.
-    const given: unknown = typeof value === "object" ? outline(value) : value;
-    return validate(schema, value, what, TypeError, (output) => this.#keepDefaults(of, given, output) as T);
+  async validate<T>(schema: Schema<unknown, T>, value: unknown, what: string, of: Verdict["of"]): Promise<T> {
+    const given = outline(value); // A validator may fill in the object that it is given.
+    let output: unknown;
+    let failure: { error: unknown } | undefined;
+    try {
+      const result = await schema["~standard"].validate(value);
+      if (result.issues) throw new TypeError(describeIssues(what, result.issues));
+      output = result.value;
+    } catch (error) {
+      failure = { error };
+    }
+    const isAlive = this.#isAlive();
+    const recorded = isAlive ? this.#verdicts?.get(of) : undefined;
+    const fields = () => scopes.run({ player: this, isProbe: true }, () => fieldsOf(schema, given));
+    const accepted = (kept: unknown) =>
+      this.#record(() => ({
+        of,
+        fields: fields(),
+        output: isUnchanged(given, kept) ? undefined : toPart(kept, this.warn),
+      }));
+    if (!recorded) {
+      // A journal without a record gets one only for a value that the schema changes. Invalid arguments need none: they
+      // fail the instance, and a retry asks the schema again.
+      const isNew = isAlive && !this.#replaying;
+      if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output);
+      if (!failure) return output as T;
+      const { error } = failure;
+      if (isNew && of !== "start") this.#record(() => ({ of, error: sendableText(describe(error).message, 4000) }));
+      throw error;
+    }
+    if (recorded.ref === this.#nextRef) this.#nextRef++;
+    try {
+      const verdict = restoreExact(recorded.value) as Verdict;
+      if (verdict.error !== undefined) throw new TypeError(verdict.error);
+      const kept = verdict.output ? fromPart(verdict.output, output) : outline(given);
+      if (isUnchanged(kept, output) || verdict.fields === fields()) return kept as T;
+      if (failure) {
+        this.#warnAfterReplay(
+          `new fields may be missing, because the schema now finds ${describe(failure.error).message}`,
+        );
+      } else if (addNewMembers(kept, output)) {
+        this.#hasNewFields = true;
+        accepted(kept);
+      }
+      return kept as T;
+    } catch (error) {
+      if (error instanceof ConversionError) this.#block("error", error.message);
+      throw error;
+    }
   }
 
-  #keepDefaults(of: "start" | number, given: unknown, output: unknown): unknown {
-    if (!this.#isAlive()) return output;
-    const recorded = this.#defaults?.get(of);
+  #record(verdict: () => Verdict): void {
+    if (this.#replaying && this.#hasRefusedVerdict) return; // Every refusal would cause another replay.
     try {
-      if (recorded?.ref === this.#nextRef) this.#nextRef++;
-      if (recorded) return (restoreExact(recorded.filled) as Filled[]).reduce(withFilled, output);
+      this.#unrecorded.push(checkSize(encodeExact(verdict()), "the output of a schema"));
     } catch (error) {
-      if (!(error instanceof ConversionError)) throw error;
-      this.#block("error", error.message);
+      this.#warnOfLostVerdict(describe(error).message);
     }
-    if (this.over || this.#replaying || this.#recorded?.has(this.#nextRef)) return output;
-    let all = "";
-    const filled = findFilled(given, output).flatMap((one) => {
-      try {
-        const what = `the default of ${one[0].join(".") || "a signal"}`;
-        const text = `[${encodeExact(one[0])},${encodeExact(one[1], what, this.warn)}]`;
-        checkSize(all + text, "what the schema has filled in");
-        all += `${text},`;
-        return text;
-      } catch (error) {
-        this.warn(`a replay may get another value, because ${describe(error).message}`);
-        return [];
-      }
-    });
-    if (filled.length === 0) return output;
-    const ref = this.#nextRef++;
-    const record = `{"of":${JSON.stringify(of)},"filled":[${filled.join()}]}`;
-    this.commands.push({ text: `{"op":"run","ref":${ref},"name":"${DEFAULTS}","output":${record}}` });
-    (this.#defaultRefs ??= new Set()).add(ref);
-    this.#hasNewDefaults = true;
-    return output;
+    this.#recordVerdicts();
+  }
+
+  #warnOfLostVerdict(reason: string): void {
+    this.warn(`a replay may get another value, because the output of a schema was not recorded: ${reason}`);
+  }
+
+  #recordVerdicts(): void {
+    if (this.#unrecorded.length === 0 || this.#replaying) return;
+    this.#skipChanges();
+    if (this.#recorded?.has(this.#nextRef)) return;
+    for (const { op, name } of this.#hasNewFields ? this.#open.values() : [])
+      if (op === "run")
+        this.warn(`the step ${name} began before the default of a new field was recorded, and may have got another`);
+    for (const text of this.#unrecorded.splice(0)) {
+      const ref = this.#nextRef++;
+      this.commands.push({ text: `{"op":"run","ref":${ref},"name":"${DEFAULTS}","output":${text}}` });
+      (this.#defaultRefs ??= new Set()).add(ref);
+    }
+    [this.#hasNewDefaults, this.#hasNewFields] = [true, false];
+  }
+
+  /** Warns of something that only a replay can find. */
+  #warnAfterReplay(message: string): void {
+    if (this.isNewWarning(message)) this.logged += `warning: ${sendableText(message, 16000)}\n`;
   }
 
   isNewWarning(text: string): boolean {
@@ -440,7 +512,7 @@ export class Execution {
 
   /** False if the function is over, or has been resumed by something other than an outcome. It then gets no effect. */
   #isAlive(): boolean {
-    if (this.over || this.#strayed) return false;
+    if (this.over || this.#strayed || scopes.getStore()?.isProbe) return false;
     if (currentPlayer() === this) return true;
     this.#strayed = new ClusterdError(`${NOT_DURABLE}; it continued ${sourceLine()}`);
     console.error(`${this.workflow} cannot continue in workflow ${this.instance}: ${this.#strayed.message}`);
@@ -500,7 +572,7 @@ export class Execution {
     // The clean-up of a race's loser must not overtake the attempts that were cancelled with it.
     const isCleanUp = isStep(open) && ancestry(scopes.getStore()).some((one) => one.cancellation && !one.isShield);
     const extras = isCleanUp ? ',"cleanup":true' : undefined;
-    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run });
+    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref });
     if (run) run.isCleanUp = isCleanUp;
     if (run) this.#begin(run, ref, recorded);
     return ref;
@@ -558,6 +630,7 @@ export class Execution {
   }
 
   log(line: string): void {
+    if (scopes.getStore()?.isProbe) return;
     if (!this.over && !this.#replaying && this.logged.length < 1 << 20) this.logged += line;
   }
 
@@ -571,7 +644,7 @@ export class Execution {
 
   /** 32 bytes. Counting from each outcome keeps later values the same when new code draws one more. */
   draw(): Buffer {
-    this.#isAlive();
+    if (!this.#isAlive() && scopes.getStore()?.isProbe) return Buffer.alloc(32);
     return createHash("sha256").update(`${this.#seed}/${this.#source}/${this.#draws++}`).digest();
   }
 }

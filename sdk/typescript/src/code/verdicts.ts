@@ -1,0 +1,93 @@
+// What a schema has made of the arguments or of a signal. A schema may read the clock or draw a UUID, so its verdict is
+// recorded, and a replay takes it from the journal.
+import { createHash } from "node:crypto";
+import type { Schema } from "../definitions.js";
+import { ConversionError } from "../converters.js";
+import { encodeExact, type Warn } from "../values.js";
+import { canBeRecorded, isObject } from "./defaults.js";
+
+/** The name of the run that records a verdict. */
+export const DEFAULTS = "clusterd:defaults";
+
+/** A value, or the members of one that cannot be recorded as a whole. */
+type Part = { value: unknown } | { kind: "object" | "array" | "instance"; members: [string, Part][] };
+
+export interface Verdict {
+  /** The arguments, or the ref of the wait. */
+  of: "start" | number;
+  /** Why the signal was dropped. */
+  error?: string;
+  /** Absent if it is the same as the input. */
+  output?: Part;
+  /** The result of `fieldsOf`. */
+  fields?: string;
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return isObject(value) && Object.getPrototypeOf(value) === Object.prototype;
+}
+
+/** Whether two values are the same, also in the order of their members. */
+export function isUnchanged(input: unknown, output: unknown): boolean {
+  return canBeRecorded(output) && canBeRecorded(input) && encodeExact(input) === encodeExact(output);
+}
+
+export function toPart(value: unknown, warn: Warn, around: unknown[] = []): Part {
+  if (canBeRecorded(value)) return { value };
+  if (value instanceof Map || value instanceof Set)
+    warn("a replay may get another value, because a schema has made a Map or Set that cannot be recorded");
+  if (!isObject(value) || around.includes(value)) return { kind: "instance", members: [] };
+  return {
+    kind: Array.isArray(value) ? "array" : isRecord(value) ? "object" : "instance",
+    members: Object.entries(value).map(([key, member]) => [key, toPart(member, warn, [...around, value])]),
+  };
+}
+
+/** Rebuilds a value. An instance of a class without a converter comes from `fresh`, the schema's output in this replay. */
+export function fromPart(part: Part, fresh: unknown): unknown {
+  if ("value" in part) return part.value;
+  const members = part.members.map(([key, one]) => [key, fromPart(one, isObject(fresh) ? fresh[key] : undefined)]);
+  const object = Object.fromEntries(members) as object;
+  if (part.kind !== "instance") return part.kind === "array" ? Object.assign([], object) : object;
+  if (fresh === undefined || fresh === null)
+    throw new ConversionError(
+      "a schema no longer makes an object that could not be recorded; call registerConverter() for its class",
+    );
+  if (members.length === 0) return fresh;
+  if (!Object.isFrozen(fresh)) return Object.assign(fresh, object);
+  return Object.freeze(Object.assign(Object.create(Object.getPrototypeOf(fresh) as object | null) as object, object));
+}
+
+/** Gives `kept` the members that only `fresh` has. Returns whether there were any. */
+export function addNewMembers(kept: unknown, fresh: unknown): boolean {
+  if (kept === fresh || !isObject(fresh) || !(isRecord(kept) || Array.isArray(kept))) return false;
+  const added = Object.entries(fresh).filter(([key, member]) =>
+    Object.hasOwn(kept, key)
+      ? addNewMembers(Reflect.get(kept, key), member)
+      : isRecord(kept) && key !== "__proto__" && Reflect.set(kept, key, member),
+  );
+  return added.length > 0;
+}
+
+/**
+ * A digest of the fields that a schema looks for in a value. It tells a field that newer code has added from one that the
+ * same schema has left out before. A Standard Schema does not list its fields, so this watches it read the value.
+ */
+export function fieldsOf(schema: Schema, value: unknown): string {
+  const paths = new Set<string>();
+  const watched = (target: unknown, path: string): unknown => {
+    if (Array.isArray(target)) return target.map((member) => watched(member, `${path}[]`));
+    if (!isRecord(target)) return target;
+    const members = Object.entries(target).map(([key, member]) => [key, watched(member, `${path}.${key}`)]);
+    const note = (key: string | symbol) => typeof key === "string" && paths.add(`${path}.${key}`);
+    return new Proxy(Object.fromEntries(members) as object, {
+      get: (object, key) => (note(key), Reflect.get(object, key) as unknown),
+      has: (object, key) => (note(key), Reflect.has(object, key)),
+    });
+  };
+  (async () => schema["~standard"].validate(watched(value, "")))().catch(() => {});
+  return createHash("sha256")
+    .update([...paths].sort().join())
+    .digest("hex")
+    .slice(0, 12);
+}
