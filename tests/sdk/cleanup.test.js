@@ -136,3 +136,19 @@ test("ctx.shield holds back a cancellation until its function has ended", async 
   await assert.rejects(node.client.run("Shielded"), { state: "cancelled" });
   assert.deepEqual(steps, ["delete", "delete", "delete"]);
 });
+
+test("a restart does not skip the clean-up for a cancellation that has waited", async () => {
+  const body = async (ctx) => {
+    try {
+      await ctx.run("use", () => {});
+      await ctx.restart({});
+    } catch (error) {
+      await ctx.run("release", () => {});
+      throw error;
+    }
+  };
+  const instance = startFunction(body, { stepMs: () => 10 });
+  instance.cancel({ delayMs: 5 });
+  await assert.rejects(instance.result());
+  assert.deepEqual([instance.state, instance.cluster.attempts], ["cancelled", ["use", "release"]]);
+});

@@ -387,9 +387,12 @@ export class Context<Args = object> {
   /**
    * Runs the function again in the same instance, with new arguments and an empty journal. Queued signals stay.
    * @returns A promise that never settles, so `finally` blocks do not run. Write `return ctx.restart(args)`.
+   * @throws CancelledError instead of restarting, if a cancellation has been waiting for a run.
    */
   restart(args: Args): Promise<never> {
-    this.#durable.restart(encodeArguments(args ?? {}));
-    return new Promise(() => {});
+    let reject!: (error: unknown) => void;
+    const never = new Promise<never>((_, fail) => (reject = fail));
+    this.#durable.restart(encodeArguments(args ?? {}), reject);
+    return never;
   }
 }

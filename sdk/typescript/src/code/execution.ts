@@ -151,6 +151,8 @@ export class Execution {
   #watched: Run[] = []; // Runs that have started, and may read variables after an await.
   #hasNewDefaults = false;
   #cancelComes = false;
+  #cancelHasWaited = false;
+  #stopRestart?: (error: unknown) => void;
   #outcomes: readonly Outcome[] = []; // Those that are being delivered.
   #answered = 0;
   #firstRef = 0;
@@ -187,13 +189,15 @@ export class Execution {
     let index = 0;
     this.#hasNewDefaults &&= this.commands.length > 0;
     this.#cancelComes ||= outcomes.some(({ type, seq }) => type === "cancel" && seq <= until);
+    this.#cancelHasWaited ||= outcomes.some((one) => one.type === "cancel" && one.since !== undefined);
     const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
       for (const run of this.#watched) run.reportChanges(this.warn);
       if (this.over) return this.#reportRejections();
       if (this.#strayed) this.#fail(this.#strayed);
-      else if (this.position > 0 && this.#open.size === 0) this.#fail(new ClusterdError(NOT_DURABLE), false);
+      else if (this.position > 0 && this.#open.size === 0 && !this.#stopRestart)
+        this.#fail(new ClusterdError(NOT_DURABLE), false);
       if (this.over) return this.#reportRejections();
       if (!outcome || outcome.seq > until) return false;
       if (this.#watched.length > 0)
@@ -304,6 +308,8 @@ export class Execution {
       void this.#context.runInAsyncScope(() => scopes.run({ player: this }, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
+      this.#stopRestart?.(new CancelledError("the workflow was cancelled"));
+      this.#stopRestart = undefined;
       for (const name of outcome.interrupted ?? []) this.interrupted.push(name);
       for (const [ref, { op, name, position, branch }] of [...this.#open]) {
         if (holdBack(ancestry(branch), "the workflow was cancelled")) continue;
@@ -634,8 +640,10 @@ export class Execution {
     if (!this.over && !this.#replaying && this.logged.length < 1 << 20) this.logged += line;
   }
 
-  restart(args: string): void {
+  /** Calls `reject` instead if a result has overtaken a cancellation, which the function is about to get. */
+  restart(args: string, reject: (error: unknown) => void): void {
     if (!this.#mayAct()) return;
+    if (this.#cancelHasWaited && !this.#cancelled) return void (this.#stopRestart = reject);
     // A signal that a wait has taken goes to the front of its queue, so the last one goes back first.
     for (const [ref, { op }] of [...this.#open].reverse())
       if (op === "signal") this.cancel(ref, "the workflow restarts");
