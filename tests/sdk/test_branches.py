@@ -133,3 +133,100 @@ def test_errors_of_losers_later_branches_and_generators_are_reported():
     log = with_signals(workflow)[1]
     assert all(f"ValueError: {text}" in log for text in ("in a loser", "too late", "in a generator"))
     assert "ValueError: caught" not in log
+
+
+def commands_after(workflow, *outcomes):
+    """Gives the commands and the log. An outcome is "cancel", or the name of an operation that succeeds."""
+    lines = []
+    execution = Execution(definition_of(workflow, "workflow"), 1)
+    execution.log.write = lines.append
+    execution.deliver({"type": "start", "seq": 1, "time_ms": 1, "args": {}, "first_ref": 1, "seed": ""})
+    for seq, name in enumerate(outcomes, 2):
+        refs = [ref for ref, each in execution.open.items() if each.name == name]
+        outcome = {"type": "result", "ref": refs[0]} if refs else {"type": name}
+        execution.deliver({**outcome, "seq": seq, "time_ms": 2000})
+    commands = {each.get("name"): each for each in (json.loads(each.text) for each in execution.commands)}
+    execution.drop()
+    return commands, "".join(lines)
+
+
+@pytest.mark.parametrize("cancels", [False, True])
+def test_a_step_that_outlasts_the_cancellation_is_reported(cancels):
+    async def workflow(ctx):
+        booking = ctx.call("Book")
+        try:
+            await asyncio.wait([booking])
+        finally:
+            if cancels:
+                booking.cancel()
+            await ctx.run("undo", int)
+
+    assert ("undo began while Book is still open" in commands_after(workflow, "cancel")[1]) != cancels
+
+
+def test_the_handler_of_a_failed_branch_waits_for_its_cancelled_sibling():
+    async def fail(ctx):
+        await ctx.signal("fail")
+        raise ValueError
+
+    async def undo(ctx):
+        await ctx.run("in a task", int)
+
+    async def workflow(ctx):
+        try:
+            await ctx.race(ctx.call("Book"), fail(ctx))
+        except ValueError:
+            await asyncio.gather(ctx.run("undo", int), undo(ctx))
+        ctx.run("next", int)
+        try:
+            await fail(ctx)
+        except ValueError:
+            await ctx.run("unrelated", int)
+
+    commands = commands_after(workflow, "fail", "undo", "in a task", "fail")[0]
+    assert "unrelated" in commands
+    assert [name for name, each in commands.items() if "cleanup" in each] == ["undo", "in a task"]
+
+
+def test_a_restart_does_not_overtake_a_cancellation():
+    async def workflow(ctx):
+        try:
+            await ctx.run("bill", int)
+            await ctx.restart()
+        except asyncio.CancelledError:
+            await ctx.run("close", int)
+            return ctx.interrupted
+
+    test = Simulation(seed=1)
+    test.cancel(after=0.001)
+    assert (test.run(workflow), test.steps) == ([], ["bill", "close"])
+
+
+async def broken(ctx, seconds=0):
+    await asyncio.sleep(seconds)
+    raise ValueError("broken")
+
+
+@pytest.mark.parametrize("cancels", [False, True])
+def test_an_error_in_the_last_turn_is_reported(cancels):
+    async def workflow(ctx):
+        task = asyncio.create_task(broken(ctx))
+        while not task.done():
+            await asyncio.sleep(0)
+        if cancels:
+            task.cancel()
+
+    assert "ValueError: broken" in with_signals(workflow)[1]
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+@pytest.mark.parametrize("is_child", [False, True])
+@pytest.mark.parametrize("wrapper", ["gather", "shield", "race"])
+def test_an_error_that_is_passed_on_is_reported_unless_it_is_awaited(wrapper, is_child, awaits):
+    async def workflow(ctx):
+        wrap = ctx.race if wrapper == "race" else getattr(asyncio, wrapper)
+        outer = wrap(ctx.start(broken, 1) if is_child else broken(ctx, 1))
+        with contextlib.suppress(Exception):
+            await (outer if awaits else ctx.sleep(5))
+
+    assert ("broken" in with_signals(workflow)[1]) != awaits

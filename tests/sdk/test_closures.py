@@ -267,3 +267,53 @@ def test_values_that_lose_a_member_a_zone_or_their_type_are_reported():
     instance.result()
     for text in ("[0].email is not a field", "as date instead of str", "refund.cents", "time zone Europe/Berlin"):
         assert text in instance.log
+
+
+@pytest.mark.parametrize("kind", ["cache", "method", "class"])
+def test_a_variable_that_a_cached_function_or_local_class_reads_late_is_reported(kind):
+    async def workflow(ctx):
+        @functools.cache
+        def address():
+            return user
+
+        class Mail:
+            def send(self):
+                return user
+
+        steps = {"cache": lambda: address(), "method": Mail().send, "class": lambda: Mail().send()}
+        user = "a"
+        run = ctx.run("mail", steps[kind])
+        user = "b"
+        await run
+
+    assert "was changed after" in outcome(workflow)[1]
+
+
+def test_each_simulated_run_gets_its_own_default():
+    async def typed(ctx, items: list[str] = []):  # noqa: B006
+        items.append("tea")
+        await ctx.sleep(1)
+        return items
+
+    async def plain(ctx, items=[]):  # noqa: B006
+        return await typed(ctx, items)
+
+    assert [outcome(each)[0] for each in (typed, typed, plain, plain)] == [["tea"]] * 4
+
+
+@pytest.mark.parametrize("error", [SystemExit, asyncio.CancelledError])
+def test_an_exit_fails_only_its_simulated_step(error):
+    def plain():
+        raise error
+
+    async def direct():
+        plain()
+
+    async def in_task():
+        await asyncio.gather(direct())
+
+    async def workflow(ctx):
+        runs = [ctx.run("exit", each, retries=0) for each in (plain, direct, in_task)]
+        return [type(each).__name__ for each in await asyncio.gather(*runs, return_exceptions=True)]
+
+    assert outcome(workflow)[0] == ["StepError"] * 3

@@ -232,3 +232,19 @@ def test_a_frozen_worker_starts_nothing_from_an_old_response(node, client):
         client.run("Noted", timeout=60)
         process.terminate()
         assert process.stdout.read() == b"ran\n"
+
+
+def test_an_exit_in_a_task_of_a_step_fails_only_that_step(client):
+    async def leave():
+        raise SystemExit(2)
+
+    async def step():
+        await asyncio.gather(leave())
+
+    async def exits(ctx):
+        await ctx.run("exit", step, retries=0)
+
+    with serving(worker_of(client, None, exits, healthy)):
+        with pytest.raises(clusterd.WorkflowError, match=r"sys.exit\(2\)"):
+            client.run(exits, timeout=60)
+        assert client.run(healthy, timeout=60) == 2

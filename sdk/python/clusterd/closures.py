@@ -23,6 +23,7 @@ from .records import ATOMS, is_record
 WATCHED_OBJECTS = 16
 WATCHED_ITEMS = 64
 WATCHED_FUNCTIONS = 32
+CACHED = type(functools.cache(int))
 CONTAINERS = (list, dict, set, bytearray)
 
 
@@ -115,11 +116,22 @@ class Capture:
         elif issubclass(kind, types.MethodType):
             self.attributes.update(getattr(getattr(value, "__code__", None), "co_names", ()))
             self.objects.append(("self", value.__self__))
+            self._watch_functions(value.__self__)
         elif not issubclass(kind, types.FunctionType):
             self.attributes.update(getattr(getattr(vars(kind).get("__call__"), "__code__", None), "co_names", ()))
             self.objects.append((name, value))
+            self._watch_functions(value)
         elif (is_step or _is_local(value)) and value not in self._functions:
             self._visit_function(value)
+
+    def _watch_functions(self, value: Any) -> None:
+        """The methods of a local class and a cached function cannot be copied, so their variables stay shared."""
+        kind = value if issubclass(type(value), type) else type(value)
+        members = vars(value) if type(value) is CACHED else vars(kind) if "<locals>" in kind.__qualname__ else {}
+        for member in members.values():
+            function = member.__func__ if type(member) in (staticmethod, classmethod) else member
+            if _is_local(function) and function.__closure__:
+                self.objects.append((f"a variable of {function.__name__}", function))
 
     def _visit_function(self, function: types.FunctionType) -> None:
         code = function.__code__

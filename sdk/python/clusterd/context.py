@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NoReturn,
 
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
-from .loop import end_of
+from .loop import end_of, pass_on
 from .operations import Child, Pending, Wait
 from .transport import Seconds, milliseconds, timestamp
 from .values import MILLISECOND, from_json, from_tagged, to_json
@@ -329,7 +329,7 @@ class Context:
                 return
             if first.cancelled():
                 winner.cancel()
-            elif error := first.exception():
+            elif error := pass_on(first, winner):
                 winner.set_exception(error)
             else:
                 winner.set_result(first.result())
@@ -371,7 +371,8 @@ class Context:
     def restart(self, *args: Any, **named: Any) -> Awaitable[NoReturn]:
         """Continues this instance from the start of the function, with these arguments and an empty journal.
 
-        Queued signals stay. Open operations, and children that are not detached, are cancelled.
+        Queued signals stay. Open operations, and children that are not detached, are cancelled. If the instance's
+        cancellation is waiting, that is raised instead.
 
         Returns:
             Something to await, which never returns. Operations in `finally` blocks have no effect after this.

@@ -24,7 +24,7 @@ from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves
 from .logs import Log, current_log
-from .loop import HANDLED, Loop, Task, in_cleanup, note_handling
+from .loop import HANDLED, Loop, Task, handles_failure, in_cleanup, is_unnoticed, note_handling
 from .operations import Operation, Wait
 from .roundtrip import dropped_member, to_checked_json
 from .transport import encode, encode_value, milliseconds
@@ -107,6 +107,10 @@ class Execution:
             Cancellation(journal[:position], entry, self._optional)
             for position, entry in enumerate(journal) if entry["type"] == "cancel" and "since" in entry
         ), None)
+        self._cancel_comes = self._cancellation is not None
+        self._outlasting: list[Operation[Any]] = []  # The work that was open at the cancellation.
+        self._stopped_seq = 0  # The last outcome in which the function has cancelled work that may have begun.
+        self._moved_on = True  # It has begun ordinary work since then.
         self._early: Entry | None = None  # The cancellation, if it comes before its place in the journal.
         self._overtaken_at: int | None = None  # The next ref at the first outcome that has overtaken it.
         self._rehearsal: Execution | None = None
@@ -143,6 +147,7 @@ class Execution:
     def _rehearse(self, journal: Sequence[Entry]) -> Iterator[Execution]:
         """Gives a copy of the function whose commands and logs go nowhere. Its mismatch only ends the rehearsal."""
         self._rehearsal = rehearsal = Execution(self.definition, self.instance, journal)
+        rehearsal._cancel_comes = True
         try:
             yield rehearsal
         except Blocked as error:
@@ -174,12 +179,13 @@ class Execution:
             self._fail(self.loop.errors[0]["exception"])
 
     def _advance(self, outcome: Entry) -> None:
-        begun = []
+        begun, first_ref = [], self.next_ref
         if outcome["type"] == "start":
             self._begin(outcome)
         elif outcome["type"] == "cancel":
             begun = [each for each in self.open.values() if each.ref >= (self._overtaken_at or self.next_ref)]
-            self.cancelled, self.may_start = True, False
+            self.cancelled, self.may_start, self._cancel_comes = True, False, False
+            self._outlasting = [each for each in self.open.values() if each.works]
             self.interrupted += outcome.get("interrupted", [])
             if self._main is not None:
                 self._main.cancel()
@@ -194,6 +200,7 @@ class Execution:
         for operation in begun:
             if operation.op in EFFECTS and (self.ended or operation.cancelled()):
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
+        self._report_outlasting(first_ref)
         self._check_snapshots()
         self._report_signals()
         self._report_tasks()
@@ -297,6 +304,15 @@ class Execution:
                 self.warn(f"{name} was changed after ctx.run(\"{run.name}\", ...) was called, and the step may see "
                           "the change; give it a copy, as in ctx.run(name, function, list(items))")
 
+    def _report_outlasting(self, first_ref: int) -> None:
+        """As in any asyncio program, a cancellation reaches only what is awaited. The function may need the rest."""
+        self._outlasting = [each for each in self._outlasting if not each.done()]
+        for ref in range(first_ref, self.next_ref) if self._outlasting else ():
+            if ref in self.open and self.open[ref].works:
+                self.warn(f"{self.open[ref].name} began while {self._outlasting[0].name} is still open, because a "
+                          "cancellation stops only what the function awaits directly; cancel or await that operation "
+                          "or its task before the clean-up, or use gather or TaskGroup")
+
     def _report_signals(self) -> None:
         for wait in self.abandoned:
             if self.taken.pop(wait.ref, None):
@@ -314,7 +330,7 @@ class Execution:
 
     def _report_operations(self, returns: bool) -> None:
         for operation in self._failed:
-            if operation._log_traceback:
+            if is_unnoticed(operation):
                 self.warn(f"nothing awaited {operation.name}, and {operation.exception()}")
         for operation in self.open.values():
             if operation.cleans_up:
@@ -447,7 +463,7 @@ class Execution:
                 error = failures.step_error(operation.name, failure, scope)
                 if failure["cause"] == "timeout":
                     self._note_interrupted(operation)
-                self._failed = [each for each in self._failed[-WARNINGS:] if each._log_traceback] + [operation]
+                self._failed = [each for each in self._failed[-WARNINGS:] if is_unnoticed(each)] + [operation]
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
 
@@ -490,10 +506,14 @@ class Execution:
                 raise ValueError(f"{member} must be a whole number from {low} to {high}, but is {found}")
         named = {"op": op} if name == op and op in ("sleep", "stop", "identify") else {"op": op, "name": name}
         cleans_up = not self.ended and in_cleanup()
-        waits = cleans_up and op in ("run", "call") and self.takes_details
+        handles = not self.ended and handles_failure()
+        undoes = handles and (self._stopped_seq == self.seq or not self._moved_on)
+        waits = (cleans_up or undoes) and op in ("run", "call") and self.takes_details
         text = encode_value({**named, **members, **({"cleanup": True} if waits else {})})
         operation = kind(self, op, name)
         operation.cleans_up, operation.issued_seq = cleans_up, self.seq
+        operation.works = op in ("run", "call", "start") and not members.get("detached")
+        self._moved_on = self._moved_on or (operation.works and not cleans_up and not handles)
         if waits and self.seq > self.after:
             self.may_start = False
         if op == "signal":
@@ -527,6 +547,8 @@ class Execution:
     def cancel(self, operation: Operation[Any]) -> None:
         if self.ended or self.open.pop(operation.ref, None) is None:
             return
+        if operation.issued_seq < self.seq and operation.works:
+            self._stopped_seq, self._moved_on = self.seq, False
         if operation.issued_seq < self.seq and not self.cancelled:
             self._note_interrupted(operation)
         if operation.recorded.get("cancelled"):
@@ -555,7 +577,8 @@ class Execution:
                 self.commands.append(Command("publish", 0, self.seq, text))
 
     def restart(self, arguments: Mapping[str, Any]) -> asyncio.Future[Any]:
-        if not self.ended:
+        """Gives way to a cancellation that is about to come, so that the function can clean up."""
+        if not self.ended and not self._cancel_comes:
             self.check_caller()
             encode_value(arguments)
             for operation in [each for each in self.open.values() if each.op == "signal"]:

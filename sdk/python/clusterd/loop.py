@@ -25,6 +25,7 @@ T = TypeVar("T")
 DROP_ROUNDS = 20
 CONTEXT_DEPTH = 20
 HANDLED = "_clusterd_handled"
+RELAYS = ("_done_callback", "_inner_done_callback", "_log_on_exception", "_on_completion")
 
 _ends = itertools.count()
 
@@ -50,6 +51,14 @@ def in_cleanup() -> bool:
     return isinstance(error, asyncio.CancelledError) or getattr(asyncio.current_task(), "cleans_up", False)
 
 
+def handles_failure() -> bool:
+    """Whether the running code handles an error other than a timeout, or belongs to a task that such code started."""
+    error = sys.exc_info()[1]
+    if error is None:
+        return getattr(asyncio.current_task(), "handles_failure", False)
+    return not isinstance(error, (TimeoutError, asyncio.TimeoutError))
+
+
 def end_of(future: Any) -> float:
     """Orders futures by when they ended."""
     if not asyncio.Future.done(future):
@@ -62,7 +71,37 @@ def is_gather(frame: FrameType) -> bool:
     return frame.f_code.co_name == "_done_callback" and frame.f_globals.get("__name__") == "asyncio.tasks"
 
 
-class Future(asyncio.Future[T]):
+def pass_on(future: Any, outer: asyncio.Future[Any] | None) -> BaseException | None:
+    """Returns the exception of a future, which counts as noticed only when that of `outer` does."""
+    error: BaseException | None = future._exception
+    if error is None or not isinstance(future, _Watched):
+        return asyncio.Future.exception(future)
+    if outer is not None and not outer.done():
+        future.outers += (outer,)
+    return error
+
+
+def is_unnoticed(future: Any) -> bool:
+    """asyncio clears `_log_traceback` when somebody retrieves the exception."""
+    return bool(future._log_traceback) and all(map(is_unnoticed, getattr(future, "outers", ())))
+
+
+class _Watched(asyncio.Future[T]):
+    """Keeps gather, shield, wait and a late `cancel` from marking an exception as retrieved."""
+
+    outers: tuple[asyncio.Future[Any], ...] = ()
+
+    def exception(self) -> BaseException | None:
+        caller = sys._getframe(1)
+        if caller.f_code.co_name in RELAYS and caller.f_globals.get("__name__") == "asyncio.tasks":
+            return pass_on(self, caller.f_locals.get("outer"))
+        return super().exception()
+
+    def cancel(self, msg: Any = None) -> bool:
+        return not asyncio.Future.done(self) and super().cancel(msg)
+
+
+class Future(_Watched[T]):
     """asyncio keeps futures in sets. Hashing by age instead of address makes their order repeatable."""
 
     def __init__(self, loop: Loop) -> None:
@@ -81,9 +120,9 @@ class Future(asyncio.Future[T]):
         self._end = next(_ends)
 
 
-class Task(asyncio.Task[T]):
+class Task(_Watched[T], asyncio.Task[T]):
     cleans_up = False
-    discarded = False  # A gather that had ended already has taken its exception.
+    handles_failure = False
     signal: str | None = None  # The name of the last signal that it has received.
     _end = math.inf
 
@@ -94,11 +133,6 @@ class Task(asyncio.Task[T]):
 
     def __hash__(self) -> int:
         return self._age
-
-    def exception(self) -> BaseException | None:
-        caller = sys._getframe(1)
-        self.discarded = is_gather(caller) and bool(outer := caller.f_locals["outer"]) and outer.done()
-        return super().exception()
 
 
 def _not_durable(what: str) -> Callable[..., NoReturn]:
@@ -262,6 +296,7 @@ class Loop(_Base):  # type: ignore[misc]
             task.add_done_callback(lambda _: coroutine.cancel())
         note_handling()
         task.cleans_up = in_workflow() and in_cleanup()
+        task.handles_failure = in_workflow() and handles_failure()
         self._tasks[task] = None
         task.add_done_callback(self._forget)
         return task
@@ -269,13 +304,14 @@ class Loop(_Base):  # type: ignore[misc]
     def _forget(self, task: Task[Any]) -> None:
         del self._tasks[task]
         task._end = next(_ends)
-        if task._log_traceback:  # asyncio clears this when somebody retrieves the exception.
+        if task._log_traceback:
             self._failed.append(task)
 
     def unnoticed_errors(self) -> list[BaseException]:
         """Returns the exceptions of the tasks that have failed since the last call, and that nobody has awaited."""
         failed, self._failed = self._failed, []
-        return [error for task in failed if (task._log_traceback or task.discarded) and (error := task.exception())]
+        last = [task for task in self._tasks if task.done()] if self.halted else []  # Their callbacks have not run.
+        return [error for task in (*failed, *last) if is_unnoticed(task) and (error := task.exception())]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""

@@ -28,6 +28,7 @@ class Operation(Future[T]):
     ref = 0
     issued_seq = 0
     cleans_up = False  # It was issued while its task handled a cancellation.
+    works = False  # It is a step, or a child that is not detached.
     hint: Any = Any  # The type of its result.
     # Only a run has these:
     capture: Capture

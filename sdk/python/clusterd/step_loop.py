@@ -7,6 +7,7 @@ functions and steps in threads go on, and the worker can say which step is the c
 from __future__ import annotations
 
 import asyncio
+import collections.abc
 import contextvars
 import sys
 import threading
@@ -23,6 +24,57 @@ T = TypeVar("T")
 
 TICK_SECONDS = 0.5
 BLOCKED_TICKS = 4
+
+_in_step = contextvars.ContextVar("clusterd_in_step", default=False)
+
+
+class _WithoutExit(collections.abc.Coroutine):  # type: ignore[type-arg]
+    """A coroutine whose SystemExit becomes an ordinary error."""
+
+    def __init__(self, coroutine: Any) -> None:
+        self._coroutine = coroutine
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._coroutine, name)
+
+    def __await__(self) -> Any:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._resume(self._coroutine.send, value)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    def throw(self, *error: Any) -> Any:
+        return self._resume(self._coroutine.throw, *error)
+
+    @staticmethod
+    def _resume(method: Callable[..., Any], *arguments: Any) -> Any:
+        try:
+            return method(*arguments)
+        except SystemExit as error:
+            raise RuntimeError(f"a task of the step called sys.exit({error.code!r})") from error
+
+
+class _TaskFactory:
+    def __init__(self, previous: Any) -> None:
+        self._previous = previous
+
+    def __call__(self, loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> Any:
+        if _in_step.get() and asyncio.iscoroutine(coroutine):
+            coroutine = _WithoutExit(coroutine)
+        if self._previous:
+            return self._previous(loop, coroutine, **options)
+        return asyncio.Task(coroutine, loop=loop, **options)
+
+
+def contain_exits() -> None:
+    """Keeps sys.exit in a task that the current step starts from stopping the event loop, as asyncio would."""
+    loop = asyncio.get_running_loop()
+    if not isinstance(loop.get_task_factory(), _TaskFactory):
+        loop.set_task_factory(_TaskFactory(loop.get_task_factory()))
+    _in_step.set(True)
 
 
 class StepLoop:
@@ -48,6 +100,7 @@ class StepLoop:
             try:
                 self._tasks[call] = asyncio.current_task()
                 if not call.cancelled.is_set():
+                    contain_exits()
                     result = await work()
             finally:
                 del self._tasks[call]

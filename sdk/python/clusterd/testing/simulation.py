@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import collections
 import concurrent.futures
+import contextlib
 import contextvars
+import copy
 import dataclasses
 import datetime
 import functools
@@ -28,6 +30,7 @@ from ..errors import Error, NondeterminismError, WorkflowError
 from ..execution import Blocked, Entry, Execution, replay
 from ..logs import Log, collecting, log
 from ..roundtrip import to_checked_json
+from ..step_loop import contain_exits
 from ..transport import Seconds, milliseconds, timestamp
 from ..values import MILLISECOND, from_json, to_json
 from ..worker import Worker
@@ -294,6 +297,7 @@ class Simulation:
         if instance.cancel:
             self._end(instance, {"op": "cancelled"})
         else:
+            arguments = _with_defaults(instance.execution.definition, arguments)
             seed = f"{self._seed}-{instance.id}"
             self._record(instance, {"type": "start", "args": arguments, "first_ref": first_ref, "seed": seed})
 
@@ -482,7 +486,7 @@ class Simulation:
             function = functools.partial(self._replaced[name], **command["args"])
         else:
             definition = self._definition(instance, command)
-            arguments = definition.decode(command["args"])
+            arguments = definition.decode(copy.deepcopy(_with_defaults(definition, command["args"])))
             function = functools.partial(self._replaced.get(name, definition.function), **arguments)
             settings, convert = definition.settings, functools.partial(encode_step_result, definition)
         self.steps.append(name)
@@ -510,6 +514,16 @@ def _drop(instances: dict[int, _Instance]) -> None:
         each.execution.drop()
 
 
+def _with_defaults(definition: Definition, arguments: Entry) -> Entry:
+    """The cluster fills in the declared defaults, so each call gets a copy of them."""
+    filled = dict(arguments)
+    for each in () if definition.is_open or definition.kind == "process" else definition.parameters:
+        if each.default is not each.empty and each.name not in filled:
+            with contextlib.suppress(TypeError, ValueError):  # A worker reports this when it declares the function.
+                filled[each.name] = to_json(each.default)
+    return filled
+
+
 def _encode_signal(name: str, key: Any, value: Any) -> tuple[str, Any, Any]:
     return name, to_json(key), to_checked_json(value, Any, f"the signal {name}")
 
@@ -534,6 +548,7 @@ def _failed(found: Entry) -> Entry:
 def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes]) -> Result:
     async def wait() -> Any:
         call.enter()
+        contain_exits()
         return await output
 
     call.enter()
@@ -543,7 +558,7 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
             with concurrent.futures.ThreadPoolExecutor(1) as pool:
                 output = pool.submit(asyncio.run, wait()).result()
         return convert_output(convert, output)
-    except Exception as error:
+    except (Exception, SystemExit, asyncio.CancelledError) as error:
         return failure_of(error, call._scope)
     finally:
         call.close()
@@ -552,7 +567,8 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
 def _commands(execution: Execution, outcomes: Any) -> list[Entry]:
     try:
         for outcome in outcomes:
-            execution.deliver(outcome)
+            # The function may change its arguments, and a replay needs them as they were.
+            execution.deliver(copy.deepcopy(outcome) if outcome["type"] == "start" else outcome)
         execution.conclude()
     except Blocked as error:
         kind = NondeterminismError if error.reason == "mismatch" else Error
