@@ -1,0 +1,14 @@
+/* Lists of patterns for the names of workflows and steps, such as "Checkout,Cart*". A `*` matches any characters. */
+#ifndef CLUSTERD_BASE_NAME_PATTERNS_H
+#define CLUSTERD_BASE_NAME_PATTERNS_H
+
+#include "base/slice.h"
+
+/* A valid list has one or more patterns of letters, digits, `_` and `*`, so it needs no escaping in JSON or SQL. */
+bool name_patterns_valid(struct slice patterns);
+/* An empty list matches nothing. */
+bool name_patterns_match(struct slice patterns, struct slice name);
+/* Removes the first pattern from the list. Returns false if the list is empty. */
+bool name_patterns_next(struct slice *patterns, struct slice *ret_pattern);
+
+#endif
