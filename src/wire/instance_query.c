@@ -2,7 +2,47 @@
 #include "wire/instance_query.h"
 
 #include <inttypes.h>
+#include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
+
+/* The texts of a filter, in the order in which they become parameters. */
+static const size_t texts[] = {
+	offsetof(struct instance_filter, key),      offsetof(struct instance_filter, key_prefix),
+	offsetof(struct instance_filter, argument), offsetof(struct instance_filter, queue),
+	offsetof(struct instance_filter, phase),    offsetof(struct instance_filter, process),
+	offsetof(struct instance_filter, state),
+};
+
+#define TEXT_COUNT (sizeof texts / sizeof texts[0])
+#define FILTER_COMMENT "/* filter"
+
+/* A statement begins with its filter, apart from the parameters, so that a node can build it again. */
+static void write_filter(struct buffer *sql, const struct instance_filter *filter)
+{
+	unsigned given = 0;
+	for (size_t i = 0; i < TEXT_COUNT; i++)
+		given |= (unsigned)(*(const char *const *)((const char *)filter + texts[i]) != NULL) << i;
+	buffer_format(sql, FILTER_COMMENT " %u %" PRId64 " %" PRId64 " %" PRIu64 " %" PRIu64 " %u */ ", given,
+	              filter->since_ms, filter->until_ms, filter->parent, filter->before_id, filter->limit);
+}
+
+static struct instance_filter read_filter(const char *numbers, const char *const *parameters, size_t count)
+{
+	struct instance_filter filter = {0};
+	char *at;
+	unsigned long given = strtoul(numbers, &at, 10);
+	filter.since_ms = strtoll(at, &at, 10);
+	filter.until_ms = strtoll(at, &at, 10);
+	filter.parent = strtoull(at, &at, 10);
+	filter.before_id = strtoull(at, &at, 10);
+	filter.limit = (uint32_t)strtoul(at, &at, 10);
+	for (size_t i = 0, used = 0; i < TEXT_COUNT && used < count; i++) {
+		if ((given >> i & 1) != 0)
+			*(const char **)((char *)&filter + texts[i]) = parameters[used++];
+	}
+	return filter;
+}
 
 static bool is_state(const char *word)
 {
@@ -71,6 +111,7 @@ int instance_query_build(const struct instance_filter *filter, const char *colum
 	struct instance_query query = {0};
 	/* Most instances are completed, so that state is found by a scan. Each other state has an index. */
 	bool by_state = filter->state != NULL && strcmp(filter->state, "completed") != 0;
+	write_filter(&query.text, filter);
 	buffer_format(&query.text, "SELECT %s FROM pi_instance WHERE 1", columns);
 	if (filter->key != NULL)
 		add_equality(&query, "key", filter->key, true);
@@ -115,4 +156,17 @@ int instance_query_build(const struct instance_filter *filter, const char *colum
 void instance_query_finish(struct instance_query *query)
 {
 	buffer_finish(&query->text);
+}
+
+bool instance_query_is_built(const char *sql, const char *const *parameters, size_t count, const char *columns)
+{
+	struct instance_query query;
+	if (strncmp(sql, FILTER_COMMENT, strlen(FILTER_COMMENT)) != 0)
+		return false;
+	const struct instance_filter filter = read_filter(sql + strlen(FILTER_COMMENT), parameters, count);
+	if (instance_query_build(&filter, columns, &query, NULL) != 0)
+		return false;
+	bool same = strcmp(query.sql, sql) == 0;
+	instance_query_finish(&query);
+	return same;
 }

@@ -45,5 +45,7 @@ struct instance_query {
 int instance_query_build(const struct instance_filter *filter, const char *columns, struct instance_query *ret_query,
                          struct error *error);
 void instance_query_finish(struct instance_query *query);
+/* Whether instance_query_build makes exactly this statement, with these columns, for some filter. */
+bool instance_query_is_built(const char *sql, const char *const *parameters, size_t count, const char *columns);
 
 #endif

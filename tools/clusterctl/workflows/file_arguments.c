@@ -2,6 +2,7 @@
  * Also the commands `file put` and `file get`. */
 #include "base/json.h"
 #include "base/memory.h"
+#include "wire/instance_statements.h"
 #include "executor/calls/directory_listing.h"
 #include "files.h"
 
@@ -282,8 +283,6 @@ static int save_result(struct context *context, struct slice row, const char *di
 
 int await_end_with_files(struct context *context, uint64_t id, const char *directory)
 {
-	static const char sql[] =
-		"SELECT process, version, coalesce(result, '') FROM pi_instance WHERE id = CAST(?1 AS INTEGER)";
 	struct json_iterator rows;
 	struct slice key, row;
 	struct reply reply;
@@ -295,7 +294,7 @@ int await_end_with_files(struct context *context, uint64_t id, const char *direc
 		return code;
 	fflush(stdout);
 	snprintf(digits, sizeof digits, "%" PRIu64, id);
-	code = ask_query(context, sql, &(const char *){digits}, 1, &reply);
+	code = ask_query(context, SQL_INSTANCE_RESULT, &(const char *){digits}, 1, &reply);
 	if (code != EXIT_DONE)
 		return code;
 	json_iterate(&rows, reply.payload);

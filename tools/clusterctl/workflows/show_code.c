@@ -3,6 +3,7 @@
 #include "show_code.h"
 
 #include "base/json.h"
+#include "wire/instance_statements.h"
 
 #include <inttypes.h>
 
@@ -58,28 +59,21 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 	buffer_append_string(&ret_details->published, "[]");
 	buffer_append_string(&ret_details->warnings, "[]");
 	snprintf(text, sizeof text, "%" PRIu64, id);
-	int code = ask_number(context, "SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'", NULL, &has_tables);
+	int code = ask_number(context, SQL_HAS_PARENTS, NULL, &has_tables);
 	if (code != 0 || !has_tables)
 		return code;
-	code = ask_number(context, "SELECT parent FROM instance_parent WHERE instance = ?1 AND started", text,
-	                  &ret_details->parent);
-	snprintf(sql, sizeof sql,
-	         "SELECT ref, id, process, state FROM instance_parent JOIN pi_instance ON id = instance"
-	         " WHERE parent = ?1 ORDER BY ref, id LIMIT %d",
-	         CHILDREN_SHOWN);
+	code = ask_number(context, SQL_PARENT, text, &ret_details->parent);
+	snprintf(sql, sizeof sql, SQL_CHILDREN, (unsigned long long)CHILDREN_SHOWN);
 	if (code == 0)
 		code = ask_rows(context, sql, text, &ret_details->children);
 	if (code == 0 && json_count(buffer_slice(&ret_details->children)) == CHILDREN_SHOWN)
 		fprintf(stderr, "clusterctl: showing the first %d children; the table \"instance_parent\" has all\n",
 		        CHILDREN_SHOWN);
 	if (code == 0 && context->form == OUTPUT_TABLE)
-		code = ask_rows(context,
-		                "SELECT ref, json_extract(detail, '$.message') FROM pi_history"
-		                " WHERE instance = ?1 AND kind GLOB '*_warning' ORDER BY seq DESC LIMIT 10",
-		                text, &ret_details->warnings);
-	snprintf(sql, sizeof sql, "SELECT name, %s FROM published WHERE instance = ?1 ORDER BY name",
-	         context->form == OUTPUT_TABLE ? "substr(value, 1, 256)" : "value");
-	return code != 0 ? code : ask_rows(context, sql, text, &ret_details->published);
+		code = ask_rows(context, SQL_WARNINGS, text, &ret_details->warnings);
+	const char *published = context->form == OUTPUT_TABLE ? SQL_PUBLISHED(SQL_SHORT_VALUE)
+	                                                      : SQL_PUBLISHED(SQL_WHOLE_VALUE);
+	return code != 0 ? code : ask_rows(context, published, text, &ret_details->published);
 }
 
 void code_details_write(const struct code_details *details, struct timeline *timeline, struct json_writer *json)

@@ -4,7 +4,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "wire/instance_query.h"
+#include "wire/instance_statements.h"
 
 #include <inttypes.h>
 
@@ -59,7 +59,7 @@ static int read_pages(struct timeline_source source, const char *select, const c
 		struct json_iterator iterator;
 		struct slice key;
 		struct slice row;
-		char *sql = mem_format("%s %" PRId64 " ORDER BY %s", select, last, order);
+		char *sql = mem_format("%s" SQL_PAGE("%s"), select, (unsigned long long)last, order);
 		buffer_clear(&rows);
 		code = source.query(source.context, sql, &rows);
 		mem_free(sql);
@@ -122,18 +122,9 @@ static void take_call(void *context, uint64_t ref, struct json_iterator *cells)
 int timeline_load(struct timeline_source source, uint64_t id, enum timeline_values values,
                   struct timeline *ret_timeline)
 {
-	static const char *const value_columns[] = {
-		[VALUES_NONE] = "",
-		[VALUES_FOR_TABLE] = ", substr(args, 1, 256), substr(result, 1, 256), substr(error, 1, 256)",
-		[VALUES_WHOLE] = ", args, result, error",
-	};
 	char sql[1000];
 	*ret_timeline = (struct timeline){0};
-	snprintf(sql, sizeof sql,
-	         "SELECT " INSTANCE_QUERY_COLUMNS ", " INSTANCE_WAIT_COLUMNS
-	         ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) "
-	         "FROM pi_instance WHERE id = %" PRIu64 " AND id >",
-	         id);
+	snprintf(sql, sizeof sql, SQL_TIMELINE_INSTANCE, (unsigned long long)id);
 	int code = read_pages(source, sql, "id", take_instance, ret_timeline);
 	if (code != 0)
 		return code;
@@ -144,10 +135,10 @@ int timeline_load(struct timeline_source source, uint64_t id, enum timeline_valu
 	if (ret_timeline->end_ms < ret_timeline->started_ms)
 		ret_timeline->end_ms = ret_timeline->started_ms;
 	snprintf(sql, sizeof sql,
-	         "SELECT ref, process, kind, state, node, attempts, called_ms, "
-	         "iif(state IN ('ready', 'backoff'), NULL, started_ms), returned_ms%s "
-	         "FROM pi_call WHERE instance = %" PRIu64 " AND ref >",
-	         value_columns[values], id);
+	         values == VALUES_NONE        ? SQL_TIMELINE_CALLS("")
+	         : values == VALUES_FOR_TABLE ? SQL_TIMELINE_CALLS(SQL_SHORT_CALL_VALUES)
+	                                      : SQL_TIMELINE_CALLS(SQL_WHOLE_CALL_VALUES),
+	         (unsigned long long)id);
 	return read_pages(source, sql, "ref", take_call, ret_timeline);
 }
 
@@ -185,10 +176,7 @@ int timeline_mark_critical_path(struct timeline_source source, struct timeline *
 {
 	struct causes causes = {timeline, 0};
 	char sql[200];
-	snprintf(sql, sizeof sql,
-	         "SELECT seq, ref, kind = 'call' FROM pi_history WHERE instance = %" PRIu64
-	         " AND kind IN ('call', 'return', 'call_failed') AND seq >",
-	         timeline->id);
+	snprintf(sql, sizeof sql, SQL_TIMELINE_CAUSES, (unsigned long long)timeline->id);
 	int code = read_pages(source, sql, "seq", take_event, &causes);
 	for (struct timeline_call *call = timeline_find(timeline, causes.last_ended); call != NULL && !call->critical;
 	     call = timeline_find(timeline, call->cause))

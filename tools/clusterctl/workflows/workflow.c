@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "wire/instance_statements.h"
 #include "wire/listings.h"
 
 #include <inttypes.h>
@@ -235,15 +236,7 @@ static int print_some_events(struct context *context, const char *id, uint64_t *
 	struct slice key;
 	struct slice row;
 	snprintf(after, sizeof after, "%" PRIu64, *last_seq);
-	body.sql = (char *)(uintptr_t)(context->form == OUTPUT_TABLE
-	                                       ? "SELECT seq, strftime('%H:%M:%f', time_ms / 1000.0, 'unixepoch') AS time, "
-	                                         "kind, nullif(ref, 0) AS ref, process, "
-	                                         "coalesce(args, result, detail) AS what "
-	                                         "FROM pi_event WHERE instance = CAST(?1 AS INTEGER) AND seq > CAST(?2 AS INTEGER) "
-	                                         "ORDER BY seq"
-	                                       : "SELECT seq, instance, time_ms, kind, ref, process, args, result, detail "
-	                                         "FROM pi_event WHERE instance = CAST(?1 AS INTEGER) AND seq > CAST(?2 AS INTEGER) "
-	                                         "ORDER BY seq");
+	body.sql = (char *)(uintptr_t)(context->form == OUTPUT_TABLE ? SQL_HISTORY_TABLE : SQL_HISTORY);
 	body.parameters = (char **)(uintptr_t)parameters;
 	body.n_parameters = 2;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;

@@ -4,20 +4,13 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "wire/instance_query.h"
+#include "wire/instance_statements.h"
 
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
 
 #define RETRY_PAGE 1000
-
-static const char table_columns[] =
-	"id, process || '@' || version AS process, "
-	"state || coalesce(' (' || " INSTANCE_NEWER_COLUMN(
-		"phase") " || ')', '') AS state, key, "
-			 "datetime(started_ms / 1000, 'unixepoch') AS started, "
-			 "finished_ms - started_ms AS ms, coalesce(result, error) AS outcome";
 
 static int ask_instances(struct context *context, const struct instance_filter *filter, const char *columns,
                          struct reply *ret_reply)
@@ -100,7 +93,7 @@ static bool read_filter(const struct arguments *arguments, struct instance_filte
 
 static const char *list_columns(const struct context *context)
 {
-	return context->form == OUTPUT_TABLE ? table_columns : INSTANCE_QUERY_COLUMNS ", " INSTANCE_WAIT_COLUMNS;
+	return context->form == OUTPUT_TABLE ? SQL_LIST_TABLE_COLUMNS : SQL_LIST_COLUMNS;
 }
 
 static bool read_list_filter(const struct arguments *arguments, struct instance_filter *filter)
@@ -276,14 +269,13 @@ static int collect_ids(struct context *context, struct instance_filter filter, u
 /* The retry of a parent also retries its failed children, whose own retry is then refused. Reports any other refusal. */
 static int check_refusal(struct context *context, uint64_t id, bool *ret_resumed)
 {
-	static const char resumed[] = "SELECT 1 FROM pi_instance WHERE id = CAST(?1 AS INTEGER) AND state <> 'failed'";
 	const struct error refusal = context->error;
 	struct reply reply;
 	char text[24];
 	if (refusal.code != ERR_CONFLICT && refusal.code != ERR_NOT_FOUND)
 		return report(context);
 	snprintf(text, sizeof text, "%" PRIu64, id);
-	int code = ask_query(context, resumed, (const char *[]){text}, 1, &reply);
+	int code = ask_query(context, SQL_INSTANCE_NOT_FAILED, (const char *[]){text}, 1, &reply);
 	if (code != 0)
 		return code;
 	*ret_resumed = json_count(reply.payload) > 0;

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "wire/instance_statements.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -136,13 +137,9 @@ static int print_new(struct printer *printer, Clusterd__Wire__ReadLogs *body)
 /* Whether the workflow, or the call if one was chosen, can still log something. A call may not exist yet. */
 static int is_running(struct context *context, const Clusterd__Wire__ReadLogs *body, bool *ret_running)
 {
-	static const char sql[] =
-		"SELECT 1 FROM pi_instance WHERE id = CAST(?1 AS INTEGER) AND finished_ms IS NULL AND NOT "
-		"EXISTS (SELECT 1 FROM pi_call WHERE instance = id AND ref = CAST(?2 AS INTEGER) AND "
-		"returned_ms IS NOT NULL)";
 	char *parameters[] = {mem_format("%" PRIu64, body->instance), mem_format("%u", body->ref)};
 	struct reply reply;
-	int code = ask_query(context, sql, (const char *const *)parameters, 2, &reply);
+	int code = ask_query(context, SQL_INSTANCE_MAY_LOG, (const char *const *)parameters, 2, &reply);
 	mem_free(parameters[0]);
 	mem_free(parameters[1]);
 	if (code != 0)

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/terminal.h"
+#include "wire/instance_statements.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -65,9 +66,8 @@ static int ask_signals(struct context *context, uint64_t id, struct reply *ret_r
 {
 	char sql[300];
 	snprintf(sql, sizeof sql,
-	         "SELECT seq, name, key, %s, (SELECT count(*) FROM signal WHERE instance = %" PRIu64
-	         ") FROM signal WHERE instance = %" PRIu64 " ORDER BY seq LIMIT %d",
-	         context->form == OUTPUT_TABLE ? "substr(value, 1, 256)" : "value", id, id, SIGNALS_SHOWN);
+	         context->form == OUTPUT_TABLE ? SQL_SIGNALS(SQL_SHORT_VALUE) : SQL_SIGNALS(SQL_WHOLE_VALUE),
+	         (unsigned long long)id, (unsigned long long)id, (unsigned long long)SIGNALS_SHOWN);
 	return ask_query(context, sql, NULL, 0, ret_reply);
 }
 
