@@ -9,7 +9,8 @@
 
 /* The first ?2 events after ?1. The history has no index on seq, which would slow down every workflow. Instead, a binary
  * search finds the first instance that started after event ?1. The events can only belong to instances that were still
- * unfinished when the one before it started, and that are at most ?2 instances later. */
+ * unfinished when the one before it started, and that are at most ?2 instances later. In a scoped query
+ * (scoped_query.h), only main.pi_instance has indexes, and pi_history drops the candidates that are out of scope. */
 #define MID_ID "(low + high) / 2"
 #define MID_IS_EARLIER \
 	"(SELECT (SELECT min(seq) FROM pi_history WHERE instance = i.id) FROM pi_instance AS i" \
@@ -24,9 +25,9 @@
 	"  (SELECT max(id) FROM (SELECT id FROM pi_instance WHERE id >= later.id - 1 AND state <> 'expired'" \
 	"   ORDER BY id LIMIT ?2 + 1)) FROM later)," \
 	" candidate(id) AS (" \
-	"  SELECT id FROM pi_instance INDEXED BY pi_instance_finished WHERE finished_ms IS NULL" \
+	"  SELECT id FROM main.pi_instance INDEXED BY pi_instance_finished WHERE finished_ms IS NULL" \
 	"   AND id <= coalesce((SELECT last FROM bounds), id) UNION ALL" \
-	"  SELECT id FROM pi_instance INDEXED BY pi_instance_finished WHERE finished_ms >= (SELECT since FROM bounds)" \
+	"  SELECT id FROM main.pi_instance INDEXED BY pi_instance_finished WHERE finished_ms >= (SELECT since FROM bounds)" \
 	"   AND id <= coalesce((SELECT last FROM bounds), id))," \
 	" page(id, position) AS MATERIALIZED (SELECT id, seq FROM candidate CROSS JOIN pi_history" \
 	"  WHERE instance = id AND seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2)" \

@@ -1,0 +1,37 @@
+/* Puts a common table expression in front of a statement for each table about instances. It has the table's name and
+ * only the rows in the scope, so the statement itself stays as it is for every other client. */
+#include "catalog/scoped_query.h"
+
+#include "base/name_patterns.h"
+
+#include <assert.h>
+
+#define RECURSIVE "WITH RECURSIVE "
+#define IS_VISIBLE(column) "EXISTS (SELECT 1 FROM pi_instance WHERE id = t." column ")"
+
+static const struct {
+	const char *name;
+	const char *condition;
+} tables[] = {
+	{"pi_call", IS_VISIBLE("instance")},   {"pi_history", IS_VISIBLE("instance")},
+	{"pi_event", IS_VISIBLE("instance")},  {"signal", IS_VISIBLE("instance")},
+	{"published", IS_VISIBLE("instance")}, {"instance_parent", IS_VISIBLE("instance") " AND " IS_VISIBLE("parent")},
+};
+
+void scoped_query_write(const char *sql, struct slice workflows, struct buffer *out)
+{
+	assert(workflows.size == 0 || name_patterns_valid(workflows));
+	/* The unary plus keeps SQLite with the index that it uses without a scope. */
+	buffer_append_string(out, RECURSIVE "pi_instance AS NOT MATERIALIZED (SELECT * FROM main.pi_instance WHERE 0");
+	for (struct slice pattern; name_patterns_next(&workflows, &pattern);)
+		buffer_format(out, " OR +process GLOB '%.*s'", SLICE_ARGS(pattern));
+	buffer_append_char(out, ')');
+	for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
+		buffer_format(out, ", %s AS NOT MATERIALIZED (SELECT * FROM main.%s AS t WHERE %s)", tables[i].name,
+		              tables[i].name, tables[i].condition);
+	sql += strspn(sql, " ");
+	if (strncmp(sql, RECURSIVE, strlen(RECURSIVE)) == 0)
+		buffer_format(out, ", %s", sql + strlen(RECURSIVE));
+	else
+		buffer_format(out, " %s", sql);
+}
