@@ -414,6 +414,10 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 5. As with 4, nothing new is written until the cluster uses state machine version 4. */
 	SCHEMA_5_INSTANCES SCHEMA_5_CODE SCHEMA_5_JOBS SCHEMA_5_SERVICES,
+
+	/* 6. Nothing new is written until the cluster uses state machine version 5. */
+	"ALTER TABLE token ADD COLUMN workflows TEXT;"
+	"ALTER TABLE token ADD COLUMN keys TEXT;",
 };
 
 const char *schema_migration(int version)

@@ -158,9 +158,10 @@ static const char *const texts[STATEMENT_COUNT] = {
 					 " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id <= (SELECT min(id) + 1 FROM idempotency_key)"
 					 " AND (created_ms < ?1 OR id <= (SELECT max(id) FROM idempotency_key) - ?2)",
-	[STATEMENT_TOKENS] = "SELECT name, role, created_ms, expires_ms, identity, envelope FROM token ORDER BY name",
-	[STATEMENT_TOKEN_INSERT] = "INSERT INTO token (name, role, created_ms, expires_ms, identity, envelope)"
-				   " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+	[STATEMENT_TOKENS] = "SELECT name, role, created_ms, expires_ms, identity, envelope, workflows, keys FROM token"
+			     " ORDER BY name",
+	[STATEMENT_TOKEN_INSERT] = "INSERT INTO token (name, role, created_ms, expires_ms, identity, envelope, workflows, keys)"
+				   " VALUES (?1, ?2, ?3, ?4, ?5, ?6, nullif(?7, ''), nullif(?8, ''))",
 	[STATEMENT_TOKEN_DELETE] = "DELETE FROM token WHERE name = ?1",
 	[STATEMENT_TOKENS_EXPIRE] = "DELETE FROM token WHERE expires_ms <= ?1",
 	[STATEMENT_AUDIT_INSERT] = "INSERT INTO audit (time_ms, token, action, object) VALUES (?1, ?2, ?3, ?4)",
@@ -198,6 +199,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_LEASE_END] = "UPDATE lease SET state = 'ending' WHERE id = ?1",
 	[STATEMENT_LEASE_DELETE] = "DELETE FROM lease WHERE id = ?1",
 	[STATEMENT_LEASES] = "SELECT id, ttl_ms, owner, granted_ms, state FROM lease ORDER BY id",
+	[STATEMENT_LEASE_OF_OWNER] = "SELECT 1 FROM lease WHERE id = ?1 AND instr(owner, ?2) = 1",
 	[STATEMENT_LEASE_KEY_INSERT] = "INSERT OR REPLACE INTO lease_key (lease, key) VALUES (?1, ?2)",
 	[STATEMENT_LEASE_KEY_DELETE] = "DELETE FROM lease_key WHERE lease = ?1 AND key = ?2",
 	[STATEMENT_LEASE_KEY_FIRST] = "SELECT key FROM lease_key WHERE lease = ?1 ORDER BY key LIMIT 1",

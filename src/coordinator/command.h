@@ -206,6 +206,7 @@ struct command {
 	uint64_t answered_below;
 	struct slice idempotency_key; /* empty: none; see state/idempotency.h */
 	struct slice fingerprint;
+	struct slice scope; /* the workflows of the token that starts or retries; empty: all */
 	struct command_audit audit;
 	union {
 		struct {
@@ -214,6 +215,7 @@ struct command {
 			msec ttl;          /* 0: it never expires */
 			struct slice identity;
 			struct slice envelope;
+			struct slice workflows, keys; /* its scope */
 		} token;
 		struct {
 			msec ttl;           /* 0: it lives as long as a connection it is used on, and for the setting session_ttl */

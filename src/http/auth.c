@@ -156,10 +156,13 @@ static bool check_role(struct exchange *exchange, const struct credential *crede
 	const struct route *route = exchange->route;
 	char what[128];
 	struct error error;
-	if (route == NULL || token_role_allows(credential->role, route_permission(route)))
+	if (route == NULL || route_allows(route, credential->role))
 		return true;
 	snprintf(what, sizeof what, "%s %s", route->method, route->path);
-	token_role_check(credential->name, credential->role, route_permission(route), what, &error);
+	if (token_role_is_scoped(credential->role))
+		token_scope_deny(credential, what, &error);
+	else
+		token_role_check(credential->name, credential->role, route_permission(route), what, &error);
 	reply_error(exchange, ERR_DENIED, error.text);
 	return false;
 }

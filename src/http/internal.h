@@ -182,6 +182,7 @@ bool auth_check_origin(struct exchange *exchange);
 bool auth_check_token(struct exchange *exchange); /* and that its role may use the route */
 bool auth_check_still_valid(struct exchange *exchange);
 enum request_permission route_permission(const struct route *route);
+bool route_allows(const struct route *route, enum token_role role); /* scoped_routes.c */
 
 /* native.c */
 void client_open(struct http *http);

@@ -165,9 +165,9 @@ static void write_responses(struct shape_writer *shapes, const struct route *rou
 static void write_roles(struct json_writer *json, const struct route *route)
 {
 	json_begin_array(json, "x-roles");
-	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_ADMIN; role++) {
-		if (token_role_allows(role, route_permission(route)))
-			json_write_string(json, NULL, token_role_name(role));
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_SCOPED_WORK; role++) {
+		if (role != TOKEN_ROLE_TASK && route_allows(route, role))
+			json_write_string(json, NULL, token_role_wire_name(role));
 	}
 	json_end_array(json);
 }

@@ -8,6 +8,7 @@
 struct new_token {
 	char text[TOKEN_TEXT_SIZE];
 	struct token_key key;
+	enum token_role role;
 };
 
 static void wipe_token(struct exchange *exchange)
@@ -23,16 +24,35 @@ static void reply_token(struct exchange *exchange, const Clusterd__Wire__Respons
 	json_member(payload, SLICE("unconfirmed"), &unconfirmed);
 	json_begin_object(&exchange->json, NULL);
 	json_write_string(&exchange->json, "name", parameter_text(exchange, "name"));
-	json_write_string(&exchange->json, "role", parameter_text(exchange, "role"));
+	json_write_string(&exchange->json, "role", token_role_name(token->role));
 	json_write_string(&exchange->json, "token", token->text);
 	json_write_raw(&exchange->json, "unconfirmed", unconfirmed);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
 }
 
+/* An empty scope is most likely an unset variable, and would give a `work` token more rights than intended. */
+static bool read_role(struct exchange *exchange, enum token_role *ret_role)
+{
+	const char *workflows = parameter_text(exchange, "workflows");
+	const char *keys = parameter_text(exchange, "keys");
+	struct token_scope scope;
+	struct error error;
+	if ((parameter_find(exchange, "workflows") != NULL && workflows[0] == '\0') ||
+	    (parameter_find(exchange, "keys") != NULL && keys[0] == '\0'))
+		reply_invalid(exchange, "workflows and keys must not be empty");
+	else if (token_scope_parse(slice_of(parameter_text(exchange, "role")), slice_of(workflows), slice_of(keys),
+	                           ret_role, &scope, &error) != 0)
+		reply_error(exchange, error.code, error.text);
+	else
+		return true;
+	return false;
+}
+
 static void create_token(struct exchange *exchange)
 {
 	unsigned char random[TOKEN_RANDOM_SIZE];
+	enum token_role role;
 	if (exchange->login_expires != 0) {
 		reply_error(exchange, ERR_DENIED, "a login token cannot create tokens; run `clusterctl token create`");
 		return;
@@ -41,6 +61,8 @@ static void create_token(struct exchange *exchange)
 		reply_invalid(exchange, "ttl must be positive; omit it for a token that never expires");
 		return;
 	}
+	if (!read_role(exchange, &role))
+		return;
 	struct new_token *token = arena_alloc(&exchange->arena, sizeof *token);
 	if (getrandom(random, sizeof random, 0) != sizeof random)
 		abort(); /* It worked at startup, and cannot fail afterwards for so few bytes. */
@@ -50,6 +72,8 @@ static void create_token(struct exchange *exchange)
 	exchange->state = token;
 	exchange->cleanup = wipe_token;
 	Clusterd__Wire__CreateToken *body = native_bind(exchange);
+	token->role = role;
+	body->role = (char *)(uintptr_t)token_role_wire_name(role);
 	body->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->key.identity};
 	body->key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, token->key.key};
 	native_send(&exchange->native, SLICE(""), reply_token);
@@ -85,12 +109,14 @@ const struct route access_routes[] = {
 	 .request = BODY(CREATE_TOKEN), .response = "{name:string,role:" ROLE_SHAPE ",token:string,unconfirmed:[string]}",
 	 .parameters = PARAMETERS(
 		MEMBER("name", AS_TEXT, "The name of the token", .field = "name", .required = true),
-		MEMBER("role", AS_TEXT, "read, work, write or admin", .field = "role", .required = true,
-		       .shape = ROLE_SHAPE),
+		MEMBER("role", AS_TEXT, "read, work, write, admin or app", .required = true, .shape = ROLE_SHAPE),
+		MEMBER("workflows", AS_TEXT, "For app and work: the names that it is limited to, such as Checkout,Cart*",
+		       .field = "workflows"),
+		MEMBER("keys", AS_TEXT, "For app: the prefix of the keys, locks and queues that it may use", .field = "keys"),
 		MEMBER("ttl", AS_DURATION, "How long it is valid; default: until it is revoked", .field = "ttl_ms"))},
 	{"GET", "/v1/tokens", "listTokens", "List all named tokens", list_tokens, .request = BODY(LIST_TOKENS),
 	 .response = LIST_OF("Token{name:string,role:" ROLE_SHAPE ",state:(active|expired|unusable),"
-	                     "created_ms:integer,expires_ms:integer?}"),
+	                     "created_ms:integer,expires_ms:integer?,workflows?:string?,keys?:string?}"),
 	 .parameters = PARAMETERS(CONSISTENCY)},
 	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections", handle_native,
 	 .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",

@@ -11,7 +11,7 @@
 #define ALLOCATION_STATE_SHAPE "AllocationState(placed|running|completed|failed|stopped|lost)"
 #define ROLLOUT_STATE_SHAPE "RolloutState(running|paused|completed|failed|reverting|reverted)"
 #define DEFINITION_KIND_SHAPE "DefinitionKind(process|workflow|job)"
-#define ROLE_SHAPE "Role(read|work|write|admin)"
+#define ROLE_SHAPE "Role(read|work|write|admin|app)"
 #define NODE_ROLE_SHAPE "NodeRole(server|agent)"
 #define NODE_STATE_SHAPE "NodeState(primary|secondary|inactive)"
 #define DIAGNOSTIC_SHAPE "Diagnostic{path:string,line:integer,column:integer,severity:(error|warning),message:string}"

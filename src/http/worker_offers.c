@@ -64,6 +64,22 @@ static void *read_process(struct exchange *exchange, struct slice json)
 	return NULL;
 }
 
+/* The node checks this too, but only after the offers have been compared with the definitions. */
+static bool check_scope(struct exchange *exchange, Clusterd__Wire__OfferedProcess *const *processes, size_t count)
+{
+	struct error error;
+	if (!auth_check_still_valid(exchange))
+		return false;
+	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
+	for (size_t i = 0; i < count && credential != NULL && token_role_is_scoped(credential->role); i++) {
+		if (token_scope_check_name(credential, slice_of(processes[i]->name), &error) != 0) {
+			reply_error(exchange, error.code, error.text);
+			return false;
+		}
+	}
+	return true;
+}
+
 bool offers_read(struct exchange *exchange, struct worker_offers *offers)
 {
 	struct slice json = parameter_find(exchange, "processes")->text;
@@ -73,7 +89,7 @@ bool offers_read(struct exchange *exchange, struct worker_offers *offers)
 		return false;
 	}
 	Clusterd__Wire__OfferedProcess **read = parameter_array(exchange, "processes", read_process, &count);
-	if (exchange->request == NULL)
+	if (exchange->request == NULL || !check_scope(exchange, read, count))
 		return false;
 	arena_reset(&offers->arena);
 	offers->processes = arena_alloc(&offers->arena, (count + 1) * sizeof(void *));
@@ -130,7 +146,11 @@ bool offers_review(struct http *http, struct worker_offers *offers)
 	bool pinned = offers_pin(http, offers);
 	for (size_t i = 0; i < offers->count; i++) {
 		buffer_clear(&message);
-		node_worker_advice(http->node, offers->processes[i], &message);
+		bool unknown = node_worker_advice(http->node, offers->processes[i], &message).size == 0;
+		if (unknown && offers->workflows != NULL) { /* The advice may suggest a name outside the scope. */
+			buffer_clear(&message);
+			buffer_format(&message, "there is no process or workflow %s yet", offers->processes[i]->name);
+		}
 		if (message.size != 0)
 			write_pair(&warnings, offers->processes[i]->name, "message", buffer_slice(&message));
 	}
@@ -159,6 +179,7 @@ void offers_write_advice(struct worker_offers *offers, struct json_writer *json)
 
 void offers_finish(struct worker_offers *offers)
 {
+	mem_free(offers->workflows);
 	buffer_finish(&offers->json);
 	buffer_finish(&offers->pinned);
 	buffer_finish(&offers->warnings);

@@ -317,12 +317,13 @@ void http_send_frame(struct http *http, uint64_t connection, int frame_type, con
 
 /* --- handling a poll ---------------------------------------------------------------------------------------------- */
 
-static struct worker *worker_create(struct http *http, uint64_t id)
+static struct worker *worker_create(struct http *http, uint64_t id, const char *workflows)
 {
 	struct http_workers *workers = http->workers;
 	struct worker *worker = mem_zero(sizeof *worker);
 	worker->http = http;
 	worker->id = id;
+	worker->offers.workflows = workflows[0] != '\0' ? mem_string(workflows) : NULL;
 	worker->connection = ++workers->last_connection;
 	worker->is_new = true;
 	worker->notify_at = MSEC_NEVER;
@@ -383,6 +384,12 @@ static bool offer(struct exchange *exchange, struct worker *worker, const struct
 	return false;
 }
 
+static bool may_log(const struct worker *worker, const struct call_name *name)
+{
+	struct call_id call = {name->instance, (uint32_t)name->ref, name->attempt};
+	return node_worker_may_log(worker->http->node, worker->connection, call, name->receipt);
+}
+
 /* A worker sends a result again until it is taken, but its traceback is logged once. */
 static void log_result(struct worker *worker, struct worker_call *call, const struct result *result)
 {
@@ -414,6 +421,8 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 	for (size_t i = 0; i < poll->log_count; i++) {
 		const struct log_text *log = poll->logs[i];
 		struct worker_call *call = call_find(worker, &log->name);
+		if (!may_log(worker, &log->name))
+			continue;
 		if (call != NULL)
 			worker_log_write(worker->http, &call->log, &call->name, log->ref, log->text);
 		else
@@ -422,7 +431,7 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 	for (size_t i = 0; i < poll->result_count; i++) {
 		const struct result *result = poll->results[i];
 		struct worker_call *known = call_find(worker, &result->name);
-		if (known != NULL)
+		if (known != NULL && may_log(worker, &result->name))
 			log_result(worker, known, result);
 		call_confirm(call_add(worker, &result->name));
 		if (node_worker_result(node, worker->connection, &result->message, result->payload, &error) != 0)
@@ -459,6 +468,12 @@ static void handle_poll(struct exchange *exchange)
 	struct worker *worker;
 	if (!poll_read(exchange, &poll))
 		return;
+	const struct credential *credential = node_credential(http->node, exchange->identity);
+	if (credential == NULL) {
+		auth_check_still_valid(exchange);
+		return;
+	}
+	const char *workflows = credential->scope.workflows;
 	uint64_t id = worker_id_of(parameter_text(exchange, "worker"));
 	HASH_FIND(hh, http->workers->by_id, &id, sizeof id, worker);
 	if (worker == NULL && workers_count(http) >= WORKERS_MAX) {
@@ -466,7 +481,11 @@ static void handle_poll(struct exchange *exchange)
 		return;
 	}
 	if (worker == NULL)
-		worker = worker_create(http, id);
+		worker = worker_create(http, id, workflows);
+	if (strcmp(worker->offers.workflows != NULL ? worker->offers.workflows : "", workflows) != 0) {
+		reply_error(exchange, ERR_DENIED, "permission denied: a worker with another scope has this id");
+		return;
+	}
 	memcpy(worker->identity, exchange->identity, sizeof worker->identity);
 	node_connection_authenticated(http->node, worker->connection, worker->identity);
 	mark_changed(worker); /* A new worker whose offer is refused is destroyed from there. */

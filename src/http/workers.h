@@ -33,6 +33,7 @@ struct worker_offers {
 	uint64_t definitions;   /* the node's, as of the last review; UINT64_MAX: there was none */
 	struct buffer warnings; /* JSON objects, separated by commas */
 	struct buffer pinned;   /* the same, for the signatures that the worker does not know yet */
+	char *workflows;        /* the scope of the worker's token; NULL: it has none */
 	bool warn;              /* the worker does not know these warnings yet */
 };
 

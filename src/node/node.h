@@ -341,6 +341,8 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat);
 /* Of the worker's abandoned calls, all have ended but these. Returns whether the node waits for any of them to end. */
 bool node_worker_still_runs(struct node *node, uint64_t connection, const struct call_id *calls, size_t count);
+/* A scoped worker may write to the log of a call only with its receipt. */
+bool node_worker_may_log(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt);
 /* The version of the protocol for workers that the whole cluster supports. */
 uint32_t node_worker_protocol(const struct node *node);
 /* Whether this node knows of a step or workflow that a worker has declared. */

@@ -76,6 +76,7 @@ enum {
 	FEATURE_ERROR_DETAILS = 5,
 	FEATURE_MESSAGE_ORDER = 5,   /* a function gets signals, timers and its cancellation in the order of arrival */
 	FEATURE_ORDERED_RETRIES = 5, /* retries and starts respect keys, queues and schedules */
+	FEATURE_SCOPED_TOKENS = 5,
 	FEATURE_STRUCTURED_KEYS = 5, /* an object or a list as the key of a signal is compared by its value */
 };
 

@@ -18,6 +18,8 @@ int catalog_tokens(struct catalog *catalog, void (*each)(void *context, const st
 			.expires_ms = (msec)column_number(statement, 3),
 			.identity = column_bytes(statement, 4),
 			.envelope = column_bytes(statement, 5),
+			.workflows = column_text(statement, 6),
+			.keys = column_text(statement, 7),
 		};
 		each(context, &row);
 	}
@@ -37,6 +39,8 @@ int catalog_token_insert(struct catalog *catalog, const struct catalog_token *ro
 	bind_time(statement, 4, row->expires_ms);
 	bind_bytes(statement, 5, row->identity);
 	bind_bytes(statement, 6, row->envelope);
+	bind_name(statement, 7, row->workflows);
+	bind_name(statement, 8, row->keys);
 	return statement_run(catalog, statement);
 }
 
@@ -58,6 +62,19 @@ int catalog_tokens_delete_expired(struct catalog *catalog, msec now)
 		return result;
 	bind_number(statement, 1, (uint64_t)now);
 	return statement_run(catalog, statement);
+}
+
+int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice prefix)
+{
+	sqlite3_stmt *statement;
+	int result = lease <= INT64_MAX ? statement_get(catalog, STATEMENT_LEASE_OF_OWNER, &statement) : 0;
+	if (result != 0 || lease > INT64_MAX)
+		return result;
+	bind_number(statement, 1, lease);
+	bind_name(statement, 2, prefix);
+	result = statement_row(catalog, statement);
+	statement_end(statement);
+	return result;
 }
 
 int catalog_audit_insert(struct catalog *catalog, const struct catalog_audit *row)

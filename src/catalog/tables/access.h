@@ -11,6 +11,7 @@ struct catalog_token {
 	msec expires_ms; /* 0: never */
 	struct slice identity;
 	struct slice envelope;
+	struct slice workflows, keys; /* its scope; empty: none */
 };
 
 /* Calls `each` in the order of the names. The row is valid during the call. */
@@ -19,6 +20,8 @@ int catalog_tokens(struct catalog *catalog, void (*each)(void *context, const st
 int catalog_token_insert(struct catalog *catalog, const struct catalog_token *row);
 int catalog_token_delete(struct catalog *catalog, struct slice name);
 int catalog_tokens_delete_expired(struct catalog *catalog, msec now);
+/* Returns 1 if the lease exists and its owner starts with `prefix`, which is how a token's own leases are marked. */
+int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice prefix);
 
 struct catalog_audit {
 	msec time_ms;

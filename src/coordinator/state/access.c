@@ -1,8 +1,10 @@
-/* Creates and revokes named tokens, and writes and trims the audit table. The state machine cannot read the keys of
- * tokens; node/api/tokens.c decrypts them. */
+/* Creates and revokes named tokens, compares instances with their scopes, and writes and trims the audit table. The state
+ * machine cannot read the keys of tokens; node/api/tokens.c decrypts them. */
 #include "coordinator/state/access.h"
 
+#include "base/name_patterns.h"
 #include "catalog/tables/access.h"
+#include "coordinator/state/instance_keys.h"
 #include "coordinator/state/internal.h"
 
 struct token_search {
@@ -35,6 +37,8 @@ static int create_token(struct machine *machine, const struct token_search *sear
 		.expires_ms = command->token.ttl != 0 ? machine->now + command->token.ttl : 0,
 		.identity = command->token.identity,
 		.envelope = command->token.envelope,
+		.workflows = command->token.workflows,
+		.keys = command->token.keys,
 	};
 	if (search->is_taken) {
 		*ret_answer = answer_error(ERR_EXISTS, "token %.*s already exists; revoke it, or choose another name",
@@ -62,6 +66,53 @@ int apply_token(struct machine *machine, const struct command *command, struct a
 	if (search.has_name)
 		return catalog_token_delete(machine->catalog, command->token.name);
 	*ret_answer = answer_error(ERR_NOT_FOUND, "there is no token %.*s", SLICE_ARGS(command->token.name));
+	return 0;
+}
+
+int instance_in_scope(struct machine *machine, uint64_t id, struct slice workflows)
+{
+	struct catalog_instance row;
+	int code = id <= INT64_MAX ? catalog_instance_read(machine->catalog, id, &row) : ERR_NOT_FOUND;
+	if (code != 0)
+		return code == ERR_NOT_FOUND ? 0 : code;
+	return name_patterns_match(workflows, row.process);
+}
+
+static int key_is_outside_scope(struct machine *machine, struct slice key, struct slice workflows)
+{
+	uint64_t holder = 0;
+	int code = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, SLICE(""), &holder) : ERR_NOT_FOUND;
+	if (code != 0 && code != ERR_CONFLICT)
+		return code == ERR_NOT_FOUND ? 0 : code;
+	code = instance_in_scope(machine, holder, workflows);
+	return code < 0 ? code : !code;
+}
+
+int lost_key_is_outside_scope(struct machine *machine, uint64_t id, struct slice workflows)
+{
+	struct buffer key = BUFFER_EMPTY;
+	uint64_t holder;
+	int code = instance_key_find_lost(machine, id, &key, &holder);
+	if (code == 0)
+		code = key_is_outside_scope(machine, buffer_slice(&key), workflows);
+	buffer_finish(&key);
+	return code;
+}
+
+int apply_in_scope(struct machine *machine, const struct command *command,
+                   int (*apply)(struct machine *, const struct command *, struct answer *, struct error *),
+                   struct answer *ret_answer, struct error *error)
+{
+	int outside = 0;
+	if (command->scope.size != 0 && machine->version >= FEATURE_SCOPED_TOKENS)
+		outside = command->kind == COMMAND_START
+		                  ? key_is_outside_scope(machine, command->start.key, command->scope)
+		                  : lost_key_is_outside_scope(machine, command->retry.instance, command->scope);
+	if (outside < 0)
+		return error_set(error, outside, "cannot read the catalog: %s", catalog_error(machine->catalog));
+	if (outside == 0)
+		return apply(machine, command, ret_answer, error);
+	*ret_answer = answer_error(ERR_DENIED, KEY_OUTSIDE_SCOPE);
 	return 0;
 }
 

@@ -10,4 +10,15 @@ int audit_record(struct machine *machine, const struct command *command, const s
 int audit_has_expired(struct machine *machine, msec now); /* 1: audit_expire would delete something */
 int audit_expire(struct machine *machine);
 
+/* Returns 1 if the instance exists and its workflow matches the patterns of a token's scope. */
+int instance_in_scope(struct machine *machine, uint64_t id, struct slice workflows);
+/* Returns 1 if an instance outside the scope has the key that a retry of `id` would take back. */
+int lost_key_is_outside_scope(struct machine *machine, uint64_t id, struct slice workflows);
+/* Applies a start or a retry, unless it needs the key of an instance outside the command's scope. */
+int apply_in_scope(struct machine *machine, const struct command *command,
+                   int (*apply)(struct machine *, const struct command *, struct answer *, struct error *),
+                   struct answer *ret_answer, struct error *error);
+
+#define KEY_OUTSIDE_SCOPE "permission denied: the key of the instance is not available to this token"
+
 #endif

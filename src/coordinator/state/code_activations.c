@@ -425,7 +425,7 @@ static int apply_other(struct machine *machine, struct running *running, const s
 /* --- answers --- */
 
 static int apply_operation(struct machine *machine, struct running *running, const struct code_command *command,
-                           struct error *error)
+                           struct slice scope, struct error *error)
 {
 	struct code_numbers *numbers = &running->code->is;
 	uint64_t count = numbers->next_ref - numbers->first_ref;
@@ -448,11 +448,11 @@ static int apply_operation(struct machine *machine, struct running *running, con
 		code = operation_open(machine, running, command, &call);
 	if (code != 0 || is_quick_run(machine, command))
 		return code_catalog_error(machine, code, error);
-	return operation_begin(machine, call, command, error);
+	return operation_begin_in_scope(machine, call, command, scope, error);
 }
 
 static int apply_commands(struct machine *machine, struct running *running, const struct code_answer *answer,
-                          struct error *error)
+                          struct slice scope, struct error *error)
 {
 	/* What a failing function cancels is left to the failure, so that a retry opens it again. */
 	bool fails = answer->count > 0 && answer->commands[answer->count - 1].op == CODE_FAIL;
@@ -465,7 +465,7 @@ static int apply_commands(struct machine *machine, struct running *running, cons
 		if (command->op >= CODE_RETURN && (code = record_quick_runs(machine, state)) != 0)
 			return code_catalog_error(machine, code, error);
 		if (command->op <= CODE_CHANGED)
-			code = apply_operation(machine, running, command, error);
+			code = apply_operation(machine, running, command, scope, error);
 		else if (command->op != CODE_CANCEL || !fails)
 			code = code_catalog_error(machine, apply_other(machine, running, command), error);
 	}
@@ -524,7 +524,7 @@ static int apply_answer(struct machine *machine, struct code_state *state, const
 	uint64_t advanced = state->is.answered;
 	uint64_t seen = messages_seen(state);
 	state->is.answered = answered;
-	int code = apply_commands(machine, running, answer, error);
+	int code = apply_commands(machine, running, answer, scope_of_answer(machine, metadata), error);
 	if (code != 0 || running->finished)
 		return code;
 	state->is.answered = advanced;

@@ -12,6 +12,7 @@
  *   code_operations.c   runs, calls, sleeps and signal waits
  *   code_messages.c     the order of signals, timers and the cancellation
  *   code_children.c     operations on other instances
+ *   code_scope.c        what the function of a scoped worker may reach
  *   code_journal.c      recording outcomes, and reading them back
  *   code_retry.c        retrying a failed instance */
 #ifndef CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
@@ -132,6 +133,13 @@ int child_abandon(struct machine *machine, const struct call *call, bool termina
 /* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */
 int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
                  struct error *error);
+
+/* code_scope.c */
+/* The patterns that an answer is limited to. They have no data if it is not limited. */
+struct slice scope_of_answer(const struct machine *machine, struct slice metadata);
+int operation_begin_in_scope(struct machine *machine, struct call *call, const struct code_command *command,
+                             struct slice scope, struct error *error);
+bool operation_was_denied(const struct machine *machine, const struct catalog_call *row);
 
 /* code_journal.c */
 void journal_start(struct code_state *state, struct slice args);

@@ -58,8 +58,15 @@ static int reopen(struct machine *machine, struct running *running, struct arena
 	struct code_command command;
 	bool resumed = false;
 	struct call *call = operation_create(machine, running, row->ref, operation_of_kind(row->kind), row->process);
+	struct error why;
+	if (operation_was_denied(machine, row)) {
+		call->args = text_create(row->args);
+		error_set(&why, ERR_DENIED,
+		          "permission denied: the operation was outside the scope of the worker's token, and a retry "
+		          "cannot change that; start a new instance");
+		return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
+	}
 	if (!command_of_row(arena, row, &command)) {
-		struct error why;
 		error_set(&why, ERR_LIMIT, "its arguments were larger than the setting value_max allowed");
 		return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
 	}

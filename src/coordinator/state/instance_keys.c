@@ -130,8 +130,7 @@ int instance_key_finished(struct machine *machine, uint64_t id, uint64_t *ret_su
 
 /* --- retries --- */
 
-/* Appends the key that a failed instance has lost, if any. `ret_holder` is the instance that has it now, or 0. */
-static int find_lost_key(struct machine *machine, uint64_t id, struct buffer *key, uint64_t *ret_holder)
+int instance_key_find_lost(struct machine *machine, uint64_t id, struct buffer *key, uint64_t *ret_holder)
 {
 	struct buffer detail = BUFFER_EMPTY;
 	struct slice quoted;
@@ -151,7 +150,7 @@ int instance_key_check_retry(struct machine *machine, uint64_t id, struct answer
 {
 	struct buffer key = BUFFER_EMPTY;
 	uint64_t holder;
-	int code = find_lost_key(machine, id, &key, &holder);
+	int code = instance_key_find_lost(machine, id, &key, &holder);
 	if (code == 0)
 		code = keep_if_unfinished(machine, &holder);
 	if (code == 0 && holder != 0)
@@ -167,7 +166,7 @@ int instance_key_take_back(struct machine *machine, uint64_t id)
 {
 	struct buffer key = BUFFER_EMPTY;
 	uint64_t holder;
-	int code = find_lost_key(machine, id, &key, &holder);
+	int code = instance_key_find_lost(machine, id, &key, &holder);
 	if (code == 0 && holder != 0)
 		code = release_key(machine, holder, NULL);
 	if (code == 0 && key.size != 0)

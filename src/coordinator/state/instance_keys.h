@@ -14,6 +14,8 @@ int instance_key_predecessor(struct machine *machine, uint64_t id, uint64_t *ret
  * that, or 0. */
 int instance_key_finished(struct machine *machine, uint64_t id, uint64_t *ret_successor);
 
+/* Appends the key that a failed instance has lost, if any. `ret_holder` is the instance that has it now, or 0. */
+int instance_key_find_lost(struct machine *machine, uint64_t id, struct buffer *key, uint64_t *ret_holder);
 /* Sets the answer if the failed instance has lost its key to one that has not finished. */
 int instance_key_check_retry(struct machine *machine, uint64_t id, struct answer *ret_answer);
 /* Returns the key that a failed instance has lost, if any. Call it before the retry adds an event. */

@@ -545,7 +545,7 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	int code = 0;
 	switch (command->kind) {
 	case COMMAND_START:
-		return apply_start(machine, command, ret_answer, error);
+		return apply_in_scope(machine, command, apply_start, ret_answer, error);
 	case COMMAND_RESULTS:
 		return apply_results(machine, command, error);
 	case COMMAND_ASSIGNED:
@@ -556,7 +556,7 @@ static int execute_alone(struct machine *machine, const struct command *command,
 	case COMMAND_CONTROL:
 		return apply_control(machine, command, ret_answer, error);
 	case COMMAND_RETRY:
-		return apply_retry(machine, command, ret_answer, error);
+		return apply_in_scope(machine, command, apply_retry, ret_answer, error);
 	case COMMAND_SIGNAL:
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_REGISTER:

@@ -1,6 +1,6 @@
 /* The one place where permissions are enforced. The node that receives a request from a client records the client's
  * credential in Request.caller, replacing whatever the client put there. That node and every node that the request is
- * forwarded to then check the caller against the request table. */
+ * forwarded to then check the caller against the request table, or against its scope (scope.c). */
 #include "node/api/access.h"
 
 #include "coordinator/state/jobs.h"
@@ -71,6 +71,8 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	if (credential != &local)
 		caller->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, storage->credential.key.identity};
 	set_caller(request, caller, storage);
+	if (token_role_is_scoped(credential->role))
+		scope_mark(storage);
 	return true;
 }
 
@@ -139,6 +141,8 @@ bool access_check(const struct request *request)
 		return true;
 	if (caller != NULL && caller->kind == CREDENTIAL_NAMED && !check_named_token(request, caller))
 		return false;
+	if (token_role_is_scoped(role))
+		return scope_check(request);
 	int own = role == TOKEN_ROLE_TASK && caller->allocation != 0 ? is_own_allocation(request, caller->allocation)
 	                                                             : 0;
 	if (own < 0) {
@@ -155,13 +159,26 @@ bool access_check(const struct request *request)
 	return code == 0;
 }
 
+static int scoped_worker_offer(struct node *node, uint64_t connection, const struct credential *credential,
+                               const Clusterd__Wire__Offer *offer, struct error *error)
+{
+	int code = credential->role == TOKEN_ROLE_SCOPED_WORK
+	                   ? 0
+	                   : token_scope_deny(credential, "serving processes", error);
+	for (size_t i = 0; i < offer->n_processes && code == 0; i++)
+		code = token_scope_check_name(credential, slice_of(offer->processes[i]->name), error);
+	return code != 0 ? code : worker_offer(node, connection, offer, credential->scope.workflows, error);
+}
+
 int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
 {
 	const struct credential *credential = NULL;
 	if (!credentials_of_connection(node, connection, &credential))
-		return worker_offer(node, connection, offer, error);
+		return worker_offer(node, connection, offer, NULL, error);
 	if (credential == NULL)
 		return error_set(error, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+	if (token_role_is_scoped(credential->role))
+		return scoped_worker_offer(node, connection, credential, offer, error);
 	int code = token_role_check(credential->name, credential->role, PERMISSION_WORK, "serving processes", error);
-	return code != 0 ? code : worker_offer(node, connection, offer, error);
+	return code != 0 ? code : worker_offer(node, connection, offer, NULL, error);
 }

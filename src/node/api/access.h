@@ -1,7 +1,8 @@
-/* Private to the api part: who sent a request (access.c), the audit table (audit.c) and named tokens (tokens.c). */
+/* Private to the api part: who sent a request (access.c), scopes (scope.c), the audit table (audit.c) and named tokens (tokens.c). */
 #ifndef CLUSTERD_NODE_API_ACCESS_H
 #define CLUSTERD_NODE_API_ACCESS_H
 
+#include "coordinator/state/idempotency.h"
 #include "node/api/request.h"
 
 /* The node's own requests come from this connection, and their responses are dropped. */
@@ -12,12 +13,24 @@ struct identified {
 	Clusterd__Wire__Request message;
 	Clusterd__Wire__Caller caller;
 	struct credential credential;
+	/* What scope_mark replaces. */
+	char idempotency_key[IDEMPOTENCY_KEY_MAX + TOKEN_NAME_MAX + 16];
+	Clusterd__Wire__GrantLease lease;
+	char owner[LEASE_OWNER_MAX + TOKEN_NAME_MAX + 16];
 };
 
 /* access.c. Both return false if they have refused the request. */
 /* Replaces request->message by one whose `caller` can be trusted. `identity` is NULL for the connection's own. */
 bool access_identify(struct request *request, const unsigned char *identity, struct identified *storage);
 bool access_check(const struct request *request);
+
+/* scope.c. Those that return false or NULL have refused the request, except for the first. */
+bool request_is_scoped(const struct request *request);
+const struct credential *scope_credential(const struct request *request);
+/* Puts the token's name into the idempotency key and the owner of a new lease, which keeps them apart from others. */
+void scope_mark(struct identified *storage);
+bool scope_check(const struct request *request);  /* on every node that a scoped request passes */
+bool scope_admits(const struct request *request); /* before the handler of any request */
 
 /* audit.c */
 /* Adds the audit record to the command of an audited write. An object that is already set is kept. */

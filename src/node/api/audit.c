@@ -134,7 +134,8 @@ void audit_handle(const struct request *request)
 	const char *action = handler->audit.action != NULL ? action_of(request->message) : NULL;
 	struct buffer object = BUFFER_EMPTY;
 	uint64_t refused = node->counts.refused;
-	handler->handle(request);
+	if (scope_admits(request))
+		handler->handle(request);
 	if (action == NULL || node->counts.refused != refused || node->failed ||
 	    (!node->agent && versions_current(node) < FEATURE_ACCESS))
 		return;

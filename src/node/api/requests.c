@@ -29,7 +29,11 @@ void request_to_leader(const struct request *request)
 static void route(const struct request *request)
 {
 	const struct node *node = request->node;
-	switch (request_type_of(request->message)->route) {
+	enum request_route where = request_type_of(request->message)->route;
+	/* Any node can collect logs, but only a server knows whether the instance is in a scope. */
+	if (request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS && request_is_scoped(request))
+		where = ROUTE_CONSISTENT;
+	switch (where) {
 	case ROUTE_LEADER:
 		request_to_leader(request);
 		break;

@@ -24,6 +24,12 @@ static enum answer_form form_of(const Clusterd__Wire__Request *message)
 void request_propose(const struct request *request, struct command *command)
 {
 	struct buffer object = BUFFER_EMPTY;
+	if (request_is_scoped(request) && (command->kind == COMMAND_START || command->kind == COMMAND_RETRY)) {
+		const struct credential *credential = scope_credential(request);
+		if (credential == NULL)
+			return;
+		command->scope = slice_of(credential->scope.workflows);
+	}
 	if (request_handler_of(request->message)->audit.action != NULL)
 		audit_describe(request, command, &object);
 	command->session = request->message->session;
@@ -173,7 +179,7 @@ void request_unknown(const struct request *request, const char *what, struct sli
 	const struct definition *near = registry_find(registry, registry_nearest(registry, name), 0);
 	if (version != 0 && registry_find(registry, name, 0) != NULL)
 		request_refuse(request, ERR_NOT_FOUND, "%.*s has no version %u", SLICE_ARGS(name), version);
-	else if (near != NULL && strcmp(definition_kind_name(near->kind), what) == 0)
+	else if (near != NULL && !request_is_scoped(request) && strcmp(definition_kind_name(near->kind), what) == 0)
 		request_refuse(request, ERR_NOT_FOUND, "there is no %s %.*s; did you mean %.*s?", what,
 		               SLICE_ARGS(name), SLICE_ARGS(near->name));
 	else
@@ -327,6 +333,6 @@ static bool admit(const struct request *request)
 
 void request_change(const struct request *request)
 {
-	if (admit(request) && !request_is_repeat(request, form_of(request->message)))
+	if (admit(request) && !request_is_repeat(request, form_of(request->message)) && scope_admits(request))
 		request_handler_of(request->message)->handle(request);
 }

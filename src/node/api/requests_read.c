@@ -2,6 +2,7 @@
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
+#include "catalog/scoped_query.h"
 #include "wire/request.h"
 #include "workflow/diagram.h"
 
@@ -20,8 +21,18 @@ void request_query(const struct request *request)
 		.row_limit = body->row_limit,
 		.time_limit = body->time_limit_ms,
 	};
-	if (request_settled(request))
-		request->node->host->clients.query(request->node->context, request->connection, request->stream, &query);
+	struct buffer scoped = BUFFER_EMPTY;
+	if (!request_settled(request))
+		return;
+	if (request_is_scoped(request)) {
+		const struct credential *credential = scope_credential(request);
+		if (credential == NULL)
+			return;
+		scoped_query_write(body->sql, slice_of(credential->scope.workflows), &scoped);
+		query.sql = buffer_string(&scoped);
+	}
+	request->node->host->clients.query(request->node->context, request->connection, request->stream, &query);
+	buffer_finish(&scoped);
 }
 
 void request_save_snapshot(const struct request *request)

@@ -17,8 +17,9 @@ static bool may_read_journal(const struct request *request)
 	const Clusterd__Wire__ReadJournal *body = request->message->read_journal;
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	struct call_id call = {body->instance, body->ref, body->attempt};
-	return caller == NULL || token_role_allows(caller->role, PERMISSION_READ) ||
-	       worker_receipt_fits(request->node, body->worker, call, body->receipt);
+	return caller == NULL || token_role_allows(caller->role, PERMISSION_READ) || caller->role == TOKEN_ROLE_APP ||
+	       worker_receipt_fits(request->node, body->worker, token_role_is_scoped(caller->role), call,
+	                           body->receipt);
 }
 
 void request_read_journal(const struct request *request)

@@ -92,14 +92,17 @@ void tokens_destroy(struct tokens *tokens)
 static void list_add(void *context, const struct catalog_token *row)
 {
 	struct token_list *list = context;
-	enum token_role role = token_role_parse(row->role);
-	if (role == TOKEN_ROLE_NONE || token_name_check(row->name, NULL) != 0 || row->expires_ms < 0 ||
+	enum token_role role;
+	struct token_scope scope;
+	if (token_scope_parse(row->role, row->workflows, row->keys, &role, &scope, NULL) != 0 ||
+	    token_name_check(row->name, NULL) != 0 || row->expires_ms < 0 ||
 	    row->identity.size != TOKEN_IDENTITY_SIZE || row->envelope.size != ENVELOPE_SIZE ||
 	    list->count == TOKENS_MAX)
 		return;
 	mem_grow(list->items, list->capacity, list->count + 1);
 	struct token *token = &list->items[list->count++];
 	*token = (struct token){.credential = {.kind = CREDENTIAL_NAMED, .role = role, .expires = row->expires_ms}};
+	token->credential.scope = scope;
 	memcpy(token->credential.name, row->name.data, row->name.size);
 	memcpy(token->credential.key.identity, row->identity.data, TOKEN_IDENTITY_SIZE);
 	memcpy(token->envelope, row->envelope.data, ENVELOPE_SIZE);
@@ -208,7 +211,8 @@ static void receive_list(struct node *node, uint64_t member, const Clusterd__Wir
 			const Clusterd__Wire__TokenRow *row = message->tokens[i];
 			list_add(&list, &(struct catalog_token){slice_of(row->name), slice_of(row->role), 0,
 			                                        (msec)row->expires_ms, to_slice(row->identity),
-			                                        to_slice(row->envelope)});
+			                                        to_slice(row->envelope), slice_of(row->workflows),
+			                                        slice_of(row->keys)});
 		}
 		adopt(node, list, message->index);
 	}
@@ -276,7 +280,9 @@ static Clusterd__Wire__Tokens *build_message(struct node *node, struct arena *ar
 		*token = list.items[i];
 		clusterd__wire__token_row__init(row);
 		row->name = token->credential.name;
-		row->role = (char *)(uintptr_t)token_role_name(token->credential.role);
+		row->role = (char *)(uintptr_t)token_role_wire_name(token->credential.role);
+		row->workflows = token->credential.scope.workflows;
+		row->keys = token->credential.scope.keys;
 		row->expires_ms = (uint64_t)token->credential.expires;
 		row->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->credential.key.identity};
 		row->envelope = (ProtobufCBinaryData){ENVELOPE_SIZE, (uint8_t *)token->envelope};
@@ -402,21 +408,28 @@ void request_create_token(const struct request *request)
 	struct command command = {.kind = COMMAND_TOKEN};
 	struct buffer envelope = BUFFER_EMPTY;
 	struct node *node = request->node;
+	enum token_role role;
+	struct token_scope scope;
+	struct error error;
 	if (!may_change(request, body->name))
 		return;
-	if (token_role_parse(slice_of(body->role)) == TOKEN_ROLE_NONE) {
-		request_refuse(request, ERR_INVALID, "the role must be read, work, write or admin");
+	if (token_scope_parse(slice_of(body->role), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
+	                      &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
 	} else if (body->ttl_ms > TOKEN_TTL_MAX) {
 		request_refuse(request, ERR_INVALID,
 		               "the TTL must be at most 3650d; omit it for a token that never expires");
 	} else if (body->identity.len != TOKEN_IDENTITY_SIZE || body->key.len != TOKEN_KEY_SIZE) {
 		request_refuse(request, ERR_INVALID, "a token needs an identity of %d bytes and a key of %d",
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
-	} else {
+	} else if (!token_role_is_scoped(role) ||
+	           request_supported(request, FEATURE_SCOPED_TOKENS, "a token with a scope")) {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
 		command.token.name = slice_of(body->name);
-		command.token.role = slice_of(body->role);
+		command.token.role = slice_of(token_role_name(role));
+		command.token.workflows = slice_of(scope.workflows);
+		command.token.keys = slice_of(scope.keys);
 		command.token.ttl = (msec)body->ttl_ms;
 		command.token.identity = to_slice(body->identity);
 		command.token.envelope = buffer_slice(&envelope);
@@ -438,6 +451,14 @@ struct listing {
 	struct json_writer json;
 };
 
+static void write_optional(struct json_writer *json, const char *key, struct slice text)
+{
+	if (text.size != 0)
+		json_write_slice(json, key, text);
+	else
+		json_write_null(json, key);
+}
+
 static void write_token(void *context, const struct catalog_token *row)
 {
 	struct listing *listing = context;
@@ -457,6 +478,8 @@ static void write_token(void *context, const struct catalog_token *row)
 		json_write_int(json, "expires_ms", row->expires_ms);
 	else
 		json_write_null(json, "expires_ms");
+	write_optional(json, "workflows", row->workflows);
+	write_optional(json, "keys", row->keys);
 	json_end_object(json);
 }
 

@@ -127,11 +127,12 @@ bool supply_wanted(const struct node *node); /* this agent may still lack defini
 
 /* workers.c */
 /* node_worker_offer, after the permission check. */
-int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error);
+int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer,
+                 const char *workflows /* its scope, or NULL */, struct error *error);
 void worker_gone(struct node *node, uint64_t connection);
 
 /* workers.c: whether the worker with this id was given the call. */
-bool worker_receipt_fits(const struct node *node, uint64_t worker, struct call_id call, uint64_t receipt);
+bool worker_receipt_fits(const struct node *node, uint64_t worker, bool scoped, struct call_id call, uint64_t receipt);
 /* worker_list.c: appends the workers that the leader knows, as JSON. */
 void node_calls_list_workers(const struct node *node, struct buffer *out);
 

@@ -65,6 +65,7 @@ struct worker {
 	uint64_t connection;   /* 0: none */
 	struct worker_origin origin; /* its id is the one that it drew; 0: it does not come back */
 	msec away_until;       /* without a connection */
+	char *workflows;       /* the scope of its credential; NULL: it has none */
 	struct offer *offers;
 	size_t offer_count;
 	uint32_t credit;

@@ -1,5 +1,6 @@
 #include "node/calls/internal.h"
 
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "wire/content.h"
@@ -8,6 +9,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Connected workers of this node. What a worker was given it may answer for as long as the call is open: on this connection, on a
  * later one, through another node, after a restart of all. On a later one it shows the receipt that came with the call, which
@@ -89,26 +91,61 @@ void workers_release(struct runner *runner)
 	HASH_ITER(hh, runner->workers, worker, next) {
 		HASH_DELETE(hh, runner->workers, worker);
 		offers_release(worker);
+		mem_free(worker->workflows);
 		mem_free(worker);
 	}
 }
 
 /* --- receipts ------------------------------------------------------------------------------------------------------- */
 
-static uint64_t receipt_of(const struct node *node, uint64_t worker, struct call_id call)
+#define RECEIPTS_MAX (2 * SECRET_KEYS_MAX)
+
+/* Returns the number of receipts that are valid for the call. The first is the one to give out. Anybody can compute
+ * that of an unscoped worker, which may serve every call anyway. Those of a scoped one need the cluster secret. */
+static size_t receipts_of(const struct node *node, uint64_t worker, bool scoped, struct call_id call,
+                          uint64_t ret_receipts[RECEIPTS_MAX])
 {
 	const uint64_t fields[] = {worker, call.instance, call.ref, call.attempt};
-	return content_receipt(slice_of(node->identity.cluster_id), fields, sizeof fields / sizeof fields[0]);
+	char keys[RECEIPTS_MAX][SECRET_TOKEN_SIZE];
+	char text[SECRET_TOKEN_SIZE + 100];
+	char digest[SECRET_TOKEN_SIZE];
+	if (!scoped) {
+		ret_receipts[0] = content_receipt(slice_of(node->identity.cluster_id), fields, sizeof fields / sizeof fields[0]);
+		return 1;
+	}
+	size_t count = secret_tokens(node->secret, keys);
+	for (size_t i = 0; i < count; i++) {
+		snprintf(text, sizeof text, "%.64s receipt %" PRIx64 " %" PRIx64 " %x %" PRIx64, keys[i], worker, call.instance,
+		         call.ref, call.attempt);
+		secret_digest(slice_of(text), digest);
+		digest[16] = '\0';
+		ret_receipts[i] = strtoull(digest, NULL, 16);
+	}
+	explicit_bzero(keys, sizeof keys);
+	explicit_bzero(text, sizeof text);
+	return count;
 }
 
-bool worker_receipt_fits(const struct node *node, uint64_t worker, struct call_id call, uint64_t receipt)
+bool worker_receipt_fits(const struct node *node, uint64_t worker, bool scoped, struct call_id call, uint64_t receipt)
 {
-	return worker != 0 && receipt_of(node, worker, call) == receipt;
+	uint64_t valid[RECEIPTS_MAX];
+	size_t count = worker != 0 ? receipts_of(node, worker, scoped, call, valid) : 0;
+	for (size_t i = 0; i < count; i++) {
+		if (valid[i] == receipt)
+			return true;
+	}
+	return false;
 }
 
 static bool receipt_fits(const struct node *node, const struct worker *worker, struct call_id call, uint64_t receipt)
 {
-	return worker_receipt_fits(node, worker->origin.id, call, receipt);
+	return worker_receipt_fits(node, worker->origin.id, worker->workflows != NULL, call, receipt);
+}
+
+bool node_worker_may_log(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt)
+{
+	const struct worker *worker = worker_of(&node->calls->runner, connection);
+	return worker != NULL && (worker->workflows == NULL || receipt_fits(node, worker, call, receipt));
 }
 
 /* --- to workers ----------------------------------------------------------------------------------------------------- */
@@ -122,8 +159,10 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	message.version = order->version & DEFINITION_VERSION_MASK;
 	message.timeout_ms = order->timeout_ms;
 	message.heartbeat_ms = order->heartbeat_ms;
+	uint64_t receipts[RECEIPTS_MAX] = {0};
 	if (worker->origin.id != 0)
-		message.receipt = receipt_of(node, worker->origin.id, order->call);
+		receipts_of(node, worker->origin.id, worker->workflows != NULL, order->call, receipts);
+	message.receipt = receipts[0];
 	buffer_clear(&node->scratch);
 	buffer_append_slice(&node->scratch, order->process);
 	message.process = (char *)(uintptr_t)buffer_string(&node->scratch);
@@ -186,9 +225,17 @@ static struct worker *known_worker(const struct runner *runner, uint64_t id)
 	return worker;
 }
 
-static struct worker *worker_create(struct runner *runner, uint64_t id)
+static bool has_scope(const struct worker *worker, const char *workflows)
+{
+	if (worker->workflows == NULL || workflows == NULL)
+		return worker->workflows == workflows;
+	return strcmp(worker->workflows, workflows) == 0;
+}
+
+static struct worker *worker_create(struct runner *runner, uint64_t id, const char *workflows)
 {
 	struct worker *worker = mem_zero(sizeof *worker);
+	worker->workflows = workflows != NULL ? mem_string(workflows) : NULL;
 	worker->place = runner->next_place++;
 	worker->origin.id = id;
 	TAILQ_INIT(&worker->runs);
@@ -221,12 +268,13 @@ static void take_held(struct node *node, struct worker *worker, const Clusterd__
 	}
 }
 
-static struct worker *worker_arrives(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer)
+static struct worker *worker_arrives(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer,
+                                     const char *workflows)
 {
 	struct runner *runner = &node->calls->runner;
 	struct worker *worker = known_worker(runner, offer->worker);
 	if (worker == NULL)
-		worker = worker_create(runner, offer->worker);
+		worker = worker_create(runner, offer->worker, workflows);
 	else if (worker->connection != 0)
 		worker_disconnect(runner, worker); /* the former connection has not been noticed to be dead */
 	else
@@ -237,15 +285,19 @@ static struct worker *worker_arrives(struct node *node, uint64_t connection, con
 	return worker;
 }
 
-int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
+int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, const char *workflows,
+                 struct error *error)
 {
 	struct runner *runner = &node->calls->runner;
 	struct worker *worker = worker_of(runner, connection);
 	int code = check_offer(node, offer, error);
 	if (code != 0)
 		return code;
+	const struct worker *known = worker != NULL ? worker : known_worker(runner, offer->worker);
+	if (known != NULL && !has_scope(known, workflows))
+		return error_set(error, ERR_DENIED, "permission denied: a worker with another scope has this id");
 	if (worker == NULL)
-		worker = worker_arrives(node, connection, offer);
+		worker = worker_arrives(node, connection, offer, workflows);
 	offers_release(worker);
 	worker->offers = mem_array(offer->n_processes, sizeof *worker->offers);
 	worker->offer_count = offer->n_processes;
@@ -292,13 +344,20 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 	}
 	if (run->state == RUN_DONE) /* said twice: the first counts */
 		return 0;
-	char sender[40]; /* so that the next activation prefers this worker */
+	struct buffer sender = BUFFER_EMPTY;
 	if (ref_is_activation(call.ref)) {
-		snprintf(sender, sizeof sender, "{\"worker\":%" PRIu64 "}", worker_hint(worker->origin.id));
-		metadata = slice_of(sender);
+		/* The next activation prefers this worker, and the state machine keeps the answer within its scope. */
+		struct json_writer json = {.out = &sender};
+		json_begin_object(&json, NULL);
+		json_write_uint(&json, "worker", worker_hint(worker->origin.id));
+		if (worker->workflows != NULL)
+			json_write_string(&json, "workflows", worker->workflows);
+		json_end_object(&json);
+		metadata = buffer_slice(&sender);
 	}
 	run->timed_out = result->failed && result->timed_out;
 	run_done(node, run, result->failed != 0, result->final != 0, payload, metadata);
+	buffer_finish(&sender);
 	return 0;
 }
 
@@ -330,6 +389,7 @@ static void worker_end(struct node *node, struct worker *worker)
 	runner->changed = true;
 	HASH_DELETE(hh, runner->workers, worker);
 	offers_release(worker);
+	mem_free(worker->workflows);
 	mem_free(worker);
 }
 

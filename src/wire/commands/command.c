@@ -272,6 +272,7 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	encoder.entry.answered_below = command->answered_below;
 	encoder.entry.idempotency_key = to_bytes(command->idempotency_key);
 	encoder.entry.fingerprint = to_bytes(command->fingerprint);
+	encoder.entry.scope = to_bytes(command->scope);
 	if (command->audit.action.size != 0)
 		encoder.entry.audit = command_audit_encode(&command->audit, scratch);
 	encoder.entry.command_case = cases[command->kind];
@@ -568,6 +569,7 @@ int command_decode(struct slice body, struct arena *arena, struct command *ret_c
 		.answered_below = entry->answered_below,
 		.idempotency_key = to_slice(entry->idempotency_key),
 		.fingerprint = to_slice(entry->fingerprint),
+		.scope = to_slice(entry->scope),
 	};
 	int code = decode_body(entry, arena, &command, error);
 	if (code == 0 && entry->audit != NULL)

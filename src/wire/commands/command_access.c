@@ -15,12 +15,17 @@ Clusterd__Log__Token *command_token_encode(const struct command *command, struct
 	message->ttl_ms = (uint64_t)command->token.ttl;
 	message->identity = to_bytes(command->token.identity);
 	message->envelope = to_bytes(command->token.envelope);
+	message->workflows = to_bytes(command->token.workflows);
+	message->keys = to_bytes(command->token.keys);
 	return message;
 }
 
 int command_token_decode(const Clusterd__Log__Token *message, struct command *command, struct error *error)
 {
-	bool is_whole = token_role_parse(to_slice(message->role)) != TOKEN_ROLE_NONE &&
+	enum token_role role;
+	struct token_scope scope;
+	bool is_whole = token_scope_parse(to_slice(message->role), to_slice(message->workflows),
+	                                  to_slice(message->keys), &role, &scope, NULL) == 0 &&
 	                message->identity.len == TOKEN_IDENTITY_SIZE &&
 	                message->envelope.len == TOKEN_KEY_SIZE + ENVELOPE_OVERHEAD;
 	if (token_name_check(to_slice(message->name), NULL) != 0 || message->ttl_ms > TOKEN_TTL_MAX ||
@@ -32,6 +37,8 @@ int command_token_decode(const Clusterd__Log__Token *message, struct command *co
 	command->token.ttl = (msec)message->ttl_ms;
 	command->token.identity = to_slice(message->identity);
 	command->token.envelope = to_slice(message->envelope);
+	command->token.workflows = to_slice(message->workflows);
+	command->token.keys = to_slice(message->keys);
 	return 0;
 }
 

@@ -2,17 +2,19 @@
 #include "wire/crypto/credential.h"
 
 #include "base/hex.h"
+#include "base/name_patterns.h"
+#include "base/utf8.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define ROLE(name) (1u << TOKEN_ROLE_##name)
 
-static const char *const role_names[] = {"none", "read", "work", "write", "admin", "task"};
+static const char *const role_names[] = {"none", "read", "work", "write", "admin", "task", "app", "work"};
 
 const char *token_role_name(enum token_role role)
 {
-	return role_names[(unsigned)role <= TOKEN_ROLE_TASK ? role : TOKEN_ROLE_NONE];
+	return role_names[(unsigned)role <= TOKEN_ROLE_SCOPED_WORK ? role : TOKEN_ROLE_NONE];
 }
 
 enum token_role token_role_parse(struct slice name)
@@ -21,7 +23,67 @@ enum token_role token_role_parse(struct slice name)
 		if (slice_is(name, role_names[role]))
 			return role;
 	}
-	return TOKEN_ROLE_NONE;
+	return slice_is(name, role_names[TOKEN_ROLE_APP]) ? TOKEN_ROLE_APP : TOKEN_ROLE_NONE;
+}
+
+const char *token_role_wire_name(enum token_role role)
+{
+	return role == TOKEN_ROLE_SCOPED_WORK ? "scoped-work" : token_role_name(role);
+}
+
+static int check_scope(enum token_role role, struct slice workflows, struct slice keys, struct error *error)
+{
+	if (role == TOKEN_ROLE_NONE)
+		return error_set(error, ERR_INVALID,
+		                 "the role must be read, work, write or admin, or app with a scope");
+	if (keys.size != 0 && role != TOKEN_ROLE_APP)
+		return error_set(error, ERR_INVALID, "only the role app can be limited to keys");
+	if (workflows.size != 0 && !token_role_is_scoped(role))
+		return error_set(error, ERR_INVALID, "only the roles app and work can be limited to workflows");
+	if (workflows.size == 0 && keys.size == 0 && token_role_is_scoped(role))
+		return error_set(error, ERR_INVALID, "this role needs the workflows or the keys that it may use");
+	if (workflows.size > SCOPE_WORKFLOWS_MAX || (workflows.size != 0 && !name_patterns_valid(workflows)))
+		return error_set(error, ERR_INVALID,
+		                 "the workflows must be names or patterns separated by commas, such as Checkout,Cart*, "
+		                 "and at most %d bytes in all",
+		                 SCOPE_WORKFLOWS_MAX);
+	if (keys.size > SCOPE_KEYS_MAX || !utf8_is_text(keys))
+		return error_set(error, ERR_INVALID, "the prefix of the keys must be text of at most %d bytes",
+		                 SCOPE_KEYS_MAX);
+	return 0;
+}
+
+int token_scope_parse(struct slice role, struct slice workflows, struct slice keys, enum token_role *ret_role,
+                      struct token_scope *ret_scope, struct error *error)
+{
+	*ret_role = token_role_parse(role);
+	if (slice_is(role, token_role_wire_name(TOKEN_ROLE_SCOPED_WORK)) ||
+	    (*ret_role == TOKEN_ROLE_WORK && workflows.size != 0))
+		*ret_role = TOKEN_ROLE_SCOPED_WORK;
+	int code = check_scope(*ret_role, workflows, keys, error);
+	if (code != 0)
+		return code;
+	*ret_scope = (struct token_scope){0};
+	if (workflows.size != 0)
+		memcpy(ret_scope->workflows, workflows.data, workflows.size);
+	if (keys.size != 0)
+		memcpy(ret_scope->keys, keys.data, keys.size);
+	return 0;
+}
+
+int token_scope_deny(const struct credential *credential, const char *what, struct error *error)
+{
+	return error_set(error, ERR_DENIED,
+	                 "permission denied: token \"%s\" has the role %s with a scope, which excludes %s",
+	                 credential->name, token_role_name(credential->role), what);
+}
+
+int token_scope_check_name(const struct credential *credential, struct slice name, struct error *error)
+{
+	if (name_patterns_match(slice_of(credential->scope.workflows), name))
+		return 0;
+	return error_set(error, ERR_DENIED, "permission denied: %.*s is not among the workflows of token \"%s\"",
+	                 SLICE_ARGS(utf8_cut(name, 128)), credential->name);
 }
 
 bool token_role_allows(enum token_role role, enum request_permission permission)

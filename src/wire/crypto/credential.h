@@ -15,6 +15,8 @@
 #define TOKEN_TEXT_SIZE (sizeof TOKEN_PREFIX + (size_t)2 * TOKEN_RANDOM_SIZE)
 #define CLUSTER_TOKEN_NAME "cluster"
 #define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
+#define SCOPE_WORKFLOWS_MAX 1024 /* bytes */
+#define SCOPE_KEYS_MAX 128
 #define TOKEN_TTL_MAX (3650LL * 24 * 3600 * 1000)
 
 /* The numbers are sent between nodes. */
@@ -25,6 +27,11 @@ enum token_role {
 	TOKEN_ROLE_WRITE = 3,
 	TOKEN_ROLE_ADMIN = 4,
 	TOKEN_ROLE_TASK = 5, /* of one sandboxed task or step; no named token has it */
+	/* The scoped roles have no permission below. node/api/scope_rules.c lists what they may do. */
+	TOKEN_ROLE_APP = 6,
+	/* Users know it as `work` with workflows. It has its own name on the wire, which releases before 0.4 reject;
+	 * they would ignore the workflows of a `work` token. */
+	TOKEN_ROLE_SCOPED_WORK = 7,
 };
 
 /* What a request or an HTTP route requires. */
@@ -46,6 +53,12 @@ enum credential_kind {
 	CREDENTIAL_TASK,    /* made by this node's host, and known only here */
 };
 
+/* What a credential with a scoped role is limited to. An empty member allows nothing. */
+struct token_scope {
+	char workflows[SCOPE_WORKFLOWS_MAX + 1]; /* base/name_patterns.h */
+	char keys[SCOPE_KEYS_MAX + 1];           /* the prefix of keys, locks and queues */
+};
+
 struct credential {
 	struct token_key key;
 	enum credential_kind kind;
@@ -53,14 +66,28 @@ struct credential {
 	msec expires;        /* since 1970; 0: never */
 	uint64_t allocation; /* of a task; 0 for a step and for the other kinds */
 	char name[TOKEN_NAME_MAX + 1];
+	struct token_scope scope;
 };
 
+static inline bool token_role_is_scoped(enum token_role role)
+{
+	return role == TOKEN_ROLE_APP || role == TOKEN_ROLE_SCOPED_WORK;
+}
+
 const char *token_role_name(enum token_role role);
-enum token_role token_role_parse(struct slice name); /* TOKEN_ROLE_NONE unless a named token can have it */
+enum token_role token_role_parse(struct slice name); /* TOKEN_ROLE_NONE unless a user can choose it */
+/* Reads the role and the scope of a named token, as a user, the wire or the catalog gives them. ERR_INVALID. */
+int token_scope_parse(struct slice role, struct slice workflows, struct slice keys, enum token_role *ret_role,
+                      struct token_scope *ret_scope, struct error *error);
+const char *token_role_wire_name(enum token_role role);
 bool token_role_allows(enum token_role role, enum request_permission permission);
 /* The same as ERR_DENIED with an explanation. `name` is the token's, and `what` is what it tried. */
 int token_role_check(const char *name, enum token_role role, enum request_permission permission, const char *what,
                      struct error *error);
+
+/* Both return ERR_DENIED with an explanation: the first always, the second unless the scope has the name. */
+int token_scope_deny(const struct credential *credential, const char *what, struct error *error);
+int token_scope_check_name(const struct credential *credential, struct slice name, struct error *error);
 
 int token_name_check(struct slice name, struct error *error); /* ERR_INVALID if no named token can have it */
 void token_format(const unsigned char random[TOKEN_RANDOM_SIZE], char ret_token[TOKEN_TEXT_SIZE]);

@@ -42,6 +42,29 @@ static struct slice unconfirmed_nodes(struct slice payload, const char *conseque
 	return nodes;
 }
 
+/* An empty scope is most likely an unset variable, and would give a `work` token more rights than intended. */
+static bool read_scope(const struct arguments *arguments, const char *role_name, Clusterd__Wire__CreateToken *body)
+{
+	const char *workflows = flag_value(arguments, "--workflows");
+	const char *keys = flag_value(arguments, "--keys");
+	enum token_role role;
+	struct token_scope scope;
+	struct error error;
+	if ((workflows != NULL && workflows[0] == '\0') || (keys != NULL && keys[0] == '\0')) {
+		fputs("clusterctl: --workflows and --keys must not be empty\n", stderr);
+		return false;
+	}
+	body->workflows = (char *)(uintptr_t)(workflows != NULL ? workflows : "");
+	body->keys = (char *)(uintptr_t)(keys != NULL ? keys : "");
+	if (token_scope_parse(slice_of(role_name), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
+	                      &error) != 0) {
+		fprintf(stderr, "clusterctl: %s\n", error.text);
+		return false;
+	}
+	body->role = (char *)(uintptr_t)token_role_wire_name(role);
+	return true;
+}
+
 static bool read_token_options(const struct arguments *arguments, Clusterd__Wire__CreateToken *body)
 {
 	const char *role = flag_value(arguments, "--role");
@@ -53,7 +76,7 @@ static bool read_token_options(const struct arguments *arguments, Clusterd__Wire
 		return false;
 	}
 	if (role == NULL || token_role_parse(slice_of(role)) == TOKEN_ROLE_NONE) {
-		fputs("clusterctl: --role must be read, work, write or admin\n", stderr);
+		fputs("clusterctl: --role must be read, work, write or admin, or app with a scope\n", stderr);
 		return false;
 	}
 	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > TOKEN_TTL_MAX)) {
@@ -61,19 +84,18 @@ static bool read_token_options(const struct arguments *arguments, Clusterd__Wire
 		return false;
 	}
 	body->name = (char *)(uintptr_t)arguments->values[0];
-	body->role = (char *)(uintptr_t)role;
 	body->ttl_ms = (uint64_t)ms;
-	return true;
+	return read_scope(arguments, role, body);
 }
 
-static void print_token(const struct context *context, const Clusterd__Wire__CreateToken *body, const char *token,
+static void print_token(const struct context *context, const struct arguments *arguments, const char *token,
                         struct slice payload)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	json_begin_object(&json, NULL);
-	json_write_string(&json, "name", body->name);
-	json_write_string(&json, "role", body->role);
+	json_write_string(&json, "name", arguments->values[0]);
+	json_write_string(&json, "role", flag_value(arguments, "--role"));
 	json_write_string(&json, "token", token);
 	json_write_raw(&json, "unconfirmed",
 	               unconfirmed_nodes(payload, "they accept the token once they are upgraded and reach the leader"));
@@ -105,7 +127,7 @@ int run_token_create(struct context *context, const struct arguments *arguments)
 	int code = ask(context, &request, &reply);
 	if (code != 0)
 		return code;
-	print_token(context, &body, token, reply.payload);
+	print_token(context, arguments, token, reply.payload);
 	reply_finish(&reply);
 	return EXIT_DONE;
 }

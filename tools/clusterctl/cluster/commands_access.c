@@ -11,7 +11,10 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--role", NULL, "ROLE", "read, work (only serve processes), write or admin"},
+				{"--role", NULL, "ROLE", "read, work (only serve processes), write, admin or app"},
+				{"--workflows", NULL, "PATTERNS",
+                                 "limit app or work to names such as 'Checkout,Cart*'"},
+				{"--keys", NULL, "PREFIX", "let app use the keys, locks and queues with this prefix"},
 				{"--ttl", NULL, "D", "let the token expire after this time (default: never)"},
 			},
 		.run = run_token_create,
@@ -19,7 +22,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "token list",
 		.usage = "",
-		.summary = "list the tokens with their role, state and expiry",
+		.summary = "list the tokens with their role, state, expiry and scope",
 		.example = "clusterctl token list",
 		.run = run_token_list,
 	},

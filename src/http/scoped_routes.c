@@ -1,0 +1,54 @@
+/* The routes that are open to the scoped roles. Any other route is closed to them, including a new one. The node checks
+ * the names and ids in the native requests of these routes (node/api/scope.c). It trusts their SQL to read only the
+ * tables that catalog/scoped_query.c limits. */
+#include "http/internal.h"
+
+static const char *const app_routes[] = {"startWorkflow",
+                                         "signalWithStart",
+                                         "sendSignal",
+                                         "cancelInstance",
+                                         "terminateInstance",
+                                         "pauseInstance",
+                                         "resumeInstance",
+                                         "retryInstance",
+                                         "deleteInstance",
+                                         "listInstances",
+                                         "getInstance",
+                                         "listSignals",
+                                         "listCalls",
+                                         "countCalls",
+                                         "listHistory",
+                                         "readStepLogs",
+                                         "explainInstance",
+                                         "listPublished",
+                                         "readJournal",
+                                         "streamEvents",
+                                         "getKey",
+                                         "putKey",
+                                         "deleteKey",
+                                         "listKeys",
+                                         "watchKeys",
+                                         "transact",
+                                         "grantLease",
+                                         "renewLease",
+                                         "revokeLease",
+                                         "acquireLock",
+                                         "releaseLock",
+                                         "uploadFile",
+                                         "downloadFile",
+                                         NULL};
+
+static const char *const worker_route_names[] = {"declare",    "poll",         "readJournalOfCall",
+                                                 "uploadFile", "downloadFile", NULL};
+
+bool route_allows(const struct route *route, enum token_role role)
+{
+	if (!token_role_is_scoped(role))
+		return token_role_allows(role, route_permission(route));
+	for (const char *const *name = role == TOKEN_ROLE_APP ? app_routes : worker_route_names; *name != NULL;
+	     name++) {
+		if (strcmp(*name, route->name) == 0)
+			return true;
+	}
+	return route->permission == PERMISSION_ANY;
+}

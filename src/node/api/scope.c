@@ -1,0 +1,140 @@
+/* Confines the requests of scoped credentials. scope_rules.c decides what it can from a request alone. The instances
+ * and leases that a request names are checked here, on the server that is about to handle it. One that belongs to
+ * somebody else gets the same response as one that does not exist. The key of an instance can change hands until a
+ * command is applied, so the state machine checks that. */
+#include "node/api/access.h"
+
+#include "catalog/tables/access.h"
+#include "coordinator/state/access.h"
+#include "node/api/scope_rules.h"
+#include "wire/crypto/secret.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define OWN_PREFIX "token %s: " /* of idempotency keys and the owners of leases */
+
+bool request_is_scoped(const struct request *request)
+{
+	return request->message->caller != NULL && token_role_is_scoped(request->message->caller->role);
+}
+
+const struct credential *scope_credential(const struct request *request)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	const struct credential *credential = NULL;
+	if (caller->identity.len == TOKEN_IDENTITY_SIZE)
+		credential = node_credential(request->node, caller->identity.data);
+	if (credential != NULL && credential->role == caller->role)
+		return credential;
+	request_refuse(request, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+	return NULL;
+}
+
+/* A key or an owner that is too long stays as it is, and is refused later. */
+void scope_mark(struct identified *storage)
+{
+	Clusterd__Wire__Request *message = &storage->message;
+	const char *name = storage->credential.name;
+	const char *key = message->idempotency_key;
+	char digest[SECRET_TOKEN_SIZE];
+	if (key[0] != '\0' && strlen(key) <= IDEMPOTENCY_KEY_MAX) {
+		if (sizeof OWN_PREFIX + strlen(name) + strlen(key) > IDEMPOTENCY_KEY_MAX) {
+			secret_digest(slice_of(key), digest);
+			key = digest;
+		}
+		snprintf(storage->idempotency_key, sizeof storage->idempotency_key, OWN_PREFIX "%s", name, key);
+		message->idempotency_key = storage->idempotency_key;
+	}
+	if (message->body_case == BODY(GRANT_LEASE) && strlen(message->grant_lease->owner) <= LEASE_OWNER_MAX) {
+		storage->lease = *message->grant_lease;
+		snprintf(storage->owner, sizeof storage->owner, OWN_PREFIX "%s", name, storage->lease.owner);
+		storage->lease.owner = storage->owner;
+		message->grant_lease = &storage->lease;
+	}
+}
+
+bool scope_check(const struct request *request)
+{
+	const struct credential *credential = scope_credential(request);
+	struct error error;
+	if (credential == NULL)
+		return false;
+	if (scope_check_request(credential, request->message, request->message->caller->shared_session, &error) == 0)
+		return true;
+	request_refuse(request, error.code, "%s", error.text);
+	return false;
+}
+
+static bool owns_lease(const struct request *request, uint64_t lease)
+{
+	char prefix[sizeof OWN_PREFIX + TOKEN_NAME_MAX];
+	snprintf(prefix, sizeof prefix, OWN_PREFIX, request->message->caller->name);
+	int owns = lease != 0 ? catalog_lease_is_of(request->node->catalog, lease, slice_of(prefix)) : 1;
+	if (owns < 0)
+		request_catalog_fails(request);
+	else if (owns == 0)
+		request_refuse(request, ERR_NOT_FOUND,
+		               "there is no lease %" PRIu64 ": it expired, was revoked or was never granted", lease);
+	return owns == 1;
+}
+
+static bool owns_leases(const struct request *request, Clusterd__Wire__Write *const *writes, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (!owns_lease(request, writes[i]->lease))
+			return false;
+	}
+	return true;
+}
+
+static bool owns_instance(const struct request *request, uint64_t id, struct slice workflows)
+{
+	int owns = instance_in_scope(request->node->machine, id, workflows);
+	if (owns < 0)
+		request_catalog_fails(request);
+	else if (owns == 0)
+		request_refuse(request, ERR_NOT_FOUND, "there is no workflow with the id %" PRIu64, id);
+	return owns == 1;
+}
+
+/* The explanation of a failed instance would name the one that has its key now. */
+static bool may_explain(const struct request *request, uint64_t id, struct slice workflows)
+{
+	int outside = lost_key_is_outside_scope(request->node->machine, id, workflows);
+	if (outside < 0)
+		request_catalog_fails(request);
+	else if (outside == 1)
+		request_refuse(request, ERR_DENIED, KEY_OUTSIDE_SCOPE);
+	return outside == 0;
+}
+
+bool scope_admits(const struct request *request)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	uint64_t id = 0;
+	if (!request_is_scoped(request))
+		return true;
+	const struct credential *credential = scope_credential(request);
+	if (credential == NULL)
+		return false;
+	struct slice workflows = slice_of(credential->scope.workflows);
+	if (scope_instance_of(message, &id) && !owns_instance(request, id, workflows))
+		return false;
+	switch (message->body_case) {
+	case BODY(EXPLAIN_INSTANCE):
+		return may_explain(request, id, workflows);
+	case BODY(PUT):
+		return owns_lease(request, message->put->lease);
+	case BODY(TRANSACT):
+		return owns_leases(request, message->transact->writes, message->transact->n_writes) &&
+		       owns_leases(request, message->transact->otherwise, message->transact->n_otherwise);
+	case BODY(KEEP_LEASE):
+		return owns_lease(request, message->keep_lease->lease);
+	case BODY(REVOKE_LEASE):
+		return owns_lease(request, message->revoke_lease->lease);
+	default:
+		return true;
+	}
+}

@@ -1,0 +1,169 @@
+/* The requests that are open to the scoped roles. Any other type is refused, including a new one. */
+#include "node/api/scope_rules.h"
+
+#include "base/arena.h"
+#include "base/utf8.h"
+#include "wire/instance_statements.h"
+#include "workflow/code/declaration.h"
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define LOCK_DIRECTORY "lock/"
+#define DECLARATIONS_SIZE_MAX (1u << 20)
+
+static bool starts_with(const char *text, const char *prefix)
+{
+	return prefix[0] != '\0' && strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static int deny_name(const struct credential *credential, const char *what, const char *name, struct error *error)
+{
+	if (credential->scope.keys[0] == '\0')
+		return token_scope_deny(credential, "all keys, locks, leases and queues", error);
+	return error_set(error, ERR_DENIED,
+	                 "permission denied: token \"%s\" can use only %s that start with \"%s\", not \"%.*s\"",
+	                 credential->name, what, credential->scope.keys, SLICE_ARGS(utf8_cut(slice_of(name), 100)));
+}
+
+/* It also checks a prefix, since every key that has an allowed prefix is allowed. */
+static int check_key(const struct credential *credential, const char *key, struct error *error)
+{
+	const char *prefix = credential->scope.keys;
+	if (starts_with(key, prefix) ||
+	    (starts_with(key, LOCK_DIRECTORY) && starts_with(key + strlen(LOCK_DIRECTORY), prefix)))
+		return 0;
+	return deny_name(credential, "keys and locks", key, error);
+}
+
+static int check_transaction(const struct credential *credential, const Clusterd__Wire__Transact *body,
+                             struct error *error)
+{
+	int code = 0;
+	for (size_t i = 0; i < body->n_comparisons && code == 0; i++)
+		code = check_key(credential, body->comparisons[i]->key, error);
+	for (size_t i = 0; i < body->n_writes && code == 0; i++)
+		code = check_key(credential, body->writes[i]->key, error);
+	for (size_t i = 0; i < body->n_otherwise && code == 0; i++)
+		code = check_key(credential, body->otherwise[i]->key, error);
+	return code;
+}
+
+/* An instance holds up all later ones in its queue, whatever their workflow. */
+static int check_start(const struct credential *credential, const Clusterd__Wire__Start *body, struct error *error)
+{
+	if (body->queue[0] != '\0' && !starts_with(body->queue, credential->scope.keys))
+		return deny_name(credential, "queues", body->queue, error);
+	return token_scope_check_name(credential, slice_of(body->process), error);
+}
+
+static int check_query(const struct credential *credential, const Clusterd__Wire__Query *body, struct error *error)
+{
+	if (instance_statement_is_known(body->sql, (const char *const *)body->parameters, body->n_parameters))
+		return 0;
+	return token_scope_deny(credential, "SQL and the commands that need it", error);
+}
+
+static int check_declaration(const struct credential *credential, const Clusterd__Wire__Register *body,
+                             struct error *error)
+{
+	struct arena arena = {0};
+	struct definition *definitions;
+	uint32_t count = 0;
+	if (body->n_files != 1 || strcmp(body->files[0]->path, DECLARATION_PATH) != 0 || body->n_attachments != 0 ||
+	    body->run_jobs || body->plan)
+		return token_scope_deny(credential, "registering .flow files", error);
+	struct slice json = {(const char *)body->files[0]->text.data, body->files[0]->text.len};
+	if (json.size > DECLARATIONS_SIZE_MAX)
+		return error_set(error, ERR_LIMIT, "declarations can have at most 1 MiB");
+	int code = declarations_read(&arena, json.size != 0 ? json : SLICE(""), &definitions, &count, error);
+	for (uint32_t i = 0; i < count && code == 0; i++)
+		code = token_scope_check_name(credential, definitions[i].name, error);
+	arena_finish(&arena);
+	return code;
+}
+
+bool scope_instance_of(const Clusterd__Wire__Request *message, uint64_t *ret_id)
+{
+	const ProtobufCFieldDescriptor *field;
+	switch (message->body_case) {
+	case BODY(WAIT):
+	case BODY(CANCEL):
+	case BODY(RETRY):
+	case BODY(SIGNAL):
+	case BODY(CONTROL):
+	case BODY(EXPLAIN_INSTANCE):
+	case BODY(READ_JOURNAL):
+	case BODY(READ_LOGS):
+	case BODY(WATCH):
+		*ret_id = *(const uint64_t *)request_body_field(message, "instance", &field);
+		return message->body_case != BODY(WATCH) || *ret_id != 0;
+	default:
+		return false;
+	}
+}
+
+static int deny(const struct credential *credential, const Clusterd__Wire__Request *message, struct error *error)
+{
+	return token_scope_deny(credential, request_type_of(message)->name, error);
+}
+
+static int check_app(const struct credential *credential, const Clusterd__Wire__Request *message, bool from_http,
+                     struct error *error)
+{
+	uint64_t instance;
+	switch (message->body_case) {
+	case BODY(START):
+	case BODY(START_WITH):
+		return check_start(credential, message->start, error);
+	case BODY(QUERY):
+		return from_http ? 0 : check_query(credential, message->query, error);
+	case BODY(WATCH): /* A watch of all instances tells their ids, which the HTTP server does not pass on. */
+		return from_http || message->watch->instance != 0 ? 0 : deny(credential, message, error);
+	case BODY(PUT):
+		return check_key(credential, message->put->key, error);
+	case BODY(GET):
+		return check_key(credential, message->get->key, error);
+	case BODY(DELETE_KEY):
+		return check_key(credential, message->delete_key->key, error);
+	case BODY(LIST_KEYS):
+		return check_key(credential, message->list_keys->prefix, error);
+	case BODY(WATCH_KEYS):
+		return check_key(credential, message->watch_keys->key, error);
+	case BODY(TRANSACT):
+		return check_transaction(credential, message->transact, error);
+	case BODY(GRANT_LEASE):
+	case BODY(KEEP_LEASE):
+	case BODY(REVOKE_LEASE):
+		return credential->scope.keys[0] != '\0' ? 0 : deny_name(credential, "leases", "", error);
+	default:
+		return scope_instance_of(message, &instance) ? 0 : deny(credential, message, error);
+	}
+}
+
+static int check_worker(const struct credential *credential, const Clusterd__Wire__Request *message,
+                        struct error *error)
+{
+	if (message->body_case == BODY(REGISTER))
+		return check_declaration(credential, message->register_, error);
+	return message->body_case == BODY(READ_JOURNAL) ? 0 : deny(credential, message, error);
+}
+
+int scope_check_request(const struct credential *credential, const Clusterd__Wire__Request *message, bool from_http,
+                        struct error *error)
+{
+	switch (message->body_case) {
+	case BODY(OPEN_SESSION):
+	case BODY(CLOSE_SESSION):
+	case BODY(KEEP_SESSION):
+	case BODY(UPLOAD_PROGRAM):
+	case BODY(FIND_FILE): /* The hash of a file is the right to read it, and the scope hides those of others. */
+	case BODY(READ_PROGRAM):
+		return 0;
+	case BODY(INSPECT): /* Only the signature, which says where the files are in a value. */
+		if (request_permission(message) != PERMISSION_READ_OR_WORK)
+			return deny(credential, message, error);
+		return token_scope_check_name(credential, slice_of(message->inspect->process->name), error);
+	default:
+		return credential->role == TOKEN_ROLE_APP ? check_app(credential, message, from_http, error)
+		                                          : check_worker(credential, message, error);
+	}
+}
