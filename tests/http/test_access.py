@@ -102,7 +102,7 @@ class Access(NodeTest):
                 if operation.get("security") == []:
                     self.assertRegex(route, r"^(GET /(ui.*|v1/health)?|POST /v1/login)$")
                     continue
-                self.assertEqual(set(operation["x-roles"]), intended_roles(route), route)
+                self.assertEqual(set(operation["x-roles"]) & set(ROLES), intended_roles(route), route)
                 # The unknown parameter stops a request that has passed the check of its role.
                 url = re.sub(r"{\w+}", "1", path) + "?unknown=1"
                 self.assertEqual(self.agent.request(method.upper(), url, None, {"Authorization": None}).status, 401)

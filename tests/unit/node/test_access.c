@@ -7,10 +7,13 @@
 
 /* cmocka needs the headers above. */
 #include "base/memory.h"
+#include "base/name_patterns.h"
 #include "catalog/tables/access.h"
 #include "node/api/handlers.h"
+#include "node/api/scope_rules.h"
 #include "unit/support/node_fixture.h"
 #include "wire/frame.h"
+#include "wire/instance_statements.h"
 #include "wire/request.h"
 #include "wire/crypto/secret.h"
 
@@ -224,6 +227,222 @@ static void every_request_with_every_credential(void **state)
 	assert_false(is_denied_when_forwarded(world, READ, request_of(world, BODY(STATUS))));
 }
 
+/* --- scopes --- */
+
+#define SCOPED 30 /* a connection */
+
+static struct credential scoped(const char *role, const char *workflows, const char *keys)
+{
+	struct credential credential = {.name = "scoped"};
+	assert_int_equal(token_scope_parse(slice_of(role), slice_of(workflows), slice_of(keys), &credential.role,
+	                                   &credential.scope, NULL),
+	                 0);
+	return credential;
+}
+
+static void set_text(Clusterd__Wire__Request *request, const char *field_name, const char *text)
+{
+	const ProtobufCFieldDescriptor *field;
+	memcpy((void *)(uintptr_t)request_body_field(request, field_name, &field), &text, sizeof text);
+}
+
+/* Every text of its body is "Mine", and every number is 1. */
+static Clusterd__Wire__Request *request_within_scope(struct world *world, uint32_t type)
+{
+	Clusterd__Wire__Request *request = request_of(world, type);
+	const ProtobufCMessageDescriptor *body =
+		protobuf_c_message_descriptor_get_field(&clusterd__wire__request__descriptor, type)->descriptor;
+	for (unsigned i = 0; i < body->n_fields; i++) {
+		const ProtobufCFieldDescriptor *field = &body->fields[i];
+		if (field->label != PROTOBUF_C_LABEL_REPEATED && field->type == PROTOBUF_C_TYPE_STRING)
+			set_text(request, field->name, "Mine");
+		else if (field->label != PROTOBUF_C_LABEL_REPEATED && field->type == PROTOBUF_C_TYPE_UINT64)
+			*(uint64_t *)(uintptr_t)request_body_field(request, field->name, &field) = 1;
+	}
+	return request;
+}
+
+static void walk_requests(struct world *world, const char *role, const char *keys, const char *allowed)
+{
+	const struct credential credential = scoped(role, "Mine", keys);
+	struct token_key key = key_of(role[0] == 'a' ? "scoped app" : "scoped work");
+	Clusterd__Wire__Request *create = request_of(world, BODY(CREATE_TOKEN));
+	set_text(create, "name", role[0] == 'a' ? "shop" : "crew");
+	set_text(create, "role", role);
+	set_text(create, "workflows", "Mine");
+	set_text(create, "keys", keys);
+	create->create_token->identity = (ProtobufCBinaryData){sizeof key.identity, key.identity};
+	create->create_token->key = (ProtobufCBinaryData){sizeof key.key, key.key};
+	assert_int_equal(write_locally(world, create), 0);
+	node_fixture_restart(&world->fixture, true); /* The scope must come back from the catalog. */
+	node_fixture_pass(&world->fixture, 1000);
+	assert_true(node_connection_authenticated(world->fixture.node, SCOPED, key.identity));
+	for (uint32_t number = 0; number < 1000; number++) {
+		const struct request_type *type = request_type_find(number);
+		if (type == NULL)
+			continue;
+		Clusterd__Wire__Request *request = request_within_scope(world, number);
+		int expected = is_listed(allowed, type->name) ? 0 : ERR_DENIED;
+		if (scope_check_request(&credential, request, false, NULL) != expected ||
+		    (ask(world, SCOPED, request) == ERR_DENIED) != (expected != 0))
+			fail_msg("%s should be %s to the scoped role %s", type->name, expected == 0 ? "open" : "closed",
+			         role);
+	}
+}
+
+#define FILES "upload_program find_file read_program "
+
+static void every_request_with_an_app_token(void **state)
+{
+	walk_requests(*state, "app", "Mine",
+	              SESSIONS FILES "start start_with wait cancel retry signal control explain_instance read_journal "
+	                             "read_logs watch put get delete_key list_keys watch_keys transact grant_lease "
+	                             "keep_lease revoke_lease ");
+}
+
+static void every_request_with_a_scoped_work_token(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__OfferedProcess process = CLUSTERD__WIRE__OFFERED_PROCESS__INIT;
+	Clusterd__Wire__Offer offer = CLUSTERD__WIRE__OFFER__INIT;
+	walk_requests(world, "work", "", SESSIONS FILES "read_journal ");
+	offer.processes = (Clusterd__Wire__OfferedProcess *[]){&process};
+	offer.n_processes = 1;
+	offer.worker = 5;
+	process.name = (char *)(uintptr_t) "Other";
+	assert_int_equal(node_worker_offer(world->fixture.node, SCOPED, &offer, NULL), ERR_DENIED);
+	process.name = (char *)(uintptr_t) "Mine";
+	assert_int_equal(node_worker_offer(world->fixture.node, LOCAL, &offer, NULL), 0);
+	assert_int_equal(node_worker_offer(world->fixture.node, SCOPED, &offer, NULL), ERR_DENIED);
+	offer.worker = 6;
+	assert_int_equal(node_worker_offer(world->fixture.node, SCOPED, &offer, NULL), 0);
+}
+
+static void patterns_match_whole_names(void **state)
+{
+	static const char *const invalid[] = {"", ",", "A,", ",A", "A,,B", "A B", "A'", "A?", "[A]", "A\""};
+	const struct slice patterns = SLICE("Checkout,Cart*,*Log,A*b*c");
+	(void)state;
+	for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+		assert_false(name_patterns_valid(slice_of(invalid[i])));
+	assert_true(name_patterns_valid(patterns));
+	for (const char *const *name = (const char *[]){"Checkout", "Cart", "Cart_2", "LogLog", "Abcbc", NULL}; *name;
+	     name++)
+		assert_true(name_patterns_match(patterns, slice_of(*name)));
+	for (const char *const *name =
+	             (const char *[]){"", "Check", "Checkout2", "cart", "MyCart", "Logs", "Acb", NULL};
+	     *name; name++)
+		assert_false(name_patterns_match(patterns, slice_of(*name)));
+	assert_false(name_patterns_match(SLICE(""), SLICE("")));
+}
+
+static void a_scope_must_fit_its_role(void **state)
+{
+	static const char *const invalid[][3] = {
+		{"app", "", ""},    {"scoped-work", "", ""}, {"work", "A", "k/"}, {"work", "", "k/"},
+		{"write", "A", ""}, {"read", "", "k/"},      {"app", "A, B", ""}, {"task", "A", ""},
+	};
+	struct credential credential;
+	(void)state;
+	for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+		assert_int_equal(token_scope_parse(slice_of(invalid[i][0]), slice_of(invalid[i][1]),
+		                                   slice_of(invalid[i][2]), &credential.role, &credential.scope, NULL),
+		                 ERR_INVALID);
+	assert_int_equal(scoped("work", "", "").role, TOKEN_ROLE_WORK);
+	/* Earlier releases drop a token whose role is none of their four. */
+	assert_false(is_listed(" read work write admin ", token_role_wire_name(scoped("work", "A", "").role)));
+}
+
+static void keys_need_the_prefix(void **state)
+{
+	static const struct {
+		const char *prefix, *key;
+		int code;
+	} cases[] = {
+		{"shop/", "shop/", 0},          {"shop/", "shop/a/b", 0},        {"shop/", "lock/shop/a/1", 0},
+		{"shop/", "shop", ERR_DENIED},  {"shop/", "", ERR_DENIED},       {"shop/", "a/shop/", ERR_DENIED},
+		{"shop/", "lock/", ERR_DENIED}, {"shop/", "lock/a", ERR_DENIED}, {"", "a", ERR_DENIED},
+		{"", "", ERR_DENIED},           {"", "lock/a", ERR_DENIED},
+	};
+	static const struct {
+		uint32_t type;
+		const char *field;
+	} types[] = {{BODY(PUT), "key"},
+	             {BODY(GET), "key"},
+	             {BODY(DELETE_KEY), "key"},
+	             {BODY(WATCH_KEYS), "key"},
+	             {BODY(LIST_KEYS), "prefix"}};
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		const struct credential credential = scoped("app", "A", cases[i].prefix);
+		for (size_t k = 0; k < sizeof types / sizeof types[0]; k++) {
+			Clusterd__Wire__Request *request = request_of(*state, types[k].type);
+			set_text(request, types[k].field, cases[i].key);
+			assert_int_equal(scope_check_request(&credential, request, false, NULL), cases[i].code);
+		}
+		Clusterd__Wire__Comparison comparison = {.key = (char *)(uintptr_t)cases[i].key};
+		Clusterd__Wire__Write write = {.key = comparison.key};
+		Clusterd__Wire__Request *request = request_of(*state, BODY(TRANSACT));
+		Clusterd__Wire__Transact *body = request->transact;
+		body->comparisons = (Clusterd__Wire__Comparison *[]){&comparison};
+		body->writes = body->otherwise = (Clusterd__Wire__Write *[]){&write};
+		for (int part = 0; part < 3; part++) {
+			body->n_comparisons = part == 0;
+			body->n_writes = part == 1;
+			body->n_otherwise = part == 2;
+			assert_int_equal(scope_check_request(&credential, request, false, NULL), cases[i].code);
+		}
+	}
+}
+
+static bool is_known(const char *sql)
+{
+	return instance_statement_is_known(sql, NULL, 0);
+}
+
+static void only_known_statements_are_accepted(void **state)
+{
+	(void)state;
+	assert_true(is_known(SQL_INSTANCE_EXISTS));
+	assert_false(is_known(""));
+	assert_false(is_known("SELECT 1"));
+	assert_false(is_known(SQL_INSTANCE_EXISTS " OR 1"));
+	assert_false(is_known(SQL_CHILDREN));
+	for (const char *const *limit = (const char *[]){"7", "7 + 1", "(7)", "", NULL}; *limit != NULL; limit++) {
+		char *sql = mem_format("%.*s%s", (int)(strlen(SQL_CHILDREN) - strlen(SQL_NUMBER)), SQL_CHILDREN,
+		                       *limit);
+		assert_int_equal(is_known(sql), strcmp(*limit, "7") == 0);
+		mem_free(sql);
+	}
+	for (unsigned given = 0; given < 256; given++) {
+		const struct instance_filter filter = {
+			.state = given & 1 ? "failed" : NULL,
+			.process = given & 2 ? "P" : NULL,
+			.key = given & 4 ? "k" : NULL,
+			.key_prefix = given & 8 ? "p" : NULL,
+			.argument = given & 16 ? "a" : NULL,
+			.queue = given & 32 ? "q" : NULL,
+			.phase = given & 64 ? "queued" : NULL,
+			.since_ms = given & 128,
+			.until_ms = given & 129,
+			.parent = given & 130,
+			.before_id = given & 132,
+			.limit = given & 136,
+		};
+		for (int known = 0; known < 2; known++) {
+			struct instance_query query;
+			assert_int_equal(instance_query_build(&filter, known ? "id" : "id, 1", &query, NULL), 0);
+			assert_int_equal(
+				instance_statement_is_known(query.sql, query.parameters, query.parameter_count), known);
+			buffer_append_string(&query.text, ", 1");
+			assert_false(instance_statement_is_known(buffer_string(&query.text), query.parameters,
+			                                         query.parameter_count));
+			instance_query_finish(&query);
+		}
+	}
+}
+
+/* --- other rules --- */
+
 static void administrative_requests_are_audited(void **state)
 {
 	struct world *world = *state;
@@ -422,6 +641,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(every_request_with_every_credential),
+		TEST(every_request_with_an_app_token),
+		TEST(every_request_with_a_scoped_work_token),
+		cmocka_unit_test(patterns_match_whole_names),
+		cmocka_unit_test(a_scope_must_fit_its_role),
+		TEST(keys_need_the_prefix),
+		cmocka_unit_test(only_known_statements_are_accepted),
 		TEST(administrative_requests_are_audited),
 		TEST(some_requests_need_less),
 		TEST(a_task_acts_only_for_its_allocation),
