@@ -448,6 +448,8 @@ static void take_stopping(struct exchange *exchange, struct worker *worker, cons
 		const struct call_name *name = i < poll->held_count ? poll->held[i]
 		                                                    : poll->stopping[i - poll->held_count];
 		calls[i] = (struct call_id){name->instance, (uint32_t)name->ref, name->attempt};
+		if (i >= poll->held_count)
+			node_worker_is_stopping(worker->http->node, worker->connection, calls[i], name->receipt);
 	}
 	worker->reports_stops = true;
 	if (node_worker_still_runs(worker->http->node, worker->connection, calls, count))
@@ -496,6 +498,8 @@ static void handle_poll(struct exchange *exchange)
 		respond(worker);
 	if (parameter_find(exchange, "stopping") != NULL)
 		take_stopping(exchange, worker, &poll);
+	else if (worker->is_new && worker->pid != 0 && node_worker_protocol(http->node) > 1)
+		worker->notify_at = 0; /* It may have calls to list there, once it knows the protocol. */
 	worker->poll = exchange;
 	worker->broken = false;
 	connection_set_worker(exchange->connection, id);

@@ -247,7 +247,8 @@ void node_calls_scan(struct node *node)
 		}
 		if (running != NULL && (running->failing || running->workflow->scoped))
 			node_calls_failing(node, ids[at]);
-		stops_instance_changed(node, ids[at]);
+		if (running != NULL)
+			stops_resume(node, running);
 		calls->scan_after = ids[at];
 	}
 	calls->scanning = count == SCAN_AT_ONCE || at < count;

@@ -52,6 +52,20 @@ void runner_stop_begun(struct node *node, struct call_id call, struct worker *wo
 		worker->stop_count++;
 }
 
+void runner_stop_arrived(struct node *node, struct call_id call, struct worker *worker)
+{
+	struct runner *runner = &node->calls->runner;
+	if (find_stop(runner, call) != NULL || run_find(runner, call) != NULL || worker->stop_count >= RUNS_MAX)
+		return;
+	worker->reports_stops = true;
+	runner_stop_begun(node, call, worker);
+	struct local_stop *stop = find_stop(runner, call);
+	if (stop != NULL && versions_current(node) >= FEATURE_CLEANUP_WAITS) {
+		stop->asked = true;
+		report(node, call, false);
+	}
+}
+
 void runner_stop(struct node *node, struct call_id call)
 {
 	runner_abandon(node, call);

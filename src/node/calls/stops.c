@@ -6,6 +6,7 @@
 #include "coordinator/state/jobs.h"
 
 #define ASK_AGAIN_MS 1000
+#define UNKNOWN_ATTEMPTS UINT64_MAX /* in place of a reference: those that returning workers may bring */
 
 /* Hashed as bytes. */
 struct stop_key {
@@ -168,7 +169,9 @@ void stops_report(struct node *node, uint64_t member, struct call_id call, bool 
 	struct stop_key key = key_of(call);
 	struct awaited_stop *stop = find_stop(node, &key);
 	struct site *site = node->calls->sites.leading ? site_of(node, member) : NULL;
-	if (site != NULL && !ended)
+	if (site != NULL && !ended && stop != NULL)
+		stop->site = site;
+	else if (site != NULL && !ended)
 		add_stop(node, key, call.instance, site);
 	else if (site != NULL && stop != NULL && stop->site == site)
 		remove_stop(node, stop);
@@ -184,7 +187,8 @@ void stops_move(struct node *node, const struct site *from, struct site *to)
 
 static bool is_lost(const struct site *site, msec now)
 {
-	return site->reported ? site->on.machine_version < FEATURE_CLEANUP_WAITS : site->wait_until <= now;
+	return site->reported ? site->on.machine_version < FEATURE_CLEANUP_WAITS
+	                      : site->wait_until <= now && site->worker_wait_until <= now;
 }
 
 void stops_turn(struct node *node, msec now)
@@ -199,9 +203,11 @@ void stops_turn(struct node *node, msec now)
 		next = stop->hh.next;
 		if (stop->site != NULL && is_lost(stop->site, now))
 			remove_stop(node, stop);
-		else if (stop->site != NULL && stop->site->reported)
+		else if (stop->site != NULL && stop->site->reported && stop->site->worker_wait_until <= now)
 			ask(node, stop->site, call);
-		else if (stop->site == NULL && stop->key.job == 0)
+		else if (stop->key.ref == UNKNOWN_ATTEMPTS && stops->workers_back_at <= now)
+			remove_stop(node, stop);
+		else if (stop->key.ref == 0 && stop->key.job == 0)
 			stops_instance_changed(node, stop->instance);
 	}
 }
@@ -245,8 +251,19 @@ bool stops_hold(const struct node *node, const struct call *call)
 	return instance->count > 1 || find_stop(node, &(struct stop_key){.instance = instance->id}) == NULL;
 }
 
+void stops_resume(struct node *node, const struct running *running)
+{
+	bool cleans_up = running->phase == PHASE_CANCELLING;
+	for (const struct call *call = running->calls; call != NULL && !cleans_up; call = call->next)
+		cleans_up = call->cleanup;
+	if (cleans_up && node->host->clock.now(node->context) < node->calls->stops.workers_back_at)
+		add_stop(node, (struct stop_key){.instance = running->id, .ref = UNKNOWN_ATTEMPTS}, running->id, NULL);
+	stops_instance_changed(node, running->id);
+}
+
 void stops_lead(struct node *node)
 {
+	node->calls->stops.workers_back_at = node->host->clock.now(node->context) + WORKER_BACK_MS;
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next)
 		stops_job_changed(node, job->id);
 }

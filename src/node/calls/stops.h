@@ -3,7 +3,8 @@
  *
  * A runner remembers the attempts that it has told its executor or a worker to stop, until they have ended. The leader
  * asks it to confirm each end, and asks again every second. A runner lists these attempts before it answers a survey,
- * which is how a new leader learns of them. An attempt on a node that the leader gives up counts as lost. For a step that
+ * which is how a new leader learns of them. A worker brings them along to another node, so a new leader first gives the
+ * workers time to return. An attempt on a node that the leader gives up counts as lost. For a step that
  * is a job, the job's state says the same.
  *
  * While an instance has such an attempt, the leader starts none of its cleanup steps. It does the same while a child
@@ -14,6 +15,7 @@
 #include "node/calls/call_reports.h"
 #include "node/node.h"
 
+struct running;
 struct site;
 struct worker;
 
@@ -24,6 +26,7 @@ struct stops {
 	uint64_t *changed; /* instances whose cleanup jobs must be reviewed */
 	size_t changed_count, changed_capacity;
 	msec ask_at;
+	msec workers_back_at; /* since this node became the leader */
 };
 
 /* stops.c, on the leader */
@@ -33,6 +36,8 @@ void stops_request(struct node *node, struct site *site, struct call_id call);
 void stops_report(struct node *node, uint64_t member, struct call_id call, bool ended);
 void stops_move(struct node *node, const struct site *from, struct site *to);
 void stops_lead(struct node *node);
+/* For each instance that a new leader finds. */
+void stops_resume(struct node *node, const struct running *running);
 void stops_clear(struct node *node);
 void stops_turn(struct node *node, msec now);
 msec stops_deadline(const struct node *node);
@@ -40,6 +45,8 @@ msec stops_deadline(const struct node *node);
 /* runner_stops.c, on every node */
 /* `worker` is NULL for the executor. */
 void runner_stop_begun(struct node *node, struct call_id call, struct worker *worker);
+/* The worker was told to stop the attempt by another node, or before this one restarted. */
+void runner_stop_arrived(struct node *node, struct call_id call, struct worker *worker);
 /* Abandons the attempt, and tells the leader when it has ended. */
 void runner_stop(struct node *node, struct call_id call);
 void runner_list_stops(struct node *node);

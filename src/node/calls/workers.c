@@ -361,6 +361,13 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 	return 0;
 }
 
+void node_worker_is_stopping(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt)
+{
+	struct worker *worker = worker_of(&node->calls->runner, connection);
+	if (worker != NULL && receipt_fits(node, worker, call, receipt))
+		runner_stop_arrived(node, call, worker);
+}
+
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat)
 {
 	struct call_id call = {heartbeat->instance, heartbeat->ref, heartbeat->attempt};

@@ -145,7 +145,24 @@ static void a_new_leader_learns_of_attempts_that_are_stopping(void **state)
 	node_fixture_lead(&world->fixture);
 	far_node_says(world, abandon, CLUSTERD__WIRE__ABANDON__STAGE__STOPPING);
 	far_node_reports(world);
-	node_fixture_pass(&world->fixture, 3000);
+	node_fixture_pass(&world->fixture, 5000);
+	assert_false(next_has_started(world));
+	far_node_says(world, abandon, CLUSTERD__WIRE__ABANDON__STAGE__STOPPED);
+	assert_true(next_has_started(world));
+}
+
+/* Its worker was connected to the old leader, and needs a moment to find another node. */
+static void a_new_leader_waits_for_workers_to_bring_their_stopping_attempts(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Abandon abandon = cancel_on_far_node(world);
+	node_fixture_follow(&world->fixture, OTHER, world->fixture.term + 3);
+	node_fixture_lead(&world->fixture);
+	far_node_reports(world);
+	node_fixture_pass(&world->fixture, WORKER_BACK_MS / 3);
+	assert_false(next_has_started(world));
+	far_node_says(world, abandon, CLUSTERD__WIRE__ABANDON__STAGE__STOPPING);
+	node_fixture_pass(&world->fixture, 2 * (msec)WORKER_BACK_MS);
 	assert_false(next_has_started(world));
 	far_node_says(world, abandon, CLUSTERD__WIRE__ABANDON__STAGE__STOPPED);
 	assert_true(next_has_started(world));
@@ -267,6 +284,7 @@ int main(void)
 		TEST(an_ordinary_step_does_not_wait_for_the_loser_of_a_race),
 		TEST(a_cleanup_waits_for_another_node),
 		TEST(a_new_leader_learns_of_attempts_that_are_stopping),
+		TEST(a_new_leader_waits_for_workers_to_bring_their_stopping_attempts),
 		TEST(an_attempt_on_a_node_that_stays_away_is_lost),
 		TEST(terminating_a_function_abandons_its_activation),
 		TEST(a_cleanup_waits_for_the_attempts_of_a_cancelled_child),
