@@ -30,7 +30,11 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 	if (job == NULL)
 		return home;
 	const struct definition *definition = job_placed_definition(job);
-	if (machine_volume_home(node->machine, definition, task, &volumes) != 0 || volumes.split)
+	if (machine_volume_home(node->machine, definition, task, &volumes) != 0) {
+		job_order_poll(node, id); /* Nothing else would make the scheduler ask again. */
+		return nowhere;
+	}
+	if (volumes.split)
 		return nowhere;
 	const struct node_use *use = volumes.bound != 0 ? live_node_named(node, volumes.node) : NULL;
 	const struct allocation *writer = NULL;
@@ -42,7 +46,8 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 		return nowhere;
 	if (use != NULL)
 		return (struct scheduler_home){use->id, true};
-	return catalog_task_last_node(node->catalog, id, task, &home.node) == 0 ? home : nowhere;
+	/* This is only a preference, so a failed read must not keep the task from running. */
+	return catalog_task_last_node(node->catalog, id, task, &home.node) == 0 ? home : (struct scheduler_home){0};
 }
 
 bool homes_hold(const struct node *node, const struct allocation *allocation)
