@@ -275,7 +275,7 @@ const struct route definition_routes[] = {
 	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
 	{"POST", "/v1/declarations", "declare", "Declare the steps and workflows that are functions in a worker", declare,
-	 .request = BODY(REGISTER), .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE "}",
+	 .request = BODY(REGISTER), .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE ",newest?:boolean}",
 	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"))},
 	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,

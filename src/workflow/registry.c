@@ -400,7 +400,7 @@ static bool is_object(struct slice text)
 static const struct definition *find_declared(const struct registry *registry, const struct definition *definition)
 {
 	const struct named *named = find_named(registry, definition->name);
-	for (size_t i = 0; named != NULL && i < named->count; i++) {
+	for (size_t i = named != NULL ? named->count : 0; i-- > 0;) {
 		if (named->versions[i]->declared && named->versions[i]->fingerprint == definition->fingerprint)
 			return named->versions[i];
 	}
@@ -415,15 +415,20 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 		return error_set(error, ERR_VERSION,
 		                 "declaring steps and workflows needs state machine version %d; upgrade all servers first",
 		                 FEATURE_CODE_WORKFLOWS);
-	int result = declarations_read(&unit->arena, unit->source_text, &definitions, &registration->count, error);
+	bool as_newest = false;
+	int result = declarations_read(&unit->arena, unit->source_text, &definitions, &registration->count,
+	                               version >= FEATURE_DECLARE_NEWEST ? &as_newest : NULL, error);
 	if (result != 0)
 		return result;
-	unit->since = registry_since(registry) > FEATURE_CODE_WORKFLOWS ? registry_since(registry) : FEATURE_CODE_WORKFLOWS;
+	uint32_t since = as_newest ? FEATURE_DECLARE_NEWEST : FEATURE_CODE_WORKFLOWS;
+	unit->since = registry_since(registry) > since ? registry_since(registry) : since;
 	registration->entries = mem_array((size_t)registration->count + 1, sizeof *registration->entries);
 	for (uint32_t i = 0; i < registration->count; i++) {
 		struct definition *definition = &definitions[i];
 		const struct definition *same = find_declared(registry, definition);
 		const struct definition *newest = registry_find(registry, definition->name, 0);
+		if (as_newest && same != newest)
+			same = NULL;
 		if (same == NULL && newest != NULL && !newest->declared) {
 			mem_free(registration->entries);
 			return error_set(error, ERR_INVALID, "%.*s is a %s of a .flow file; choose another name",

@@ -73,6 +73,7 @@ enum {
 	/* Release 0.4 */
 	FEATURE_CLEANUP_WAITS = 5, /* until the attempts that it cleans up after have ended */
 	FEATURE_CONTAINERS = 5,    /* an entry point is process 1; `init`, `mounts`, `ulimits` and similar settings */
+	FEATURE_DECLARE_NEWEST = 5,
 	FEATURE_ERROR_DETAILS = 5,
 	FEATURE_MESSAGE_ORDER = 5,   /* a function gets signals, timers and its cancellation in the order of arrival */
 	FEATURE_ORDERED_RETRIES = 5, /* retries and starts respect keys, queues and schedules */

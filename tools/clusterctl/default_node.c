@@ -6,6 +6,7 @@
 #include "store/lock.h"
 
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -55,5 +56,9 @@ void tell_of_fallback(const struct context *context)
 	    (strcmp(context->address, SERVICE_SOCKET) == 0 || strcmp(context->address, DEFAULT_PORT) == 0) &&
 	    find_project(project))
 		fprintf(stderr, "clusterctl: no node is running in %s; using the node at %s\n", project,
+		        context->address);
+	const char *url = getenv("CLUSTERD_URL");
+	if (context->address_is_default && url != NULL && url[0] != '\0')
+		fprintf(stderr, "clusterctl: CLUSTERD_URL is only for the SDKs; using the node at %s (see --address)\n",
 		        context->address);
 }

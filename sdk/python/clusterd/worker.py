@@ -180,7 +180,8 @@ class Worker:
         }
         if not any(body.values()):
             return []
-        response = self._connect().transport.request("POST", "/v1/declarations", encode(body))
+        newest = {"newest": True} if os.environ.get("CLUSTERD_DECLARE_NEWEST") == "1" else {}
+        response = self._connect().transport.request("POST", "/v1/declarations", encode({**body, **newest}))
         warn_about(response)
         return list(response["processes"])
 

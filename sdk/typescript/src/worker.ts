@@ -250,7 +250,8 @@ export class Worker {
     }));
     const workflows = [...this.#parameters].map(([name, parameters]) => ({ name, parameters }));
     if (steps.length + workflows.length === 0) return [];
-    const request = { method: "POST", path: "/v1/declarations", body: encode({ steps, workflows }) };
+    const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
+    const request = { method: "POST", path: "/v1/declarations", body: encode({ steps, workflows, ...newest }) };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
     const { transport } = this.#connect();
     const { processes, diagnostics = [] } = await transport.retry(async (node) => {

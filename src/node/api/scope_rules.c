@@ -68,13 +68,14 @@ static int check_declaration(const struct credential *credential, const Clusterd
 	struct arena arena = {0};
 	struct definition *definitions;
 	uint32_t count = 0;
+	bool newest;
 	if (body->n_files != 1 || strcmp(body->files[0]->path, DECLARATION_PATH) != 0 || body->n_attachments != 0 ||
 	    body->run_jobs || body->plan)
 		return token_scope_deny(credential, "registering .flow files", error);
 	struct slice json = {(const char *)body->files[0]->text.data, body->files[0]->text.len};
 	if (json.size > DECLARATIONS_SIZE_MAX)
 		return error_set(error, ERR_LIMIT, "declarations can have at most 1 MiB");
-	int code = declarations_read(&arena, json.size != 0 ? json : SLICE(""), &definitions, &count, error);
+	int code = declarations_read(&arena, json.size != 0 ? json : SLICE(""), &definitions, &count, &newest, error);
 	for (uint32_t i = 0; i < count && code == 0; i++)
 		code = token_scope_check_name(credential, definitions[i].name, error);
 	arena_finish(&arena);

@@ -243,13 +243,15 @@ static int read_list(struct arena *arena, struct slice json, enum definition_kin
 }
 
 int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
-                      struct error *error)
+                      bool *ret_newest, struct error *error)
 {
-	static const char *const names[] = {"steps", "workflows", NULL};
-	struct slice lists[2];
+	const char *const names[] = {"steps", "workflows", ret_newest != NULL ? "newest" : NULL, NULL};
+	struct slice lists[3];
 	size_t total = 0;
 	int code = json_check(json, error);
 	if (code != 0 || (code = members_read(json_trim(json), names, lists, error)) != 0)
+		return code;
+	if (ret_newest != NULL && (code = member_flag("newest", lists[2], ret_newest, error)) != 0)
 		return code;
 	for (size_t i = 0; i < 2; i++) {
 		lists[i] = member_given(lists[i]) ? lists[i] : SLICE("[]");

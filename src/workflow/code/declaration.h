@@ -10,9 +10,10 @@
 /* A worker that holds an activation for this long without a sign of life has lost it. */
 #define ACTIVATION_HEARTBEAT_MS 15000
 
-/* Returns definitions that have no version yet. They point into the arena and into `json`. ERR_INVALID. */
+/* Returns definitions that have no version yet. They point into the arena and into `json`. The member `newest` is
+ * accepted only if `ret_newest` is not NULL. ERR_INVALID. */
 int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
-                      struct error *error);
+                      bool *ret_newest, struct error *error);
 /* Gives a new definition its version, and a workflow its duties. */
 void declaration_complete(struct arena *arena, struct definition *definition, uint32_t version, uint32_t since);
 

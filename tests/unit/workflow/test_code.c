@@ -105,6 +105,18 @@ static void a_version_depends_on_what_is_declared(void **state)
 	assert_int_equal(declare("{\"steps\":[{\"name\":\"S\",\"settings\":{\"limit_by\":\"user\"}}]}")->version, 3);
 }
 
+static void an_earlier_declaration_can_be_made_the_newest(void **state)
+{
+	static const char again[] = "{\"steps\":[{\"name\":\"S\"}],\"newest\":true}";
+	const struct definition *definition;
+	(void)state;
+	declare("{\"steps\":[{\"name\":\"S\"}]}");
+	declare("{\"steps\":[{\"name\":\"S\",\"parameters\":[]}]}");
+	assert_int_equal(declare_at(FEATURE_DECLARE_NEWEST - 1, again, &definition), ERR_INVALID);
+	assert_int_equal(declare(again)->version, 3);
+	assert_int_equal(declare(again)->version, 3);
+}
+
 static void an_older_cluster_refuses_declarations(void **state)
 {
 	const struct definition *definition;
@@ -133,6 +145,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_worker_fits_what_it_can_decode, begin, end),
 		cmocka_unit_test_setup_teardown(only_a_worker_of_workflows_gets_activations, begin, end),
 		cmocka_unit_test_setup_teardown(a_version_depends_on_what_is_declared, begin, end),
+		cmocka_unit_test_setup_teardown(an_earlier_declaration_can_be_made_the_newest, begin, end),
 		cmocka_unit_test_setup_teardown(an_older_cluster_refuses_declarations, begin, end),
 		cmocka_unit_test(a_long_traceback_keeps_its_end_and_whole_characters),
 	};

@@ -270,6 +270,7 @@ static void point_environment_at(const char *data_dir)
 		unsetenv(others[i]);
 	}
 	setenv("CLUSTERD_DATA_DIR", data_dir, 1);
+	setenv("CLUSTERD_DECLARE_NEWEST", "1", 0); /* An edit that is undone must take effect, too. */
 }
 
 int run_dev(struct context *context, const struct arguments *arguments)
@@ -288,6 +289,9 @@ int run_dev(struct context *context, const struct arguments *arguments)
 		dev.exit_code = dev.sources == NULL ? EXIT_USAGE : 0;
 	}
 	if (dev.exit_code == 0) {
+		if (context->data_dir != NULL && getenv("CLUSTERD_DATA_DIR") == NULL)
+			fprintf(stderr, "dev: other programs reach this node only with CLUSTERD_DATA_DIR=%s\n",
+			        dev.data_dir);
 		point_environment_at(dev.data_dir);
 		supervise(&dev);
 	}
