@@ -269,12 +269,13 @@ class OneNode(CodeTest):
         self.assertEqual((run["ref"], call["input"]["activation"].keys()), (3, {"after", "until"}))
         self.assertEqual(
             brief(worker.journal(call)),
-            [("start", {"n": 1}), ("run", 1, "a"), (1, 1), ("signal", 2, "s"), ("run", 3, "b")],
+            [("start", {"n": 1}), ("run", 1, "a"), ("signal", 2, "s"), ("run", 3, "b"), (1, 1)],
         )
         worker.report(run, output=3)
         self.node.post(f"{path}/signals/s", "2")
         worker.answer(call)
-        self.assertEqual(worker.turn(op("fail", error="x", compensated=True)), [(3, 3), (2, 2)])
+        self.assertEqual(worker.turn(), [(3, 3)])
+        self.assertEqual(worker.turn(op("fail", error="x", compensated=True)), [(2, 2)])
         self.assertIn("may have undone its work", self.node.request("POST", f"{path}/retry").json["detail"])
 
     def test_calls_of_steps(self) -> None:
@@ -303,7 +304,7 @@ class OneNode(CodeTest):
         self.assertEqual(brief(call["input"]["activation"]["entries"]), [(2, "failure", "timeout")])
         journal = self.node.get(f"{path}/journal")["entries"]
         self.assertTrue(journal[1]["cancelled"])
-        self.assertEqual(brief([entry for entry in journal if entry["type"] == "result"]), [(3, 1), (4, 2)])
+        self.assertEqual([worker.turn(), worker.turn()], [[(3, 1)], [(4, 2)]])
 
     def test_by_key_and_idempotent_signals(self) -> None:
         worker, path = self.begin(query="?key=a%2Fb")
@@ -320,9 +321,9 @@ class OneNode(CodeTest):
         self.node.post(f"{path}/signals/s", "2")
         self.assertEqual(self.node.get(path)["phase"], "cancelling")
         worker.report(run, output=1)
-        self.assertEqual(worker.turn(op("run", 3, "undo", output=None)), [(2, 2), (1, 1), "cancel"])
+        self.assertEqual(worker.turn(op("run", 3, "undo", output=None)), [(1, 1), "cancel"])
         self.node.post(f"{path}/cancel")
-        self.assertEqual(worker.turn(op("cancelled")), [(3, None)])
+        self.assertEqual(worker.turn(op("cancelled")), [(2, 2), (3, None)])
         self.assertEqual(self.end(path), ("cancelled", "cancelled"))
 
     def test_children(self) -> None:
@@ -544,7 +545,7 @@ class Recovery(CodeTest):
         parent, child = sorted([worker.next(), worker.next()], key=lambda call: call["instance"])
         self.assertEqual(
             brief(worker.journal(parent)),
-            [("start", {}), ("run", 3, "a"), (3, 3), ("signal", 4, "s"), ("start", 5, self.name)],
+            [("start", {}), ("run", 3, "a"), ("signal", 4, "s"), ("start", 5, self.name), (3, 3)],
         )
         worker.answer(child, op("return", value=5))
         self.node.post(f"{path}/signals/s", "4")
@@ -569,7 +570,7 @@ class Recovery(CodeTest):
         for ref in 1200, *refs:
             self.node.post(f"{path}/signals/s{ref}", str(ref))
         worker = self.worker(self.name)
-        self.assertEqual(worker.turn() + worker.turn(op("return")), [(ref, ref) for ref in refs])
+        self.assertEqual([worker.turn() for _ in refs], [[(ref, ref)] for ref in refs])
 
     def test_the_leader_dies(self) -> None:
         nodes = self.start_three()
