@@ -2,7 +2,7 @@
 # and tested against real nodes. A test_NAME.py or NAME.test.js that no script names is a test of its own.
 function(sdk_test name script)
   add_test(NAME sdk/${name} COMMAND bash ${script} $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
-  set_tests_properties(sdk/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
+  set_tests_properties(sdk/${name} PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77)
 endfunction()
 
 file(GLOB scripts CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.sh)

@@ -122,7 +122,7 @@ worker.workflow("Booking", async (ctx, { how }) => {
   try {
     if (how === "call") await ctx.call("Reserve");
     else if (how === "run") await ctx.run("Reserve", () => hold("reserve"), { retries: 0 });
-    else await ctx.run("Reserve", refuse, { retries: 100, backoffMs: 1000, backoffMaxMs: 1000 });
+    else await ctx.run("Reserve", refuse, { retries: 100, backoffMs: 10000, backoffMaxMs: 10000 });
     await ctx.signal("never");
   } finally {
     ctx.publish("interrupted", ctx.interrupted);

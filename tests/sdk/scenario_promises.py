@@ -170,7 +170,7 @@ async def booking(ctx: clusterd.Context, how: str) -> Any:
         elif how == "run":
             await ctx.run("Reserve", lambda: hold("reserve"), retries=0)
         else:
-            await ctx.run("Reserve", refuse, retries=100, backoff=1, backoff_max=1)
+            await ctx.run("Reserve", refuse, retries=100, backoff=10, backoff_max=10)
         await ctx.signal("never")
     finally:
         ctx.publish("interrupted", ctx.interrupted)
