@@ -291,7 +291,7 @@ def test_no_attempt_starts_after_a_cancellation(worker):
     worker.stop()
     before = worker.labels(instance)
     client.cancel(instance)
-    until(lambda: client.calls(instance)[0]["state"] == "ready")  # The retry is now due.
+    until(lambda: any(call["state"] == "ready" for call in client.calls(instance)))  # The retry is now due.
     worker.connect()
     assert result_of(client, instance) == "cancelled"
     worker.stop()
