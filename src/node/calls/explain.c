@@ -38,6 +38,12 @@ static const char *explain_no_place(const struct node *node, const struct call *
 		return secrets;
 	if (settings->exec_count == 0 && settings->pool_count == 0) {
 		buffer_format(message, "no worker serves %.*s", SLICE_ARGS(process->name));
+		const struct definition *newest = registry_find(machine_registry(node->machine), process->name, 0);
+		if (newest != NULL && newest->declared && definition_version(newest) != definition_version(process))
+			buffer_format(message,
+			              " in version %u, which is not the newest; a worker must accept the parameters of "
+			              "that version, so give new ones a default and keep the old ones",
+			              definition_version(process));
 		return "no_worker";
 	}
 	if (explain_isolation(node, process, message))
