@@ -164,3 +164,23 @@ test("a schema whose rules depend on the time decides only once", async () => {
     assert.match(instance.log, /^ignored a signal[^\n]*\n$/);
   }
 });
+
+test("a transform may return undefined", async () => {
+  const note = z.string().transform((text) => text || undefined);
+  const body = async (ctx, args) => (await ctx.sleep(1), inspect(args));
+  const instance = startFunction(body, { schema: z.object({ note }), args: { note: "" } });
+  assert.deepEqual([await instance.result(), instance.log], ["{ note: undefined }", ""]);
+});
+
+test("a URL is recorded, and another object without public members is reported", async () => {
+  const start = (convert) => {
+    const body = async (ctx, { made }) => [await ctx.run("first", () => String(made)), String(made)];
+    return startFunction(body, { schema: z.object({ made: id.transform(convert) }) });
+  };
+  const url = start((text) => new URL(text, "http://localhost/"));
+  const [first, replayed] = await url.result();
+  assert.deepEqual([replayed, url.log], [first, ""]);
+  const pattern = start(() => /fixed/);
+  await pattern.result();
+  assert.match(pattern.log, /^warning: a replay may get another value.* RegExp.*registerConverter[^\n]*\n$/);
+});

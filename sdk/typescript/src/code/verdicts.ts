@@ -9,8 +9,9 @@ import { canBeRecorded, isObject } from "./defaults.js";
 /** The name of the run that records a verdict. */
 export const DEFAULTS = "clusterd:defaults";
 
-/** A value, or the members of one that cannot be recorded as a whole. */
-type Part = { value: unknown } | { kind: "object" | "array" | "instance"; members: [string, Part][] };
+/** A value, or the members of one that cannot be recorded as a whole. A record omits a `value` that is undefined. */
+type Part =
+  { value?: unknown } | { url: string } | { kind: "object" | "array" | "instance"; members: [string, Part][] };
 
 export interface Verdict {
   /** The arguments, or the ref of the wait. */
@@ -34,8 +35,15 @@ export function isUnchanged(input: unknown, output: unknown): boolean {
 
 export function toPart(value: unknown, warn: Warn, around: unknown[] = []): Part {
   if (canBeRecorded(value)) return { value };
+  const type = isObject(value) && !Array.isArray(value) ? (Object.getPrototypeOf(value) as object | null) : null;
+  if (type === URL.prototype) return { url: String(value) };
   if (value instanceof Map || value instanceof Set)
     warn("a replay may get another value, because a schema has made a Map or Set that cannot be recorded");
+  else if (type && type !== Object.prototype && Object.keys(value as object).length === 0)
+    warn(
+      `a replay may get another value, because a schema has made an instance of ${type.constructor?.name}, ` +
+        "which has no public members to record; call registerConverter() for the class",
+    );
   if (!isObject(value) || around.includes(value)) return { kind: "instance", members: [] };
   return {
     kind: Array.isArray(value) ? "array" : isRecord(value) ? "object" : "instance",
@@ -45,7 +53,8 @@ export function toPart(value: unknown, warn: Warn, around: unknown[] = []): Part
 
 /** Rebuilds a value. An instance of a class without a converter comes from `fresh`, the schema's output in this replay. */
 export function fromPart(part: Part, fresh: unknown): unknown {
-  if ("value" in part) return part.value;
+  if ("url" in part) return new URL(part.url);
+  if (!("members" in part)) return part.value;
   const members = part.members.map(([key, one]) => [key, fromPart(one, isObject(fresh) ? fresh[key] : undefined)]);
   const object = Object.fromEntries(members) as object;
   if (part.kind !== "instance") return part.kind === "array" ? Object.assign([], object) : object;
