@@ -152,3 +152,19 @@ test("a restart does not skip the clean-up for a cancellation that has waited", 
   await assert.rejects(instance.result());
   assert.deepEqual([instance.state, instance.cluster.attempts], ["cancelled", ["use", "release"]]);
 });
+
+test("a cancelled race waits for a shield in one of its functions", async () => {
+  const limited = (ctx, work) => ctx.race([work, ctx.sleep(1e6)]);
+  for (const around of [limited, (ctx, work) => limited(ctx, () => limited(ctx, work))]) {
+    const body = async (ctx) => {
+      const pay = async () => {
+        for (const name of ["reserve", "charge", "receipt"]) await ctx.run(name, () => {});
+      };
+      await around(ctx, () => ctx.shield(pay)).finally(() => ctx.run("undo", () => {}));
+    };
+    const instance = startFunction(body, { stepMs: () => 10 });
+    instance.cancel({ delayMs: 5 });
+    await assert.rejects(instance.result(), { state: "cancelled" });
+    assert.deepEqual([instance.cluster.attempts, instance.log], [["reserve", "charge", "receipt", "undo"], ""]);
+  }
+});

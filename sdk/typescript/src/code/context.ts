@@ -321,7 +321,7 @@ export class Context<Args = object> {
       typeof racer === "function" ? scopes.run(branch, async () => racer()) : racer,
     );
     reportLosers(execution, racers, entrants);
-    const result = Promise.race(entrants).finally(cancel);
+    const result = Promise.race(entrants).finally(() => (cancel(), execution.afterShields(branch)));
     return Object.assign(result, { cancel, [REF]: -1 }) as Issued<ResultOf<Racers[number]>>;
   }
 
@@ -339,8 +339,7 @@ export class Context<Args = object> {
       if (shield.cancellation) throw new CancelledError(shield.cancellation);
       return result;
     } finally {
-      shield.isShield = false;
-      shield.cancellation = undefined;
+      this.#execution.endShield(shield);
     }
   }
 

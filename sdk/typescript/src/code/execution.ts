@@ -89,11 +89,11 @@ function ancestry(scope: Scope | undefined): Scope[] {
   return all;
 }
 
-/** Leaves a cancellation with the outermost shield among these scopes. Returns false if there is none. */
-function holdBack(inside: Scope[], message: string): boolean {
+/** Leaves a cancellation with the outermost shield among these scopes. Returns it, if there is one. */
+function holdBack(inside: Scope[], message: string): Scope | undefined {
   const shield = inside.filter(({ isShield }) => isShield).pop();
   if (shield) shield.cancellation = message;
-  return shield !== undefined;
+  return shield;
 }
 
 function extrasOf({ details, caused_by: cause }: Partial<SentCause>): Pick<Cause, "details" | "causedBy"> {
@@ -152,6 +152,7 @@ export class Execution {
   #hasNewDefaults = false;
   #cancelComes = false;
   #cancelHasWaited = false;
+  #heldBy?: Map<Scope, (() => void)[]>; // The shields that hold back the instance's cancellation, and who waits for each.
   #stopRestart?: (error: unknown) => void;
   #outcomes: readonly Outcome[] = []; // Those that are being delivered.
   #answered = 0;
@@ -312,7 +313,11 @@ export class Execution {
       this.#stopRestart = undefined;
       for (const name of outcome.interrupted ?? []) this.interrupted.push(name);
       for (const [ref, { op, name, position, branch }] of [...this.#open]) {
-        if (holdBack(ancestry(branch), "the workflow was cancelled")) continue;
+        const shield = holdBack(ancestry(branch), "the workflow was cancelled");
+        if (shield) {
+          (this.#heldBy ??= new Map()).set(shield, []);
+          continue;
+        }
         if (isStep({ op }) && outcome.overtaken?.includes(ref)) this.interrupted.push(name);
         if (position > (outcome.since ?? Infinity) && op !== "sleep" && op !== "signal")
           this.log(`the cancellation stopped ${JSON.stringify(name)} before it began\n`);
@@ -618,6 +623,20 @@ export class Execution {
       const depth = around.indexOf(branch);
       if (depth >= 0 && !holdBack(around.slice(0, depth), message)) this.cancel(ref, message);
     }
+  }
+
+  /** Waits for the shields in a branch that hold back the instance's cancellation. Without any, it makes no promise. */
+  afterShields(branch: Scope): Promise<unknown> | undefined {
+    const inside = [...(this.#heldBy ?? [])].filter(([shield]) => ancestry(shield).includes(branch));
+    if (inside.length === 0) return undefined;
+    return Promise.all(inside.map(([, waiting]) => new Promise<void>((resume) => waiting.push(resume))));
+  }
+
+  endShield(shield: Scope): void {
+    shield.isShield = false;
+    shield.cancellation = undefined;
+    for (const resume of this.#heldBy?.get(shield) ?? []) resume();
+    this.#heldBy?.delete(shield);
   }
 
   changed(name: string, encodedName: string): boolean {
