@@ -316,6 +316,59 @@ def test_defaults_are_recorded_only_when_they_are_new_and_needed():
     assert names(unneeded.operation("run", "first").result(2)) == ["return"]
 
 
+CLOCK = {"now": 0}
+
+
+class Bid(pydantic.BaseModel):
+    until: int
+
+    @(pydantic.field_validator if V2 else pydantic.validator)("until")
+    def is_open(cls, until):
+        if until < CLOCK["now"]:
+            raise ValueError("too late")
+        return until
+
+
+class SealedBid(Bid):
+    password: pydantic.SecretStr
+
+
+@dataclasses.dataclass(frozen=True)
+class Offer:
+    until: int
+
+    def __post_init__(self):
+        if self.until < CLOCK["now"]:
+            raise ValueError("too late")
+
+
+@pytest.mark.parametrize("kind", [Bid, Offer])
+@pytest.mark.parametrize("later", [0, 100])
+def test_a_verdict_stays_when_the_clock_moves(kind, later):
+    async def workflow(ctx, first: List[kind]):
+        bids = [*first, await ctx.signal("bid", kind), await ctx.signal("bid", Union[kind, dict])]
+        await ctx.run("move", lambda: CLOCK.update(now=later))
+        return [bid.until for bid in bids if type(bid) is kind]
+
+    CLOCK["now"] = 10
+    test = Simulation()
+    for until in 5, 20, 30:
+        test.signal("bid", {"until": until})
+    assert test.run(workflow, [{"until": 15}]) == [15, 20, 30]
+
+
+def test_a_refused_value_that_cannot_be_rebuilt_blocks():
+    async def workflow(ctx):
+        await ctx.signal("bid", SealedBid)
+        await ctx.run("move", lambda: CLOCK.update(now=100))
+
+    CLOCK["now"] = 10
+    test = Simulation()
+    test.signal("bid", {"until": 20, "password": "a"})
+    with pytest.raises(clusterd.Error, match="(?s)cannot continue.*too late.*must not read the clock"):
+        test.run(workflow)
+
+
 LEAVES = [
     (1, int), (1.5, float), ("a", str), (None, type(None)), (b"\xff", bytes), (uuid.UUID(int=1), uuid.UUID),
     (decimal.Decimal("1.10"), decimal.Decimal), (datetime.date(2030, 1, 1), datetime.date), (Cat("a"), Cat),

@@ -17,7 +17,7 @@ import sys
 import traceback
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import defaults, failures
+from . import defaults, failures, verdicts
 from .cancellation import Cancellation
 from .closures import Snapshot
 from .context import Context
@@ -100,7 +100,7 @@ class Execution:
         self._recorded = {entry["ref"]: entry for entry in journal if entry["type"] == "operation"}
         self._optional = {ref for ref, entry in self._recorded.items() if _is_optional(entry)}
         self._defaults = {
-            entry["value"]["for"]: entry["value"]["filled"]
+            entry["value"]["for"]: entry["value"]
             for entry in journal if entry["type"] == "result" and entry["ref"] in self._optional
         }
         self._cancellation = next((
@@ -341,19 +341,45 @@ class Execution:
 
     # The function's life
 
-    def _decode(self, data: Any, decode: Callable[[Any], Any]) -> Any:
-        """Decodes the current outcome, with the same defaults as when it was first delivered."""
-        value, scope = decode(data), self.definition.scope
+    def _decode(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] = ()) -> Any:
+        """Decodes the current outcome with the defaults, and the verdict of `hints`, of its first delivery."""
         if self._source in self._defaults:
-            defaults.restore(value, self._defaults.pop(self._source), scope)
-        elif self.seq > self.after and self._optional.issuperset(self._recorded):
-            if filled := defaults.filled_in(value, data, decode, scope, self.warn):
-                self._record_defaults(filled)
+            return self._decode_again(data, decode, hints, self._defaults.pop(self._source))
+        if self.seq <= self.after or not self._optional.issuperset(self._recorded):
+            return decode(data)
+        scope, validates = self.definition.scope, verdicts.has_validators(hints)
+        try:
+            value = decode(data)
+            filled = defaults.filled_in(value, data, decode, scope, self.warn)
+        except Exception as error:
+            if validates and self._source != "start":  # Refused arguments end the instance.
+                self._record_defaults([], refused=f"{error!s:.1000}")
+            raise
+        if validates:
+            self._record_defaults(filled, accepted=verdicts.keep(value, hints, scope))
+        elif filled:
+            self._record_defaults(filled)
         return value
 
-    def _record_defaults(self, filled: list[Any]) -> None:
+    def _decode_again(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any], record: Entry) -> Any:
+        if "refused" in record:
+            raise TypeError(record["refused"])
+        try:
+            value = decode(data)
+        except Exception as error:
+            try:
+                return verdicts.rebuild(record.get("accepted", {}), hints, self.definition.scope)
+            except Exception as reason:
+                raise Blocked("error", (
+                    f"a value that was accepted is now refused: {error}; it cannot be rebuilt ({reason}), so deploy "
+                    "types that accept it; validators must not read the clock, so compare with ctx.now() instead"
+                )) from error
+        defaults.restore(value, record["filled"], self.definition.scope)
+        return verdicts.with_same_classes(value, record.get("accepted", {}), hints, self.definition.scope)
+
+    def _record_defaults(self, filled: list[Any], **verdict: Any) -> None:
         ref = max([self.next_ref - 1, *self._recorded]) + 1
-        output = {"for": self._source, "filled": filled}
+        output = {"for": self._source, "filled": filled, **verdict}
         text = encode_value({"ref": ref, "op": "run", "name": defaults.RUN_NAME, "output": output})
         self.commands.append(Command("defaults", ref, self.seq, text))
         self._optional.add(ref)
@@ -364,7 +390,10 @@ class Execution:
         self._first_ref = self.next_ref = start["first_ref"]
         self._seed = start["seed"]
         try:
-            arguments = self._decode(start["args"], self.definition.decode)
+            hints = [hint for name, hint in self.definition.hints.items() if name in start["args"]]
+            arguments = self._decode(start["args"], self.definition.decode, hints)
+        except Blocked:
+            raise
         except Exception as error:
             if self._recorded:
                 raise Blocked("error", f"cannot convert the recorded arguments: {error}") from error
@@ -441,13 +470,16 @@ class Execution:
         if outcome["type"] == "result":
             try:
                 data, convert = outcome.get("value"), operation.convert
-                value = convert(data) if operation.hint is Any else self._decode(data, convert)
+                hints = [operation.hint] if operation.op == "signal" else []
+                value = convert(data) if operation.hint is Any else self._decode(data, convert, hints)
                 if isinstance(operation, Wait):
                     if operation.hint is not Any and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {operation.name}{lost} is not a field of its type, and was dropped")
                     self.taken[operation.ref], operation.observed = operation, bool(operation._callbacks)
                 operation.set_result(value)
                 return
+            except Blocked:
+                raise
             except Exception as mistake:
                 if operation.op != "signal":
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake

@@ -120,6 +120,14 @@ def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: C
     return data
 
 
+def to_exact_tags(value: Any, scope: Mapping[str, Any]) -> Any:
+    """Returns JSON for from_tagged that has the attributes of each record, or raises TypeError."""
+    data, found = _try(value, scope, EXACT)
+    if found:
+        raise TypeError(found.describe("the value"))
+    return data
+
+
 def _try(value: Any, scope: Mapping[str, Any], form: int) -> tuple[Any, Difference | None]:
     try:
         data = to_json(value, form)

@@ -1,0 +1,92 @@
+"""Keeps a value that validators have accepted, because in a replay they may refuse it, for example by the clock."""
+
+from __future__ import annotations
+
+import hashlib
+import typing
+from typing import Any, Iterable, Mapping
+
+from . import records, values
+from .defaults import RECORD_BYTES
+from .roundtrip import to_exact_tags
+from .transport import encode_value
+
+HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
+LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
+DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
+CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
+
+
+def _fields(kind: Any) -> dict[str, list[Any]]:
+    if not records.is_model(kind):
+        try:
+            return {name: [hint] for name, (hint, _) in (values.fields(kind) or {}).items()}
+        except (TypeError, NameError):  # Decoding reports an annotation that cannot be evaluated.
+            return {}
+    return {
+        name: [getattr(field, "outer_type_", None) or field.annotation, *getattr(field, "metadata", ())]
+        for name, field in records.model_fields(kind).items()
+    }
+
+
+def _parts(hints: Iterable[Any]) -> list[Any]:
+    """The annotations, and all the types and metadata inside them."""
+    found: dict[int, Any] = {}
+    pending = list(hints)
+    while pending:
+        hint = pending.pop()
+        if id(hint) not in found:
+            found[id(hint)] = hint
+            pending += [typing.get_origin(hint), *typing.get_args(hint)]
+            pending += [getattr(hint, "__supertype__", None), getattr(hint, "__value__", None)]
+            pending += [part for parts in _fields(hint).values() for part in parts]
+    return list(found.values())
+
+
+def _validates(part: Any) -> bool:
+    kind = part if isinstance(part, type) else type(part)
+    if kind.__module__.startswith("pydantic") and not records.is_model(kind):
+        return kind.__name__ in CLOCK_TYPES or kind.__name__.endswith("Validator")
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    hooks = [getattr(kind, name, None) for name in (*HOOKS, *["__init__"] * records.is_model(kind))]
+    return (
+        any(getattr(kind, name, None) for name in LISTS)
+        or any(getattr(decorators, name, None) for name in DECORATORS)
+        or any(not (getattr(hook, "__module__", None) or "pydantic").startswith("pydantic") for hook in hooks)
+    )
+
+
+def has_validators(hints: Iterable[Any]) -> bool:
+    return any(map(_validates, _parts(hints)))
+
+
+def _shape(hints: Iterable[Any]) -> str:
+    """Changes when the code gets other classes or fields, which a kept value would not fit."""
+    names = {" ".join([kind.__name__, *sorted(_fields(kind))]) for kind in _parts(hints) if isinstance(kind, type)}
+    return hashlib.sha256(repr(sorted(names)).encode()).hexdigest()[:12]
+
+
+def keep(value: Any, hints: Iterable[Any], scope: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the argument for `rebuild`. It is empty for a value that is too large or has no exact form."""
+    try:
+        kept = {"value": to_exact_tags(value, scope), "shape": _shape(hints)}
+        return kept if len(encode_value(kept)) <= RECORD_BYTES else {}
+    except (TypeError, ValueError, RecursionError):
+        return {}
+
+
+def rebuild(kept: Mapping[str, Any], hints: Iterable[Any], scope: Mapping[str, Any]) -> Any:
+    """Builds the value whatever its validators say, or raises TypeError."""
+    if kept.get("shape") != _shape(hints):
+        raise TypeError("its types have changed" if kept else "it could not be recorded")
+    return values.from_tagged(kept["value"], scope)
+
+
+def with_same_classes(value: Any, kept: Mapping[str, Any], hints: Iterable[Any], scope: Mapping[str, Any]) -> Any:
+    """Returns `value`, or the kept one if a refusal has made a union take another alternative."""
+    try:
+        first = rebuild(kept, hints, scope) if kept else value
+    except Exception:
+        return value
+    now, then = ([type(part) for _, part in records.walk(each)] for each in (value, first))
+    return value if now == then else first
