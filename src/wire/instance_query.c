@@ -1,10 +1,12 @@
 /* The SQL behind lists of workflow instances. Texts from the user are always bound as parameters. */
 #include "wire/instance_query.h"
 
+#include "base/json.h"
+
 #include <inttypes.h>
+#include <limits.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* The texts of a filter, in the order in which they become parameters. */
 static const size_t texts[] = {
@@ -15,7 +17,7 @@ static const size_t texts[] = {
 };
 
 #define TEXT_COUNT (sizeof texts / sizeof texts[0])
-#define FILTER_COMMENT "/* filter"
+#define FILTER_COMMENT "/* filter "
 
 /* A statement begins with its filter, apart from the parameters, so that a node can build it again. */
 static void write_filter(struct buffer *sql, const struct instance_filter *filter)
@@ -23,20 +25,32 @@ static void write_filter(struct buffer *sql, const struct instance_filter *filte
 	unsigned given = 0;
 	for (size_t i = 0; i < TEXT_COUNT; i++)
 		given |= (unsigned)(*(const char *const *)((const char *)filter + texts[i]) != NULL) << i;
-	buffer_format(sql, FILTER_COMMENT " %u %" PRId64 " %" PRId64 " %" PRIu64 " %" PRIu64 " %u */ ", given,
-	              filter->since_ms, filter->until_ms, filter->parent, filter->before_id, filter->limit);
+	buffer_format(sql, FILTER_COMMENT "%u %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %u */ ", given,
+	              filter->since_ms, filter->until_ms, (int64_t)filter->parent, (int64_t)filter->before_id,
+	              filter->limit);
+}
+
+/* Reads a number and the space after it. Anything else counts as 0, and the statement built from it will differ. */
+static long long next_number(const char **at)
+{
+	const char *space = strchr(*at, ' ');
+	if (space == NULL)
+		return 0;
+	const struct slice word = {*at, (size_t)(space - *at)};
+	long long number;
+	*at = space + 1;
+	return json_check(word, NULL) == 0 && json_integer(word, LLONG_MIN, LLONG_MAX, &number) == 0 ? number : 0;
 }
 
 static struct instance_filter read_filter(const char *numbers, const char *const *parameters, size_t count)
 {
 	struct instance_filter filter = {0};
-	char *at;
-	unsigned long given = strtoul(numbers, &at, 10);
-	filter.since_ms = strtoll(at, &at, 10);
-	filter.until_ms = strtoll(at, &at, 10);
-	filter.parent = strtoull(at, &at, 10);
-	filter.before_id = strtoull(at, &at, 10);
-	filter.limit = (uint32_t)strtoul(at, &at, 10);
+	unsigned given = (unsigned)next_number(&numbers);
+	filter.since_ms = next_number(&numbers);
+	filter.until_ms = next_number(&numbers);
+	filter.parent = (uint64_t)next_number(&numbers);
+	filter.before_id = (uint64_t)next_number(&numbers);
+	filter.limit = (uint32_t)next_number(&numbers);
 	for (size_t i = 0, used = 0; i < TEXT_COUNT && used < count; i++) {
 		if ((given >> i & 1) != 0)
 			*(const char **)((char *)&filter + texts[i]) = parameters[used++];

@@ -118,8 +118,10 @@ static size_t receipts_of(const struct node *node, uint64_t worker, bool scoped,
 		snprintf(text, sizeof text, "%.64s receipt %" PRIx64 " %" PRIx64 " %x %" PRIx64, keys[i], worker, call.instance,
 		         call.ref, call.attempt);
 		secret_digest(slice_of(text), digest);
-		digest[16] = '\0';
-		ret_receipts[i] = strtoull(digest, NULL, 16);
+		/* The receipt is the value of the digest's first 16 hexadecimal digits. */
+		ret_receipts[i] = 0;
+		for (size_t at = 0; at < 16; at++)
+			ret_receipts[i] = ret_receipts[i] << 4 | (uint64_t)(digest[at] - (digest[at] <= '9' ? '0' : 'a' - 10));
 	}
 	explicit_bzero(keys, sizeof keys);
 	explicit_bzero(text, sizeof text);
