@@ -550,7 +550,7 @@ class Recovery(CodeTest):
         worker.answer(child, op("return", value=5))
         self.node.post(f"{path}/signals/s", "4")
         worker.answer(parent)
-        self.assertEqual(worker.turn(op("return")), [(5, 5), (4, 4)])
+        self.assertEqual([worker.turn(), worker.turn(op("return"))], [[(5, 5)], [(4, 4)]])
         tables = ["pi_instance", "pi_call", "pi_checkpoint", "instance_parent", "published"]
         until(lambda: not any(self.node.sql(f"SELECT 1 FROM {table}") for table in tables), 60)
 
