@@ -11,8 +11,22 @@ export npm_config_cache=$work/npm npm_config_update_notifier=false npm_config_au
 mkdir build app
 cp -r "$root/sdk/typescript" build/
 rm -rf build/typescript/dist
+cp "$root/package-lock.json" build/
+digest=$(find build -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
 ln -s "$root/node_modules" build/
-quietly npm pack ./build/typescript
+
+# Compiling takes longer than most tests, so they share one package for as long as the sources are the same.
+packed=$root/build/npm-package
+mkdir -p "$packed"
+{
+	flock 9
+	if [ "$(cat "$packed/digest" 2>/dev/null)" != "$digest" ]; then
+		rm -f "$packed"/{digest,*.tgz}
+		quietly npm pack --pack-destination "$packed" ./build/typescript
+		echo "$digest" >"$packed/digest"
+	fi
+	cp "$packed"/clusterd-*.tgz .
+} 9>"$packed/lock"
 cd app && echo '{"type": "module"}' >package.json || exit 1
 quietly npm install ../clusterd-*.tgz
 [ -f node_modules/clusterd/dist/index.d.ts ] || fail "the package has no type declarations"
