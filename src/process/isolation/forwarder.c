@@ -107,7 +107,7 @@ static void close_unwanted(enum side side)
 			continue;
 		if (door->kind == DOOR_STREAM && !door->wanted) {
 			LIST_REMOVE(door, link);
-			close(door->socket);
+			relay_close(door->socket);
 			mem_free(door);
 		} else {
 			door->wanted = false;

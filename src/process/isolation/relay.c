@@ -84,6 +84,13 @@ void relay_hook(struct hook *hook, uint32_t events)
 	hook->events = events;
 }
 
+/* epoll forgets a socket by itself only when every copy of it is closed, and the monitor may still have its own. */
+void relay_close(int socket)
+{
+	watch(EPOLL_CTL_DEL, socket, 0, NULL);
+	close(socket);
+}
+
 bool relay_has_monitor(void)
 {
 	return poll(&(struct pollfd){.fd = monitor, .events = POLLIN}, 1, 0) <= 0;
@@ -149,7 +156,7 @@ static void close_socket(int socket, bool reset)
 {
 	if (reset)
 		setsockopt(socket, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
-	close(socket);
+	relay_close(socket);
 }
 
 static void close_connection(struct end *end, bool reset)
@@ -258,7 +265,7 @@ static void close_oldest_session(void)
 	struct session *session = TAILQ_FIRST(&sessions);
 	TAILQ_REMOVE(&sessions, session, link);
 	session_count--;
-	close(session->socket);
+	relay_close(session->socket);
 	mem_free(session);
 }
 
