@@ -472,36 +472,6 @@ class OneNode(CodeTest):
         self.assertTrue(outcomes == [(1, large), (2, large), (3, large), (4, large), (5, "failure", "limit")])
         self.assertIn("the result: 1800002 bytes", self.end(path)[1])
 
-    def test_a_return_can_share_an_answer_with_the_last_run(self) -> None:
-        worker, path = self.begin()
-        worker.turn(op("run", 1, "a", output=7), op("return", value=8, after_run=1))
-        self.assertEqual(self.end(path), ("completed", 8))
-        self.assertEqual(self.node.sql(f"SELECT result FROM pi_call WHERE instance = {self.instance}"), [["7"]])
-
-    def test_such_a_return_is_ignored_if_the_function_would_have_seen_something_else(self) -> None:
-        early = op("return", value="early", after_run=1)
-        for control, output, outcomes in [
-            (None, "x" * 1_800_000, [(1, "failure", "limit")]),
-            ("cancel", 7, [(1, 7), "cancel"]),
-            ("pause", 7, [(1, 7)]),
-        ]:
-            worker, path = self.begin()
-            call = worker.next()
-            if control:
-                self.node.post(f"{path}/{control}")
-            worker.answer(call, op("run", 1, "a", output=output), early)
-            self.assertIsNone(self.node.get(path)["result"], control)
-            if control == "pause":
-                self.node.post(f"{path}/resume")
-            self.assertEqual(worker.turn(op("return", value="late")), outcomes)
-            self.assertEqual(self.end(path), ("completed", "late"))
-
-    def test_after_run_names_the_previous_command(self) -> None:
-        for before in [], [op("run", 1, "a")], [op("run", 1, "a", output=1), op("run", 2, "b", output=2)]:
-            worker, path = self.begin()
-            worker.turn(*before, op("return", after_run=1))
-            self.assertIn("after_run must name the previous command", self.waiting(path)[0][2])
-
     def test_the_limit_of_a_journal(self) -> None:
         worker, path = self.begin()
         for first in range(1, 100_001, 2000):

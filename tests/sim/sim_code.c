@@ -6,8 +6,7 @@
  *   2. call Double, and race a wait for a signal against a sleep; the wait is cancelled even if it has got a signal
  *   3. wait for two signals, start Child, and run x again
  *
- * Child runs x and returns it, sometimes in the answer that has the run's output.
- * Runs end within the answer, or fail there, or are started, or are left to the cluster. */
+ * Child runs x and returns it. Runs end within the answer, or fail there, or are started, or are left to the cluster. */
 #include "sim/sim_code.h"
 
 #include "base/json.h"
@@ -24,7 +23,6 @@ struct model {
 	uint64_t first_ref;
 	uint64_t settled; /* the last outcome before the first failure */
 	bool cancelled, failed;
-	bool has_output; /* the last new run has ended within this answer */
 	struct {
 		bool recorded, cancelled;
 		struct slice value; /* no data: no result */
@@ -128,8 +126,7 @@ static bool issue_run(struct model *model, int index)
 		return done;
 	uint64_t how = sim_below(model->sim, index == LAST_RUN ? 6 : 5);
 	model->out->size--;
-	model->has_output = how < 2;
-	if (model->has_output)
+	if (how < 2)
 		buffer_format(model->out, ",\"output\":%" PRIu64, model->x);
 	else if (how == 2)
 		buffer_append_string(model->out, ",\"started\":true");
@@ -175,14 +172,10 @@ static void run_function(struct model *model)
 
 static void run_child(struct model *model)
 {
-	if (issue_run(model, FIRST_RUN)) {
-		begin_command(model, "return");
-		buffer_format(model->out, ",\"value\":%.*s}", SLICE_ARGS(model->operations[FIRST_RUN].value));
-	} else if (model->has_output && sim_chance(model->sim, 50)) {
-		begin_command(model, "return");
-		buffer_format(model->out, ",\"value\":%" PRIu64 ",\"after_run\":%" PRIu64 "}", model->x,
-		              model->first_ref + FIRST_RUN);
-	}
+	if (!issue_run(model, FIRST_RUN))
+		return;
+	begin_command(model, "return");
+	buffer_format(model->out, ",\"value\":%.*s}", SLICE_ARGS(model->operations[FIRST_RUN].value));
 }
 
 void code_model_answer(struct sim *sim, struct slice workflow, struct slice input, struct slice journal,

@@ -24,7 +24,6 @@ from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, storable
 from .execution import Blocked, Command, Entry, Execution, replay
 from .logs import Log, log, warn
-from .lookahead import Lookahead, only_open_run
 from .middleware import around_step
 from .operations import Operation
 from .roundtrip import is_plain, to_checked_json, to_checked_tags
@@ -124,7 +123,6 @@ class Workflows:
         self._stall_checks = Timers(self._check_stall)
         self._inline_limits = Timers(_Answer.stop_waiting)
         self._expiries = Timers(self._give_up)
-        self._lookaheads: dict[str, Lookahead] = collections.defaultdict(Lookahead)  # By workflow.
         self._tokens = (f"{prefix}-{n}" for prefix in [uuid.uuid4().hex[:16]] for n in itertools.count())
 
     def close(self) -> None:
@@ -235,10 +233,7 @@ class Workflows:
                 execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
             execution.log, execution.origin = output, {**origin_of(assignment), "retried": activation.get("retried")}
             due = [each for each in outcomes or [] if each["seq"] <= activation["until"]]
-            run = only_open_run(execution, due[0]["ref"]) if len(due) == 1 and due[0]["type"] == "result" else None
             await self._deliver(execution, due, execution.conclude)
-            if run:
-                self._lookaheads[definition.name].observe(execution, run)
             await self._send_chunks(execution, assignment["call"])
             may_start = assignment["attempt"] == 1 and execution.may_start
             answer = await self._answer(execution, assignment["call"], may_start)
@@ -305,23 +300,16 @@ class Workflows:
             await answer.waiter
             self._inline_limits.cancel(answer)
         texts: list[bytes] = []
-        size, output = 0, None
+        size = 0
         for command in commands:
             text, finished = self._render(execution.instance, command)
             size += len(text)
             if texts and size > ANSWER_BYTES:
                 break
             texts.append(text)
-            output = None
             if finished:
-                attempt = self._claim((execution.instance, command.ref))
-                attempt.call.log.send_to({"call": call_id, "ref": command.ref})
-                output = attempt.task.result()
+                self._claim((execution.instance, command.ref)).call.log.send_to({"call": call_id, "ref": command.ref})
         execution.sent(len(texts))
-        if isinstance(output, bytes) and self.takes_details and len(texts) < ANSWER_COMMANDS:
-            lookahead, ref = self._lookaheads[execution.definition.name], commands[len(texts) - 1].ref
-            if lookahead.expects_return(execution, ref):
-                texts += await lookahead.deliver(execution, ref, output, ANSWER_BYTES - size, self._in_function)
         execution.token = next(self._tokens)
         more = b',"more":true' if execution.commands else b""
         return b'{"token":"%b","commands":[%b]%b}' % (execution.token.encode(), b",".join(texts), more)

@@ -75,7 +75,6 @@ class Context:
 
         Use it to keep logs and metrics from counting twice. The operations of the function must not depend on it.
         """
-        self._execution.loop.needs_record = True
         return self._execution.replaying
 
     @property
@@ -483,7 +482,6 @@ class Context:
 
     def now(self) -> datetime.datetime:
         """Returns the time, in UTC, at which the cluster recorded the latest outcome that the function has received."""
-        self._execution.loop.needs_record = True
         return EPOCH + self._execution.time_ms * MILLISECOND
 
     def random(self) -> float:
@@ -508,7 +506,6 @@ class Context:
         def write(stream: str, text: bytes) -> None:
             execution.check_caller()
             execution.require("a stream")
-            execution.loop.needs_record = True
             execution.chunks.write(stream, text, execution.seq > execution.after and not execution.ended)
 
         return Stream(name, write)

@@ -180,7 +180,7 @@ class Execution:
         self.chunks.advance(self.seq)
         self._source = str(outcome.get("ref", outcome["type"]))
         self._started_ms = self._started_ms or self.time_ms
-        self.loop.seconds, self.loop.needs_record = (self.time_ms - self._started_ms) / 1000, False
+        self.loop.seconds = (self.time_ms - self._started_ms) / 1000
         if outcome["type"] == "cancel" and self.cancelled:
             return
         if outcome.get("ref") in self._optional:
@@ -280,7 +280,6 @@ class Execution:
 
     def write(self, line: str) -> None:
         """Takes what the function logs."""
-        self.loop.needs_record = True
         if self.seq > self.after and not self.ended:
             self.log.write(line)
 
@@ -291,7 +290,6 @@ class Execution:
         return is_new
 
     def warn(self, text: str) -> None:
-        self.loop.needs_record = True
         if self.is_new_warning(text) and self.seq > self.after and (self._finished or not self.ended):
             self.log.write(f"warning: {text}")
 

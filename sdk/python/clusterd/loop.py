@@ -173,7 +173,6 @@ class Loop(_Base):  # type: ignore[misc]
 
     def __init__(self, start_timer: Callable[[float], asyncio.Future[Any]], seed: int) -> None:
         self.seconds = 0.0
-        self.needs_record = False  # Since the last outcome, the function has read the time or written something.
         self.halted = False
         self.errors: list[dict[str, Any]] = []
         self._start_timer = start_timer
@@ -239,7 +238,6 @@ class Loop(_Base):  # type: ignore[misc]
             self.run_until_idle()
 
     def time(self) -> float:
-        self.needs_record = True
         return self.seconds
 
     def call_soon(

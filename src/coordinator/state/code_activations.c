@@ -496,21 +496,6 @@ static int apply_operation(struct machine *machine, struct running *running, con
 	return operation_begin_in_scope(machine, call, command, scope, error);
 }
 
-/* A function may return on the output of its last run before that is recorded, which saves an activation and its sync. The
- * return counts only if the next activation would have come at once, with that output and nothing else. */
-static bool is_premature_return(const struct machine *machine, const struct running *running,
-                                const struct code_command *command)
-{
-	struct error why;
-	if (command->after_run == 0)
-		return false;
-	const struct code_command *run = command - 1;
-	assert(run->op == CODE_RUN && run->ref == command->after_run);
-	return running->paused || machine->settings.paused || running->code->is.cancel != CANCEL_NONE ||
-	       running->code->is.latest != running->code->is.until || run_settings_check(run, &why) != 0 ||
-	       value_check_size(machine, "its output", run->value, &why) != 0;
-}
-
 static int apply_commands(struct machine *machine, struct running *running, const struct code_answer *answer,
                           struct slice scope, struct error *error)
 {
@@ -522,8 +507,6 @@ static int apply_commands(struct machine *machine, struct running *running, cons
 	for (; state->applying < answer->commands + answer->count && code == 0 && !running->finished;
 	     state->applying++) {
 		const struct code_command *command = state->applying;
-		if (is_premature_return(machine, running, command))
-			continue;
 		if (command->op >= CODE_RETURN && (code = record_quick_runs(machine, state)) != 0)
 			return code_catalog_error(machine, code, error);
 		if (command->op <= CODE_CHANGED)

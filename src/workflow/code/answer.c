@@ -22,7 +22,7 @@ enum {
 	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
-	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, AFTER_RUN, DRAWS, MEMBERS
+	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -30,7 +30,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"priority", "detached", "child", "instance", "retries", "backoff_ms", "backoff_max_ms", "started", "error",
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
-	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "after_run", "draws", NULL,
+	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -61,7 +61,7 @@ static const struct {
 	[CODE_REPLY] = {HAS(REQUEST), 0, HAS(VALUE) | HAS(ERROR) | HAS(TYPE) | HAS(DETAILS)},
 	[CODE_PUBLISH] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_LABEL] = {HAS(NAME), 0, HAS(VALUE)},
-	[CODE_RETURN] = {0, 0, HAS(VALUE) | HAS(AFTER_RUN)},
+	[CODE_RETURN] = {0, 0, HAS(VALUE)},
 	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED)},
 	[CODE_CANCELLED] = {0, 0, 0},
 	[CODE_RESTART] = {0, 0, HAS(ARGS)},
@@ -152,14 +152,13 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 
 static int read_numbers(const struct slice *values, struct code_command *command, struct error *error)
 {
-	int64_t ref = 0, child = 0, instance = 0, priority = 0, settled = 0, request = 0, after_run = 0;
+	int64_t ref = 0, child = 0, instance = 0, priority = 0, settled = 0, request = 0;
 	const struct {
 		int member;
 		int64_t low, high, *number;
 	} rules[] = {
 		{REF, 1, INT32_MAX, &ref},
 		{CHILD, 1, INT32_MAX, &child},
-		{AFTER_RUN, 1, INT32_MAX, &after_run},
 		{INSTANCE, 1, INT64_MAX, &instance},
 		{REQUEST, 1, INT64_MAX, &request},
 		{PRIORITY, -PRIORITY_MAX, PRIORITY_MAX, &priority},
@@ -181,7 +180,6 @@ static int read_numbers(const struct slice *values, struct code_command *command
 		                      rules[i].high, rules[i].number, error);
 	command->ref = (uint32_t)ref;
 	command->child = (uint32_t)child;
-	command->after_run = (uint32_t)after_run;
 	command->instance = (uint64_t)instance;
 	command->request = (uint64_t)request;
 	command->priority = (int32_t)priority;
@@ -327,15 +325,6 @@ static int check_place(const struct code_command *command, bool is_last, uint32_
 	return 0;
 }
 
-static int check_after_run(const struct code_answer *answer, struct error *error)
-{
-	uint32_t ref = answer->commands[answer->count - 1].after_run;
-	const struct code_command *run = answer->count > 1 ? &answer->commands[answer->count - 2] : NULL;
-	if (ref == 0 || (run != NULL && run->op == CODE_RUN && run->ref == ref && run->value.data != NULL))
-		return 0;
-	return error_set(error, ERR_INVALID, "after_run must name the previous command, a run with an output");
-}
-
 static int read_commands(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
                          struct code_answer *answer, struct error *error)
 {
@@ -355,8 +344,7 @@ static int read_commands(struct arena *arena, uint64_t version, struct slice jso
 	while (json_next(&items, &key, &item)) {
 		struct code_command *command = &answer->commands[answer->count++];
 		if (read_command(arena, version, item, command, error) != 0 ||
-		    check_place(command, answer->count == count && !answer->more, &next_ref, error) != 0 ||
-		    check_after_run(answer, error) != 0)
+		    check_place(command, answer->count == count && !answer->more, &next_ref, error) != 0)
 			return error_prefix(error, "command %u", answer->count);
 	}
 	return 0;

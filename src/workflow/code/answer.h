@@ -66,8 +66,7 @@ struct code_command {
 	msec ms;             /* of a sleep or a delay, or a signal's timeout; -1: none */
 	msec until_ms;       /* -1: none */
 	uint32_t child;
-	uint32_t after_run; /* of `return`: the function has seen this run's output before it was recorded; 0: none */
-	int64_t draws;      /* the number of the last random value since the previous operation; 0: none */
+	int64_t draws; /* the number of the last random value since the previous operation; 0: none */
 	uint64_t instance;
 	struct slice instance_key; /* plain text; empty: none */
 	struct slice workflow;     /* that a `send` or an `ask` starts if no instance has that key; empty: none */

@@ -14,7 +14,7 @@ export async function replay(execution: Execution, journal: Journal, until = Inf
   return execution;
 }
 
-/** Adds members, given as JSON without braces, to a return or to a run that the worker has started. */
+/** Adds members, given as JSON without braces, to a run that the worker has started. */
 export function extend(command: Command, members: string): void {
   command.text = `${command.text.slice(0, -1)},${members}}`;
   command.run = undefined;
@@ -22,12 +22,6 @@ export function extend(command: Command, members: string): void {
 
 export function textOf({ text, extras }: Command, protocol: number): string {
   return extras && protocol >= 2 ? `${text.slice(0, -1)}${extras}}` : text;
-}
-
-/** Errs on the side of false, with room for a few more members. */
-export function fitsOneAnswer(commands: Command[]): boolean {
-  const characters = commands.reduce((sum, command) => sum + textOf(command, 2).length + 1, 0);
-  return commands.length < ANSWER_COMMANDS && 4 * characters < ANSWER_BYTES;
 }
 
 /** Removes as many commands as one answer can hold, and returns that answer. */

@@ -112,7 +112,6 @@ export class Context<Args = object> {
 
   /** True while the function repeats what it has done before. Use it to keep logs and metrics silent, and for nothing else. */
   get replaying(): boolean {
-    this.#execution.needsRecord = true;
     return this.#execution.isRepeating;
   }
 
@@ -427,7 +426,6 @@ export class Context<Args = object> {
 
   /** The time of the last outcome that the function has received. It is the same in every replay. */
   now(): Date {
-    this.#execution.needsRecord = true;
     return new Date(this.#execution.timeMs);
   }
 

@@ -70,8 +70,6 @@ export class Execution {
   /** The position and the time of the last outcome that was delivered. */
   position = 0;
   timeMs = 0;
-  /** The function has asked for the time, or whether it is replaying, since that outcome. */
-  needsRecord = false;
 
   readonly #open = new Map<number, Open>();
   readonly #changes = new Map<string, boolean>();
@@ -211,11 +209,6 @@ export class Execution {
     return this.#open.get(ref)?.run;
   }
 
-  /** The same, if the function waits for nothing else. */
-  onlyOpenRun(ref: number): Run | undefined {
-    return this.#open.size === 1 ? this.openRun(ref) : undefined;
-  }
-
   /** Takes the variables of its open runs from a replay, and from now on reads those of every run itself. */
   adoptVariables(replayed: Execution): void {
     this.captures = "all";
@@ -254,7 +247,6 @@ export class Execution {
       return;
     }
     this.timeMs = outcome.time_ms;
-    this.needsRecord = false;
     this.#draws.follow(outcome);
     errorClock.now = this.#issued;
     if (outcome.type === "start") {

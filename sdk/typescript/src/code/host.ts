@@ -15,7 +15,6 @@ import { delayedCancel, placeCancel } from "./cancellation.js";
 import { Comparison } from "./comparison.js";
 import { Execution } from "./execution.js";
 import { readJournal, type Journal, type Outcome } from "./journal.js";
-import { Lookahead } from "./lookahead.js";
 import type { Command } from "./operations.js";
 import type { Run } from "./run.js";
 
@@ -106,7 +105,6 @@ export class Host {
   readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
   readonly #abandoned = new Map<number, Promise<void>>(); // The end of cancelled attempts that never got their call.
   readonly #stalled = new Map<number, string>(); // The same code would hold up the worker again.
-  readonly #lookaheads = new Map<string, Lookahead>(); // By workflow.
   readonly #tokenPrefix = randomUUID().slice(-12);
   #answers = 0;
 
@@ -218,25 +216,13 @@ export class Host {
     // After an answer with more commands to follow, the function has had some or all of these outcomes.
     if (known && (execution.over || known.until >= until)) return queueMicrotask(activate);
     if (entries && !delayedCancel(entries) && (known || (!token && entries[0]?.type === "start")))
-      return this.#deliver(execution, entries, until, activate);
+      return execution.deliverThen(entries, until, activate);
     const caughtUp: Promise<unknown> = known
       ? this.#readNew(assignment, execution, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
       : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
     caughtUp.then(activate, (error: unknown) =>
       serving.finish(blocked("error", `the worker cannot read the journal: ${describe(error).message}`)),
     );
-  }
-
-  #lookahead({ workflow }: Execution): Lookahead {
-    return this.#lookaheads.get(workflow) ?? this.#lookaheads.set(workflow, new Lookahead()).get(workflow)!;
-  }
-
-  #deliver(execution: Execution, entries: Outcome[], until: number, done: () => void): void {
-    const run = entries.length === 1 && entries[0]!.type === "result" && execution.onlyOpenRun(entries[0]!.ref);
-    execution.deliverThen(entries, until, () => {
-      if (run) this.#lookahead(execution).observe(execution, run.ref, run.name);
-      done();
-    });
   }
 
   #activate(serving: Serving, execution: Execution): void {
@@ -289,21 +275,10 @@ export class Host {
 
   #answer(serving: Serving, execution: Execution, begun: Begun[]): void {
     for (const { command, early } of begun) this.#report(serving.assignment, command, early);
-    const last = begun.at(-1)?.early;
-    const lookahead = this.#lookahead(execution);
-    const output = last && isComplete(last) && serving.protocol >= 2 && !serving.released ? last.ended : undefined;
-    if (typeof output !== "string" || !lookahead.expectsReturn(execution, last!.attempt.ref))
-      return this.#send(serving, execution, true);
-    this.#drop(execution.instance);
-    lookahead.deliver(execution, last!.attempt.ref, output, () => this.#send(serving, execution, false));
-  }
-
-  /** A function that has looked ahead is not `inStep` with its journal any more. */
-  #send(serving: Serving, execution: Execution, inStep: boolean): void {
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
     const answer = takeAnswer(execution, token, serving.protocol);
-    if (inStep && execution.ending && execution.commands.length === 0) serving.ended = execution;
-    if (inStep && !serving.released) this.#keep(execution, token, serving.until);
+    if (execution.ending && execution.commands.length === 0) serving.ended = execution;
+    if (!serving.released) this.#keep(execution, token, serving.until);
     serving.finish(answer);
   }
 
