@@ -472,6 +472,12 @@ class OneNode(CodeTest):
         self.assertTrue(outcomes == [(1, large), (2, large), (3, large), (4, large), (5, "failure", "limit")])
         self.assertIn("the result: 1800002 bytes", self.end(path)[1])
 
+    def test_a_slow_run_with_too_large_a_result_is_not_retried_either(self) -> None:
+        worker, _ = self.begin()
+        worker.turn(op("run", 1, "a", started=True, backoff_ms=1))
+        worker.report(worker.next(), output="x" * 1_800_000)
+        self.assertEqual(worker.turn(op("return")), [(1, "failure", "limit")])
+
     def test_the_limit_of_a_journal(self) -> None:
         worker, path = self.begin()
         for first in range(1, 100_001, 2000):

@@ -398,7 +398,8 @@ static void take_output(struct node *node, const struct call *call, struct call_
 	const char *fault = metadata != NULL ? metadata_fault(text_slice(metadata)) : NULL;
 	int code = node_calls_accept(node, call, text_slice(value), &error);
 	if (code == ERR_LIMIT) {
-		add_failure(node, id, CAUSE_LIMIT, false, "%s", error.text);
+		/* A run is not retried, as when its result arrives in an activation's answer. */
+		add_failure(node, id, CAUSE_LIMIT, call->process->duty != DUTY_CALL, "%s", error.text);
 		return;
 	}
 	if (fault != NULL) {
