@@ -83,7 +83,7 @@ static void watch(struct link *link, uint32_t events)
 static void hang_up(struct link *link)
 {
 	if (link->descriptor >= 0)
-		close(link->descriptor); /* which takes it from epoll */
+		link_base_close(link->base, link->descriptor);
 	link->descriptor = -1;
 	link->events = 0;
 	connection_destroy(link->connection);

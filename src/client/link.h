@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
+#include <sys/types.h>
 
 struct link;
 
@@ -27,6 +28,7 @@ struct pollee {
 /* What links of one client have in common; must outlive them. */
 struct link_base {
 	int epoll;
+	pid_t creator; /* of `epoll` */
 	struct timers timers;
 	msec now; /* monotonic; as of the begin of the turn */
 	char *addresses[LINK_ADDRESSES_MAX];
@@ -60,6 +62,7 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
 void link_base_finish(struct link_base *base); /* its links are destroyed */
 /* Destroyed links are freed; what waits to be sent is sent. At the end of a turn. */
 void link_base_end_turn(struct link_base *base);
+void link_base_close(const struct link_base *base, int take_descriptor); /* and stops watching it */
 /* Frees it at the end of the turn: epoll may have told of it already. `take_pollee` is the begin of its memory. */
 void link_base_bury(struct link_base *base, struct pollee *take_pollee);
 void link_base_free_buried(struct link_base *base);

@@ -26,7 +26,7 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
                    struct error *error)
 {
 	int code = 0;
-	*base = (struct link_base){.epoll = -1, .silence = silence};
+	*base = (struct link_base){.epoll = -1, .creator = getpid(), .silence = silence};
 	TAILQ_INIT(&base->links);
 	TAILQ_INIT(&base->graves);
 	base->name = mem_string(name);
@@ -52,6 +52,15 @@ int link_base_init(struct link_base *base, const char *addresses, const char *na
 	if (base->epoll < 0)
 		return error_set(error, ERR_IO, "cannot create an epoll descriptor: %s", strerror(errno));
 	return 0;
+}
+
+/* epoll forgets a socket by itself only when every copy of it is closed, and a child of the program may have one. Such a
+ * child also shares the epoll set, so it must not remove what its parent still watches. */
+void link_base_close(const struct link_base *base, int take_descriptor)
+{
+	if (getpid() == base->creator)
+		epoll_ctl(base->epoll, EPOLL_CTL_DEL, take_descriptor, NULL);
+	close(take_descriptor);
 }
 
 void link_base_free_buried(struct link_base *base)

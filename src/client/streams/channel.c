@@ -56,7 +56,7 @@ void channel_destroy(struct channel *channel)
 	if (channel == NULL)
 		return;
 	timers_set(&channel->base->timers, &channel->timer, MSEC_NEVER);
-	close(channel->descriptor); /* which takes it from epoll */
+	link_base_close(channel->base, channel->descriptor);
 	channel->ready = NULL;
 	tls_destroy(channel->tls);
 	outbox_finish(&channel->plain);

@@ -16,6 +16,7 @@
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define MINUTE 60000
@@ -134,11 +135,42 @@ static void who_is_slow_is_not_gone(void **state)
 	assert_int_equal(ended, 0);
 }
 
+/* The copy stands for the one in a child process. */
+static void a_destroyed_channel_has_no_events_although_a_copy_is_open(void **state)
+{
+	struct epoll_event event;
+	int copy = dup(channel->descriptor);
+	(void)state;
+	channel_watch(channel, EPOLLOUT);
+	channel_destroy(channel);
+	channel = NULL;
+	assert_int_equal(epoll_wait(client->base.epoll, &event, 1, 0), 0);
+	close(copy);
+}
+
+static void a_child_that_destroys_a_channel_leaves_its_parent_the_events(void **state)
+{
+	struct epoll_event event;
+	(void)state;
+	channel_watch(channel, EPOLLOUT);
+	pid_t child = fork();
+	if (child == 0) {
+		channel_destroy(channel);
+		_exit(0);
+	}
+	assert_int_equal(waitpid(child, NULL, 0), child);
+	assert_int_equal(epoll_wait(client->base.epoll, &event, 1, 0), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(who_writes_notices_that_the_other_is_gone, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(who_is_slow_is_not_gone, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_destroyed_channel_has_no_events_although_a_copy_is_open, set_up,
+		                                tear_down),
+		cmocka_unit_test_setup_teardown(a_child_that_destroys_a_channel_leaves_its_parent_the_events, set_up,
+		                                tear_down),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
