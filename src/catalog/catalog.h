@@ -363,6 +363,7 @@ struct catalog_allocation {
 	bool registered, stopping;
 	uint32_t failures;
 	msec window_ms;
+	bool backup_stop; /* it has ended because a backup stopped it */
 };
 int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocation *allocation);
 /* Those that have not finished, by id. */

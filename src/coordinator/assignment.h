@@ -131,10 +131,6 @@ enum task_wait {
 #define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
 #define ALLOCATION_VOLUME_STRAY "waiting for a task of another data directory to release the volume "
 
-/* The two parts of the error of a task that a backup has stopped. */
-#define BACKUP_STOP_WHAT "backup"
-#define BACKUP_STOP_WHY "it was stopped so that its volume could be copied"
-
 struct allocation_report {
 	uint64_t id;
 	uint64_t job;
@@ -148,7 +144,8 @@ struct allocation_report {
 	bool declined; /* and `lost`: the node gave it back without starting it */
 	int exit_code; /* ENDED; −1: by a signal, or not started */
 	int exit_signal;
-	bool told; /* ENDED: it was told to before it did */
+	bool told;        /* ENDED: it was told to before it did */
+	bool backup_stop; /* and `told`: so that a backup could copy its volumes */
 	/* ENDED: the reason, for people, such as "out of memory". It may be empty. */
 	struct slice text;
 	msec started_ms; /* since 1970; 0: it has not */

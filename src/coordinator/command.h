@@ -200,6 +200,7 @@ struct command_allocation {
 	enum command_allocation_event event;
 	bool healthy;
 	bool declined;     /* LOST: its node gave it back without starting it; since FEATURE_CONTAINERS */
+	bool backup_stop;  /* ENDED: its node stopped it for a backup; since FEATURE_PROBLEMS */
 	int exit_code;     /* −1: it did not exit by itself */
 	int exit_signal;   /* 0: none */
 	struct slice text; /* why it ended, for people; may be empty */

@@ -21,6 +21,7 @@
 	") STRICT, WITHOUT ROWID;" \
 	"CREATE VIEW problem AS SELECT kind, subject, severity, cause, remedy, since_ms, instance, job" \
 	" FROM problem_record WHERE ended_ms IS NULL;" \
+	"ALTER TABLE allocation ADD COLUMN backup_stop INTEGER NOT NULL DEFAULT 0;" \
 	"CREATE INDEX workflow_activity_process ON workflow_activity (process, minute_ms);" \
 	"CREATE INDEX workflow_activity_failed ON workflow_activity (minute_ms) WHERE failed > 0;" \
 	"CREATE INDEX pi_instance_failed ON pi_instance (process) WHERE state = 'failed' OR state = 'stuck';" \

@@ -119,16 +119,15 @@ int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failu
 	return visit_failures(catalog, STATEMENT_FAILED_LAST_RUN, job, SLICE(""), each, context);
 }
 
-int catalog_stopped_tasks(struct catalog *catalog, uint64_t job, struct slice during, struct slice error,
-                          void (*each)(void *context, uint32_t task), void *context)
+int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,
+                         void (*each)(void *context, uint32_t task), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_STOPPED_TASKS, &statement);
+	int result = statement_get(catalog, STATEMENT_BACKUP_STOPS, &statement);
 	if (result != 0)
 		return result;
 	bind_number(statement, 1, job);
 	bind_name(statement, 2, during);
-	bind_name(statement, 3, error);
 	while ((result = statement_row(catalog, statement)) == 1)
 		each(context, (uint32_t)column_number(statement, 0));
 	statement_end(statement);

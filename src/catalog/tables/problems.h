@@ -29,8 +29,8 @@
 	  "  AND (state = 'completed' OR type <> 'batch')) ORDER BY 1") \
 	X(STATEMENT_FAILED_LAST_RUN, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM (SELECT * FROM job" \
 	  " WHERE parent = ?1 AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1) WHERE state = 'failed'") \
-	X(STATEMENT_STOPPED_TASKS, "SELECT task FROM allocation AS a INDEXED BY allocation_ended" \
-	  " WHERE job = ?1 AND error = ?3 AND finished_ms >= (SELECT min(submitted_ms) FROM job" \
+	X(STATEMENT_BACKUP_STOPS, "SELECT task FROM allocation AS a INDEXED BY allocation_ended" \
+	  " WHERE job = ?1 AND backup_stop AND finished_ms >= (SELECT min(submitted_ms) FROM job" \
 	  "  WHERE name = ?2 AND type = 'batch' AND finished_ms IS NULL)" \
 	  " AND NOT EXISTS (SELECT 1 FROM allocation INDEXED BY allocation_job" \
 	  "  WHERE job = ?1 AND task = a.task AND id > a.id AND finished_ms IS NOT NULL)")
@@ -64,8 +64,8 @@ int catalog_failed_jobs(struct catalog *catalog, msec since, catalog_failures_vi
 /* The last finished run of a periodic job, if it has failed. */
 int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context);
 
-/* Each task of the job whose last finished attempt has this error, and ended during an active batch job named `during`. */
-int catalog_stopped_tasks(struct catalog *catalog, uint64_t job, struct slice during, struct slice error,
-                          void (*each)(void *context, uint32_t task), void *context);
+/* Each task of the job whose last finished attempt was stopped for a backup, during an active batch job named `during`. */
+int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,
+                         void (*each)(void *context, uint32_t task), void *context);
 
 #endif

@@ -408,6 +408,7 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation->exit.known = change->event == ALLOCATION_EVENT_ENDED;
 	allocation->exit.code = change->exit_code;
 	allocation->exit.signal = change->exit_signal;
+	allocation->exit.backup_stop = machine->version >= FEATURE_PROBLEMS && change->backup_stop;
 	if (change->text.size != 0) { /* else why it was told to */
 		text_release(allocation->exit.error);
 		allocation->exit.error = text_create(change->text);

@@ -223,6 +223,7 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.stopping = allocation->stopping,
 		.failures = allocation->failures,
 		.window_ms = allocation->window_ms,
+		.backup_stop = allocation->exit.backup_stop,
 	};
 	if (ports > 0) {
 		buffer_clear(&machine->scratch);

@@ -74,6 +74,7 @@ struct allocation {
 	struct node_use *use;
 	struct { /* how it ended */
 		bool known;
+		bool backup_stop;
 		int code;
 		int signal;
 		struct text *error;

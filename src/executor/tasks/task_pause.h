@@ -10,4 +10,8 @@
  * again as after any exit. Returns whether one has yet to exit. */
 bool allocations_stop_for_backup(struct allocations *allocations, struct slice job, uint32_t index);
 
+struct task;
+/* Whether that function has stopped the task, possibly in an earlier daemon. */
+bool task_is_backup_stop(const struct task *task);
+
 #endif

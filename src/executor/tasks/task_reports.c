@@ -1,6 +1,7 @@
 /* Reports the state of tasks to the node. A task that has changed is noted, and all such tasks are reported in the next
  * turn of the loop, so that the handler is never called from inside a call of allocations.h. */
 #include "executor/tasks/allocations_internal.h"
+#include "executor/tasks/task_pause.h"
 
 #include "base/memory.h"
 
@@ -47,6 +48,7 @@ static void report(struct task *task)
 		.exit_code = task->exit_code,
 		.exit_signal = task->exit_signal,
 		.told = task->stopping,
+		.backup_stop = ended && task->stopping && task_is_backup_stop(task),
 		.text = buffer_slice(&text),
 		.started_ms = task->started_ms,
 		.ended_ms = task->ended_ms,

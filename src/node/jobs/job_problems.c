@@ -93,8 +93,7 @@ static int excuse_planned_stops(const struct node *node, const struct job *job, 
 	struct planned_stops stops = {node, job, facts};
 	if (facts->healthy >= facts->desired || job->definition->job->volume_count == 0)
 		return 0;
-	return catalog_stopped_tasks(node->catalog, job->id, SLICE(BACKUP_JOB_NAME),
-	                             SLICE(BACKUP_STOP_WHAT ": " BACKUP_STOP_WHY), excuse_task, &stops);
+	return catalog_backup_stops(node->catalog, job->id, SLICE(BACKUP_JOB_NAME), excuse_task, &stops);
 }
 
 static int look_at_service(const struct node *node, const struct job *job, struct problem_list *list)

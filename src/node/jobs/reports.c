@@ -173,6 +173,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		                         : report->exit_code;
 		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
 		what.text = report_text(placing, report);
+		what.backup_stop = report->backup_stop != 0;
 		take_output(node, allocation, report->output, output, &what);
 		change(placing, &what);
 		break;

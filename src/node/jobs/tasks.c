@@ -21,7 +21,7 @@ struct task_report {
 	enum task_wait wait;
 	bool checked, healthy, outdated;
 	int exit_code, exit_signal;
-	bool told, declined;
+	bool told, declined, backup_stop;
 	struct text *text; /* NULL: none */
 	enum task_outcome outcome;
 	struct text *output; /* NULL: none */
@@ -114,6 +114,7 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 				 .exit_signal = report->exit_signal,
 				 .told = report->told,
 				 .declined = report->declined,
+				 .backup_stop = report->backup_stop,
 				 .text = report->text.size != 0 ? text_create(report->text) : NULL,
 				 .outcome = report->outcome,
 				 .output = report->outcome != TASK_OUTCOME_NONE ? text_create(report->output) : NULL,
@@ -239,6 +240,7 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	packed->exit_signal = (uint32_t)report->exit_signal;
 	packed->told = report->told;
 	packed->declined = report->declined;
+	packed->backup_stop = report->backup_stop;
 	if (report->text != NULL) {
 		packed->text.data = (uint8_t *)report->text->data;
 		packed->text.len = report->text->size;

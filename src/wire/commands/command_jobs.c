@@ -40,6 +40,7 @@ static Clusterd__Log__Allocations *encode_allocations(const struct command *comm
 		to->event = (uint32_t)from->event;
 		to->healthy = from->healthy;
 		to->declined = from->declined;
+		to->backup_stop = from->backup_stop;
 		to->exit_code = from->exit_code;
 		to->exit_signal = (uint32_t)from->exit_signal;
 		to->text = to_bytes(from->text);
@@ -192,6 +193,7 @@ static int decode_allocations(const Clusterd__Log__Allocations *allocations, str
 			.event = (enum command_allocation_event)from->event,
 			.healthy = from->healthy != 0,
 			.declined = from->declined != 0,
+			.backup_stop = from->backup_stop != 0,
 			.exit_code = from->exit_code,
 			.exit_signal = (int)from->exit_signal,
 			.text = to_slice(from->text),

@@ -172,6 +172,7 @@ int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocat
 	bind_number(statement, 17, allocation->stopping);
 	bind_number(statement, 18, allocation->failures);
 	bind_time(statement, 19, allocation->window_ms);
+	bind_number(statement, 20, allocation->backup_stop);
 	return statement_run(catalog, statement);
 }
 
