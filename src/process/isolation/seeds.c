@@ -135,7 +135,7 @@ static bool remove_entry(const struct seeding *seeding, int directory, const cha
 	return stays;
 }
 
-/* A task that only reads leaves the copy to whoever owns the volume. */
+/* If the task only reads, the copy belongs to the owner of the volume. */
 static void hand_over(const struct seeding *seeding, int file, mode_t mode)
 {
 	const struct account *account = &seeding->isolated->account;

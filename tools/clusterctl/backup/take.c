@@ -89,7 +89,7 @@ static int check_store_is_unused(struct backup *backup)
 	int code = backup_query(backup, sql, BACKUP_KEY_STORE, &away);
 	if (code == EXIT_DONE && away[0] != '\0')
 		return backup_fail(
-			"cannot save the store: its node %s is not alive; if the store is gone for good, run "
+			"cannot save the store: its node %s is not alive; if the store is permanently lost, run "
 			"`clusterctl kv delete " BACKUP_KEY_STORE "`",
 			away);
 	return code;

@@ -22,7 +22,7 @@ enum column {
 	COUNT,
 	HEALTHY,
 	RUNNING,
-	UNWELL,
+	UNHEALTHY,
 	BEGUN,
 	COLUMNS
 };
@@ -49,9 +49,9 @@ struct watched {
 	struct buffer obstacle;
 	msec failed_at;
 	struct compose_check check;
-	msec since;      /* from when a task of this version may have run */
-	uint64_t unwell; /* the oldest allocation that runs but is not healthy; 0: there is none */
-	msec unwell_at;  /* when it was first seen */
+	msec since;         /* from when a task of this version may have run */
+	uint64_t unhealthy; /* the oldest allocation that runs but is not healthy; 0: there is none */
+	msec unhealthy_at;  /* when it was first seen */
 };
 
 static bool is(const char *const *row, enum column column, const char *text)
@@ -71,15 +71,15 @@ static enum verdict say(struct buffer *out, enum verdict verdict, const char *te
  * run by then, without its grace period, and the others are given as much time. */
 static bool stays_unhealthy(const char *const *row, struct watched *watched, msec now)
 {
-	uint64_t unwell = strtoull(row[UNWELL], NULL, 10);
+	uint64_t unhealthy = strtoull(row[UNHEALTHY], NULL, 10);
 	watched->since = is(row, BEGUN, "1") ? watched->since : now;
-	watched->unwell_at = unwell == watched->unwell ? watched->unwell_at : now;
-	watched->unwell = unwell;
+	watched->unhealthy_at = unhealthy == watched->unhealthy ? watched->unhealthy_at : now;
+	watched->unhealthy = unhealthy;
 	const struct compose_check *check = &watched->check;
 	msec begun = watched->since + check->grace;
-	msec took = watched->unwell_at > begun ? watched->unwell_at - begun : 0;
+	msec took = watched->unhealthy_at > begun ? watched->unhealthy_at - begun : 0;
 	msec round = check->interval + (took < check->timeout ? took : check->timeout);
-	return unwell != 0 && check->retries > 0 && now > watched->unwell_at + check->retries * round;
+	return unhealthy != 0 && check->retries > 0 && now > watched->unhealthy_at + check->retries * round;
 }
 
 static enum verdict judge(const char *const *row, struct watched *watched, msec now, struct buffer *out)

@@ -3,7 +3,7 @@
 
 enum { OWNER_READS = 0400, OTHERS_READ = 04, OTHERS_WRITE = 02 };
 
-/* The owner of a copy must be able to read it, whoever owns the original. */
+/* A copy can have another owner than the original, and that owner must be able to read it. */
 static unsigned mode_of(const struct compose_entry *entry)
 {
 	return (entry->mode & 0777) | OWNER_READS;

@@ -30,8 +30,8 @@ static bool is_numbered(const char *name, const char *stem)
 	       name[size + 1 + strspn(name + size + 1, "0123456789")] == '\0';
 }
 
-/* Of services such as a-b and a_b, only the one that needs no replacement gets the plain name. Beside a, the service
- * a-1 does not get it either, because in a network it is the name of a's container. */
+/* A hash is appended if the name would be ambiguous. The services a-b and a_b would have the same job name, so a-b gets
+ * a hash. If there is a service a, then a-1 gets one too, because a's container has that name in the network. */
 static const char *job_name(struct translator *translator, const char *service)
 {
 	struct arena *arena = translator->arena;
