@@ -2,8 +2,8 @@
 # Installs clusterd with the lines of the manual, and runs the README's first example. Run it in a directory that has dist/, and
 # in a network namespace of its own, because the example uses the default ports. It needs only a POSIX shell and awk.
 #   first_example.sh wheel|npm|archive|deb|flow
-# `flow` installs the archive and runs the first .flow file, for a system without Python. Without tools/ in the directory,
-# the lines that build dist/ are left out.
+# `wheel` also deploys that example. `flow` installs the archive and runs the first .flow file, for a system without Python.
+# Without tools/ in the directory, the lines that build dist/ are left out.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 readme=$root/README.md
@@ -29,7 +29,8 @@ block() { # PAGE TEXT
 # Runs the lines of a block in this shell. `clusterctl dev` keeps its terminal, so it runs in the background.
 follow() { # PAGE TEXT
 	lines=$(block "$@")
-	while IFS= read -r line <&3; do
+	# shellcheck disable=SC2162 # a backslash continues a line
+	while IFS= read line <&3; do
 		case $line in
 		tools/*) [ -d tools ] || continue ;;
 		esac
@@ -55,6 +56,7 @@ await() { # COMMAND...
 	fail "this never succeeds: $*"
 }
 has_workflow() { clusterctl process list | grep -qw Order; }
+deployed_worker_has_run() { clusterctl job logs shop --all | grep -q 'reserved milk'; }
 
 order_tea() { # PAGE
 	await has_workflow
@@ -77,6 +79,10 @@ wheel)
 	follow "$readme" 'clusterd[server]'
 	follow "$readme" 'clusterctl dev -- '
 	order_tea "$readme"
+	follow "$readme" 'clusterctl deploy '
+	cd .. # to the logs
+	clusterctl workflow start Order milk 1 --wait
+	await deployed_worker_has_run
 	;;
 npm)
 	follow "$manual" 'npm install'
