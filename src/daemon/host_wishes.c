@@ -364,6 +364,15 @@ void host_fail(void *context, const struct error *error)
 	loop_stop(host->loop);
 }
 
+static void host_not_compiled(void *context, const struct error *error)
+{
+	(void)context;
+	log_write(LOG_ERROR, "calls",
+	          "this agent cannot compile a definition, so it cannot run its steps or those of later ones; "
+	          "run the same release here as on the servers: %s",
+	          error->text);
+}
+
 /* The catalog is replaced if that is possible, and only once: the replacement may have the same damage. */
 static void host_catalog_damaged(void *context, const struct error *error)
 {
@@ -420,6 +429,7 @@ const struct node_host host_wishes = {
 	.calls.abandon = host_call_abandon,
 	.calls.limit = host_call_limit,
 	.calls.replicate = host_replicate,
+	.calls.not_compiled = host_not_compiled,
 	.images.resolve = host_resolve_image,
 	.images.pull = host_pull_image,
 	.tasks.start = host_task_start,

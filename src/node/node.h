@@ -171,6 +171,8 @@ struct node_host {
 		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. NULL: no files. */
 		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source, const uint64_t *voters,
 		                  size_t voter_count);
+		/* An agent cannot compile a definition from the leader. Called once for each; may be NULL. */
+		void (*not_compiled)(void *context, const struct error *error);
 	} calls;
 
 	/* Tasks of jobs on this machine (allocations.h). What is known of each is reported, at once or later: node_task_report. */

@@ -273,7 +273,7 @@ int machine_supply_unit(struct machine *machine, struct slice files, struct slic
 	if (code != 0) {
 		struct error ignored;
 		machine_commit(machine, &ignored);
-		return error_set(error, ERR_INVALID, "unit %" PRIu64 " cannot be registered here", machine->next_unit);
+		return error->code = ERR_INVALID; /* the text has the compiler's messages */
 	}
 	code = catalog_unit_insert(machine->catalog, machine->next_unit, files, attachments, 0);
 	if (code != 0)

@@ -194,6 +194,16 @@ static void store_failed(struct node *node, const struct error *error)
 	supply->asked_at = node->host->clock.now(node->context) - SILENCE_MS + FAILED_MS;
 }
 
+/* Units are compiled in order, so no later one is of use either. This one is asked for again with each need. */
+static void refuse_unit(struct node *node, const struct error *error)
+{
+	struct supply *supply = &node->calls->supply;
+	supply->wants_units = false;
+	if (supply->refused_unit != supply->unit && node->host->calls.not_compiled != NULL)
+		node->host->calls.not_compiled(node->context, error);
+	supply->refused_unit = supply->unit;
+}
+
 static void take_unit(struct node *node)
 {
 	struct slice text = buffer_slice(&node->calls->supply.got);
@@ -203,7 +213,7 @@ static void take_unit(struct node *node)
 	struct slice attachments;
 	struct slice last;
 	struct error error = {0};
-	int code = ERR_INVALID;
+	int code = error_set(&error, ERR_INVALID, "malformed definition received from the leader");
 	if (json_check(text, NULL) == 0 && json_kind(text) == JSON_ARRAY) {
 		json_iterate(&rows, text);
 		if (json_next(&rows, &key, &files) && json_next(&rows, &key, &attachments)) {
@@ -212,7 +222,7 @@ static void take_unit(struct node *node)
 		}
 	}
 	if (code == ERR_INVALID)
-		node->calls->supply.wants_units = false; /* of no use here; nothing after it can be had */
+		refuse_unit(node, &error);
 	else if (code != 0)
 		store_failed(node, &error);
 	else

@@ -20,6 +20,7 @@ struct supply {
 	uint64_t unit;    /* that is asked for … */
 	char hash[CONTENT_HASH_SIZE]; /* … or, not empty, the file */
 	char task_file[CONTENT_HASH_SIZE]; /* the file that a task waits for; empty: none */
+	uint64_t refused_unit;             /* the last one that was reported as not compiled */
 	struct buffer got;
 	msec asked_at;
 	struct supplied *supplied;

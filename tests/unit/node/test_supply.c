@@ -199,6 +199,20 @@ static void unit_that_is_none_changes_nothing(void **state)
 	gets_definitions(world);
 }
 
+static void unit_that_does_not_compile_is_reported_once(void **state)
+{
+	static const char unit[] = "[[{\"path\":\"t.flow\",\"text\":\"process Tool() -> Text { novelty = 1 }\"}],[]]";
+	struct world *world = *state;
+	for (uint64_t survey = 1; survey <= 3; survey++) {
+		hear_survey(&world->fixture, LEADER, 3, survey);
+		expect_fetch(world, 1, "", 0);
+		hear_fetched(world, 1, "", 0, strlen(unit), unit);
+		assert_int_equal(world->fixture.not_compiled, 1);
+	}
+	assert_non_null(strstr(world->fixture.why_not_compiled.text, "t.flow:1:"));
+	assert_non_null(strstr(world->fixture.why_not_compiled.text, "novelty"));
+}
+
 /* On a thin line a piece takes long: copies of it would make it take longer still. */
 static void question_is_asked_again_when_it_may_be_lost(void **state)
 {
@@ -252,6 +266,7 @@ int main(void)
 		AGENT(content_that_is_not_of_its_hash_is_not_taken),
 		AGENT(what_was_not_asked_for_is_not_taken),
 		AGENT(unit_that_is_none_changes_nothing),
+		AGENT(unit_that_does_not_compile_is_reported_once),
 		AGENT(question_is_asked_again_when_it_may_be_lost),
 		AGENT(agent_is_ready_while_it_reaches_a_leader),
 		cmocka_unit_test_setup_teardown(whoever_leads_no_more_says_so, setup_server, teardown),

@@ -103,6 +103,8 @@ struct node_fixture {
 	uint32_t next_stream;
 	struct answered answered;
 	uint32_t taken_count; /* results that were said to be taken */
+	uint32_t not_compiled; /* definitions that were reported as such */
+	struct error why_not_compiled;
 	uint64_t stray;          /* a task that was to be stopped and never came, which is reported as lost; 0: none */
 	bool stray_told;
 	uint32_t reports_wanted; /* so often, of all tasks */

@@ -271,6 +271,13 @@ static void host_call_start(void *context, struct call_id call, const struct def
 	hand_out(context, 0, call, process->name, text_slice(args));
 }
 
+static void host_not_compiled(void *context, const struct error *error)
+{
+	struct node_fixture *fixture = context;
+	fixture->not_compiled++;
+	fixture->why_not_compiled = *error;
+}
+
 static void host_call_abandon(void *context, struct call_id call)
 {
 	struct node_fixture *fixture = context;
@@ -510,6 +517,7 @@ const struct node_host node_fixture_host = {
 	.clients.save_snapshot = host_save_snapshot,
 	.calls.start = host_call_start,
 	.calls.abandon = host_call_abandon,
+	.calls.not_compiled = host_not_compiled,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
 	.tasks.taken = host_task_taken,
