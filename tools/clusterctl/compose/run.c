@@ -31,6 +31,7 @@ struct run {
 	bool incomplete; /* a part of standard output was no longer in the log */
 	bool unwritable; /* the reader has gone, or its disk is full */
 	bool behind;     /* the last turn has left output to copy */
+	bool cut_off;    /* the task's node did not answer the last request for output */
 	bool optional;   /* the task only sleeps although --interactive was not given */
 	bool falls_back; /* the command cannot run beside that task */
 };
@@ -55,6 +56,19 @@ static void look_for_mask(struct run *run, struct slice piece)
 		run->matched = piece.data[i] == MASK_REPLACEMENT[run->matched] ? run->matched + 1 : 0;
 }
 
+/* Only --timeout limits a run. A node that does not answer either comes back or is declared failed, which is another
+ * error. Returns -1 to ask again. */
+static int judge_failed_read(struct run *run)
+{
+	struct context *context = run->compose->context;
+	if (context->error.code != ERR_TIMEOUT)
+		return report(context);
+	if (!run->cut_off)
+		fprintf(stderr, "warning: waiting for the task's output: %s\n", context->error.text);
+	run->cut_off = true;
+	return -1;
+}
+
 /* A task that still runs may write faster than this reads, so its streams are copied in turns. */
 static int copy_output(struct run *run, size_t stream, bool ended)
 {
@@ -63,7 +77,8 @@ static int copy_output(struct run *run, size_t stream, bool ended)
 	size_t size = 1;
 	for (size_t count = 0; size > 0 && !run->unwritable && (ended || count < TURN_PIECES); count++) {
 		if (read_piece(&run->streams[stream], run->offsets[stream], PIECE_SIZE, &reply) != 0)
-			return report(run->compose->context);
+			return judge_failed_read(run);
+		run->cut_off = false;
 		uint64_t begin = reply.response->output->offset;
 		size = reply.payload.size;
 		tell_gap(run->offsets[stream], begin);
