@@ -168,6 +168,8 @@ same "what it wrote is still read when the file has no writer" "$(run reader 'ls
 has "the same secret changes nothing" "$(compose up)" "writer: unchanged"
 echo 'another password' >site/password
 same "a new one is reported" "$(compose up | grep -E 'unchanged|secret has' | sort | xargs)" "reader: unchanged writer: a secret has changed"
+same "and up has waited for the restart" \
+	"$(value_of a "SELECT kind || ' ' || r.state AS s FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE name = 'small_writer'")" "restart completed"
 rm modes/file && ln -s ../site/password modes/file
 has "a directory with nothing else is refused" "$(compose up)" "modes has only secrets"
 rm modes/file && echo two >modes/file
@@ -191,7 +193,8 @@ touch "$work/jobs/gate/2"
 version=2 up
 same "the next up tries it again" "$(in_service gated 'echo $V')" 2
 of a job scale small_gated 0
-has "up says that a service was scaled" "$(version=2 compose up gated)" "gated has been scaled to 0"
+has "up returns to the file's count" "$(version=2 compose up gated)" "gated: scaling from 0 to 1"
+same "and waits for the task" "$(in_service gated 'echo $V')" 2
 worker_project() {
 	cat <<END
 {"name": "small", "secrets": {"pw": {"file": "$PWD/site/password"}},

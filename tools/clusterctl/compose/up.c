@@ -212,51 +212,74 @@ static bool needs_plan(const struct compose *compose)
 	return needs;
 }
 
-static const char *describe(const struct change *change, const struct compose_words *new_secrets)
+static bool has_new_secret(const struct compose_job *job, const struct compose_words *new_secrets)
+{
+	for (size_t i = 0; i < new_secrets->count; i++) {
+		if (compose_words_have(&job->secrets, new_secrets->all[i]))
+			return true;
+	}
+	return false;
+}
+
+static const char *describe(const struct change *change)
 {
 	if (strcmp(change->kind, "started") == 0)
 		return "starting";
-	if (strcmp(change->kind, "updated") == 0)
-		return "updating";
-	for (size_t i = 0; i < new_secrets->count; i++) {
-		if (compose_words_have(&change->job->secrets, new_secrets->all[i]))
-			return "a secret has changed";
-	}
-	return change->kind;
+	return strcmp(change->kind, "updated") == 0 ? "updating" : change->kind;
 }
 
-/* Registering the same text again has no effect on a service, but the cause of its failed update may have passed. */
-static int retry_update(struct compose *compose, struct change *change)
+static int restart(struct compose *compose, struct change *change)
 {
-	static const char sql[] = "SELECT ?1 FROM rollout WHERE job = CAST(?2 AS INTEGER) AND state = 'failed'"
-				  " AND kind = 'update' AND previous_version > 0";
-	struct compose_words cells = {0};
-	int code = strcmp(change->kind, "unchanged") == 0 ? compose_query(compose, sql, change->id, &cells) : EXIT_DONE;
-	if (cells.count == 0)
-		return code;
-	change->kind = "trying the update again";
 	return compose_run_command(compose, "job restart", (struct compose_words){&change->id, 1, 0}, NULL, NULL,
 	                           (struct compose_words){0});
 }
 
-/* Warns of a count or a route of the file that is not in effect. */
-static int report_overrides(struct compose *compose, const struct change *change)
+/* Registering the same text again has no effect on a service, but the cause of its failed update may have passed.
+ * The leader would restart it for a new secret by itself, but too late for `up` to find that rollout and wait for it. */
+static int restart_if_needed(struct compose *compose, struct change *change, const struct compose_words *new_secrets)
 {
-	static const char sql[] =
-		"SELECT count, (SELECT other.job FROM route AS own JOIN route AS other ON other.host IS own.host"
-		"  AND other.path IS own.path AND other.job_id < own.job_id WHERE own.job_id = j.id"
-		"  ORDER BY other.job_id LIMIT 1) FROM job AS j WHERE id = CAST(?2 AS INTEGER) AND ?1 <> ''";
-	const struct compose_job *job = change->job;
+	static const char sql[] = "SELECT ?1 FROM rollout WHERE job = CAST(?2 AS INTEGER) AND state = 'failed'"
+				  " AND kind = 'update' AND previous_version > 0";
+	struct compose_words cells = {0};
+	if (strcmp(change->kind, "unchanged") != 0)
+		return EXIT_DONE;
+	int code = compose_query(compose, sql, change->id, &cells);
+	if (cells.count > 0) {
+		change->kind = "trying the update again";
+		return restart(compose, change);
+	}
+	if (code != EXIT_DONE || !has_new_secret(change->job, new_secrets))
+		return code;
+	change->kind = "a secret has changed";
+	return change->job->restarts_on_change ? restart(compose, change) : EXIT_DONE;
+}
+
+/* A count from `job scale` outlasts updates. `compose run` leaves it, since it only needs the service to be there. */
+static int restore_count(struct compose *compose, const struct change *change)
+{
+	static const char sql[] = "SELECT count FROM job WHERE id = CAST(?2 AS INTEGER) AND ?1 <> ''";
+	const char *values[] = {change->id, change->job->count};
+	struct compose_words cells;
+	if (change->job->count == NULL || compose->input.one_off != NULL)
+		return EXIT_DONE;
+	int code = compose_query(compose, sql, change->id, &cells);
+	if (cells.count == 0 || strcmp(cells.all[0], change->job->count) == 0)
+		return code;
+	fprintf(stderr, "%s: scaling from %s to %s\n", change->job->service, cells.all[0], change->job->count);
+	return compose_run_command(compose, "job scale", (struct compose_words){values, 2, 0}, NULL, NULL,
+	                           (struct compose_words){0});
+}
+
+static int report_taken_route(struct compose *compose, const struct change *change)
+{
+	static const char sql[] = "SELECT other.job FROM route AS own JOIN route AS other ON other.host IS own.host"
+				  " AND other.path IS own.path AND other.job_id < own.job_id"
+				  " WHERE own.job_id = CAST(?2 AS INTEGER) AND ?1 <> '' ORDER BY other.job_id LIMIT 1";
 	struct compose_words cells;
 	int code = compose_query(compose, sql, change->id, &cells);
-	if (cells.count > 0 && job->count != NULL && strcmp(cells.all[0], job->count) != 0)
-		fprintf(stderr,
-		        "warning: %s has been scaled to %s; to return to the file's count, run `clusterctl job scale "
-		        "%s %s`\n",
-		        job->service, cells.all[0], job->name, job->count);
-	if (cells.count > 0 && cells.all[1][0] != '\0')
+	if (cells.count > 0)
 		fprintf(stderr, "warning: the route of %s is not served, because the job %s has the same one\n",
-		        job->service, cells.all[1]);
+		        change->job->service, cells.all[0]);
 	return code;
 }
 
@@ -284,10 +307,11 @@ static int send_jobs(struct compose *compose, struct slice text, struct compose_
 		print_warnings(buffer_slice(&json));
 	for (size_t i = 0; i < count && code == EXIT_DONE; i++) {
 		compose_words_add(ret_ids, &compose->arena, changes[i].id);
-		if ((code = retry_update(compose, &changes[i])) != EXIT_DONE)
+		if ((code = restart_if_needed(compose, &changes[i], &new_secrets)) != EXIT_DONE)
 			break;
-		fprintf(stderr, "%s: %s\n", changes[i].job->service, describe(&changes[i], &new_secrets));
-		code = report_overrides(compose, &changes[i]);
+		fprintf(stderr, "%s: %s\n", changes[i].job->service, describe(&changes[i]));
+		if ((code = restore_count(compose, &changes[i])) == EXIT_DONE)
+			code = report_taken_route(compose, &changes[i]);
 	}
 	buffer_finish(&json);
 	return code;

@@ -93,6 +93,8 @@ static void translate_restart(struct service *service)
 	struct translator *translator = service->translator;
 	struct value *policy = value_get(value_get(service->value, "deploy"), "restart_policy");
 	struct value *restart = value_get(service->value, "restart");
+	const char *on_change = value_peek(service->extension, "on_change")->text;
+	service->job->restarts_on_change = runs_forever(service) && (on_change[0] == '\0' || is(on_change, "restart"));
 	struct value *from = policy->count > 0 ? policy : restart;
 	const char *condition = policy->count > 0 ? value_string(policy, "condition") : restart->text;
 	bool never = is(condition, "no") || is(condition, "none") || is(condition, "false") || from->kind == JSON_NULL;

@@ -114,7 +114,8 @@ struct compose_job {
 	struct compose_check check;
 	const char *count;            /* of its tasks, if the file fixes that; otherwise NULL */
 	unsigned depth;               /* greater than that of the services that it needs */
-	struct compose_words secrets; /* of the cluster, whose change restarts its tasks */
+	struct compose_words secrets; /* of the cluster, which its templates read */
+	bool restarts_on_change;      /* of those secrets */
 	bool batch;
 	bool is_masked; /* its log has no secret's value */
 };
