@@ -12,6 +12,8 @@
 
 #define PROPERTIES_MAX 65536
 #define SCRAM_FIXED_VERSION 0x02060100
+#define METADATA_CRASH_VERSION 0x02030000 /* It reads a null partition if a topic with partitions has an error. */
+#define METADATA_FIXED_VERSION 0x020a0000
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 enum { PRODUCER = 1, CONSUMER = 2 };
@@ -280,6 +282,11 @@ int properties_read(struct options *options, const struct clusterd_extension *ex
 	if (starts_with(options->producer, "sasl.mechanisms", "SCRAM") && rd_kafka_version() < SCRAM_FIXED_VERSION)
 		clusterd_extension_log(extension, CLUSTERD_LOG_WARNING,
 		                       "SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s",
+		                       rd_kafka_version_str());
+	if (rd_kafka_version() >= METADATA_CRASH_VERSION && rd_kafka_version() < METADATA_FIXED_VERSION)
+		clusterd_extension_log(extension, CLUSTERD_LOG_WARNING,
+		                       "librdkafka %s can crash this node when a broker reports an error for a topic; "
+		                       "install librdkafka 2.10 or later",
 		                       rd_kafka_version_str());
 	return 0;
 }

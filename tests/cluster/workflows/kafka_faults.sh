@@ -103,11 +103,17 @@ command_for first
 for api in "${!retriable[@]}"; do
 	for code in ${retriable[$api]}; do mock fail "$api" "$code"; done
 done
-mock topic clusterd.Command 5
-: >"$work/node.log"
-load stall_ms=3600000 || fail "the extension does not load"
-until_true "a topic without a leader is reported" grep -q "warning kafka: .*clusterd.Command" "$work/node.log"
-mock topic clusterd.Command 0
+if kcat -V | grep -q 'librdkafka 2\.[3-8]\.'; then
+	has "a library that can crash is reported" "$(cat "$work/node.log")" "install librdkafka 2.10 or later"
+	echo "skipped: a topic without a leader, which crashes librdkafka 2.3 to 2.8"
+	load stall_ms=3600000 || fail "the extension does not load"
+else
+	mock topic clusterd.Command 5
+	: >"$work/node.log"
+	load stall_ms=3600000 || fail "the extension does not load"
+	until_true "a topic without a leader is reported" grep -q "warning kafka: .*clusterd.Command" "$work/node.log"
+	mock topic clusterd.Command 0
+fi
 patience=100 until_true "the command is applied" started first
 until_true "its history is published" published
 for api in "${!retriable[@]}"; do until_true "request $api met all its errors" answered "$api"; done
