@@ -53,6 +53,8 @@ static void result_text(sqlite3_context *context, struct slice text)
 	sqlite3_result_text64(context, text.size > 0 ? text.data : "", text.size, SQLITE_TRANSIENT, SQLITE_UTF8);
 }
 
+static void call_builtin(sqlite3_context *context, const char *name, int count, sqlite3_value **values);
+
 /* --- searching ----------------------------------------------------------------------------------------------------- */
 
 static void instr(sqlite3_context *context, int count, sqlite3_value **values)
@@ -75,13 +77,12 @@ static void instr(sqlite3_context *context, int count, sqlite3_value **values)
 
 static void replace(sqlite3_context *context, int count, sqlite3_value **values)
 {
-	(void)count;
 	if (is_null(values[0]) || is_null(values[1]))
 		return;
 	struct slice rest = text_of(values[0]);
 	struct slice part = text_of(values[1]);
 	if (part.data[0] == '\0') {
-		sqlite3_result_value(context, values[0]);
+		call_builtin(context, "replace", count, values); /* The result's type depends on SQLite's version. */
 		return;
 	}
 	if (is_null(values[2]))
