@@ -144,7 +144,8 @@ static _Noreturn void report_failure(const char *program, int status, int compla
 	const char *start = message;
 	for (const char *next; size - (size_t)(start - message) > 150 && (next = strstr(start, ": ")) != NULL;)
 		start = next + 2;
-	bool denied = strstr(message, "unauthorized") != NULL || strstr(message, "denied") != NULL;
+	bool denied = strstr(message, "unauthorized") != NULL || strstr(message, "denied") != NULL ||
+	              strstr(message, "authentication required") != NULL;
 	struct buffer cause = BUFFER_EMPTY;
 	for (const char *at = start; at < message + size; at++) {
 		if (at[0] != '\\' || at[1] != '"') /* skopeo escapes the quotes in its message */

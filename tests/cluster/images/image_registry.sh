@@ -37,7 +37,7 @@ secret="image = \"$private/secret:1\" image_secret = \"login\""
 has "a password is needed" "$(step "image = \"$private/secret:1\"" true)" "image_secret"
 has "its secret must exist" "$(step "$secret" true)" 'secret "login" does not exist'
 printf robot:mistaken | ctl secret put login >/dev/null
-has "and be right" "$(step "$secret" true)" unauthorized
+has "and be right" "$(step "$secret" true)" 'check the name and `image_secret`'
 printf robot:sesame-open | ctl secret put login >/dev/null
 same "then the image runs, without the password" "$(step "$secret" 'echo $V; env | grep SECRET; true')" three
 same "which is not on disk" "$(grep -rlas sesame-open "$data" node.log)" ""
