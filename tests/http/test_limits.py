@@ -11,7 +11,7 @@ import select
 import socket
 import time
 import unittest
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, suppress, suppress
 from pathlib import Path
 
 from harness import Node, NodeTest, leader_of, until
@@ -133,6 +133,8 @@ class Limits(NodeTest):
         until(lambda: self.metric("clusterd_http_connections") >= count)
         for sender in senders:
             sender.sendall(b"GET /v1/health HTTP/1.1\r\n" + b"a:\n" * 7000)
+        with suppress(ConnectionError):  # If it has not been refused for lack of memory, its headers are now too long.
+            senders[-1].sendall(b"a:\n" * 2000)
         self.assertIn(problem(senders[-1])[0], (400, 429))
         self.sockets.close()
         until(lambda: self.metric("clusterd_http_connections") < 10)
