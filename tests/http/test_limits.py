@@ -11,7 +11,7 @@ import select
 import socket
 import time
 import unittest
-from contextlib import ExitStack, suppress, suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from harness import Node, NodeTest, leader_of, until
