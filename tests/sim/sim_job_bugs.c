@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "sim/sim_due.h"
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
@@ -154,7 +155,7 @@ int __wrap_apply_job_due(struct machine *machine, const struct command *command)
 	int code = __real_apply_job_due(machine, &changed);
 	settings->overlap = overlap;
 	if (code == 0 && command->job_due.due != 0 && (job->next_ms != next || LIST_FIRST(&job->runs) != last))
-		jobs_check_due(job->id, command->job_due.due, machine->applied_index);
+		due_check(job, command->job_due.due, machine->applied_index);
 	return code;
 }
 

@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_due.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_retries.h"
 
@@ -111,31 +112,6 @@ void jobs_check_joined(struct server *server, const struct sim_ran *ran)
 			server_fail(server, "task %u of job %" PRIu64 " is told that all have registered, and task %u has not", ran->task,
 			            ran->job, allocation->task);
 	}
-}
-
-void jobs_check_due(uint64_t job, msec due, uint64_t index)
-{
-	struct taken_due {
-		struct {
-			uint64_t job;
-			msec due;
-		} time;
-		uint64_t index;
-		UT_hash_handle hh;
-	};
-	static struct taken_due *all;
-	struct taken_due wanted = {.time = {job, due}};
-	struct taken_due *taken;
-	HASH_FIND(hh, all, &wanted.time, sizeof wanted.time, taken);
-	if (taken == NULL) {
-		taken = mem_zero(sizeof *taken);
-		taken->time = wanted.time;
-		taken->index = index;
-		HASH_ADD(hh, all, time, sizeof taken->time, taken);
-	}
-	if (taken->index != index)
-		sim_fail(sim_running, "job %" PRIu64 " has run for %lld by entry %" PRIu64 ", and again by entry %" PRIu64, job,
-		         (long long)due, taken->index, index);
 }
 
 /* --- when all is done ---------------------------------------------------------------------------------------------- */
@@ -268,7 +244,7 @@ static const char *const always[] = {
 	"SELECT 'job ' || job || ' has ended, and has a rollout or ports' FROM (SELECT job FROM rollout UNION SELECT job FROM job_port)"
 	" WHERE job NOT IN (SELECT id FROM job WHERE finished_ms IS NULL)",
 	"SELECT 'a schedule has started ' || args || ' ' || count(*) || ' times' FROM pi_instance WHERE process = 'Tick'"
-	" GROUP BY args HAVING count(*) > 1",
+	" GROUP BY args HAVING count(*) > 1 + repeats(args ->> 'job_name', unixepoch(args ->> 'scheduled'))",
 	"SELECT 'run ' || j.id || ' is ' || j.state || ', and its workflow is not running' FROM job AS j"
 	" LEFT JOIN pi_instance AS i ON i.id = j.instance WHERE j.parent IS NOT NULL AND j.instance IS NOT NULL"
 	" AND j.finished_ms IS NULL AND i.state IS NOT 'running'",
@@ -312,6 +288,7 @@ static const char *const always[] = {
 
 void jobs_audit_always(struct sim *sim, sqlite3 *database)
 {
+	due_define_repeats(sim, database);
 	audit_expect_nothing(sim, database, always, sizeof always / sizeof always[0]);
 }
 
@@ -388,7 +365,8 @@ static const char *const scheduled[] = {
 	" AND id NOT IN (SELECT instance FROM job WHERE parent IS NOT NULL AND instance IS NOT NULL)",
 	"SELECT 'job ' || name || ' has missed a time before ' || at FROM (SELECT name, args ->> 'scheduled' AS at,"
 	" unixepoch(args ->> 'scheduled') - lag(unixepoch(args ->> 'scheduled')) OVER (PARTITION BY parent ORDER BY id) AS gap"
-	" FROM job WHERE name GLOB 'allow*' AND instance IS NOT NULL) WHERE gap <> 60 AND abs(gap) < 6000",
+	" FROM job WHERE name GLOB 'allow*' AND instance IS NOT NULL) WHERE gap <> 60 AND abs(gap) < 6000"
+	" AND NOT (gap <= 0 AND repeats(name, unixepoch(at)) > 0)",
 };
 
 void jobs_audit(struct server *server)

@@ -182,7 +182,6 @@ void jobs_check_start(struct server *server, const struct sim_ran *ran); /* it i
 void jobs_check_joined(struct server *server, const struct sim_ran *ran); /* it was told that all of its group have registered */
 const struct machine *newest_machine(const struct sim *sim); /* NULL: no server is up */
 /* The command of this index has taken a time of a periodic job, which no other one may. */
-void jobs_check_due(uint64_t job, msec due, uint64_t index);
 bool jobs_done(const struct sim *sim);
 void jobs_explain(struct sim *sim); /* fails with what is not done */
 void jobs_audit(struct server *server); /* when all is done */
