@@ -289,6 +289,8 @@ static void after_apply(struct node *node)
 	if (node->failed)
 		return;
 	reads_applied(node);
+	if (!node->failed)
+		forward_applied(node);
 	if (node->failed) /* what was read could not be */
 		return;
 	if (!node->ready && node->leader && machine_applied_term(node->machine) == raft_term(node->raft)) {

@@ -3,6 +3,7 @@
 #include "coordinator/state/start_warning.h"
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
+#include "node/api/forward.h"
 #include "wire/message.h"
 
 #include <inttypes.h>
@@ -45,6 +46,8 @@ void respond_error(struct node *node, uint64_t connection, uint32_t stream, int 
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 	struct buffer plain = BUFFER_EMPTY;
+	if (forward_withholds_refusal(node, connection, stream, code))
+		return;
 	buffer_append_slice(&plain, text);
 	error.code = code;
 	error.text = (char *)(uintptr_t)buffer_string(&plain);

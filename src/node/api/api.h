@@ -38,6 +38,7 @@ void followers_members_changed(struct node *node);
 /* forward.c */
 /* Who leads may have changed; does what follows. Call it after whatever may change it, before entries are applied. */
 void forward_look(struct node *node);
+void forward_applied(struct node *node); /* serves the requests that waited for the entries just applied */
 void forward_peer_up(struct node *node, uint64_t member);
 void forward_peer_down(struct node *node, uint64_t member);
 /* Whether a connection to the member is open. */

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "node/api/parked.h"
 #include "wire/frame.h"
+#include "wire/request.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -17,6 +18,12 @@ struct reached {
 	UT_hash_handle hh;
 };
 
+/* A write whose handler is running while committed entries are not applied yet. */
+struct tentative {
+	const struct request *request;
+	bool refused;
+};
+
 struct forwarding {
 	struct parking parking;
 	struct reached *reached; /* members with an open connection */
@@ -28,6 +35,8 @@ struct forwarding {
 	msec sure_until;
 	bool changed; /* one of these has differed since */
 	bool again; /* not all could be looked at */
+	uint64_t awaited; /* the lowest index that a parked request waits for; 0: none */
+	struct tentative *tentative;
 	struct arena arena;
 };
 
@@ -101,6 +110,101 @@ static void wait_for_leader(struct node *node, struct parked *parked)
 {
 	remember_change(node);
 	parked_waits(&node->api->forwarding->parking, parked, node->host->clock.now(node->context));
+}
+
+static uint32_t new_stream(struct forwarding *forwarding)
+{
+	uint32_t stream;
+	do {
+		stream = forwarding->next_stream++;
+	} while (stream == 0 || parked_find(&forwarding->parking, stream) != NULL);
+	return stream;
+}
+
+/* NULL: too many requests are parked, and this one has been refused. */
+static struct parked *park(const struct request *request)
+{
+	struct node *node = request->node;
+	struct forwarding *forwarding = node->api->forwarding;
+	struct error error = {0};
+	uint32_t stream = new_stream(forwarding);
+	struct parked *parked = parked_add(&forwarding->parking, stream, request->connection, request->stream,
+	                                   request->message, request->payload, node->host->clock.now(node->context),
+	                                   &error);
+	if (parked == NULL) {
+		node->counts.busy++;
+		request_refuse(request, error.code, "%s", error.text);
+		return NULL;
+	}
+	request_wait(request, WAIT_FORWARDED, stream, 0, 0);
+	return parked;
+}
+
+/* --- serving as the leader ----------------------------------------------------------------------------------------- */
+
+/* A leader applies an entry later than its followers if its log or its catalog is slow. A client may then have seen on a
+ * follower what the leader's handlers do not see yet. So a read waits for the entries that were committed when it
+ * arrived. If every write did so, the log would be idle while entries are applied. A write therefore waits only if its
+ * handler refuses it, or if it might choose an outdated version of a definition. */
+
+static bool awaits_entry(const struct node *node, const struct parked *parked)
+{
+	return node->leader && parked->awaited > machine_applied_index(node->machine);
+}
+
+static void await_entry(struct node *node, struct parked *parked)
+{
+	struct forwarding *forwarding = node->api->forwarding;
+	parked_rests(parked);
+	if (forwarding->awaited == 0 || parked->awaited < forwarding->awaited)
+		forwarding->awaited = parked->awaited;
+}
+
+static void serve_after(const struct request *request, uint64_t index)
+{
+	struct parked *parked = park(request);
+	if (parked == NULL)
+		return;
+	parked->awaited = index;
+	await_entry(request->node, parked);
+}
+
+/* Returns false if the handler has refused the request, in which case nothing was sent. */
+static bool serve_tentatively(const struct request *request)
+{
+	struct node *node = request->node;
+	struct forwarding *forwarding = node->api->forwarding;
+	struct tentative tentative = {.request = request};
+	struct tentative *outer = forwarding->tentative;
+	uint64_t refusals = node->counts.refused;
+	forwarding->tentative = &tentative;
+	request_serve(request);
+	forwarding->tentative = outer;
+	if (tentative.refused)
+		node->counts.refused = refusals;
+	return !tentative.refused;
+}
+
+bool forward_withholds_refusal(struct node *node, uint64_t connection, uint32_t stream, int code)
+{
+	struct tentative *tentative = node->api->forwarding->tentative;
+	if (tentative == NULL || tentative->request->connection != connection || tentative->request->stream != stream)
+		return false;
+	/* These three describe the node and not the state, and the client tries again. */
+	tentative->refused = code != ERR_BUSY && code != ERR_CLOSED && code != ERR_NOT_LEADER;
+	return tentative->refused;
+}
+
+void forward_serve(const struct request *request)
+{
+	const struct node *node = request->node;
+	enum request_kind kind = request_type_of(request->message)->kind;
+	uint64_t applied = machine_applied_index(node->machine);
+	uint64_t committed = raft_commit_index(node->raft);
+	if (applied >= committed || kind == REQUEST_CONTROL)
+		request_serve(request);
+	else if (kind == REQUEST_READ || replica_last_registration(node) > applied || !serve_tentatively(request))
+		serve_after(request, committed);
 }
 
 /* --- giving to the leader ------------------------------------------------------------------------------------------ */
@@ -205,7 +309,10 @@ static void carry_out(struct node *node, struct parked *parked)
 	take_out(node, parked);
 	cancel_at(node, parked);
 	request.message = unpack(node, parked, &request.payload);
-	request_serve(&request);
+	if (parked->awaited != 0)
+		request_serve(&request);
+	else
+		forward_serve(&request);
 	arena_reset(&node->api->forwarding->arena);
 	parked_destroy(parked);
 }
@@ -239,6 +346,8 @@ static void look_at(struct node *node, struct parked *parked)
 	uint64_t leader = other_leader(node);
 	if (parked->target != 0)
 		look_at_direct(node, parked);
+	else if (awaits_entry(node, parked))
+		await_entry(node, parked);
 	else if (serves_arrival(node, parked->arrived))
 		carry_out(node, parked);
 	else if (is_peer(parked->connection) && !node->leader)
@@ -259,9 +368,10 @@ static void look_at_all(struct node *node)
 	struct parked *next;
 	uint32_t taken = 0;
 	forwarding->again = false;
+	forwarding->awaited = 0;
 	HASH_ITER (hh, forwarding->parking.items, parked, next) {
 		/* Those for members stay: to look at them costs nothing, and they would be looked at again without end. */
-		if (parked->target == 0 && ++taken > TAKEN_AT_ONCE && forwarding->serves) {
+		if (parked->target == 0 && !awaits_entry(node, parked) && ++taken > TAKEN_AT_ONCE && forwarding->serves) {
 			forwarding->again = true;
 			return;
 		}
@@ -288,22 +398,18 @@ void forward_look(struct node *node)
 	look_at_all(node);
 }
 
-/* --- taking them --------------------------------------------------------------------------------------------------- */
-
-static uint32_t new_stream(struct forwarding *forwarding)
+void forward_applied(struct node *node)
 {
-	uint32_t stream;
-	do {
-		stream = forwarding->next_stream++;
-	} while (stream == 0 || parked_find(&forwarding->parking, stream) != NULL);
-	return stream;
+	uint64_t awaited = node->api->forwarding->awaited;
+	if (awaited != 0 && awaited <= machine_applied_index(node->machine))
+		look_at_all(node);
 }
+
+/* --- taking them --------------------------------------------------------------------------------------------------- */
 
 void forward_request(const struct request *request)
 {
 	struct node *node = request->node;
-	struct forwarding *forwarding = node->api->forwarding;
-	struct error error = {0};
 	uint64_t leader = other_leader(node);
 	if (is_peer(request->connection) && !node->leader) {
 		request_refuse(request, ERR_NOT_LEADER, "this node is not the leader");
@@ -311,16 +417,9 @@ void forward_request(const struct request *request)
 	}
 	if (request_refused_for_leader(request, leader))
 		return;
-	uint32_t stream = new_stream(forwarding);
-	msec now = node->host->clock.now(node->context);
-	struct parked *parked = parked_add(&forwarding->parking, stream, request->connection, request->stream,
-	                                   request->message, request->payload, now, &error);
-	if (parked == NULL) {
-		node->counts.busy++;
-		request_refuse(request, error.code, "%s", error.text);
+	struct parked *parked = park(request);
+	if (parked == NULL)
 		return;
-	}
-	request_wait(request, WAIT_FORWARDED, stream, 0, 0);
 	if (request->message->session != 0 && !is_peer(request->connection))
 		session_touch(node, request->message->session, request->connection);
 	if (leader != 0 && forward_reaches(node, leader))
@@ -331,20 +430,11 @@ void forward_request(const struct request *request)
 
 void forward_to(const struct request *request, uint64_t member)
 {
-	struct node *node = request->node;
-	struct forwarding *forwarding = node->api->forwarding;
-	struct error error = {0};
-	uint32_t stream = new_stream(forwarding);
-	struct parked *parked = parked_add(&forwarding->parking, stream, request->connection, request->stream,
-	                                   request->message, request->payload, node->host->clock.now(node->context), &error);
-	if (parked == NULL) {
-		node->counts.busy++;
-		request_refuse(request, error.code, "%s", error.text);
+	struct parked *parked = park(request);
+	if (parked == NULL)
 		return;
-	}
 	parked->target = member;
-	request_wait(request, WAIT_FORWARDED, stream, 0, 0);
-	look_at(node, parked);
+	look_at(request->node, parked);
 }
 
 void forward_forget(struct node *node, uint64_t id)

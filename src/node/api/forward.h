@@ -14,6 +14,10 @@ void forwarding_destroy(struct forwarding *forwarding); /* NULL is fine */
 
 /* Whether this node itself carries out what changes something, now. */
 bool forward_serves(const struct node *node);
+/* Serves a request as the leader, now or when the committed entries that it may depend on are applied. */
+void forward_serve(const struct request *request);
+/* Whether this error must not be sent, because forward_serve will serve the request again. */
+bool forward_withholds_refusal(struct node *node, uint64_t connection, uint32_t stream, int code);
 /* Takes the request: it is answered when a leader has answered it, or none was found in time. */
 void forward_request(const struct request *request);
 /* Takes a request for this member, another one than this node: it is answered by it, or refused when it cannot be reached. */

@@ -20,7 +20,7 @@ void request_serve(const struct request *request)
 void request_to_leader(const struct request *request)
 {
 	if (forward_serves(request->node))
-		request_serve(request);
+		forward_serve(request);
 	else
 		forward_request(request);
 }

@@ -50,6 +50,8 @@ struct replica {
 	struct pending_read *reads;     /* in the order in which they were asked */
 	uint64_t
 		caught_up_at; /* who follows has caught up once this is applied; UINT64_MAX: it has not heard how far the leader is */
+	/* See replica_last_registration. */
+	uint64_t last_registration;
 	uint32_t machine_raised; /* of this leader: to which version; 0: it has not */
 	struct {                 /* standstill.c */
 		uint64_t at;     /* the applied index … */

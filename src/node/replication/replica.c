@@ -62,10 +62,24 @@ static struct buffer encode(struct node *node, struct command *command)
 	return body;
 }
 
+/* The completion of a rollout registers what the build of a worker job has declared. */
+static bool can_register(const struct command *command)
+{
+	return command->kind == COMMAND_REGISTER || command->kind == COMMAND_RUN_JOBS ||
+	       (command->kind == COMMAND_ROLLOUT && command->rollout.action == ROLLOUT_COMPLETE);
+}
+
+uint64_t replica_last_registration(const struct node *node)
+{
+	return node->replica->last_registration;
+}
+
 void node_propose(struct node *node, struct command *command, bool urgent)
 {
 	assert(node->leader);
 	struct buffer body = encode(node, command);
+	if (can_register(command))
+		node->replica->last_registration = raft_last_index(node->raft) + 1;
 	/* The entry before the event: what follows from it may already want to send it. */
 	keep_entry(node, raft_term(node->raft), body, false);
 	node->replica->urgent = node->replica->urgent || urgent;

@@ -36,6 +36,8 @@ void replica_flush(struct node *node); /* all that waits goes to the disk as one
 void replica_turn(struct node *node, msec now);                      /* Raft's ticks that are due */
 int replica_step(struct node *node, const struct raft_event *event); /* the result of its effects */
 uint64_t replica_applicable(const struct node *node);                /* entries up to it may be applied */
+/* The index of the last entry that this node has proposed and that can register definitions; 0: none. */
+uint64_t replica_last_registration(const struct node *node);
 void replica_applied(struct node *node); /* lets go of entries that nobody needs in memory */
 void replica_vote_saved(struct node *node);
 /* Entries that were read with any tag but NODE_READ_APPLY. */
