@@ -168,7 +168,11 @@ class Sample:
                 return hint, value
             hint, self.ordinary = Any, False
         kind = self.publish(pydantic.create_model(next(self.names), field=(hint, ...)))
-        return kind, kind(field=value)
+        try:
+            return kind, kind(field=value)
+        except pydantic.ValidationError:  # Pydantic 2 refuses some values that 1 converts, but a field can hold them.
+            assert not self.ordinary
+            return kind, kind.model_construct(field=value)
 
 
 def declare(seed: int) -> Any:
