@@ -7,7 +7,7 @@ import random
 import threading
 import uuid
 import zoneinfo
-from typing import Any, Dict, Generic, List, NamedTuple, Optional, Set, Tuple, TypeVar, Union
+from typing import Annotated, Any, Dict, Generic, List, NamedTuple, NewType, Optional, Set, Tuple, TypeVar, Union
 
 import clusterd
 import pydantic
@@ -207,6 +207,37 @@ def test_a_run_keeps_attributes_that_are_not_fields_and_which_fields_were_set():
 def test_a_result_that_would_change_fails_its_step_without_a_retry(value, hint, message):
     error, _ = through_run(value, type=hint)
     assert message in error.message and "sesame" not in error.message
+
+
+@pytest.mark.parametrize("value, hint", [
+    (1, Annotated[int, "x"]), ([1], List[Annotated[int, {}]]), (None, Annotated[Optional[int], "x"]),
+    (Cat("Tom"), Optional[Annotated[Cat, "x"]]), ({5: (1, 2)}, Dict[Annotated[int, "x"], Annotated[tuple, "x"]]),
+    (Box(b"a"), Annotated[Box[Annotated[bytes, "x"]], "x"]), ([1], NewType("Ids", Annotated[List[int], "x"])),
+])
+def test_the_metadata_of_a_type_is_ignored(value, hint):
+    async def workflow(ctx, given: hint):
+        assert given == await ctx.signal("again", hint) == value
+
+    assert through_run(value, type=hint) == (value, "")
+    test = Simulation()
+    test.signal("again", value)
+    test.run(workflow, value)
+
+
+@pytest.mark.parametrize("value, hint, message", [
+    ("a", Annotated[int, "x"], "must be int"),
+    ([Dog("Rex")], Annotated[List[Annotated[Union[Cat, Annotated[Dog, "x"]], "x"]], "x"], "as Cat instead of Dog"),
+])
+def test_a_type_with_metadata_is_still_checked(value, hint, message):
+    assert message in through_run(value, type=hint)[0].message
+
+
+def test_plain_json_that_its_annotation_converts_gives_a_warning():
+    for hint in Union[datetime.date, str], Union[datetime.date, Annotated[str, "x"]]:
+        got, log = through_run("2030-01-01", type=hint)
+        assert got == datetime.date(2030, 1, 1) and "would arrive as date instead of str; put str first" in log
+    got, log = through_run({1: 1}, type=Dict[str, int])
+    assert got == {"1": 1} and "would arrive with the key '1' instead of 1" in log
 
 
 def test_a_change_of_class_alone_gives_a_warning():

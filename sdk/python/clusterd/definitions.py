@@ -225,6 +225,8 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):
         return _type(getattr(hint, "__supertype__", None) or hint.__value__, (*enclosing, hint))
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if kind is typing.Annotated:
+        return _type(parts[0], enclosing)
     if converter_for(kind):
         return "json"
     if kind in SCALARS or kind in values.TEXTS:

@@ -249,7 +249,10 @@ def _other_class(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Differe
 
 
 def _alternatives(hint: Any) -> tuple[Any, ...]:
-    return typing.get_args(hint) if typing.get_origin(hint) in values.UNIONS else (hint,)
+    kind, parts = typing.get_origin(hint), typing.get_args(hint)
+    if kind is typing.Annotated:
+        return _alternatives(parts[0])
+    return tuple(each for part in parts for each in _alternatives(part)) if kind in values.UNIONS else (hint,)
 
 
 def _type_arguments(kind: Any, hint: Any) -> tuple[Any, ...]:

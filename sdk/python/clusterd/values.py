@@ -323,6 +323,8 @@ def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
     if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):  # A NewType, or a `type` statement.
         return from_json(data, getattr(hint, "__supertype__", None) or hint.__value__, where)
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if kind is typing.Annotated:
+        return from_json(data, parts[0], where)
     if converter := converter_for(kind):
         try:
             return converter.decode(data)
