@@ -1,9 +1,11 @@
 """On a real node: one bad function or step harms no other instance, and a worker ends when it is told to."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
 import dataclasses
+import functools
 import json
 import os
 import signal
@@ -232,6 +234,60 @@ def test_a_frozen_worker_starts_nothing_from_an_old_response(node, client):
         client.run("Noted", timeout=60)
         process.terminate()
         assert process.stdout.read() == b"ran\n"
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt, SystemExit])
+def test_an_interrupt_that_a_step_raises_fails_only_that_step(client, error):
+    def plain():
+        raise error
+
+    async def direct():
+        plain()
+
+    async def in_task():
+        await asyncio.gather(direct())
+
+    async def in_thread():
+        await asyncio.to_thread(plain)
+
+    async def raises(ctx):
+        runs = [ctx.run("raise", each, retries=0) for each in (plain, direct, in_task, in_thread)]
+        return [each.type for each in await asyncio.gather(*runs, return_exceptions=True)]
+
+    worker = worker_of(client, f"Raises{error.__name__}", raises)
+    worker.register()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        result = pool.submit(client.run, f"Raises{error.__name__}", timeout=20)
+        result.add_done_callback(lambda _: worker.stop())
+        try:
+            worker.run()  # Signals reach this thread.
+        except KeyboardInterrupt:
+            pytest.fail("the worker has ended")
+    assert result.result() == [error.__name__, error.__name__, "RuntimeError", error.__name__]
+
+
+def interrupt(number, frame):
+    raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize("handler", [signal.default_int_handler, interrupt, functools.partial(interrupt)])
+def test_ctrl_c_during_a_step_interrupts_a_program_that_serves_on_its_own_loop(client, handler):
+    async def step():
+        signal.signal(signal.SIGINT, handler)
+        signal.raise_signal(signal.SIGINT)
+
+    async def pressed(ctx):
+        await ctx.run("press", step, retries=0)
+
+    name = f"Pressed{uuid.uuid4().hex}"
+    worker = worker_of(client, name, pressed)
+    worker.register()
+    client.start(name)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            asyncio.run(asyncio.wait_for(worker.serve(), 20))
+    finally:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def test_an_exit_in_a_task_of_a_step_fails_only_that_step(client):

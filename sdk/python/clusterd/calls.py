@@ -27,6 +27,7 @@ from .middleware import around_step
 from .pauses import Pauses
 from .records import ATOMS
 from .roundtrip import is_plain, to_checked_json
+from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads
@@ -232,9 +233,11 @@ class Attempt(asyncio.Future[Result]):
     async def work_async(self, awaitable: Awaitable[Any] | None) -> Result:
         try:
             return convert_output(self.convert, await (self.function() if awaitable is None else awaitable))
-        except (asyncio.CancelledError, KeyboardInterrupt, GeneratorExit):
+        except (asyncio.CancelledError, GeneratorExit):
             raise
         except BaseException as error:
+            if isinstance(error, KeyboardInterrupt) and may_be_ctrl_c(error):
+                raise
             return self._failed(error)
 
     def _failed(self, error: BaseException) -> Result:

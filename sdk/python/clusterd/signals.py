@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 import threading
+import traceback
 from typing import Any, Callable, Iterator
 
 EXIT_SECONDS = 5.0
@@ -40,6 +41,15 @@ def stopping(stop: Callable[[], None]) -> Iterator[Callable[[], None]]:
     finally:
         timer.cancel()
         _restore()
+
+
+def may_be_ctrl_c(error: KeyboardInterrupt) -> bool:
+    """Whether the handler of SIGINT may have raised it in this thread, instead of the code that was running."""
+    handler = signal.getsignal(signal.SIGINT)
+    if threading.current_thread() is not threading.main_thread() or not callable(handler):
+        return False
+    code = getattr(getattr(handler, "func", handler), "__code__", None)  # Python's own handler leaves no frame.
+    return code is None or any(frame.f_code is code for frame, _ in traceback.walk_tb(error.__traceback__))
 
 
 def _exit() -> None:

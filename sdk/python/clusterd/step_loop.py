@@ -15,6 +15,7 @@ import traceback
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
 
 from .logs import log
+from .signals import may_be_ctrl_c
 from .threads import Mailbox, in_thread, notify
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ _in_step = contextvars.ContextVar("clusterd_in_step", default=False)
 
 
 class _WithoutExit(collections.abc.Coroutine):  # type: ignore[type-arg]
-    """A coroutine whose SystemExit becomes an ordinary error."""
+    """A coroutine whose own SystemExit or KeyboardInterrupt becomes an ordinary error."""
 
     def __init__(self, coroutine: Any) -> None:
         self._coroutine = coroutine
@@ -55,6 +56,10 @@ class _WithoutExit(collections.abc.Coroutine):  # type: ignore[type-arg]
             return method(*arguments)
         except SystemExit as error:
             raise RuntimeError(f"a task of the step called sys.exit({error.code!r})") from error
+        except KeyboardInterrupt as error:
+            if may_be_ctrl_c(error):
+                raise
+            raise RuntimeError("a task of the step raised KeyboardInterrupt") from error
 
 
 class _TaskFactory:
