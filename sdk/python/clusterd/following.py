@@ -41,8 +41,10 @@ class Feed:
         self._fields = {}
         return with_query(self._path, **self._query, after=self._after)
 
-    def connected(self, after: str) -> None:
+    def connected(self, content_type: str, after: str) -> None:
         """Notes where the node has begun, if it says so, so that a new request misses nothing."""
+        if not content_type.startswith("text/event-stream"):  # It is a proxy's own page.
+            raise ConnectionError(f"the response is not an event stream (Content-Type: {content_type or 'none':.100})")
         if self._after is None and after:
             self._after = int(after)
 
@@ -74,7 +76,7 @@ def follow(transport: Transport, feed: Feed) -> Generator[Any, None, None]:
         node = transport.node
         try:
             with transport.open(node, "GET", feed.restart(), timeout=SILENCE_SECONDS) as response:
-                feed.connected(response.getheader(AFTER_HEADER))
+                feed.connected(response.getheader("Content-Type"), response.getheader(AFTER_HEADER))
                 outage = Outage(transport)
                 while data := response.read1(READ_BYTES):
                     yield from feed.read(data)
@@ -93,7 +95,7 @@ async def follow_async(transport: Transport, feed: Feed) -> AsyncGenerator[Any, 
         node, connection = transport.node, _Connection()
         try:
             headers = await connection.get(node, feed.restart(), transport.token)
-            feed.connected(headers.get(AFTER_HEADER, ""))
+            feed.connected(headers.get("Content-Type", ""), headers.get(AFTER_HEADER, ""))
             outage = Outage(transport)
             while data := await connection.read():
                 for message in feed.read(data):

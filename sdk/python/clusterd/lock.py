@@ -11,7 +11,7 @@ from typing import Any
 
 from .errors import Error
 from .threads import in_thread
-from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, quote, with_query
+from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, quote, read_json, with_query
 
 POLL_SECONDS = 20.0
 
@@ -118,7 +118,7 @@ class _Lease:
                 with self._transport.open(
                     node, "POST", f"/v1/leases/{self.id}/renew", timeout=self._ttl / 4
                 ) as response:
-                    response.read()
+                    read_json(response)
                 self._valid_until, failures = sent + self._ttl, 0
             except FAILURES as error:
                 if not is_temporary(error):

@@ -132,7 +132,13 @@ def backoff(failures: int) -> float:
 
 
 def read_json(response: Response) -> Any:
-    return parse_json(response.read())
+    """A proxy may cut a body short or send a page of its own. Such a response counts as lost."""
+    body = response.read()
+    try:
+        return parse_json(body)
+    except ValueError:
+        kind = response.getheader("Content-Type", "none")
+        raise ConnectionError(f"the response is cut short or is not JSON (Content-Type: {kind:.100})") from None
 
 
 def refusal(status: int, body: bytes) -> APIError:
@@ -316,7 +322,10 @@ class Transport:
             identity = response.getheader(NODE_HEADER, "")
             if not identity and response.status in (502, 504):
                 raise refusal(response.status, response.read())
-            response.read()
+            if response.status == 200:
+                read_json(response)  # A proxy's own page lacks the header too.
+            else:
+                response.read()
             return identity
 
     def open(

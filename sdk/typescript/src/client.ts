@@ -1,4 +1,5 @@
 // The client: workflows, events, files, SQL, keys and locks.
+import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
 import { basename, resolve } from "node:path";
 import { bulk, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
@@ -71,6 +72,19 @@ type StoredKey = { key: string; version: number; value?: string; base64?: string
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
 const warned = new Set<string>();
+
+/** Returns undefined unless the headers give the version, and prove that the body is the whole value. */
+async function readEntry(key: string, response: IncomingMessage): Promise<Entry | undefined> {
+  const { etag = "", "content-length": length, "content-type": type } = response.headers;
+  const value = await readBytes(response);
+  const version = /^(?:W\/)?"(\d+)"$/.exec(etag)?.[1];
+  if (!version || length !== String(value.length) || type !== "application/octet-stream") return undefined;
+  return { key, value, version: Number(version) };
+}
+
+function listedEntry({ key, version, value, base64 }: StoredKey): Entry {
+  return { key, version, value: base64 === undefined ? Buffer.from(value!) : Buffer.from(base64, "base64") };
+}
 
 /** Prints what a node says about a request that it has accepted. */
 function showWarning<T>(response: T): T {
@@ -600,10 +614,14 @@ export class Client {
   /** Returns the value and version of a key, or undefined if it does not exist. */
   async get(key: string): Promise<Entry | undefined> {
     try {
-      return await this.transport.retry(async (node) => {
-        const response = await this.transport.open(node, { method: "GET", path: route`/v1/kv/${key}` });
-        return { key, value: await readBytes(response), version: Number(response.headers.etag?.slice(1, -1)) };
-      });
+      const entry = await this.transport.retry(async (node) =>
+        readEntry(key, await this.transport.open(node, { method: "GET", path: route`/v1/kv/${key}` })),
+      );
+      if (entry) return entry;
+      // A proxy has changed the response. A list needs no headers, and shows if it is cut short.
+      const path = withQuery("/v1/kv", { prefix: key, limit: 1 });
+      const [first] = (await this.transport.request<{ items: StoredKey[] }>({ method: "GET", path })).items;
+      return first?.key === key ? listedEntry(first) : undefined;
     } catch (error) {
       if (error instanceof ApiError && error.status === 404) return undefined;
       throw error;
@@ -635,12 +653,7 @@ export class Client {
 
   /** Yields the keys that start with `prefix`, in order. */
   async *entries(prefix = ""): AsyncGenerator<Entry> {
-    for await (const { key, version, value, base64 } of this.transport.list<StoredKey>("/v1/kv", {
-      prefix,
-      limit: 1000,
-    })) {
-      yield { key, version, value: base64 === undefined ? Buffer.from(value!) : Buffer.from(base64, "base64") };
-    }
+    for await (const item of this.transport.list<StoredKey>("/v1/kv", { prefix, limit: 1000 })) yield listedEntry(item);
   }
 
   /**

@@ -1,7 +1,7 @@
 // Cluster-wide locks. Each acquisition has its own lease, which is renewed in the background.
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterdError, TimeoutError } from "./errors.js";
-import { backoff, duration, isTemporary, nextWait, readBytes, route, withQuery, type Transport } from "./transport.js";
+import { backoff, duration, isTemporary, nextWait, readJson, route, withQuery, type Transport } from "./transport.js";
 import { encode } from "./values.js";
 
 export interface LockOptions {
@@ -39,7 +39,7 @@ async function renew(
       await sleep(Math.max(delay, 0), undefined, { signal: done });
       const sent = performance.now();
       const request = { method: "POST", path: route`/v1/leases/${id}/renew`, timeoutMs: ttlMs / 4 };
-      await readBytes(await transport.open(node, request));
+      await readJson(await transport.open(node, request));
       [since, failures] = [sent, 0];
       clearTimeout(timer);
       timer = setTimeout(expire, since + ttlMs - performance.now());

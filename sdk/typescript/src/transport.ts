@@ -102,8 +102,15 @@ export function readBytes(response: http.IncomingMessage): Promise<Buffer> {
   });
 }
 
+/** A proxy may cut a body short or send a page of its own. Such a response counts as lost. */
 export async function readJson<T>(response: http.IncomingMessage): Promise<T> {
-  return decode((await readBytes(response)).toString()) as T;
+  const text = (await readBytes(response)).toString();
+  try {
+    return decode(text) as T;
+  } catch (error) {
+    const type = response.headers["content-type"]?.slice(0, 100) ?? "none";
+    throw new NetworkError(`the response is cut short or is not JSON (Content-Type: ${type})`, { cause: error });
+  }
 }
 
 function createNode(address: string, tls: https.AgentOptions | undefined): Node {
@@ -195,6 +202,7 @@ export class Transport {
     try {
       const response = await this.#send(node, { method: "GET", path: "/v1/status", timeoutMs: CHECK_MS });
       if (response.statusCode === 403) this.#denied = true;
+      if (response.statusCode !== 200) return await readBytes(response).then(() => false);
       return (await readJson<{ state?: string }>(response)).state === "primary";
     } catch (error) {
       return error instanceof NetworkError ? undefined : false;
@@ -204,7 +212,7 @@ export class Transport {
   /** Returns the id of a node at this address, or "" for a release that does not tell it. */
   async identify(node: Node, timeoutMs: number, signal?: AbortSignal): Promise<string> {
     const response = await this.#send(node, { method: "GET", path: "/v1/health", timeoutMs }, signal);
-    await readBytes(response);
+    await (response.statusCode === 200 ? readJson : readBytes)(response); // A proxy's own page lacks the header too.
     const identity = String(response.headers[NODE_HEADER] ?? "");
     if (!identity && [502, 504].includes(response.statusCode!)) throw new ApiError(response.statusCode!, {});
     return identity;

@@ -41,7 +41,10 @@ const PROGRAM = `(async () => {
     const http = await import(url.startsWith("https:") ? "node:https" : "node:http");
     const { text } = await import("node:stream/consumers");
     const passOn = (response) =>
-      text(response).then((body) => response.statusCode === 200 && parentPort.postMessage([id, body]), () => {});
+      text(response).then((body) => {
+        JSON.parse(body); // A response that is cut short, or a proxy's page, counts as lost.
+        if (response.statusCode === 200) parentPort.postMessage([id, body]);
+      }).catch(() => {});
     http.request(url, { ...options, timeout: 5000 }, passOn)
       .on("timeout", function () { this.destroy(); }).on("error", () => {}).end(body);
   }

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import base64
+import functools
 import hashlib
+import re
 import uuid
 from pathlib import Path
 from typing import Any, Iterator, NamedTuple, TypedDict
@@ -39,6 +41,20 @@ def _precondition(version: int | None) -> dict[str, str]:
     if version is None:
         return {}
     return {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
+
+
+def _read_entry(key: str, response: Response) -> Entry | None:
+    """Returns None unless the headers give the version, and prove that the body is the whole value."""
+    value, version = response.read(), re.fullmatch(r'(?:W/)?"([0-9]+)"', response.getheader("ETag"))
+    is_whole = response.getheader("Content-Length") == str(len(value))
+    if version and is_whole and response.getheader("Content-Type") == "application/octet-stream":
+        return Entry(key, value, int(version[1]))
+    return None
+
+
+def _listed_entry(item: dict[str, Any]) -> Entry:
+    value = base64.b64decode(item["base64"]) if "base64" in item else item["value"].encode()
+    return Entry(item["key"], value, item["version"])
 
 
 class Storage(Base):
@@ -140,16 +156,16 @@ class Storage(Base):
 
     def get(self, key: str) -> Entry | None:
         """Returns a key with its value and version, or None if it does not exist."""
-
-        def read(response: Response) -> Entry:
-            return Entry(key, response.read(), int(response.getheader("ETag").strip('"')))
-
         try:
-            entry: Entry = self.transport.request("GET", f"/v1/kv/{quote(key)}", read=read)
+            read = functools.partial(_read_entry, key)
+            entry: Entry | None = self.transport.request("GET", f"/v1/kv/{quote(key)}", read=read)
         except APIError as error:
             if error.status == 404:
                 return None
             raise
+        if entry is None:  # A proxy has changed the response. A list needs no headers, and shows if it is cut short.
+            first = self._pages("/v1/kv", 1, prefix=key)
+            return next((_listed_entry(item) for item in first if item["key"] == key), None)
         return entry
 
     def put(self, key: str, value: bytes | str, *, if_version: int | None = None) -> int:
@@ -175,8 +191,7 @@ class Storage(Base):
     def entries(self, prefix: str = "") -> Iterator[Entry]:
         """Yields the keys that start with `prefix`, in order."""
         for item in self._pages("/v1/kv", prefix=prefix):
-            value = base64.b64decode(item["base64"]) if "base64" in item else item["value"].encode()
-            yield Entry(item["key"], value, item["version"])
+            yield _listed_entry(item)
 
     def lock(self, name: str, *, ttl: float = 10.0, timeout: float | None = None) -> Lock:
         """Returns a cluster-wide lock for use in a `with` or `async with` statement.
