@@ -38,7 +38,8 @@ def forward(devices: dict[bytes, int], delay: float) -> None:
         while under_way and under_way[0][0] <= time.monotonic():
             packet = under_way.popleft()[1]
             if packet[0] >> 4 == 4 and packet[DESTINATION] in devices:
-                os.write(devices[packet[DESTINATION]], packet)
+                with contextlib.suppress(OSError):  # A device that is not up yet loses the packet.
+                    os.write(devices[packet[DESTINATION]], packet)
 
 
 if __name__ == "__main__":
