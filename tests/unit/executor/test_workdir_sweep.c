@@ -29,7 +29,8 @@ static int removed_here; /* on the loop's thread */
 /* In place of the system's. */
 int unlinkat(int directory, const char *name, int flags)
 {
-	removed_here += gettid() == getpid();
+	if (gettid() == getpid())
+		removed_here++;
 	return (int)syscall(SYS_unlinkat, directory, name, flags);
 }
 
