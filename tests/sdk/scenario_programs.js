@@ -55,7 +55,7 @@ export const programs = {
       history: history.length > 3 && equal(history, await all(client.events({ instance: id }), "seq")),
       calls: distinct(await all(client.calls(id), "process")),
       log: await until(async () => (await all(client.logs(id), "text")).join("")),
-      workers: (await client.workers()).length > 0,
+      workers: await until(async () => (await client.workers()).length > 0),
       run: await client.run("Chain", { n: 2 }),
     };
   },

@@ -36,7 +36,7 @@ def instances() -> Any:
         "history": len(history) > 3 and history == [event["seq"] for event in client.events(first)],
         "calls": sorted({call["process"] for call in client.calls(first)}),
         "log": until(lambda: "".join(record["text"] for record in client.logs(first))),
-        "workers": len(client.workers()) > 0, "run": client.run("Chain", {"n": 2}),
+        "workers": until(lambda: len(client.workers()) > 0), "run": client.run("Chain", {"n": 2}),
     }
 
 
