@@ -16,10 +16,11 @@ static struct link *find(const struct peers *peers, const char *address)
 	return NULL;
 }
 
+/* Only a response restarts the timer. Otherwise regular probes would keep a stuck connection open. */
 static void wait_for_answer(struct link *link)
 {
 	link->unanswered++;
-	if (link->phase == LINK_OPEN)
+	if (link->phase == LINK_OPEN && link->unanswered == 1)
 		loop_timer_set(link->timer, loop_now(link->peers->loop) + link->peers->answer_ms);
 }
 

@@ -909,6 +909,25 @@ static void exchange_that_is_not_answered_fails(void **state)
 	instance_stop(&a);
 }
 
+static void further_exchanges_do_not_postpone_the_timeout(void **state)
+{
+	(void)state;
+	char address[64];
+	instance_init(&a, 1);
+	a.options.answer_ms = 500;
+	instance_start(&a, 0);
+	rogue_listen(7, address);
+	peers_exchange(a.peers, address, SLICE("ping"));
+	run_until(rogue_is_open, NULL);
+	for (int i = 0; i < 400 && a.failed[0] == '\0'; i++) {
+		peers_exchange(a.peers, address, SLICE("ping"));
+		run_for(10);
+	}
+	assert_non_null(strstr(a.failed, address));
+	rogue_finish();
+	instance_stop(&a);
+}
+
 /* --- TLS */
 
 static void released_node_is_dialed_in_plain_text_until_that_is_forbidden(void **state)
@@ -1046,6 +1065,7 @@ int main(void)
 		TEST(node_that_does_not_answer_is_given_up),
 		TEST(peer_that_takes_nothing_is_closed_and_memory_stays_bounded),
 		TEST(exchange_that_is_not_answered_fails),
+		TEST(further_exchanges_do_not_postpone_the_timeout),
 		TEST(released_node_is_dialed_in_plain_text_until_that_is_forbidden),
 		TEST(plain_connection_is_closed_when_tls_becomes_required),
 		TEST(connection_lasts_until_its_key_is_removed),
