@@ -14,6 +14,7 @@ const VALUE = Buffer.from(Array.from({ length: 1024 }, (_, n) => n));
 const without = (headers, name) => Object.fromEntries(Object.entries(headers).filter(([each]) => each !== name));
 const unframed = (headers, body) => [without(headers, "content-length"), body];
 const cut = (headers, body) => unframed(headers, body.subarray(0, body.length >> 1));
+const shorterThanDeclared = (headers, body) => [headers, body.subarray(0, body.length >> 1)];
 const page = () => [{ "content-type": "text/html", "content-length": 11, etag: '"7"' }, "<p>Wait</p>"];
 const weakEtag = (headers, body) => [{ ...headers, etag: `W/${headers.etag}` }, body];
 const noEtag = (headers, body) => [without(headers, "etag"), body];
@@ -73,6 +74,11 @@ for (const alter of [cut, page]) {
     await assert.rejects(client.download(file, "copy"), says("is incomplete"));
   });
 }
+
+test("a connection that ends within a body is explained", async (t) => {
+  const [client] = await proxied(t, "/", shorterThanDeclared);
+  await assert.rejects(client.sql("SELECT 1"), /the response is cut short/);
+});
 
 test("a worker ignores a page in response to the poll that its watchdog sends", async (t) => {
   const [client, altered] = await proxied(t, '"wait":"0ms","held":[]}', page);

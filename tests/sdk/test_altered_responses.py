@@ -23,6 +23,10 @@ def cut(headers, body):
     return unframed(headers, body[:len(body) // 2])
 
 
+def shorter_than_declared(headers, body):
+    return headers, body[:len(body) // 2]
+
+
 def page(headers, body):
     return {"content-type": "text/html", "content-length": "11", "etag": '"7"'}, b"<p>Wait</p>"
 
@@ -99,6 +103,12 @@ def test_a_lasting_fault_is_reported(node, alter, tmp_path):
             client.get("lasting")
         with pytest.raises(clusterd.UnavailableError, match="is incomplete"):
             client.download(file, tmp_path / "copy")
+
+
+def test_a_connection_that_ends_within_a_body_is_explained(node):
+    with proxied(node, "/", shorter_than_declared) as (client, _):
+        with pytest.raises(clusterd.UnavailableError, match="the response is cut short"):
+            client.sql("SELECT 1")
 
 
 @pytest.mark.parametrize("alter", [cut, page, unframed, weak_etag, no_etag])

@@ -15,6 +15,7 @@ from typing import Mapping
 
 READ_BYTES = 1 << 16
 HEAD_BYTES = 1 << 18  # The limit for the headers of a response, and for a line between its chunks.
+CUT_SHORT = "the response is cut short"
 
 _BAD_TARGET = re.compile(r"[\x00-\x20\x7f]")
 _HEADER = re.compile(r"[^:\s][^:\r\n]*: [^\r\n]*")
@@ -126,7 +127,7 @@ class Response:
         data, self._buffer = data[:size], data[size:]
         if self._left is not None:
             if not data:
-                raise http.client.IncompleteRead(b"", self._left)
+                raise http.client.HTTPException(CUT_SHORT)
             self._left -= len(data)
         return data
 
@@ -134,7 +135,7 @@ class Response:
         line = self._read_line() or self._read_line()  # The first may only end the previous chunk.
         digits = line.partition(b";")[0].strip()
         if not re.fullmatch(rb"[0-9a-fA-F]+", digits):
-            raise http.client.IncompleteRead(line)
+            raise http.client.HTTPException(CUT_SHORT)
         self._left = int(digits, 16)
         if self._left == 0:
             self._has_chunks = False

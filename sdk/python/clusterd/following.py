@@ -12,6 +12,7 @@ import time
 import urllib.parse
 from typing import Any, AsyncGenerator, Awaitable, Generator, Iterator, Mapping, TypeVar
 
+from .connection import CUT_SHORT
 from .errors import NondeterminismError
 from .loop import in_workflow
 from .parsing import parse_json
@@ -159,7 +160,7 @@ class _Connection:
             try:
                 self._left = int(line.partition(b";")[0], 16)
             except ValueError:
-                raise http.client.IncompleteRead(line) from None
+                raise http.client.HTTPException(CUT_SHORT) from None
         data = await self._reader.read(min(self._left, READ_BYTES))
         self._left -= len(data)
         return data

@@ -84,12 +84,16 @@ export function backoff(failures: number): number {
   return Math.min(20 * 2 ** failures, 1000) * (0.5 + Math.random() / 2);
 }
 
+function cutShort(cause: Error): NetworkError {
+  return new NetworkError(`the response is cut short (${cause.message})`, { cause });
+}
+
 /** The body of a response. A broken connection is reported as a NetworkError. */
 export async function* chunks(response: http.IncomingMessage): AsyncGenerator<Buffer> {
   try {
     yield* response;
   } catch (error) {
-    throw new NetworkError((error as Error).message, { cause: error });
+    throw cutShort(error as Error);
   }
 }
 
@@ -98,7 +102,7 @@ export function readBytes(response: http.IncomingMessage): Promise<Buffer> {
     const parts: Buffer[] = [];
     response.on("data", (part: Buffer) => parts.push(part));
     response.on("end", () => resolve(Buffer.concat(parts)));
-    response.on("error", (error) => reject(new NetworkError(error.message, { cause: error })));
+    response.on("error", (error) => reject(cutShort(error)));
   });
 }
 
