@@ -34,6 +34,24 @@ check() { # WHAT COMMAND
 	ok "$1"
 }
 
+# No datagram comes through, as where the port is open for TCP only.
+# This comes first, because after a partition or packet loss a connection can wait many seconds for its next retransmission.
+failures() { cat "$work"/[abc].log | grep -c ':9189: failed$'; }
+failures_before=$(failures)
+for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done
+says_why() { of "$1" status -o json | grep -q "allow UDP traffic to"; }
+for name in a b c; do until_true "$name says that UDP is missing" says_why $name; done
+tcp_is_enough() {
+	agree a b c || return
+	settled=$(elections_of a)
+	same "and work is done all the same, once" "$(timeout=120s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
+	[ "$(elections_of a)" = "$settled" ]
+}
+check "there is no election without UDP" tcp_is_enough
+until_true "all are alive without UDP" all_see 3 alive a b c
+same "no member was marked as failed without UDP" "$(failures)" "$failures_before"
+heal
+
 # The leader is isolated: it stops leading before another one leads, and what it is told to write is not written. It comes back.
 leader_is_isolated() {
 	agree a b c || return
@@ -133,21 +151,5 @@ lossy 0
 until_true "all agree afterwards" agree a b c
 until_true "and are alive" all_see 3 alive a b c
 same "all that was written is there" "$(for name in a b c; do got b lossy/$name; echo; done | sort -u)" 3
-
-# No datagram comes through, as where the port is open for TCP only.
-failures() { cat "$work"/[abc].log | grep -c ':9189: failed$'; }
-failures_before=$(failures)
-[ "$failures_before" -gt 0 ] || fail "the logs do not show the failures of the earlier partitions"
-for name in a b c; do inside "$name" nft add rule inet faults losses meta l4proto udp counter name dropped drop; done
-says_why() { of "$1" status -o json | grep -q "allow UDP traffic to"; }
-for name in a b c; do until_true "$name says that UDP is missing" says_why $name; done
-tcp_is_enough() {
-	agree a b c || return
-	settled=$(elections_of a)
-	same "and work is done all the same, once" "$(timeout=120s of a run "$here/../../../examples/countdown/countdown.flow" 3)" '"lift-off"'
-	[ "$(elections_of a)" = "$settled" ]
-}
-check "there is no election without UDP" tcp_is_enough
-until_true "all are alive without UDP" all_see 3 alive a b c
-same "no member was marked as failed without UDP" "$(failures)" "$failures_before"
+[ "$(failures)" -gt "$failures_before" ] || fail "the logs do not show the failures during the partitions"
 finish
