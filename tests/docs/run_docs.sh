@@ -26,7 +26,7 @@ source=$(realpath "$2")
 shift 2
 limit=${RUN_DOCS_SECONDS:-100}
 
-PATH=$PATH:$source/build/caddy/usr/bin # where tools/bootstrap unpacks it
+. "$(dirname "$0")/../unpacked_servers.sh"
 needs=$(sed -n 's/^<!-- needs: \(.*\) -->$/\1/p' "$document")
 if ! sh -ec "$needs" >/dev/null 2>&1; then
 	echo "skipped: this fails here: $needs"

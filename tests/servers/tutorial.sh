@@ -6,7 +6,6 @@
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3") patience=60
 source=$(cd "$(dirname "$0")/../.." && pwd)
 page=$source/docs/tutorials/compose.md
-PATH=$PATH:$source/build/caddy/usr/bin # from tools/bootstrap
 # shellcheck source=/dev/null
 . "$source/tests/cluster/compose/compose_lib.sh"
 for program in caddy restic curl openssl; do

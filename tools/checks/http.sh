@@ -5,4 +5,5 @@
 tools/bootstrap --metrics --node
 build dev clusterd clusterctl
 export CLUSTERD=$PWD/build/dev/src/daemon/clusterd CLUSTERCTL=$PWD/build/dev/tools/clusterctl/clusterctl
-PATH=$PWD/build/prometheus/usr/bin:$PATH python3 -B tests/http/standard_tools.py
+. tests/unpacked_servers.sh
+python3 -B tests/http/standard_tools.py

@@ -5,7 +5,8 @@
 tools/bootstrap --proxy --python --node
 build dev clusterd clusterctl
 export CLUSTERD=$PWD/build/dev/src/daemon/clusterd CLUSTERCTL=$PWD/build/dev/tools/clusterctl/clusterctl
-export PATH=$PATH:/usr/sbin:$PWD/build/nginx/usr/sbin:$PWD/build/haproxy/usr/sbin
+. tests/unpacked_servers.sh
+PATH=$PATH:/usr/sbin
 tests/own_network python3 -B tests/http/behind_nginx.py
 tests/own_network python3 -B tests/http/haproxy.py
 CLUSTERD_TEST_NGINX=1 ctest --preset dev -j "$jobs" -R '^(http|sdk)/'

@@ -9,7 +9,8 @@ skip() {
 	echo "skipped: $1"
 	exit 77
 }
-PATH=$PATH:$images_here/../../../build/docker-registry/usr/bin # where tools/bootstrap unpacks it
+# shellcheck source=/dev/null
+. "$images_here/../../unpacked_servers.sh"
 for program in skopeo docker-registry busybox python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done

@@ -5,7 +5,8 @@
 ingress_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=/dev/null
 [ -n "${compose_here:-}" ] || . "$ingress_here/../lib/namespaces_lib.sh"
-PATH=$PATH:$ingress_here/../../../build/caddy/usr/bin:$ingress_here/../../../build/pebble/usr/bin # from tools/bootstrap
+# shellcheck source=/dev/null
+. "$ingress_here/../../unpacked_servers.sh"
 for program in caddy pebble pebble-challtestsrv curl openssl python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done

@@ -8,8 +8,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/networks_lib.sh"
 need_tunnels
 postgresql=$(find /usr/lib/postgresql -maxdepth 2 -name bin 2>/dev/null | sort | tail -n 1)
-nginx=$(PATH=$PATH:/usr/sbin:$networks_here/../../../build/nginx/usr/sbin command -v nginx) ||
-	skip "nginx is not installed; tools/bootstrap --proxy unpacks it"
+nginx=$(PATH=$PATH:/usr/sbin command -v nginx) || skip "nginx is not installed; tools/bootstrap --proxy unpacks it"
 cp "$nginx" nginx
 patience=60
 hosts a b c

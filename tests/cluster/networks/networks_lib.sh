@@ -6,6 +6,8 @@ networks_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 [ "$(id -u)" = 0 ] || { echo "skipped: only root can start a root daemon" && exit 77; }
 # shellcheck source=/dev/null
 . "$networks_here/../lib/namespaces_lib.sh"
+# shellcheck source=/dev/null
+. "$networks_here/../../unpacked_servers.sh"
 for program in bwrap conntrack iptables /usr/bin/python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done
