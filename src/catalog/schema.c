@@ -13,6 +13,10 @@
 #include "catalog/schema6/requests.h"
 #include "catalog/schema6/routes.h"
 #include "catalog/schema6/streams.h"
+#include "catalog/schema7/builds.h"
+#include "catalog/schema7/files.h"
+#include "catalog/schema7/images.h"
+#include "catalog/schema7/links.h"
 
 #include <assert.h>
 
@@ -431,6 +435,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"ALTER TABLE token ADD COLUMN keys TEXT;"
 	SCHEMA_6_REQUESTS SCHEMA_6_STREAMS SCHEMA_6_INSTANCES SCHEMA_6_PROBLEMS
 	SCHEMA_6_EXPIRED_JOBS SCHEMA_6_BUILDS SCHEMA_6_NETWORKS SCHEMA_6_ROUTES,
+
+	/* 7. Nothing new is written until the cluster uses state machine version 6. */
+	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS,
 };
 
 const char *schema_migration(int version)

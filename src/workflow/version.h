@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 5
+#define MACHINE_VERSION 6
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -97,6 +97,16 @@ enum {
 	FEATURE_SCOPED_TOKENS = 5,
 	FEATURE_STREAMS = 5,
 	FEATURE_STRUCTURED_KEYS = 5, /* an object or a list as the key of a signal is compared by its value */
+
+	/* Release 0.5 */
+	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
+	FEATURE_EARLY_CANCEL = 6,  /* a function that no worker has been given ends at its cancellation */
+	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
+	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
+	FEATURE_LINK_OWNERS = 6,   /* a link belongs to one cluster, and records its issuer */
+	FEATURE_PRIVATE_FILES = 6, /* uploads that are not in the table `file`, and that `read` cannot download */
+	FEATURE_REGISTRY_LOGINS = 6,
+	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
