@@ -1,5 +1,5 @@
 clusterd_unit_test(child clusterd_process)
-clusterd_unit_test(program clusterd_process)
+clusterd_unit_test(outside_program clusterd_process)
 clusterd_unit_test(supervisor clusterd_process)
 clusterd_unit_test(supervised clusterd_process)
 clusterd_unit_test(launch_plan clusterd_process)
