@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to 0.1, 0.2 or 0.3.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.4.
 : "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
 released=$compat/released/$release
@@ -73,6 +73,10 @@ http_get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat "${data:?}/
 list_http() { http_get /openapi.json | python3 "$compat/list_http.py"; }
 list_metrics() { http_get /metrics | sed -n 's/version="[^"]*"/version/; s/^# TYPE //p; s/^\([a-z_]*{.*}\) .*/\1/p'; }
 
+list_compose_jobs() { (
+	cp -r "$compat/project" "$work" && cd "$work/project" && chmod -R u=rwX,go=rX . &&
+		sed "s|@|$PWD|" compose.json | COMPAT_PASSWORD='correct horse battery' ctl compose convert --json - --offline
+); }
 list_python() { PYTHONPATH=$1/sdk/python python3 -B "$compat/list_python.py" | LC_ALL=C sort -u; } # SOURCE
 list_typescript() { command node "$compat/list_typescript.js" "$1/sdk/typescript/src" | LC_ALL=C sort -u; } # SOURCE
 list_extension_symbols() { list_symbols "$1" | grep '^clusterd_'; } # CLUSTERD

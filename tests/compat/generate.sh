@@ -9,6 +9,7 @@ CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterct
 . "$(dirname "$0")/compat_lib.sh"
 ! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
 ! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
+! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
 set -eo pipefail
 trap 'set +e; cleanup' EXIT
 cd "$compat"
@@ -54,7 +55,9 @@ if since 0.3; then
 	pack "$released/sdks.tar.xz" -C "$work/sdks" .
 	install_sdks released
 fi
+! since 0.4 || list_compose_jobs >"$released/compose.flow"
 stop_node
+! since 0.4 || create_repository "$out"
 sqlite3 -readonly "$data/catalog.db" ".backup $out/empty_catalog.db"
 
 # --- stored data
@@ -97,6 +100,7 @@ cc -I"$source_dir/src/client" refusals.c -o "$work/refusals" -L"$build/src/clien
 LD_LIBRARY_PATH=$build/src/client "$work/refusals" "$data/clusterd.sock"
 ! since 0.2 || create_state_of_0_2 "$out"
 ! since 0.3 || create_state_of_0_3
+! since 0.4 || create_state_of_0_4 "$out"
 start sleep Sleeping 8 20000
 lease=$(ctl lease grant --ttl 3s)
 ctl kv put short-lease 1 --lease "$lease"

@@ -26,6 +26,8 @@ declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=1
 	[--dns]=127.0.0.1:1 [--http]=off [--http-insecure]=false [--sandbox]=false [--sandbox-strict]=false [--log-format]=text
 	[--sandbox-read-only]=/ [--sandbox-writable]=/ [--sandbox-user]=nobody [--extension-option]=1.a=b
 	[--election-timeout]=1s [--image-kept]=1s [--image-timeout]=1s [--sandbox-image-root]=false
+	[--http-origins]=https://example.com [--http-link-url]=https://example.com [--log-kept]=1s [--log-kept-size]=1GiB
+	[--log-syslog]=/dev/log [--image-runtime]=off [--backup-every]=1h [--backup-max]=1GiB
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 
@@ -66,5 +68,6 @@ if since 0.2; then
 	ctl extension load older || fail "an extension built against the released headers does not load"
 	same "an extension built against the released headers works" "$(ctl rpc call older greet hello)" "greet hello from test, 1 of 1"
 fi
+! since 0.4 || same "a Compose project becomes the same jobs, so that none restarts" "$(list_compose_jobs)" "$(cat "$released/compose.flow")"
 stop_node
 finish

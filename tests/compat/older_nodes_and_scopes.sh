@@ -13,13 +13,13 @@ done
 status_with() { # NODE TOKEN
 	curl -s -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $2" "$(head -n 1 "$work/$1/http-endpoint")/openapi.json"
 }
-has_version_5() { [ "$(status_field new machine_version)" = 5 ]; }
+has_scopes() { [ "$(status_field new machine_version)" -ge 5 ]; }
 
 start new
 of new status --wait >/dev/null
 CLUSTERD=$released start old --role agent --join "$(address_of new)"
 of old status --wait >/dev/null
-until_true "the cluster has version 5" has_version_5
+until_true "the cluster supports scopes" has_scopes
 app=$(of old token create shop --role app --workflows Checkout --keys shop/)
 scoped=$(of old token create crew --role work --workflows Checkout)
 plain=$(of old token create plain --role work)

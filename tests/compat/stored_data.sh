@@ -7,11 +7,13 @@ release=$1 CLUSTERD=$2 CLUSTERCTL=$3
 . "$(dirname "$0")/compat_lib.sh"
 ! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
 ! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
+! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
 tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
 open_gate
 touch "$work/repaired"
 patience=60
 ! since 0.3 || install_sdks current
+! since 0.4 || install_sdks released
 
 # --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.
 check_salvage() { # WHAT
@@ -84,6 +86,7 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	until_true "the service stops" sql_is stopped "SELECT state FROM job WHERE name = 'service'"
 	! since 0.2 || check_state_of_0_2 "$2"
 	! since 0.3 || check_state_of_0_3
+	! since 0.4 || check_state_of_0_4
 	stop_node
 }
 
@@ -97,5 +100,6 @@ released_rows "$work/backup.db" | grep -av "^'kv_change'," >"$work/backup.rows"
 "$CLUSTERCTL" snapshot inspect "$work/backup.db" >/dev/null || fail "cannot inspect the backup"
 "$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the backup"
 check_work_finishes "$work/backup.rows" true
+! since 0.4 || check_repository
 ! since 0.3 || can_run_images || skip "everything else has passed, but this machine cannot run images"
 finish

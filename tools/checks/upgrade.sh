@@ -1,12 +1,15 @@
 #!/bin/bash
-# Rolling upgrades of three servers under load, from releases 0.1, 0.2 and 0.3 to this tree.
-# Each release is built from the git history, unless CLUSTERD_BUILD_0_1, _0_2 or _0_3 names its build directory.
+# Rolling upgrades of three servers under load, from releases 0.1 to 0.4 to this tree.
+# Each release is built from the git history, unless CLUSTERD_BUILD_0_1, _0_2, _0_3 or _0_4 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
 build dev clusterd clusterctl compat_refusals extension_probe extension_store
-old=$(tools/released-build 0.3)
-bash tests/compat/upgrade.sh 0.3 "$PWD/build/dev" "$old"
-bash tests/compat/workers.sh 0.3 "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
+for release in 0.4 0.3; do
+	old=$(tools/released-build $release)
+	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
+	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
+	[ $release = 0.3 ] || bash tests/compat/applications.sh "$PWD/build/dev" "$old"
+done
 for runtime in runc none; do bash tests/compat/running_images.sh "$PWD/build/dev" "$old" $runtime; done
 bash tests/compat/older_node_typescript.sh "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl"
 bash tests/compat/older_nodes_and_scopes.sh "$PWD/build/dev" "$old"
