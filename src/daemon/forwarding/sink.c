@@ -23,6 +23,8 @@
 #define WAITS_MAX 200   /* of one millisecond each, in one flush */
 #define CONNECT_MS 1000
 #define EXIT_MS 1000
+#define SYSLOG_MESSAGE_MAX 8096 /* the default of rsyslog, which cuts a longer message */
+#define SYSLOG_HEADER_MAX 64    /* without the host name, and with the newline */
 
 enum sink_kind { SINK_INVALID, SINK_COMMAND, SINK_LOCAL, SINK_UDP, SINK_TCP };
 
@@ -186,6 +188,11 @@ void log_sink_add(struct log_sink *sink, const char *time, struct slice object)
 		buffer_format(&sink->batch, PRIORITY "1 %s %s clusterd - - - ", time, sink->host);
 	buffer_append_slice(&sink->batch, object);
 	buffer_append_char(&sink->batch, '\n');
+}
+
+size_t log_sink_object_max(const struct log_sink *sink)
+{
+	return sink->kind == SINK_COMMAND ? SIZE_MAX : SYSLOG_MESSAGE_MAX - SYSLOG_HEADER_MAX - strlen(sink->host);
 }
 
 size_t log_sink_size(const struct log_sink *sink)

@@ -379,10 +379,25 @@ static struct json_writer begin_record(struct log_sources *sources)
 	return json;
 }
 
-static void end_record(struct log_sources *sources, struct json_writer *json, struct log_sink *sink)
+/* Cuts between characters, unless the line is not UTF-8. `size` is at least 4. */
+static struct slice cut_line(struct slice line, size_t size)
 {
-	json_end_object(json);
-	log_sink_add(sink, sources->time, buffer_slice(&sources->record));
+	struct slice part = utf8_cut(line, size);
+	return part.size > size - 4 ? part : (struct slice){line.data, size};
+}
+
+static void write_line(struct log_sources *sources, const struct source *source, int index, struct slice line,
+                       bool partial)
+{
+	struct json_writer json = begin_record(sources);
+	buffer_append_string(&sources->record, source->labels);
+	if (!source->key.is_step)
+		json_write_string(&json, "stream", source->names[index]);
+	json_write_uint(&json, "offset", source->streams[index].taken);
+	if (partial)
+		json_write_bool(&json, "partial", true);
+	json_write_slice(&json, "message", line);
+	json_end_object(&json);
 }
 
 /* Returns whether it has taken anything. The end of a line is waited for as long as the log can grow. */
@@ -403,20 +418,18 @@ static bool take_lines(struct log_sources *sources, struct source *source, int i
 		struct slice line = {rest.data, newline != NULL ? (size_t)(newline - rest.data) : rest.size};
 		if (newline == NULL && !partial && !(source->complete && stream->taken + rest.size == stream->seen))
 			break;
-		if (partial) {
-			line = utf8_cut(rest, FORWARDED_LINE_MAX);
-			line.size = line.size > FORWARDED_LINE_MAX - 4 ? line.size
-			                                               : FORWARDED_LINE_MAX; /* it is not UTF-8 */
-		}
-		struct json_writer json = begin_record(sources);
-		buffer_append_string(&sources->record, source->labels);
-		if (!source->key.is_step)
-			json_write_string(&json, "stream", source->names[index]);
-		json_write_uint(&json, "offset", stream->taken);
 		if (partial)
-			json_write_bool(&json, "partial", true);
-		json_write_slice(&json, "message", line);
-		end_record(sources, &json, sink);
+			line = cut_line(rest, FORWARDED_LINE_MAX);
+		write_line(sources, source, index, line, partial);
+		/* Escapes can make the excess longer than the line. */
+		while (sources->record.size > log_sink_object_max(sink) && line.size > 8) {
+			size_t excess = sources->record.size - log_sink_object_max(sink);
+			line = cut_line(line, excess < line.size / 2 ? line.size - excess : line.size / 2);
+			partial = true;
+			write_line(sources, source, index, line, partial);
+		}
+		log_sink_add(sink, sources->time, buffer_slice(&sources->record));
+		newline = partial ? NULL : newline;
 		size_t used = line.size + (newline != NULL);
 		stream->taken += used;
 		source->batched.bytes += used;
@@ -433,7 +446,8 @@ static void tell_loss(struct log_sources *sources, struct log_sink *sink)
 	json_write_uint(&json, "dropped_lines", sources->loss.lines - sources->told.lines);
 	json_write_uint(&json, "dropped_bytes", sources->loss.bytes - sources->told.bytes);
 	json_write_string(&json, "message", "output was deleted before it could be forwarded");
-	end_record(sources, &json, sink);
+	json_end_object(&json);
+	log_sink_add(sink, sources->time, buffer_slice(&sources->record));
 	sources->told = sources->loss;
 }
 

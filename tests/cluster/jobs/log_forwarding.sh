@@ -89,6 +89,13 @@ for kind in unix udp tcp; do
 	header='1 [0-9T:.-]*Z test clusterd - - -'
 	[ $kind != unix ] || header=clusterd:
 	same "each message has a header" "$(grep -c "^<14>$header {.*offset.*}\$" "$out")" 2
+	run "printf '%020000d\\n' 0; printf '%8000s\\n' | sed 's/ /\\x01é/g'; printf '%08100d\\n' 1; echo the end"
+	until_true "long lines arrive" arrived '"message":"the end"'
+	same "in messages that rsyslog takes, and whole" "$(python3 -c 'import json, sys
+messages = open(sys.argv[1], "rb").readlines()
+parts = [json.loads(message[message.index(b"{"):]) for message in messages]
+text = "".join(part.get("message", "") + ("" if part.get("partial") else "\n") for part in parts)
+print(max(map(len, messages)) <= 8096, text.split("\n")[-5:-2] == ["0" * 20000, "\x01é" * 8000, "0" * 8099 + "1"])' "$out")" "True True"
 	stop_node
 done
 
