@@ -14,6 +14,7 @@ static struct arena arena;
 static const char *image_config;
 static struct compose_words shared_volumes;
 static const struct compose_one_off *one_off;
+static const char *sample = "";
 static const char *secret_value = PASSWORD "\n";
 
 static char *with_quotes(const char *text)
@@ -79,6 +80,7 @@ static int finish(void **state)
 	image_config = NULL;
 	shared_volumes = (struct compose_words){0};
 	one_off = NULL;
+	sample = "";
 	secret_value = PASSWORD "\n";
 	return 0;
 }
@@ -92,6 +94,7 @@ static void translate(const char *keys, const char *others)
 	                                  " 'services': {'a': {'image': 'i', %s}%s}}",
 	                                  keys, others);
 	const struct compose_input input = {.json = slice_of(with_quotes(json)),
+	                                    .sample = slice_of(with_quotes(sample)),
 	                                    .directory = "/p",
 	                                    .one_off = one_off,
 	                                    .shared_volumes = shared_volumes,
@@ -244,6 +247,32 @@ static void an_internal_network_is_refused(void **state)
 	assert_non_null(strstr(project.refusals.all[0], "networks.n.internal: "));
 }
 
+#define BINDS(source, bind) "{'type': 'bind', 'source': '" source "', 'target': '" source "', 'bind': {" bind "}}"
+
+static void create_host_path_holds_with_every_version(void **state)
+{
+	(void)state;
+	translate("'volumes': [" BINDS("/a", "") ", " BINDS("/b", "'create_host_path': true") "]", "");
+	assert_true(has(0, "{host: '/a'}") && has(0, "{host: '/b', create: true}"));
+	translate("'volumes': [" BINDS("/a", "") ", " BINDS("/b", "'create_host_path': false") "]", "");
+	assert_true(has(0, "{host: '/a', create: true}") && has(0, "{host: '/b'}"));
+	assert_int_equal(project.warnings.count, 0);
+
+	translate("'volumes': [" BINDS("/a", "") "]", "");
+	assert_true(has(0, "{host: '/a', create: true}"));
+	assert_int_equal(project.warnings.count, 1);
+	sample = "{'services': {'v': {'volumes': [" BINDS("/v", "") "]}}}";
+	translate("'volumes': [" BINDS("/a", "") "]", "");
+	assert_true(has(0, "{host: '/a', create: true}"));
+	assert_int_equal(project.warnings.count, 0);
+	sample = "{'services': {'v': {'volumes': [" BINDS("/v", "'create_host_path': true") "]}}}";
+	translate("'volumes': [" BINDS("/a", "") "]", "");
+	assert_true(has(0, "{host: '/a'}"));
+
+	translate("'volumes': [" BINDS("/p/missing", "") "]", "");
+	assert_int_equal(project.refusals.count, 1);
+}
+
 #define USES(name) "{'type': 'volume', 'source': '" name "', 'target': '/" name "'}"
 
 static void volumes_that_must_meet_get_an_anchor(void **state)
@@ -367,6 +396,7 @@ int main(void)
 		cmocka_unit_test_teardown(so_does_a_short_secret, finish),
 		cmocka_unit_test_teardown(so_do_the_arguments_of_run, finish),
 		cmocka_unit_test_teardown(an_internal_network_is_refused, finish),
+		cmocka_unit_test_teardown(create_host_path_holds_with_every_version, finish),
 		cmocka_unit_test_teardown(volumes_that_must_meet_get_an_anchor, finish),
 		cmocka_unit_test_teardown(nested_sources_get_a_warning, finish),
 		cmocka_unit_test_teardown(a_reader_keeps_what_was_written, finish),

@@ -196,20 +196,29 @@ static bool read_secret(void *context, const char *path, struct buffer *ret_cont
 	       read_file_or_stdin(path, COMPOSE_SIZE_MAX, ret_content, &(struct error){0}) == 0;
 }
 
+/* Gets the JSON of a project that is given as text. */
+static bool convert_text(struct compose *compose, const char *text, struct buffer *ret_json)
+{
+	const char *temporary = getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp";
+	char *path = compose_format(&compose->arena, "%s/clusterctl-project-XXXXXX", temporary);
+	int file = mkostemp(path, O_CLOEXEC);
+	if (file < 0)
+		return false;
+	bool done = file_write_all(file, slice_of(text)) == 0 && run_config(compose, path, NULL, true, ret_json) == 0 &&
+	            json_check(buffer_slice(ret_json), NULL) == 0;
+	close(file);
+	unlink(path);
+	return done;
+}
+
 /* Only Compose can read a .env file, so it is asked to expand the variable in a project of one line. */
 static bool ask_variable(struct compose *compose, const char *name, struct buffer *ret_value)
 {
 	struct buffer json = BUFFER_EMPTY;
 	struct slice value = SLICE("null");
-	const char *temporary = getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp";
-	char *path = compose_format(&compose->arena, "%s/clusterctl-variable-XXXXXX", temporary);
 	const char *text = compose_format(&compose->arena,
 	                                  "{name: v, services: {v: {image: v}}, x-value: \"${%s?}\"}\n", name);
-	int file = mkostemp(path, O_CLOEXEC);
-	if (file < 0)
-		return false;
-	if (file_write_all(file, slice_of(text)) == 0 && run_config(compose, path, NULL, true, &json) == 0 &&
-	    json_check(buffer_slice(&json), NULL) == 0)
+	if (convert_text(compose, text, &json))
 		json_member(json_trim(buffer_slice(&json)), SLICE("x-value"), &value);
 	bool found = json_kind(value) == JSON_STRING;
 	if (found)
@@ -218,8 +227,6 @@ static bool ask_variable(struct compose *compose, const char *name, struct buffe
 	for (size_t i = 0; i < ret_value->size; i += ret_value->data[i] == '$' ? 2 : 1)
 		ret_value->data[size++] = ret_value->data[i];
 	ret_value->size = size;
-	close(file);
-	unlink(path);
 	buffer_finish(&json);
 	return found;
 }
@@ -302,6 +309,7 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 {
 	struct buffer unresolved = BUFFER_EMPTY;
 	struct buffer extended = BUFFER_EMPTY;
+	struct buffer sample = BUFFER_EMPTY;
 	if (!find_program(compose)) {
 		fprintf(stderr, "clusterctl: a Compose file is read by `docker compose` or `docker-compose`, version 2 "
 		                "or later, which "
@@ -318,9 +326,13 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 			                "or later\n");
 		return EXIT_FAILED;
 	}
-	if (strstr(buffer_string(ret_json), "\"bind\"") != NULL &&
-	    run_config(compose, NULL, "--no-path-resolution", true, &unresolved) != 0)
+	bool has_binds = strstr(buffer_string(ret_json), "\"bind\"") != NULL;
+	if (has_binds && run_config(compose, NULL, "--no-path-resolution", true, &unresolved) != 0)
 		buffer_clear(&unresolved);
+	if (has_binds &&
+	    !convert_text(compose, "{name: v, services: {v: {image: v, volumes: [\"/v:/v\"]}}}\n", &sample))
+		buffer_clear(&sample);
+	compose->input.sample = keep(compose, &sample);
 	compose->input.unresolved = keep(compose, &unresolved);
 	bool has_extensions = read_extensions(compose, &extended);
 	compose->input.extended = keep(compose, &extended);

@@ -55,6 +55,7 @@ struct translator {
 	struct value *root;
 	struct value *extended;
 	struct value *unresolved;
+	enum json_kind omitted_creation; /* the value of create_host_path that the JSON omits; JSON_NULL: unknown */
 	struct service *services;
 	size_t count;
 	struct compose_words secret_paths; /* files that hold the values of secrets */
@@ -103,7 +104,8 @@ void translate_type(struct service *service);                                 /*
 void translate_lifecycle(struct service *service);                            /* after the mounts and ports */
 void translate_networks(struct service *service);                             /* networks.c */
 const char *translate_port_name(struct service *service, const char *number); /* publishes it if it is not */
-void translate_mounts(struct service *service);                               /* mounts.c */
+void find_omitted_creation(struct translator *translator);
+void translate_mounts(struct service *service); /* mounts.c */
 void translate_anchors(struct translator *translator);
 void translate_volume_names(struct translator *translator);
 const char *volume_name(struct translator *translator, struct value *volume); /* of an entry of `volumes` */

@@ -297,6 +297,44 @@ static bool reads_earlier_copy(struct service *service, struct value *mount, con
 	return false;
 }
 
+static enum json_kind first_creation(const struct value *project)
+{
+	EACH (service, value_peek(project, "services")) {
+		EACH (mount, value_peek(service, "volumes")) {
+			enum json_kind kind = value_peek(value_peek(mount, "bind"), "create_host_path")->kind;
+			if (kind == JSON_TRUE || kind == JSON_FALSE)
+				return kind;
+		}
+	}
+	return JSON_NULL;
+}
+
+/* Compose 2 omits `create_host_path: false` from its JSON, and later versions omit `true`. One printed value therefore
+ * shows which it is. The short syntax of the sample means `true`. */
+void find_omitted_creation(struct translator *translator)
+{
+	struct slice sample = translator->input->sample;
+	enum json_kind printed = first_creation(translator->root);
+	if (printed == JSON_NULL && sample.size > 0)
+		printed = first_creation(value_parse(translator->arena, sample, true)) == JSON_TRUE ? JSON_TRUE
+		                                                                                    : JSON_FALSE;
+	translator->omitted_creation = printed == JSON_NULL ? JSON_NULL : printed == JSON_TRUE ? JSON_FALSE : JSON_TRUE;
+}
+
+static bool may_create(struct translator *translator, struct value *mount)
+{
+	const struct value *bind = value_peek(mount, "bind");
+	enum json_kind kind = value_peek(bind, "create_host_path")->kind;
+	if (bind->kind != JSON_OBJECT || kind == JSON_TRUE || kind == JSON_FALSE)
+		return kind != JSON_FALSE;
+	if (translator->omitted_creation == JSON_NULL)
+		warn(translator, mount,
+		     "the JSON does not show create_host_path, so a missing %s is created; state true or false in "
+		     "`bind`",
+		     source_of(translator, mount));
+	return translator->omitted_creation != JSON_FALSE;
+}
+
 static void translate_relative(struct service *service, struct value *mount, const char *access)
 {
 	struct translator *translator = service->translator;
@@ -310,6 +348,8 @@ static void translate_relative(struct service *service, struct value *mount, con
 	if (kind == PATH_OTHER) {
 		refuse(translator, mount,
 		       "%s is not a file or directory, so it cannot be sent; use an absolute path of the node", source);
+	} else if (kind == PATH_MISSING && !may_create(translator, mount)) {
+		refuse(translator, mount, "%s does not exist, and create_host_path is false", source);
 	} else if (has_writer(translator, source) || reads_earlier_copy(service, mount, name)) {
 		const char *seed = has_files ? compose_format(arena, ", file: %s", mount_ship(service, mount, source))
 		                             : "";
@@ -346,7 +386,7 @@ static void translate_absolute(struct service *service, struct value *mount, con
 	const char *source = source_of(translator, mount);
 	const char *name = strrchr(source, '/') + 1;
 	bool common = is_on_every_node(source);
-	bool creates = !common && value_get(value_get(mount, "bind"), "create_host_path")->kind != JSON_FALSE;
+	bool creates = !common && may_create(translator, mount);
 	if (strcmp(name, "docker.sock") == 0 || strcmp(name, "podman.sock") == 0)
 		refuse(translator, mount,
 		       "there is no Docker engine behind %s; remove the service, and for a proxy use `route` in "

@@ -148,6 +148,7 @@ int compose_translate(const struct compose_input *input, struct compose_project 
 		                 "the project has no name or no service; does it need a --profile?");
 	if (services->count > COMPOSE_SERVICES_MAX)
 		return error_set(error, ERR_LIMIT, "a project can have at most %u services", COMPOSE_SERVICES_MAX);
+	find_omitted_creation(&translator);
 	project->jobs = arena_alloc(translator.arena, services->count * sizeof *project->jobs);
 	translator.services = arena_alloc(translator.arena, (services->count + 1) * sizeof *translator.services);
 	EACH (value, services)
