@@ -24,6 +24,11 @@ jobs:
     steps:
       - name: Install git, without which the checkout has no history
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      # Ubuntu 24.04 denies unprivileged user namespaces, also inside a container. The tests of an unprivileged daemon need them.
+      - name: Allow user namespaces on the runner
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e $setting ] || echo 0 >$setting
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the compatibility tests use earlier releases
