@@ -43,6 +43,7 @@ struct container_settings {
 	uint32_t sysctl_count;
 	uint32_t added_capabilities; /* bit N: Linux's capability N */
 	uint32_t dropped_capabilities;
+	uint32_t allowed_calls; /* see base/optional_calls.h */
 	struct slice directory; /* where the command starts; these three may be empty */
 	struct slice host_name;
 	struct slice hosts;   /* lines for /etc/hosts */

@@ -99,6 +99,7 @@ enum {
 	FEATURE_STRUCTURED_KEYS = 5, /* an object or a list as the key of a signal is compared by its value */
 
 	/* Release 0.5 */
+	FEATURE_ALLOW_CALLS = 6,
 	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
 	FEATURE_EARLY_CANCEL = 6,  /* a function that no worker has been given ends at its cancellation */
 	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */

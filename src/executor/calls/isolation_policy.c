@@ -66,6 +66,7 @@ static void plan_container(const struct container_settings *container, struct ar
 	request->sysctl_values = (struct isolation_paths){values, container->sysctl_count};
 	request->added_capabilities = container->added_capabilities;
 	request->dropped_capabilities = container->dropped_capabilities;
+	request->allowed_calls = container->allowed_calls;
 	request->directory = container->directory;
 	request->hosts = container->hosts;
 	request->read_only_root = container->read_only_root;
@@ -103,11 +104,11 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		return error_set(error, ERR_DENIED,
 		                 "this node does not allow the user \"%.*s\"; see its option sandbox-user",
 		                 SLICE_ARGS(settings->user));
-	if (policy->strict &&
-	    (container->added_capabilities != 0 || container->ulimit_count + container->sysctl_count != 0))
+	if (policy->strict && (container->added_capabilities != 0 || container->allowed_calls != 0 ||
+	                       container->ulimit_count + container->sysctl_count != 0))
 		return error_set(error, ERR_DENIED,
 		                 "this node has the option sandbox-strict, which allows no added `capabilities`, "
-		                 "`ulimits` or `sysctls`");
+		                 "`allow_calls`, `ulimits` or `sysctls`");
 	if (!is_sandboxed(policy, settings)) {
 		*ret_request = (struct isolation_request){.user = settings->user};
 		return 0;

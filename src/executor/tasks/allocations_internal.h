@@ -28,7 +28,8 @@ struct task_isolation {
 	bool serves;  /* it is a task of a worker job, which has a token even if it is not isolated */
 	bool in_cluster_network;
 	struct slice image;   /* its directory; empty: none */
-	bool image_directory; /* these two are as in struct isolation_request */
+	bool image_directory; /* these three are as in struct isolation_request */
+	uint32_t allowed_calls;
 	struct slice directory;
 	const char *token; /* not stored; NULL: it has none */
 	pid_t pid;         /* not stored; as in struct task */

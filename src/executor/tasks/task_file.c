@@ -151,6 +151,8 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 		buffer_append_string(&text, ",\"serves\":1");
 	if (facts->isolation.in_cluster_network)
 		buffer_append_string(&text, ",\"cluster_network\":1");
+	if (facts->isolation.allowed_calls != 0)
+		buffer_format(&text, ",\"allowed_calls\":%u", facts->isolation.allowed_calls);
 	if (facts->isolation.image_directory)
 		buffer_append_string(&text, ",\"image_directory\":1");
 	if (facts->isolation.directory.size != 0) {
@@ -280,6 +282,7 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		facts.isolation.network = number(object, "network") != 0;
 		facts.isolation.serves = number(object, "serves") != 0;
 		facts.isolation.in_cluster_network = number(object, "cluster_network") != 0;
+		facts.isolation.allowed_calls = (uint32_t)number(object, "allowed_calls");
 		facts.isolation.image_directory = number(object, "image_directory") != 0;
 		if (json_member(object, SLICE("start_directory"), &check) && json_kind(check) == JSON_STRING)
 			facts.isolation.directory = string(check, arena);

@@ -8,6 +8,7 @@ static void pack_container(const struct container_settings *container, Clusterd_
 {
 	packed->added_capabilities = container->added_capabilities;
 	packed->dropped_capabilities = container->dropped_capabilities;
+	packed->allowed_calls = container->allowed_calls;
 	packed->directory = to_bytes(container->directory);
 	packed->image_directory = container->image_directory;
 	packed->read_only_root = container->read_only_root;
@@ -60,6 +61,7 @@ static bool unpack_container(const Clusterd__Wire__TaskIsolation *packed, struct
 		.sysctl_count = (uint32_t)packed->n_sysctls,
 		.added_capabilities = packed->added_capabilities,
 		.dropped_capabilities = packed->dropped_capabilities,
+		.allowed_calls = packed->allowed_calls,
 		.directory = to_slice(packed->directory),
 		.image_directory = packed->image_directory != 0,
 		.read_only_root = packed->read_only_root != 0,

@@ -96,6 +96,7 @@ struct isolation_request {
 	struct isolation_paths sysctl_values;
 	uint32_t added_capabilities;
 	uint32_t dropped_capabilities;
+	uint32_t allowed_calls; /* see base/optional_calls.h */
 	struct isolation_runtime runtime;
 	bool process_one;          /* under a runtime, the command replaces init */
 	bool needs_process_one;    /* and without one it must not run */

@@ -2,6 +2,8 @@
  * the kernel that services do not need and that have often been exploited. */
 #include "process/sandbox_init/filter.h"
 
+#include "base/optional_calls.h"
+
 #include <elf.h>
 #include <errno.h>
 #include <link.h>
@@ -12,12 +14,13 @@
 #include <sched.h>
 #include <stddef.h>
 #include <sys/ioctl.h>
+#include <sys/personality.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
-#define STEPS_MAX 160
+#define STEPS_MAX 192
 #define X32_CALLS 0x40000000U
 #define LITTLE (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__)
 #define FIRST_ARGUMENT (offsetof(struct seccomp_data, args) + (LITTLE ? 0 : 4)) /* its lower half */
@@ -53,6 +56,27 @@ static const struct refusal {
 #endif
 };
 
+/* The newest calls are given by number, which is the same on all architectures, because old headers lack them. */
+static const struct {
+	struct refusal refusal;
+	enum optional_call option;
+} optional[] = {
+	{{SYS_mbind, WITH(SYS_NICE)}, OPTIONAL_MBIND},
+	{{SYS_get_mempolicy, WITH(SYS_NICE)}, OPTIONAL_GET_MEMPOLICY},
+	{{SYS_set_mempolicy, WITH(SYS_NICE)}, OPTIONAL_SET_MEMPOLICY},
+	{{SYS_lookup_dcookie, ADMIN}, OPTIONAL_LOOKUP_DCOOKIE},
+	{{440, WITH(SYS_PTRACE)}, OPTIONAL_PROCESS_MADVISE},
+	{{443, ADMIN}, OPTIONAL_QUOTACTL_FD},
+	{{450, WITH(SYS_NICE)}, OPTIONAL_SET_MEMPOLICY_HOME_NODE},
+	{{459, ADMIN}, OPTIONAL_LSM_GET_SELF_ATTR},
+	{{460, ADMIN}, OPTIONAL_LSM_SET_SELF_ATTR},
+	{{461, ADMIN}, OPTIONAL_LSM_LIST_MODULES},
+	{{467, ADMIN}, OPTIONAL_OPEN_TREE_ATTR},
+#ifdef __x86_64__
+	{{SYS_ustat, NEVER}, OPTIONAL_USTAT}, {{SYS_sysfs, NEVER}, OPTIONAL_SYSFS},
+#endif
+};
+
 /* With the arguments that are ids. For setgroups, a count other than 0 stands for another group. */
 static const struct change {
 	unsigned call;
@@ -72,7 +96,7 @@ struct program {
 	unsigned short count;
 };
 
-_Static_assert(2 * COUNT(refused) + 32 <= STEPS_MAX, "the filter must fit");
+_Static_assert(2 * (COUNT(refused) + COUNT(optional)) + 48 <= STEPS_MAX, "the filter must fit");
 
 static void load(struct program *program, unsigned offset)
 {
@@ -95,11 +119,29 @@ static void give_if(struct program *program, unsigned short test, unsigned value
 	give(program, action);
 }
 
-static void refuse_argument(struct program *program, unsigned call, unsigned short test, unsigned value)
+static void refuse_namespaces(struct program *program, unsigned call)
 {
 	jump(program, BPF_JEQ, call, 0, 4);
 	load(program, FIRST_ARGUMENT);
-	give_if(program, test, value, SECCOMP_RET_ERRNO | EPERM);
+	give_if(program, BPF_JSET, NAMESPACES, SECCOMP_RET_ERRNO | EPERM);
+	give(program, SECCOMP_RET_ALLOW);
+}
+
+static void refuse_sockets(struct program *program, bool allows_cryptography)
+{
+	jump(program, BPF_JEQ, SYS_socket, 0, 6);
+	load(program, FIRST_ARGUMENT);
+	give_if(program, BPF_JEQ, AF_VSOCK, SECCOMP_RET_ERRNO | EPERM);
+	give_if(program, BPF_JEQ, AF_ALG, allows_cryptography ? SECCOMP_RET_ALLOW : SECCOMP_RET_ERRNO | EPERM);
+	give(program, SECCOMP_RET_ALLOW);
+}
+
+static void refuse_personalities(struct program *program)
+{
+	jump(program, BPF_JEQ, SYS_personality, 0, 6);
+	load(program, FIRST_ARGUMENT);
+	give_if(program, BPF_JEQ, UINT32_MAX, SECCOMP_RET_ALLOW); /* it only asks for the current one */
+	give_if(program, BPF_JSET, ~(unsigned)(PER_LINUX32 | UNAME26), SECCOMP_RET_ERRNO | EPERM);
 	give(program, SECCOMP_RET_ALLOW);
 }
 
@@ -110,7 +152,7 @@ static int install(struct program *program, unsigned flags)
 	return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_SPEC_ALLOW, &whole);
 }
 
-int filter_install(uint32_t capabilities)
+int filter_install(uint32_t capabilities, uint32_t allowed)
 {
 	struct program program = {.count = 0};
 	unsigned own = __ehdr_start.e_machine | (sizeof(long) == 8 ? __AUDIT_ARCH_64BIT : 0) |
@@ -125,13 +167,19 @@ int filter_install(uint32_t capabilities)
 		if ((refused[i].unless & capabilities) == 0)
 			give_if(&program, BPF_JEQ, refused[i].call, SECCOMP_RET_ERRNO | EPERM);
 	}
+	for (size_t i = 0; i < COUNT(optional); i++) {
+		if ((optional[i].refusal.unless & capabilities) == 0 && (allowed >> optional[i].option & 1) == 0)
+			give_if(&program, BPF_JEQ, optional[i].refusal.call, SECCOMP_RET_ERRNO | EPERM);
+	}
 	if ((capabilities & ADMIN) == 0) {
 		/* A filter cannot read the flags of clone3. C libraries fall back to clone. */
 		give_if(&program, BPF_JEQ, SYS_clone3, SECCOMP_RET_ERRNO | ENOSYS);
-		refuse_argument(&program, SYS_clone, BPF_JSET, NAMESPACES);
-		refuse_argument(&program, SYS_unshare, BPF_JSET, NAMESPACES);
+		refuse_namespaces(&program, SYS_clone);
+		refuse_namespaces(&program, SYS_unshare);
 	}
-	refuse_argument(&program, SYS_socket, BPF_JEQ, AF_VSOCK);
+	if ((allowed >> OPTIONAL_PERSONALITY & 1) == 0)
+		refuse_personalities(&program);
+	refuse_sockets(&program, (allowed >> OPTIONAL_AF_ALG & 1) != 0);
 	return install(&program, 0);
 }
 

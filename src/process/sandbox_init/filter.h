@@ -6,8 +6,9 @@
 #include <stdint.h>
 
 /* Refuses the system calls that administer the machine or create namespaces, unless one of `capabilities` (bit N:
- * capability N) is meant for them. Returns 0, or -1 with errno set. */
-int filter_install(uint32_t capabilities);
+ * capability N) is meant for them, or they are in the set `allowed` (base/optional_calls.h). Returns 0, or -1 with
+ * errno set. */
+int filter_install(uint32_t capabilities, uint32_t allowed);
 /* Returns a descriptor that becomes readable when a process changes its user or the owner of a file; -1 if the kernel
  * cannot provide one. The process waits until filter_take_change is called. */
 int filter_watch_users(void);

@@ -227,6 +227,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "mounts", .apply = job_mounts, .since = FEATURE_CONTAINERS},
 	{.name = "backup", .apply = job_backup, .since = FEATURE_CONTAINERS},
 	{.name = "capabilities", .apply = job_capabilities, .since = FEATURE_CONTAINERS},
+	{.name = "allow_calls", .apply = job_allow_calls, .since = FEATURE_ALLOW_CALLS},
 	{.name = "ulimits", .apply = job_ulimits, .since = FEATURE_CONTAINERS},
 	{.name = "sysctls", .apply = job_sysctls, .since = FEATURE_CONTAINERS},
 };

@@ -202,6 +202,7 @@ void job_file_modes(struct setting_context *context, const struct syntax_setting
 /* job_mounts.c, job_privileges.c; after `files`, `ports`, `update`, `volumes` and `templates` */
 void job_mounts(struct setting_context *context, const struct syntax_setting *setting);
 void job_capabilities(struct setting_context *context, const struct syntax_setting *setting);
+void job_allow_calls(struct setting_context *context, const struct syntax_setting *setting);
 void job_ulimits(struct setting_context *context, const struct syntax_setting *setting);
 void job_sysctls(struct setting_context *context, const struct syntax_setting *setting);
 

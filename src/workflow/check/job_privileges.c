@@ -1,8 +1,10 @@
-/* Checks the settings `capabilities`, `ulimits` and `sysctls` of a job. Whether they are allowed is decided by the node. */
+/* Checks the settings `capabilities`, `allow_calls`, `ulimits` and `sysctls` of a job. Whether they are allowed is
+ * decided by the node. */
 #include "workflow/check/check_settings.h"
 
 #include "base/capabilities.h"
 #include "base/json.h"
+#include "base/optional_calls.h"
 
 #define SYSCTL_SIZE_MAX 200
 
@@ -50,6 +52,44 @@ void job_capabilities(struct setting_context *context, const struct syntax_setti
 			diagnostics_error(context->checker->diagnostics, entry->key.span,
 			                  "`capabilities` has add and drop, but no `%.*s`",
 			                  SLICE_ARGS(entry->key.text));
+	}
+}
+
+void job_allow_calls(struct setting_context *context, const struct syntax_setting *setting)
+{
+	static const char *const known[OPTIONAL_CALLS] = {
+		[OPTIONAL_AF_ALG] = "AF_ALG",
+		[OPTIONAL_PERSONALITY] = "personality",
+		[OPTIONAL_MBIND] = "mbind",
+		[OPTIONAL_GET_MEMPOLICY] = "get_mempolicy",
+		[OPTIONAL_SET_MEMPOLICY] = "set_mempolicy",
+		[OPTIONAL_SET_MEMPOLICY_HOME_NODE] = "set_mempolicy_home_node",
+		[OPTIONAL_PROCESS_MADVISE] = "process_madvise",
+		[OPTIONAL_QUOTACTL_FD] = "quotactl_fd",
+		[OPTIONAL_LOOKUP_DCOOKIE] = "lookup_dcookie",
+		[OPTIONAL_LSM_GET_SELF_ATTR] = "lsm_get_self_attr",
+		[OPTIONAL_LSM_SET_SELF_ATTR] = "lsm_set_self_attr",
+		[OPTIONAL_LSM_LIST_MODULES] = "lsm_list_modules",
+		[OPTIONAL_OPEN_TREE_ATTR] = "open_tree_attr",
+		[OPTIONAL_USTAT] = "ustat",
+		[OPTIONAL_SYSFS] = "sysfs",
+	};
+	struct slice *names;
+	uint32_t count = 0;
+	job_need_image(context, &setting->key);
+	setting_texts(context, &setting->key, setting->value, "a list such as [\"AF_ALG\", \"mbind\"]", OPTIONAL_CALLS,
+	              &names, &count);
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t number = 0;
+		while (number < OPTIONAL_CALLS && !slice_is(names[i], known[number]))
+			number++;
+		if (number < OPTIONAL_CALLS)
+			context->definition->job->isolation.container.allowed_calls |= 1U << number;
+		else
+			diagnostics_error(
+				context->checker->diagnostics, setting->value->span,
+				"`allow_calls` cannot allow %.*s; the manual's page on images lists what it can",
+				SLICE_ARGS(names[i]));
 	}
 }
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The settings `mounts`, `capabilities`, `ulimits` and `sysctls`, under each back end.
+# The settings `mounts`, `capabilities`, `allow_calls`, `ulimits` and `sysctls`, under each back end.
 #   container_settings.sh CLUSTERD CLUSTERCTL [unprivileged|bubblewrap]
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2 mode=${3:-root}
@@ -13,6 +13,20 @@ echo film >media/film
 echo public >keys/notes
 echo page >site/index
 echo shipped >app.conf
+cc -static -o links/refused -x c - <<'END' || fail "cannot compile the program that tries system calls"
+#include <errno.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#define TRY(name, ...) (syscall(__VA_ARGS__, 0L, 0L, 0L, 0L, 0L) < 0 && errno == EPERM && printf(name " "))
+int main(void)
+{
+	TRY("AF_ALG", SYS_socket, AF_ALG), TRY("AF_UNIX", SYS_socket, AF_UNIX), TRY("mbind", SYS_mbind, 0L);
+	TRY("query", SYS_personality, -1L), TRY("linux32", SYS_personality, 8L), TRY("no-aslr", SYS_personality, 0x40000L);
+	return puts("end") < 0;
+}
+END
 make_image app.tar '{"Entrypoint": ["sh", "-c"]}' base links
 app='image = "oci-archive:app.tar"'
 run() { task "$app command = [\"$2\"] $1" | sed 's/\\[nt]/ /g' | xargs -d '\n'; } # SETTINGS CODE
@@ -97,6 +111,18 @@ else
 	has "a capability needs a root daemon" "$(run 'capabilities = {add: ["NET_RAW"]}' true)" "under a root daemon"
 fi
 
+# --- System calls
+same "the filter refuses what Docker's does" "$(run '' /refused)" "AF_ALG mbind no-aslr end"
+same "any user's job can allow calls" "$(run 'user = "app" allow_calls = ["AF_ALG", "personality"]' /refused)" "mbind end"
+refuses 'allow_calls = ["mount"]' "cannot allow mount"
+service numa "$app command = [\"sleep 1000\"] init = true allow_calls = [\"mbind\"]" >/dev/null
+until_true "a service runs" is_running numa
+stop_node
+start_node --secret-file "$work/keys/secret"
+allows_beside() { [ "$(beside numa /refused)" = "AF_ALG no-aslr end" ]; }
+until_true "so can a command beside it, also after a restart of the node" allows_beside
+stop_job numa
+
 # --- A strict node
 stop_node
 start_node --sandbox-strict --sandbox-image-root --sandbox-writable "$work/media"
@@ -104,6 +130,7 @@ same "it allows its paths" "$(run "mounts = {\"/m\": {host: \"$work/media\"}}" '
 refuses "mounts = {\"/m\": {host: \"$work/site\", read_only: true}}" "see its option sandbox-read-only"
 refuses "mounts = {\"/m\": {host: \"$work/media\"}, \"/m/inner\": {tmpfs: 1MiB}}" sandbox-strict
 refuses 'capabilities = {add: ["NET_RAW"]}' sandbox-strict
+refuses 'allow_calls = ["AF_ALG"]' sandbox-strict
 refuses 'ulimits = {core: 0}' sandbox-strict
 refuses 'sysctls = {"kernel.msgmax": 4321}' sandbox-strict
 stop_node
