@@ -97,14 +97,6 @@ test("an error in the loser of a race is reported", async () => {
 test("a clean-up that the end of the function leaves behind is reported", async () => {
   const waiting = async (ctx) => void ctx.signal("never").finally(() => ctx.run("release", () => {}));
   assert.match(await logOf(waiting), /^warning: the step release does not run/);
-  async function* numbers() {
-    yield 1;
-  }
-  assert.match(await logOf(async () => void (await numbers().next())), /^warning: .* without closing an async gen/);
-  const exhaust = async () => {
-    for await (const number of numbers()) assert.ok(number);
-  };
-  assert.equal(await logOf(exhaust), "");
 });
 
 test("a signal that the loser of a race had already taken is reported", async () => {

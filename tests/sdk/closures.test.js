@@ -33,33 +33,73 @@ test("a retry gets the values that the variables had at the call", async () => {
   assert.deepEqual([await instance.result(), instance.log], [[1, 2, 3], ""]);
 });
 
-test("a change that cannot be undone for a retry is reported once", async () => {
-  const instance = startFunction(async (ctx) => {
-    const order = { id: 7, lines: ["a"], state: "new" };
-    let cursor = 1;
-    const read = () => cursor;
-    const runs = [1, 2].map(() => ctx.run("mutated", () => (failFirst(), order.lines.length), AGAIN));
-    runs.push(ctx.run("indirect", () => (failFirst(), read()), AGAIN));
-    runs.push(ctx.run("unaffected", () => (failFirst(), order.id), AGAIN));
-    runs.push(ctx.run("given", (lines) => (failFirst(), lines.length), { ...AGAIN, args: [order.lines] }));
-    order.lines.pop();
-    [order.state, cursor] = ["sent", 2];
-    await Promise.all(runs);
-  });
-  await instance.result();
-  assert.deepEqual(instance.log.match(/^warning: .* changed/gm), [
-    "warning: the run mutated starts after order changed",
-    "warning: the run indirect starts after cursor changed",
-    "warning: the run given starts after args[0] changed",
-  ]);
+test("a retry that starts from a replay gets its own objects, as they were at the call", async () => {
+  const instance = startFunction(
+    async (ctx, { lines }) => {
+      let cursor = 1;
+      const read = () => cursor;
+      const runs = [
+        ctx.run("mutated", () => (failFirst(), lines.length), AGAIN),
+        ctx.run("indirect", () => (failFirst(), read()), AGAIN),
+        ctx.run("given", (all) => (failFirst(), all.length), { ...AGAIN, args: [lines] }),
+      ];
+      lines.pop();
+      cursor = 2;
+      return Promise.all(runs);
+    },
+    { args: { lines: ["a"] } },
+  );
+  assert.deepEqual(await instance.result(), [1, 1, 1]);
 });
 
-test("a closure that counts its own attempts still works", async () => {
-  const body = (ctx) => {
+test("every attempt starts with the variables of the call, whatever an earlier one has assigned", async () => {
+  const seen = [];
+  const instance = startFunction((ctx) => {
     let tries = 0;
-    return ctx.run("count", () => (++tries < 3 ? assert.fail() : tries));
+    return ctx.run("count", () => (seen.push(tries++), failFirst()), AGAIN);
+  });
+  await instance.result();
+  assert.deepEqual(seen, [0, 0]);
+});
+
+test("a late run needs no replay unless a variable has changed", async () => {
+  const replaysOf = async (change) => {
+    let begun = 0;
+    const body = (ctx) => {
+      let page = 1;
+      begun++;
+      const run = ctx.run("late", () => page, { retries: 0 });
+      page += change;
+      return run;
+    };
+    assert.equal(await startFunction(body, { replay: false }).result(), 1);
+    return begun - 1;
   };
-  assert.equal(await startFunction(body).result(), 3);
+  assert.deepEqual([await replaysOf(0), await replaysOf(1)], [0, 1]);
+});
+
+test("a run that a middleware puts off gets the variables of its call", async () => {
+  const worker = new Worker({ middleware: [{ step: (_, proceed) => sleep(1).then(proceed) }] });
+  assert.deepEqual(await startFunction(overPages(3, Number), { worker }).result(), [1, 2, 3]);
+});
+
+test("ctx gives the same in every attempt of a run", async () => {
+  const seen = [];
+  const instance = startFunction(async (ctx) => {
+    const look = () => (seen.push([+ctx.now(), ctx.interrupted, ctx.replaying, ctx.traceparent]), failFirst());
+    const run = ctx.run("look", look, { backoffMs: 100, concurrency: 1 });
+    await ctx.race([ctx.sleep(10), ctx.run("lost", assert.fail, { backoffMs: 1000 })]);
+    ctx.traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+    await run;
+  });
+  await instance.result();
+  assert.deepEqual(seen, Array(2).fill([0, [], false, undefined]));
+});
+
+test("a use of ctx that a run may not make is logged, even if the run catches the error", async () => {
+  const instance = startFunction((ctx) => ctx.run("catch", () => assert.throws(() => ctx.uuid())));
+  await instance.result();
+  assert.match(instance.log, /^warning: ctx cannot be used inside ctx.run/);
 });
 
 test("a run with args gets exactly these", async () => {
@@ -117,6 +157,34 @@ describe("in a worker", () => {
     });
   }
 
+  test("a run that a middleware puts off waits for its call, and then for a replay", async () => {
+    const worker = new Worker({ client, middleware: [{ step: (_, proceed) => sleep(1).then(proceed) }] });
+    worker.workflow("Delayed", overPages(3, Number));
+    await worker.declare();
+    assert.deepEqual(await serving(worker, () => client.run("Delayed")), [1, 2, 3]);
+  });
+
+  test("a retried run can await an operation of its function", async () => {
+    const worker = new Worker({ client });
+    worker.workflow("Awaits", (ctx) => {
+      const timer = ctx.sleep(500);
+      return ctx.run("wait", async () => (failFirst(), await timer, "woke"), AGAIN);
+    });
+    await worker.declare();
+    assert.equal(await serving(worker, () => client.run("Awaits")), "woke");
+  });
+
+  test("the time of a replay is not part of an attempt's timeout", async () => {
+    const worker = new Worker({ client });
+    worker.workflow("SlowReplay", async (ctx) => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200);
+      await ctx.sleep(1);
+      return ctx.run("quick", () => (failFirst(), currentCall().attempt), { ...AGAIN, timeoutMs: 1000 });
+    });
+    await worker.declare();
+    assert.equal(await serving(worker, () => client.run("SlowReplay")), 2);
+  });
+
   const changes = {
     AfterAwait(ctx) {
       let page = 1;
@@ -132,26 +200,13 @@ describe("in a worker", () => {
       const run = ctx.run("a", () => sleep(1000).then(() => rows.length));
       return ctx.sleep(1).then(() => (rows.pop(), run));
     },
-    Bound(ctx) {
-      const rows = [1];
-      return [ctx.run("a", ((all) => (failFirst(), all.length)).bind(null, rows), AGAIN), rows.pop()][0];
+    Mutated(ctx) {
+      const order = { lines: [1] };
+      return [ctx.run("a", () => order.lines.length, { retries: 0 }), order.lines.pop()][0];
     },
-    Method(ctx) {
-      let page = 1;
-      const pages = { current: () => page };
-      return [ctx.run("a", () => (failFirst(), pages.current()), AGAIN), page++][0];
-    },
-    Bytes(ctx) {
+    Given(ctx) {
       const bytes = Buffer.from([1]);
-      return [ctx.run("a", () => (failFirst(), bytes[0]), AGAIN), bytes.fill(2)][0];
-    },
-    Large(ctx) {
-      const rows = Array.from({ length: 9000 }, () => ({ n: 1 }));
-      return [ctx.run("a", () => (failFirst(), rows[8000].n), AGAIN), rows[8000].n++][0];
-    },
-    OwnAttempt(ctx) {
-      const rows = [1, 2];
-      return ctx.run("a", () => [rows.shift(), failFirst()], AGAIN);
+      return [ctx.run("a", (all) => all[0], { retries: 0, args: [bytes] }), bytes.fill(2)][0];
     },
   };
   for (const [name, body] of Object.entries(changes)) {

@@ -349,12 +349,13 @@ function badInput() {
     const program = `
       import { Worker } from "clusterd";
       const worker = new Worker();
-      worker.workflow("Crashes", (ctx) => ctx.run("crash", () => process.exit(9), { retries: 0 }));
+      worker.workflow("Crashing", (ctx) => ctx.run("crash", () => process.exit(9), { retries: 1, backoffMs: 1 }));
       await worker.run();`;
-    const survivor = await workerOf({ Crashes: (ctx) => ctx.run("crash", () => "ran again", { retries: 0 }) });
-    const id = await client.start("Crashes");
+    const survivor = await workerOf({ Crashing: (ctx) => ctx.run("crash", () => "ran again", { retries: 1 }) });
+    const id = await client.start("Crashing");
     const env = { ...process.env, CLUSTERD_DATA_DIR: node.dataDir };
-    for (let n = 0; n < 2; n++) {
+    // The first crash comes before the run is recorded.
+    for (let n = 0; n < 3; n++) {
       const crashing = spawn(process.execPath, ["--input-type=module", "-e", program], { env, stdio: "ignore" });
       assert.equal((await once(crashing, "exit"))[0], 9);
     }

@@ -1,6 +1,6 @@
 // What the running code belongs to. The value follows the code across awaits.
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Call } from "./calls.js";
+import type { Attempt, Call } from "./calls.js";
 import type { Player } from "./code/turns.js";
 import { ClusterdError, NonRetryableError } from "./errors.js";
 
@@ -8,7 +8,7 @@ export interface Scope {
   /** A schema runs only to show its fields, so operations have no effect. */
   isProbe?: boolean;
   /** Set in a step, and not in a workflow function. */
-  readonly call?: Call;
+  readonly call?: Attempt;
   /** Set in a workflow function. */
   readonly player?: Player;
   /** Set in an entrant of `ctx.race`, which can be cancelled as a whole, and in `ctx.shield`. */
@@ -21,12 +21,13 @@ export interface Scope {
 
 export const scopes = new AsyncLocalStorage<Scope>();
 
-/** Refuses, inside a run, something that a replay of the function has to repeat. */
+/** Refuses, inside a run, something that a replay of the function has to repeat. The log tells even if the run catches it. */
 export function checkOutsideRun(what: string): void {
-  if (scopes.getStore()?.call)
-    throw new NonRetryableError(
-      `${what} cannot be used inside ctx.run(), which a replay skips; use it before or after`,
-    );
+  const call = scopes.getStore()?.call;
+  if (!call) return;
+  const message = `${what} cannot be used inside ctx.run(), which a replay skips; use it before or after`;
+  call.warnOnce(message);
+  throw new NonRetryableError(message);
 }
 
 /**

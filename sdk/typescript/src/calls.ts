@@ -7,10 +7,13 @@ import { format } from "node:util";
 import { scopes } from "./ambient.js";
 import type { Client } from "./client.js";
 import type { Origin } from "./code/operations.js";
+import type { Source } from "./code/replayer.js";
+import type { Run } from "./code/run.js";
 import { ClusterdError, describe, NonRetryableError, type Description } from "./errors.js";
 import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { openStream, Outbox, type Stream } from "./outbox.js";
+import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
 import { checkSize, encode, encodeExact, encodePlain, restore, sendableText } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
@@ -94,14 +97,14 @@ export interface Work {
   /** The async context to start from. The default is the caller's. */
   context?: AsyncResource;
   /** Called if a middleware has put off the work. */
-  onDelay?(): void;
+  keepVariables?(): void;
 }
 
 /** The query of an ORM is not a Promise, and begins when its `then` is called. That has to happen in the attempt's context. */
 function callNow(work: Work, call: Call, middleware: readonly Middleware[]): unknown {
   let hasBegun = false;
   const output = through(middleware, "step", call, () => ((hasBegun = true), work.work(call)));
-  if (!hasBegun) work.onDelay?.();
+  if (!hasBegun) work.keepVariables?.();
   return typeof (output as Partial<PromiseLike<unknown>>)?.then === "function" ? Promise.resolve(output) : output;
 }
 
@@ -115,6 +118,11 @@ export class Attempt implements Call {
   readonly outbox = new Outbox();
   cancelled = false;
   cancelledAt = Infinity;
+  /** These are for a `ctx.run`. It may begin before its call arrives, and `onCall` tells of that or of its cancellation. */
+  run?: Run;
+  source?: Source;
+  onCall?: () => void;
+  #timeoutMs = Infinity;
   #ended = false;
   #lastWarning = "";
   #began = false;
@@ -147,10 +155,11 @@ export class Attempt implements Call {
 
   cancel(): void {
     if (this.#ended) return;
-    if (!this.cancelled) this.cancelledAt = performance.now();
+    if (!this.cancelled) this.cancelledAt = steadyNow();
     this.cancelled = true;
     this.#timer?.unref();
     this.#controller?.abort();
+    this.onCall?.();
   }
 
   /** Whether its function has begun, and has neither ended nor timed out. */
@@ -159,7 +168,13 @@ export class Attempt implements Call {
   }
 
   get isOverdue(): boolean {
-    return performance.now() >= this.#deadline;
+    return steadyNow() >= this.#deadline;
+  }
+
+  /** Begins the timeout again, or suspends it. */
+  resetTimeout(isCounting: boolean): void {
+    this.#deadline = isCounting ? steadyNow() + this.#timeoutMs : Infinity;
+    if (isCounting) this.#timer?.refresh();
   }
 
   /** Ends an attempt whose function will never go on. */
@@ -172,7 +187,7 @@ export class Attempt implements Call {
   stream = <T>(name: string): Stream<T> =>
     openStream(
       name,
-      (warning) => this.#warnOnce(warning),
+      (warning) => this.warnOnce(warning),
       (text) => {
         if (this.cancelled) return;
         if (this.#ended)
@@ -181,7 +196,7 @@ export class Attempt implements Call {
       },
     );
 
-  #warnOnce(warning: string): void {
+  warnOnce(warning: string): void {
     if (warning !== this.#lastWarning) this.log(`warning: ${warning}`);
     this.#lastWarning = warning;
   }
@@ -212,7 +227,7 @@ export class Attempt implements Call {
    * Never throws or rejects. A function that is not async gets its result at once, because promises and timers are most of
    * the cost of a short step.
    */
-  run(work: Work, middleware: readonly Middleware[]): Result | Promise<Result> {
+  start(work: Work, middleware: readonly Middleware[]): Result | Promise<Result> {
     const { timeoutMs, context } = work;
     // A new resource for each attempt keeps `AsyncLocalStorage.enterWith` from reaching any other.
     const begin = () =>
@@ -223,7 +238,8 @@ export class Attempt implements Call {
     try {
       if (this.cancelled) throw new Error("the call was cancelled");
       this.#began = true;
-      if (timeoutMs !== undefined) this.#deadline = performance.now() + timeoutMs;
+      this.#timeoutMs = timeoutMs ?? Infinity;
+      this.resetTimeout(true);
       output = context ? context.runInAsyncScope(begin) : begin();
       if (!this.#temporary && !(output instanceof Promise)) return this.#encode(output, work);
     } catch (error) {
@@ -270,7 +286,11 @@ export class Attempt implements Call {
         console.error(
           `warning: ${this.process} in workflow ${this.instance} still runs after its timeout; pass call.signal to what it awaits`,
         );
-      this.#timer = setTimeout(() => (this.#expire!(), setTimeout(report, LINGER_MS).unref()), timeoutMs);
+      this.#timer = setTimeout(() => {
+        if (this.#deadline === Infinity) return;
+        this.#expire!();
+        setTimeout(report, LINGER_MS).unref();
+      }, timeoutMs);
       void result.then((ended) => (clearTimeout(this.#timer), settle(ended)));
     });
   }
@@ -293,7 +313,7 @@ export class Slots {
 
   /** The number of slots that attempts still use although they were cancelled this long ago. */
   lingering(ms = 0): number {
-    const before = performance.now() - ms;
+    const before = steadyNow() - ms;
     let count = 0;
     for (const attempt of this.#running) if (attempt.cancelledAt <= before) count++;
     return count;
@@ -336,7 +356,7 @@ export class Slots {
   }
 
   #run(attempt: Attempt, work: Work): Result | Promise<Result> {
-    const result = attempt.run(work, this.middleware);
+    const result = attempt.start(work, this.middleware);
     if (!(result instanceof Promise)) return this.#leave(attempt, result);
     this.#running.add(attempt);
     return result.then((ended) => this.#leave(attempt, ended));

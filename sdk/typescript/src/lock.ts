@@ -1,6 +1,6 @@
 // Cluster-wide locks. Each acquisition has its own lease, which is renewed in the background.
-import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterdError, TimeoutError } from "./errors.js";
+import { clearTimeout, setTimeout, sleep } from "./timers.js";
 import { backoff, duration, isTemporary, nextWait, readJson, route, withQuery, type Transport } from "./transport.js";
 import { encode } from "./values.js";
 

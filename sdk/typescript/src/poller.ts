@@ -19,6 +19,7 @@ import {
   type Result,
 } from "./calls.js";
 import { ApiError, ClusterdError } from "./errors.js";
+import { clearTimeout, setImmediate, setTimeout, steadyNow } from "./timers.js";
 import {
   backoff,
   duration,
@@ -30,7 +31,7 @@ import {
   type Transport,
 } from "./transport.js";
 import { decode } from "./values.js";
-import { countPauses, setStandIn } from "./watchdog.js";
+import { countPauses, mayBePaused, setStandIn } from "./watchdog.js";
 
 const WAIT_MS = 4000;
 const TIMEOUT_MS = 7000;
@@ -256,7 +257,7 @@ export class Poller implements Session {
     if (this.#held.size === 0 && !this.#service.expectsCalls()) return true;
     const isBusy = this.#service.isBusy() || [...this.#held.values()].some(({ result }) => result === undefined);
     if (isBusy || this.#failures === 0) return ((this.#giveUpAt = undefined), false);
-    if (performance.now() < (this.#giveUpAt ??= performance.now() + GIVE_UP_MS)) return false;
+    if (steadyNow() < (this.#giveUpAt ??= steadyNow() + GIVE_UP_MS)) return false;
     if (this.#finish)
       console.error("warning: no node has taken this worker's last results, so those steps may run again");
     return true;
@@ -324,14 +325,15 @@ export class Poller implements Session {
   }
 
   /** Tells the watchdog how to poll while the event loop is blocked. */
-  #updateStandIn(): void {
+  #updateStandIn({ calls }: PollResponse): void {
     const pinned = this.#pinned;
+    const heartbeats = mayBePaused() ? [...this.#held.keys(), ...calls.map(({ call }) => call)] : undefined;
     this.#responded = pinned;
     const poll = {
       url: `${pinned.node.url.href.replace(/\/$/, "")}/v1/workers/poll`,
       options: this.#transport.portableOptions(pinned.headers),
       // Without any held call, the node repeats the calls that it sends to the watchdog.
-      body: JSON.stringify({ ...this.#introduction(), concurrency: 0, wait: "0ms", held: [] }),
+      body: JSON.stringify({ ...this.#introduction(), concurrency: 0, wait: "0ms", held: [], heartbeats }),
     };
     setStandIn(this.worker, poll, (response) => {
       if (pinned === this.#pinned) this.#receive({ ...(decode(response) as PollResponse), calls: [] });
@@ -424,8 +426,8 @@ export class Poller implements Session {
       const offered = this.#processes.find(({ name }) => name === process);
       if (offered?.signature === "") offered.signature = signature;
     }
-    if (response.signatures || this.#responded !== this.#pinned) this.#updateStandIn();
-    const now = performance.now();
+    if (response.signatures || this.#responded !== this.#pinned || mayBePaused()) this.#updateStandIn(response);
+    const now = steadyNow();
     for (const assignment of response.calls) {
       const { call, heartbeat_ms: every } = assignment;
       if (this.#held.has(call)) continue;
@@ -440,12 +442,12 @@ export class Poller implements Session {
   #beatBy(at: number): void {
     if (this.#beat && this.#beat.at <= at) return;
     clearTimeout(this.#beat?.timer);
-    this.#beat = { at, timer: setTimeout(() => this.#sendHeartbeats(), Math.max(at - performance.now(), 1)) };
+    this.#beat = { at, timer: setTimeout(() => this.#sendHeartbeats(), Math.max(at - steadyNow(), 1)) };
   }
 
   /** Heartbeats that are nearly due go along with those that are. */
   #sendHeartbeats(): void {
-    const now = performance.now();
+    const now = steadyNow();
     this.#beat = undefined;
     for (const [call, held] of this.#held) {
       if (!held.beatMs) continue;

@@ -17,7 +17,8 @@ const HEARTBEAT_MS = 200; // A pool program is not told the process's heartbeat 
 /** Returns when the node has closed standard input and the last call has finished. */
 export async function servePool(handlers: ReadonlyMap<string, Handler>, slots: Slots): Promise<void> {
   // What the handlers print goes to the log, so that it cannot disturb the protocol.
-  const write = process.stdout.write.bind(process.stdout);
+  const original = process.stdout.write;
+  const write = original.bind(process.stdout);
   process.stdout.write = process.stderr.write.bind(process.stderr);
 
   const tasks = new Map<CallId, { attempt: Attempt; result: Result | Promise<Result> }>();
@@ -49,4 +50,5 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, slots: S
   }
   await Promise.all([...tasks.values()].map((task) => task.result));
   clearInterval(heartbeats);
+  process.stdout.write = original;
 }

@@ -1,23 +1,45 @@
-// Keeps an error that a step or a workflow function leaves uncaught from ending the worker and its other calls.
+// Keeps an error that a step or a workflow function leaves uncaught from ending the worker and its other calls. The errors
+// of other code are left to the runtime.
 import { scopes } from "./ambient.js";
-import { runningFunction } from "./code/turns.js";
+import { isInSlice, noteHandled, OWN_LISTENER, runningFunction, hasRejectionListener } from "./code/turns.js";
 import { describe } from "./errors.js";
+import { setImmediate } from "./timers.js";
 
-/** Node.js calls this just before it decides whether to exit. The errors of other code are left to it. */
-function monitor(error: unknown): void {
-  if (process.hasUncaughtExceptionCaptureCallback()) return;
+let isListening = false;
+
+/** Returns false if the running code belongs to no step or function. */
+function report(error: unknown): boolean {
   const scope = scopes.getStore();
   const call = scope?.call;
   const player = scope?.player ?? runningFunction();
-  if (!call && !player) return;
-  process.once("uncaughtException", () => {});
+  if (!call && !player) return false;
   const { message, traceback } = describe(error);
   const warning = `nothing has caught an error of ${call?.process ?? player!.workflow}: ${traceback || message}`;
   console.error(`warning: in workflow ${(call ?? player!).instance}, ${warning}`);
   if (call) call.log(`warning: ${warning}`);
   else player!.warn(warning);
+  return true;
+}
+
+/** The runtime calls this just before it decides whether to exit. */
+function onUncaught(error: unknown): void {
+  if (!process.hasUncaughtExceptionCaptureCallback() && report(error)) process.once("uncaughtException", () => {});
+}
+
+function onRejection(error: unknown, promise: Promise<unknown>): void {
+  const player = scopes.getStore()?.player;
+  if (player) return player.noteRejection(promise, error);
+  if (report(error) || hasRejectionListener()) return;
+  // Bun does not tell whose the promise of a `then` or a `Promise.all` is.
+  if (process.versions.bun && isInSlice()) return console.error("warning: nothing has awaited this error yet:", error);
+  process.off("unhandledRejection", onRejection);
+  void Promise.reject(error);
+  setImmediate(() => process.on("unhandledRejection", onRejection));
 }
 
 export function catchStrayErrors(): void {
-  process.off("uncaughtExceptionMonitor", monitor).on("uncaughtExceptionMonitor", monitor);
+  if (isListening) return;
+  isListening = true;
+  process.on("uncaughtExceptionMonitor", onUncaught).on("rejectionHandled", noteHandled);
+  process.on("unhandledRejection", Object.assign(onRejection, { [OWN_LISTENER]: true }));
 }

@@ -1,10 +1,10 @@
 // Sends the chunks of all calls of a worker, with one request in flight, and asks for their links.
 import { AsyncResource } from "node:async_hooks";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { CallId } from "./calls.js";
 import { ApiError, describe, UnavailableError } from "./errors.js";
 import type { Batch, Outbox, Refusal, Uplink } from "./outbox.js";
 import type { Session } from "./poller.js";
+import { setImmediate, sleep } from "./timers.js";
 import { backoff } from "./transport.js";
 import { encode } from "./values.js";
 

@@ -2,18 +2,19 @@
 //
 // A second thread notices that the main thread's timer has stopped. It then polls in the worker's place, so that the
 // worker keeps its calls, and interrupts the main thread through the inspector to learn whose code is running. A step is
-// named. A workflow function is stopped, which is safe because nothing else runs during its turn.
-import { setInterval } from "node:timers";
+// named. A workflow function is stopped, which is safe because nothing else runs during its turn. Under a debugger,
+// the main thread may be at a breakpoint, so the second one only polls, with heartbeats and without a time limit.
 import { isMainThread, Worker as Thread } from "node:worker_threads";
 import { scopes, type Scope } from "./ambient.js";
 import type { Attempt } from "./calls.js";
 import { abandonTurn, runningFunction, turnState } from "./code/turns.js";
+import { canInterrupt, closeAsyncScopes, expose, isDebugged, loadInspector } from "./runtime.js";
+import { queueMicrotask, setImmediate, setInterval, steadyNow, wallNow } from "./timers.js";
 
 const TICK_MS = 500;
 const BLOCKED_MS = 3000;
 const STALL_MS = 10000;
 const STAND_IN_MS = 60000; // After this time, the worker counts as gone, and its calls move to others.
-const HOOK = Symbol.for("clusterd.watchdog");
 
 /** A poll that asks for no work. */
 export interface StandIn {
@@ -22,17 +23,15 @@ export interface StandIn {
   body: string;
 }
 
-const ticks = new Int32Array(new SharedArrayBuffer(4));
+const ticks = new Int32Array(new SharedArrayBuffer(2 * 4)); // Those of the main thread, and whether it has a debugger.
 const receivers = new Map<string, (response: string) => void>();
 let thread: Thread | undefined;
-let hasDebugger = () => false;
-let clock: NodeJS.Timeout | undefined;
 let lastTick = { steady: 0, wall: 0 };
 let pauses = 0;
 
 // It is text, so that it survives bundling. It counts its own ticks, so that a suspended process is not taken for blocked.
 const PROGRAM = `(async () => {
-  const { parentPort, workerData: { ticks, turnState, mayInterrupt } } = await import("node:worker_threads");
+  const { parentPort, workerData: { ticks, turnState, mayInterrupt, hook } } = await import("node:worker_threads");
   const fs = await import("node:fs");
   const standIns = new Map();
   parentPort.on("message", ([id, poll]) => (poll ? standIns.set(id, poll) : standIns.delete(id)));
@@ -54,8 +53,7 @@ const PROGRAM = `(async () => {
     const post = (method, parameters) =>
       new Promise((resolve, reject) =>
         session.post(method, parameters, (error, reply) => (error ? reject(error) : resolve(reply))));
-    const ask = async (call) =>
-      (await post("Runtime.evaluate", { expression: 'globalThis[Symbol.for("${HOOK.description}")].' + call })).result.value;
+    const ask = async (call) => (await post("Runtime.evaluate", { expression: hook + "." + call })).result.value;
     session.connectToMainThread();
     try {
       if (!(await ask("look(" + blockedMs + ")"))) return;
@@ -78,7 +76,8 @@ const PROGRAM = `(async () => {
     turnMs = turn !== 0 && turn === turnState[0] ? turnMs + ${TICK_MS} : 0;
     [seen, turn] = [ticks[0], turnState[0]];
     if (blockedMs < ${BLOCKED_MS}) return;
-    if (blockedMs < ${STAND_IN_MS}) standIns.forEach(standIn);
+    if (blockedMs < ${STAND_IN_MS} || ticks[1]) standIns.forEach(standIn);
+    if (ticks[1]) return;
     if (canInterrupt && !interrupting) {
       interrupting = true;
       interrupt(blockedMs).catch(() => (canInterrupt = false)).finally(() => (interrupting = false));
@@ -115,9 +114,9 @@ function isStillRunning(): boolean {
 
 /** Runs on top of the blocking code. Returns true if that is a workflow function which has to be stopped. */
 function look(blockedMs: number): boolean {
-  if (hasDebugger()) return false;
+  if (isDebugged()) return false;
   if (isStillRunning()) return true;
-  const attempt = scopes.getStore()?.call as Attempt | undefined;
+  const attempt = scopes.getStore()?.call;
   if (attempt) {
     const culprit = `${attempt.process} in workflow ${attempt.instance}`;
     if (blockedMs >= STAND_IN_MS && attempt.isOverdue) {
@@ -142,18 +141,8 @@ function look(blockedMs: number): boolean {
 
 /** A loop that awaits spends most of its time in hooks. This microtask holds it in a place where it can be stopped. */
 function waitForStop(): void {
-  const deadline = performance.now() + STALL_MS;
-  while (suspect.turn === turnState[0] && performance.now() < deadline);
-}
-
-/** Node.js aborts if the async scopes of discarded code stay open. Only its handling of an uncaught error closes them. */
-function closeAsyncScopes(error: Error): void {
-  const handle = (process as unknown as { _fatalException(error: Error): void })._fatalException;
-  if (process.hasUncaughtExceptionCaptureCallback()) return handle(error);
-  process.setUncaughtExceptionCaptureCallback(() => {});
-  handle(error);
-  // Node.js may also report the end of the code as an uncaught error.
-  setImmediate(() => process.setUncaughtExceptionCaptureCallback(null));
+  const deadline = steadyNow() + STALL_MS;
+  while (suspect.turn === turnState[0] && steadyNow() < deadline);
 }
 
 /** Runs while the main thread is paused, and prepares for the end of the function's code. */
@@ -163,14 +152,14 @@ function stop(isLastTry: boolean): "stop" | "again" | "no" {
   // Node.js would ignore the request inside a promise hook.
   const isHook = (frame: string) => /promise_hooks|internal\/async_hooks|at note(Created|Settled) /.test(frame);
   if (!isLastTry && interruptedFrames().some(isHook)) return "again";
-  if (isStillRunning()) return (closeAsyncScopes(new Error("a workflow function was stopped")), "stop");
+  if (isStillRunning()) return (closeAsyncScopes(), "stop");
   if (!player) return "no";
   stopped = scopes.getStore();
   setImmediate(() => (stopped = undefined));
   const message =
     `the function of ${player.workflow} has not yielded for ${STALL_MS / 1000} s in workflow ${player.instance}, and was ` +
     `stopped${suspect.place}; look for an endless loop, and move long computations to a step`;
-  closeAsyncScopes(new Error(message));
+  closeAsyncScopes();
   abandonTurn(message);
   console.error(message);
   return "stop";
@@ -179,8 +168,8 @@ function stop(isLastTry: boolean): "stop" | "again" | "no" {
 /** Counts the times that this process has not run for several seconds, because it was frozen or blocked. */
 export function countPauses(): number {
   // Only the wall clock includes the time for which the machine was suspended.
-  const now = { steady: performance.now(), wall: Date.now() };
-  if (clock && Math.max(now.steady - lastTick.steady, now.wall - lastTick.wall) > BLOCKED_MS) pauses++;
+  const now = { steady: steadyNow(), wall: wallNow() };
+  if (thread && Math.max(now.steady - lastTick.steady, now.wall - lastTick.wall) > BLOCKED_MS) pauses++;
   lastTick = now;
   return pauses;
 }
@@ -195,15 +184,25 @@ export function setStandIn(worker: string, poll?: StandIn, receive?: (response: 
   else receivers.delete(worker);
 }
 
-/** Watches for the rest of the process's life. It starts no thread if a debugger may be holding the main one. */
-export async function watch(): Promise<void> {
+/** Whether a debugger was enabled at the last tick. */
+export function mayBePaused(): boolean {
+  return ticks[1] === 1;
+}
+
+function tick(): void {
+  ticks[0]!++;
+  ticks[1] = Number(isDebugged());
   countPauses();
-  clock ??= setInterval(() => (ticks[0]!++, countPauses()), TICK_MS).unref();
-  const inspector = process.features.inspector ? await import("node:inspector") : undefined;
-  hasDebugger = () => Boolean(inspector?.url());
-  if (thread || hasDebugger()) return;
-  Object.defineProperty(globalThis, HOOK, { value: { look, stop }, configurable: true });
-  const workerData = { ticks, turnState, mayInterrupt: isMainThread && inspector !== undefined };
+}
+
+/** Watches for the rest of the process's life. */
+export async function watch(): Promise<void> {
+  await loadInspector();
+  if (thread) return;
+  tick();
+  setInterval(tick, TICK_MS).unref();
+  const hook = expose("clusterd.watchdog", { look, stop });
+  const workerData = { ticks, turnState, hook, mayInterrupt: isMainThread && canInterrupt() };
   thread = new Thread(PROGRAM, { eval: true, workerData, execArgv: [], env: {} });
   thread.on("message", ([worker, response]: [string, string]) => receivers.get(worker)?.(response));
   thread.on("error", (error) => console.error("the worker's watchdog has failed:", error)).unref();

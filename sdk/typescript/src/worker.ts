@@ -1,6 +1,5 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
 import { AsyncResource } from "node:async_hooks";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import {
   Attempt,
@@ -14,9 +13,9 @@ import {
 } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
+import { checks } from "./code/checks.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
-import { loadInspector } from "./code/variables.js";
 import { checkOptions, validate, wholeNumber } from "./definitions.js";
 import type {
   Schema,
@@ -34,6 +33,7 @@ import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
 import { catchStrayErrors } from "./strays.js";
+import { setTimeout, sleep } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
 import { HttpUplink } from "./uplink.js";
 import { encode } from "./values.js";
@@ -105,6 +105,7 @@ function declaredSettings(settings: StepSettings): object {
 
 /** Nothing records what a step's schema fills in, so a default that varies would differ between attempts. */
 async function validateForStep(schema: Schema, args: unknown, call: Call): Promise<unknown> {
+  if (!checks.enabled) return validate(schema, args, "arguments", NonRetryableError);
   const given = outline(args);
   const output = await validate(schema, args, "arguments", NonRetryableError);
   const filled = findFilled(given, output);
@@ -123,7 +124,7 @@ async function validateForStep(schema: Schema, args: unknown, call: Call): Promi
  *
  * An error that a step or function leaves uncaught, as after a forgotten `await`, is a warning in the log. If a step blocks
  * the event loop, the worker names it and keeps its calls for a minute. A workflow function that does not yield for 10 s is
- * stopped, unless a debugger is enabled; a worker in a thread or without the inspector exits instead. A stopping worker
+ * stopped, unless a debugger is enabled, in which case it keeps its calls for any time; a worker in a thread or without the inspector exits instead. A stopping worker
  * gives up its last results after 10 s without a node.
  *
  * @example
@@ -299,6 +300,7 @@ export class Worker {
    * @returns The instances that this code could not continue.
    */
   async check(): Promise<Mismatch[]> {
+    catchStrayErrors();
     await watch();
     return check(this.#connect(), this.functions.workflows);
   }
@@ -324,7 +326,7 @@ export class Worker {
 
   /** Like `run`, but without signal handlers. */
   async serve(): Promise<void> {
-    const { handlers, workflows } = this.functions;
+    const { handlers } = this.functions;
     if (this.#offered.size === 0)
       throw new ClusterdError("the worker has no functions; add one with workflow(), step() or process()");
     if (this.#serving) throw new ClusterdError("the worker is already running");
@@ -337,7 +339,6 @@ export class Worker {
       if (isPool) return await servePool(handlers, new Slots(this.#concurrency, this.functions.middleware));
       const { signal } = (this.#starting = new AbortController());
       await watch();
-      if (workflows.size > 0) await loadInspector();
       const declared = await this.#tryToDeclare(signal, true);
       if (signal.aborted) return;
       let refusal: unknown;

@@ -1,6 +1,6 @@
 // The `ctx` of a workflow function. It checks arguments, encodes them, and passes the operations to the execution.
-import { checkOutsideRun, currentCall, scopes, type Scope } from "../ambient.js";
-import { logLine, type Attempt, type Call } from "../calls.js";
+import { checkOutsideRun, scopes, type Scope } from "../ambient.js";
+import { logLine, type Call } from "../calls.js";
 import { checkOptions, nameOf, wholeNumber } from "../definitions.js";
 import type { Arguments, Step, Workflow } from "../definitions.js";
 import { CancelledError, describe } from "../errors.js";
@@ -33,7 +33,7 @@ import {
 import type { Origin } from "./operations.js";
 import { Received } from "./request.js";
 import { Run } from "./run.js";
-import { createUnwatched, isHandled, watchPromise } from "./turns.js";
+import { currentPlayer } from "./turns.js";
 import { DEFAULTS } from "./verdicts.js";
 
 const RUN_TIMEOUT_MS = 3_600_000;
@@ -43,13 +43,27 @@ type ResultOf<R> = R extends () => infer Returned ? Awaited<Returned> : Awaited<
 
 const REF = Symbol("ref");
 
-const TAKEN = Symbol("taken"); // The name of the signal that a wait has received.
+type Issued<T> = Operation<T> & { [REF]: number };
 
-type Issued<T> = Operation<T> & { [REF]: number; [TAKEN]?: string };
+/** The promise of an operation. Every `await` and `then` reads its `constructor`, and so tells that it has a handler. */
+class Pending<T> extends Promise<T> {
+  [REF] = 0;
+  execution?: Execution;
+  isAwaited = false;
+  /** The name of the signal that a wait has received. */
+  taken?: string;
+
+  get ["constructor"](): unknown {
+    const attempt = scopes.getStore()?.call;
+    if (attempt && this.execution?.isSilent) void attempt.source?.replayer().follow(attempt, this.execution, this[REF]);
+    if (currentPlayer()) this.isAwaited = true;
+    return Promise;
+  }
+}
 
 /** Warns of what a race would hide: the error of a function that loses, and a signal that a loser has taken. */
 function reportLosers({ warn }: Execution, racers: readonly Racer[], entrants: Promise<unknown>[]): void {
-  const unread = entrants.map((entrant) => !isHandled(entrant) && (entrant as Issued<unknown>)[TAKEN]);
+  const unread = entrants.map((entrant) => entrant instanceof Pending && !entrant.isAwaited && entrant.taken);
   if (!unread.some(Boolean) && !racers.some((racer) => typeof racer === "function")) return;
   let settled = 0;
   for (const [index, entrant] of entrants.entries()) {
@@ -68,7 +82,7 @@ function reportLosers({ warn }: Execution, racers: readonly Racer[], entrants: P
 
 /** The function of the run that `ctx.link` issues. */
 function createLink(members: string): Promise<string> {
-  return (currentCall() as Attempt).outbox.link(decode(members) as object);
+  return scopes.getStore()!.call!.outbox.link(decode(members) as object);
 }
 
 interface IssueOptions {
@@ -112,12 +126,12 @@ export class Context<Args = object> {
 
   /** True while the function repeats what it has done before. Use it to keep logs and metrics silent, and for nothing else. */
   get replaying(): boolean {
-    return this.#execution.isRepeating;
+    return !this.#atCall && this.#execution.isRepeating;
   }
 
   /** The W3C trace context of the instance's start, if any. Children, signals and requests get what is assigned here. */
   get traceparent(): string | undefined {
-    return this.#execution.outgoingTrace ?? this.#execution.origin.traceparent;
+    return (this.#atCall ?? this.#execution).traceparent;
   }
 
   set traceparent(value: string | undefined) {
@@ -132,7 +146,12 @@ export class Context<Args = object> {
 
   /** The names of the steps that were cancelled or have timed out, and may have taken effect without a result. */
   get interrupted(): string[] {
-    return [...this.#execution.interrupted];
+    return this.#execution.interrupted.slice(0, this.#atCall?.interrupted);
+  }
+
+  /** Set inside a run, whose attempts must all see the same. */
+  get #atCall(): Run["atCall"] | undefined {
+    return scopes.getStore()?.call?.run?.atCall;
   }
 
   /** The execution, for a use that a replay has to repeat. */
@@ -150,26 +169,26 @@ export class Context<Args = object> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
     let fail!: (error: unknown) => void;
-    const operation = createUnwatched<unknown>((resolve, reject) => ((settle = resolve), (fail = reject))) as Issued<T>;
-    const reject = (error: unknown) => (watchPromise(operation), fail(error));
+    const operation = new Pending<unknown>((resolve, reject) => ((settle = resolve), (fail = reject)));
+    const reject = (error: unknown) => scopes.run({ player: execution }, fail, error); // For strays.ts.
     const resolve = (outcome: Success) => {
-      if (op === "signal") operation[TAKEN] = name;
+      if (op === "signal") operation.taken = name;
       settle(convert(outcome.value, outcome));
     };
     const ref = execution.issue({ op, name, resolve, reject, instance }, members, run, needs);
     operation[REF] = ref;
-    operation.cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);
-    return operation;
+    operation.execution = execution;
+    (operation as unknown as Issued<T>).cancel = () => this.#durable.cancel(ref, `${name} was cancelled`);
+    return operation as unknown as Issued<T>;
   }
 
   /**
    * Runs a function in this worker, at least once, and records its result. A replay returns the result without running it.
    * An attempt times out after one hour, unless `timeoutMs` is set.
    *
-   * The function sees the `AsyncLocalStorage` values and the variables of this call, even if it starts later. Data inside
-   * them is not copied, and after an `await` it sees the current values. The log warns of most such changes, but the worker
-   * checks only samples of frequent runs and the beginning of large data, and does not look inside instances of classes,
-   * `this` or the values of an `AsyncLocalStorage`.
+   * The function sees the `AsyncLocalStorage` values and the variables of this call, even if it starts later or is retried.
+   * If a variable has changed by then, it starts from a replay, and so gets its own objects; `args` avoids that cost.
+   * Objects are not copied otherwise, and after an `await` it may see later values.
    * @param name Identifies the step in the journal, the history and the logs. It need not be unique.
    * @param work A function, sync or async, which may be a closure. `call.ref` is the same for every attempt.
    * @param options With `args`, the function gets these instead of the call, which `currentCall()` still returns.
@@ -193,12 +212,9 @@ export class Context<Args = object> {
       throw new TypeError("the option args of ctx.run() must be an array");
     const timeoutMs = wholeNumber("timeoutMs", options?.timeoutMs) ?? RUN_TIMEOUT_MS;
     const run = new Run(this.#execution, name, work as () => unknown, args?.slice(), timeoutMs);
-    run.waitsForCall = options?.concurrency !== undefined || typeof options?.rate === "string";
-    const needs = run.waitsForCall
-      ? "a limit of ctx.run()"
-      : options?.interruptible
-        ? "an interruptible run"
-        : undefined;
+    const isLimited = options?.concurrency !== undefined || typeof options?.rate === "string";
+    run.waitsForCall = isLimited || options?.retries === 0; // A crash must not repeat a run that has no retry.
+    const needs = isLimited ? "a limit of ctx.run()" : options?.interruptible ? "an interruptible run" : undefined;
     return this.#issue("run", name, members, { convert: restoreExact, run, needs });
   }
 
@@ -395,7 +411,7 @@ export class Context<Args = object> {
         if (ref < 0) racer.cancel();
         else this.#durable.cancel(ref, message);
       }
-      if (racers.some((racer) => typeof racer === "function")) execution.cancelBranch(branch, message);
+      if (racers.some((racer) => typeof racer === "function")) this.#durable.cancelBranch(branch, message);
     };
     const entrants = racers.map((racer) =>
       typeof racer === "function" ? scopes.run(branch, async () => racer()) : racer,
@@ -424,9 +440,9 @@ export class Context<Args = object> {
     }
   }
 
-  /** The time of the last outcome that the function has received. It is the same in every replay. */
+  /** The time of the last outcome that the function has received. It is the same in every replay, and in a run it is that of its call. */
   now(): Date {
-    return new Date(this.#execution.timeMs);
+    return new Date((this.#atCall ?? this.#execution).timeMs);
   }
 
   /** A number from 0 up to but not including 1, which is the same in every replay. It is not for secrets. */

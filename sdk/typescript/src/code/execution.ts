@@ -25,13 +25,12 @@ import type { Journal, Outcome, Recorded } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import type { Command, Issue, Open, Origin } from "./operations.js";
 import { lostMember, renamedMember } from "./renames.js";
-import type { Run, Samples } from "./run.js";
+import type { Run } from "./run.js";
 import { currentPlayer, isHandled, takeTurns } from "./turns.js";
 import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, toPart, type Verdict } from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
-const WATCHED_MAX = 8;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
 const NOT_DURABLE =
   "the function awaits something that is not durable, such as a timer, a file or fetch(); use ctx.sleep() to wait, " +
@@ -46,11 +45,11 @@ export class Execution {
   logged = "";
   /** Why this code cannot continue the instance. */
   blocked?: { reason: "mismatch" | "error" | "stalled"; message: string };
-  /** Starts a new run at its call, and returns true, if it can. */
-  startRun?: (run: Run) => boolean;
-  /** The runs whose variables it reads: none, samples of those that start late, or all. */
-  captures: "none" | "samples" | "all" = "none";
-  captured = 0;
+  /** Gets each run that has no outcome yet, inside its `ctx.run`. `isNew` is false if it is only replayed. */
+  onRun?: (run: Run, isNew: boolean) => void;
+  /** Called as soon as the watchdog has stopped the function. */
+  onStall?: (message: string) => void;
+  checkedRuns = 0;
   /** The steps that were cancelled or have timed out. */
   readonly interrupted: string[] = [];
   /** Set if it is replayed only to see what it does, and none of its commands is sent. */
@@ -64,7 +63,6 @@ export class Execution {
   outbox?: Outbox;
   /** How it has ended. */
   ending?: { state: "completed" | "failed" | "cancelled"; error?: string };
-  openGenerators?: Set<object>;
   /** The function has ended, or is blocked. Its operations now do nothing. */
   over = false;
   /** The position and the time of the last outcome that was delivered. */
@@ -74,8 +72,6 @@ export class Execution {
   readonly #open = new Map<number, Open>();
   readonly #changes = new Map<string, boolean>();
   readonly #context = new AsyncResource("clusterd.workflow"); // `enterWith` in the function changes only this.
-  readonly #schema?: Schema;
-  readonly body: WorkflowCode["body"];
   #recorded?: Map<number, Recorded>;
   #settledRefs?: Set<number>; // The operations whose outcome the replay will deliver.
   #verdicts?: Map<unknown, { ref: number; value: unknown }>; // The last recorded one of each validation.
@@ -84,10 +80,8 @@ export class Execution {
   #hasRefusedVerdict = false;
   #defaultRefs?: Set<number>;
   #issues?: Map<number, Issue>;
-  #samples?: Samples;
   #warnings?: Set<string>;
   #rejections?: Map<Promise<unknown>, unknown>;
-  #watched: Run[] = []; // Runs that have started, and may read variables after an await.
   #hasNewDefaults = false;
   #cancelComes = false;
   #cancelHasWaited = false;
@@ -110,22 +104,24 @@ export class Execution {
     readonly workflow: string,
     readonly instance: number,
     readonly code: WorkflowCode,
-  ) {
-    ({ body: this.body, schema: this.#schema } = code);
+  ) {}
+
+  get traceparent(): string | undefined {
+    return this.outgoingTrace ?? this.origin.traceparent;
   }
 
-  /** False if a run has to wait for its call: until defaults are recorded, or until cancelled attempts have ended. */
-  get mayStartRuns(): boolean {
-    return !this.#hasNewDefaults && !this.#cancelComes;
+  /** Whether a new run may start before it is recorded. It waits for new defaults, and for cancelled attempts. */
+  mayStart(run: Run): boolean {
+    return !this.#replaying && !this.#hasNewDefaults && !this.#cancelComes && !run.isCleanUp && !run.waitsForCall;
   }
 
-  /** Delivers the outcomes that the function has not had yet, up to the position `until`. */
-  deliver(outcomes: readonly Outcome[], until = Infinity): Promise<void> {
-    return new Promise((done) => this.deliverThen(outcomes, until, done));
+  /** Delivers the outcomes that the function has not had yet, up to the position `until` or until `stops` says so. */
+  deliver(outcomes: readonly Outcome[], until = Infinity, stops?: () => boolean): Promise<void> {
+    return new Promise((done) => this.deliverThen(outcomes, until, done, stops));
   }
 
   /** The same with a callback. Promises are a large part of an activation's cost, because hooks run for each. */
-  deliverThen(outcomes: readonly Outcome[], until: number, done: () => void): void {
+  deliverThen(outcomes: readonly Outcome[], until: number, done: () => void, stops?: () => boolean): void {
     let index = 0;
     this.#hasNewDefaults &&= this.commands.length > 0;
     this.#cancelComes ||= outcomes.some(({ type, seq }) => type === "cancel" && seq <= until);
@@ -133,8 +129,7 @@ export class Execution {
     const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
-      for (const run of this.#watched) run.reportChanges(this.warn);
-      if (this.over) return this.#reportRejections();
+      if (this.over) return false;
       if (this.#endLater && (this.#shields === 0 || this.#open.size === 0) && !this.#strayed) {
         this.#endLater();
         this.#unwind();
@@ -143,12 +138,7 @@ export class Execution {
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0 && !this.#stopRestart)
         this.#fail(new ClusterdError(NOT_DURABLE), false);
-      if (this.over) return this.#reportRejections();
-      if (!outcome || outcome.seq > until) return false;
-      if (this.#watched.length > 0)
-        this.#watched = this.#watched.filter(
-          (run) => this.#open.has(run.ref) && !("ref" in outcome && outcome.ref === run.ref) && run.watch(),
-        );
+      if (this.over || !outcome || outcome.seq > until || stops?.()) return false;
       try {
         this.#receive(outcome);
       } catch (error) {
@@ -157,11 +147,15 @@ export class Execution {
       return true;
     };
     this.#outcomes = outcomes;
-    takeTurns(this, resume, () => ((this.#outcomes = []), done()));
+    takeTurns(this, resume, () => {
+      this.#outcomes = [];
+      if (this.over) this.#reportRejections();
+      done();
+    });
   }
 
   /** Like `deliver`, but compares with the recorded operations. The outcomes up to `answered` have had their effects. */
-  replay(journal: Journal, until = Infinity): Promise<void> {
+  async replay(journal: Journal, until = Infinity, stops?: () => boolean): Promise<void> {
     this.#recorded = journal.operations;
     this.#answered = journal.answered;
     this.#settledRefs = new Set();
@@ -174,7 +168,9 @@ export class Execution {
       if (outcome.type !== "result") this.#hasRefusedVerdict = true;
       else (this.#verdicts ??= new Map()).set((Object(outcome.value) as Verdict).of, outcome);
     }
-    return this.deliver(journal.outcomes, until);
+    // Rejections are reported at the end of a delivery, and those of the old outcomes must not be logged again.
+    if (!this.isSilent) await this.deliver(journal.outcomes, Math.min(journal.answered, until));
+    await this.deliver(journal.outcomes, until, stops);
   }
 
   /** Returns a new, silent execution of the same function. */
@@ -182,6 +178,7 @@ export class Execution {
     return Object.assign(new Execution(this.workflow, this.instance, this.code), {
       isSilent: true,
       origin: this.origin,
+      onStall: this.onStall,
     });
   }
 
@@ -209,10 +206,8 @@ export class Execution {
     return this.#open.get(ref)?.run;
   }
 
-  /** Takes the variables of its open runs from a replay, and from now on reads those of every run itself. */
-  adoptVariables(replayed: Execution): void {
-    this.captures = "all";
-    for (const [ref, { run }] of this.#open) if (run) run.variables ??= replayed.openRun(ref)?.variables;
+  isOpen(ref: number): boolean {
+    return !this.over && this.#open.has(ref);
   }
 
   #block(reason: NonNullable<Execution["blocked"]>["reason"], message: string): void {
@@ -222,6 +217,7 @@ export class Execution {
 
   stall(message: string): void {
     this.#block("stalled", message);
+    this.onStall?.(message);
   }
 
   #state(): string {
@@ -288,10 +284,9 @@ export class Execution {
     let end: () => void;
     try {
       const ctx = new Context(this);
-      const checked = async (schema: Schema) =>
-        this.body(ctx, (await this.validate(schema, args, "arguments", "start")) as never);
-      const body = () => (this.#schema ? checked(this.#schema) : this.body(ctx, args as never));
-      const result = await through(this.code.middleware, "workflow", ctx, body);
+      const { body, schema, middleware } = this.code;
+      const checked = async () => body(ctx, (await this.validate(schema!, args, "arguments", "start")) as never);
+      const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
       const value = checkSize(encode(result, "the workflow's result", this.warn), "the workflow's result");
       end = () => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" });
@@ -309,11 +304,6 @@ export class Execution {
 
   /** Lets the tasks that the function leaves behind reach their clean-up, so that its steps are reported. */
   #unwind(): void {
-    if (this.openGenerators?.size)
-      this.warn(
-        "the function ended without closing an async generator, so a finally block in it does not run; " +
-          "use for await, or await generator.return()",
-      );
     for (const open of this.#open.values()) open.reject(new CancelledError("the function has ended"));
   }
 
@@ -471,10 +461,9 @@ export class Execution {
     this.warn(`a promise of the function was rejected, and nothing has awaited it: ${traceback || message}`);
   }
 
-  #reportRejections(): false {
+  #reportRejections(): void {
     for (const [promise, error] of this.#rejections ?? []) if (!isHandled(promise)) this.#reportRejection(error);
     this.#rejections = undefined;
-    return false;
   }
 
   #fail(thrown: unknown, hasStack = true): void {
@@ -575,20 +564,12 @@ export class Execution {
     const trace = isMessage(open) && this.outgoingTrace ? `,"traceparent":"${this.outgoingTrace}"` : "";
     const extras = (isCleanUp ? ',"cleanup":true' : trace) + (draws > 0 ? `,"draws":${draws}` : "");
     if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref, needs });
-    if (run) run.isCleanUp = isCleanUp;
-    if (run) this.#begin(run, ref, recorded);
-    return ref;
-  }
-
-  /** Starts a run now, so that it sees the variables of its call. Otherwise they have to be kept for it. */
-  #begin(run: Run, ref: number, recorded: Recorded | undefined): void {
+    if (!run) return ref;
+    run.isCleanUp = isCleanUp;
     run.ref = ref;
-    const needsFunction = !recorded || !(recorded.cancelled || this.#settledRefs?.has(ref));
-    if (needsFunction && this.captures === "all") run.capture();
-    const started = !recorded && !this.#replaying && this.mayStartRuns && run.mayStartEarly && this.startRun?.(run);
-    if (started && this.#watched.length < WATCHED_MAX && run.watch()) this.#watched.push(run);
-    if (needsFunction && !started && this.captures === "samples") run.capture((this.#samples ??= new Map()));
+    if (!recorded?.cancelled && !this.#settledRefs?.has(ref)) this.onRun?.(run, !recorded);
     run.isAtCall = false;
+    return ref;
   }
 
   /** Cancels an operation for the function itself. */

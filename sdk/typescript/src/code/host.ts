@@ -1,5 +1,6 @@
 // Serves the activations and runs of a worker's workflow functions. It keeps suspended functions in a bounded cache,
 // and replays the journal of any other. Dropping a function from the cache only leaves its promises pending for ever.
+import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { Attempt, failed, finishWith, resultMembers } from "../calls.js";
 import type { Assignment, Finish, Release, Result, Slots } from "../calls.js";
@@ -9,6 +10,7 @@ import { describe } from "../errors.js";
 import { ENDED } from "../middleware.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import type { Session } from "../poller.js";
+import { clearTimeout, queueMicrotask, setTimeout } from "../timers.js";
 import { encode, sendableText } from "../values.js";
 import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
 import { delayedCancel, placeCancel } from "./cancellation.js";
@@ -16,10 +18,13 @@ import { Comparison } from "./comparison.js";
 import { Execution } from "./execution.js";
 import { readJournal, type Journal, type Outcome } from "./journal.js";
 import type { Command } from "./operations.js";
+import { Replayer, type Source } from "./replayer.js";
 import type { Run } from "./run.js";
+import { hasTimeLeft } from "./turns.js";
 
 const QUICK_MS = 20; // The result of a run that ends within this time travels with its command.
 const ADOPTION_MS = 30000;
+const REPLAYER_MS = 30000; // How long an unused replayer keeps its journal.
 const EARLY_LOG_CHARACTERS = 1 << 20;
 const STALLED_MAX = 1000;
 
@@ -48,8 +53,6 @@ interface Serving {
   ended?: Execution;
   /** The runs that have begun for it, by ref. */
   begun: Map<number, Early>;
-  /** The refs of the runs that its answer reports as started. */
-  started: number[];
 }
 
 interface Cached {
@@ -102,10 +105,11 @@ function reportEnd({ code, workflow, instance, origin, ending }: Execution): voi
 export class Host {
   readonly #cache = new Map<number, Cached>(); // The least recently used comes first.
   readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
-  readonly #replays = new Map<number, Promise<Execution>>(); // For runs, so that those of one instance share a replay.
+  readonly #replayers = new Map<number, { replayer: Replayer; expiry: NodeJS.Timeout }>();
   readonly #abandoned = new Map<number, Promise<void>>(); // The end of cancelled attempts that never got their call.
   readonly #stalled = new Map<number, string>(); // The same code would hold up the worker again.
   readonly #tokenPrefix = randomUUID().slice(-12);
+  readonly #context = new AsyncResource("clusterd.host");
   #answers = 0;
 
   constructor(
@@ -129,6 +133,7 @@ export class Host {
 
   close(): void {
     for (const instance of this.#early.keys()) this.#abandonAll(instance);
+    for (const instance of this.#replayers.keys()) this.#dropReplayer(instance);
     this.#cache.clear();
   }
 
@@ -142,7 +147,6 @@ export class Host {
       released: false,
       protocol: this.session.protocol,
       begun: new Map(),
-      started: [],
     };
     const stalled = this.#stalled.get(assignment.instance);
     if (stalled) finish(blocked("stalled", stalled));
@@ -159,7 +163,11 @@ export class Host {
   #newExecution({ process, instance, traceparent, started_ms }: Assignment): Execution {
     const execution = new Execution(process, instance, this.workflows.get(process)!);
     execution.origin = { traceparent, started_ms };
-    execution.captures = "samples";
+    // The cluster may have sent the next activation already, if it has given up this one meanwhile.
+    execution.onStall = (message) => {
+      if (this.#stalled.size >= STALLED_MAX) this.#stalled.clear();
+      this.#stalled.set(instance, message);
+    };
     return execution;
   }
 
@@ -179,7 +187,7 @@ export class Host {
     this.#cache.delete(instance);
   }
 
-  #keep(execution: Execution, token?: string, until = 0): void {
+  #keep(execution: Execution, token: string, until: number): void {
     this.#drop(execution.instance);
     const unsent = execution.commands.length > 0;
     if (execution.over && !unsent) return;
@@ -211,7 +219,11 @@ export class Host {
     const execution = known?.execution ?? this.#newExecution(assignment);
     execution.origin.retried = retried;
     const activate = () => this.#activate(serving, execution);
-    execution.startRun = (run) => execution.commands.length <= ANSWER_COMMANDS && this.#beginOnce(serving, run);
+    execution.onRun = (run, isNew) => {
+      const mayStart =
+        isNew && execution.mayStart(run) && (execution.commands.length <= ANSWER_COMMANDS || hasTimeLeft());
+      if (isNew && !(mayStart && this.#beginOnce(serving, run))) run.keepVariables();
+    };
     if (known) known.token = undefined; // If this answer is not recorded, the function is ahead of the journal.
     // After an answer with more commands to follow, the function has had some or all of these outcomes.
     if (known && (execution.over || known.until >= until)) return queueMicrotask(activate);
@@ -228,7 +240,7 @@ export class Host {
   #activate(serving: Serving, execution: Execution): void {
     const { assignment } = serving;
     const { instance } = assignment;
-    execution.startRun = undefined;
+    execution.onRun = undefined;
     if (execution.blocked) return this.#block(serving, execution.blocked);
     if (serving.released) return;
     const needs = serving.protocol < 2 && execution.commands.find((command) => command.needs)?.needs;
@@ -241,11 +253,14 @@ export class Host {
       (serving.outbox = execution.outbox.split()).connect(this.uplink, assignment.call);
     if (execution.logged) this.session.log(assignment.call, execution.logged);
     execution.logged = "";
-    if (execution.cancelledRuns.length > 0)
-      for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
+    for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
     if (execution.over) this.#abandonAll(instance);
-    const begun = this.#startRuns(serving, execution);
-    for (const { early } of begun) if (!isComplete(early)) serving.started.push(early.attempt.ref);
+    if (execution.over) this.#dropReplayer(instance);
+    const begun: Begun[] = [];
+    for (const command of execution.commands) {
+      const early = command.run && serving.begun.get(command.run.ref);
+      if (early && (execution.isOpen(early.attempt.ref) || isComplete(early))) begun.push({ command, early });
+    }
     const { outbox } = serving;
     const answer = () => {
       if (outbox?.refusal && outbox.refusal.reason !== "stale")
@@ -253,7 +268,7 @@ export class Host {
       else this.#answer(serving, execution, begun);
     };
     const afterChunks = outbox ? () => outbox.whenStored(answer) : answer;
-    if (serving.started.length === 0) afterChunks();
+    if (begun.every(({ early }) => isComplete(early))) afterChunks();
     else void quickly(begun).then(afterChunks);
   }
 
@@ -263,13 +278,9 @@ export class Host {
   ): void {
     this.#drop(instance);
     for (const ref of begun.keys()) this.#abandon(instance, ref);
-    if (reason === "stalled") {
-      for (const { attempt } of begun.values()) attempt.giveUp(); // Their microtasks were discarded with the function's.
-      if (this.#stalled.size >= STALLED_MAX) this.#stalled.clear();
-      this.#stalled.set(instance, message);
-    } else {
-      console.error(`workflow ${instance} waits for other code: ${message}`);
-    }
+    // The microtasks of these attempts were discarded with those of the function.
+    if (reason === "stalled") for (const { attempt } of begun.values()) attempt.giveUp();
+    else console.error(`workflow ${instance} waits for other code: ${message}`);
     finish(blocked(reason, message));
   }
 
@@ -280,21 +291,6 @@ export class Host {
     if (execution.ending && execution.commands.length === 0) serving.ended = execution;
     if (!serving.released) this.#keep(execution, token, serving.until);
     serving.finish(answer);
-  }
-
-  /** Starts the new runs that could not start at their call but can now. Returns all that the answer reports. */
-  #startRuns(serving: Serving, execution: Execution): Begun[] {
-    const begun = [];
-    for (const command of execution.commands.slice(0, ANSWER_COMMANDS)) {
-      const { run } = command;
-      if (!run) continue;
-      const isOpen = !execution.over && execution.openRun(run.ref) !== undefined;
-      if (isOpen && !serving.begun.has(run.ref) && execution.mayStartRuns && run.mayStartEarly && run.canStartLate())
-        this.#beginOnce(serving, run);
-      const early = serving.begun.get(run.ref);
-      if (early && (isOpen || isComplete(early))) begun.push({ command, early });
-    }
-    return begun;
   }
 
   #beginOnce({ assignment, begun, released }: Serving, run: Run): boolean {
@@ -364,74 +360,46 @@ export class Host {
   }
 
   #startRun(assignment: Assignment, finish: Finish): Release {
-    const writeLog = (text: string) => this.session.log(assignment.call, text);
-    const early = this.#takeEarly(assignment.instance, assignment.ref);
-    if (early) {
-      if (early.logged) writeLog(early.logged);
-      early.attempt.writeLog = writeLog;
-      early.attempt.outbox.connect(this.uplink, assignment.call);
-      return finishWith(early.attempt, early.result, finish);
-    }
-    const { name } = (assignment.input as { run: { name: string } }).run;
-    const attempt = new Attempt({ ...assignment, process: name }, this.client, writeLog);
-    attempt.outbox.connect(this.uplink, assignment.call);
-    const result = this.#findRun(assignment, name).then(
-      async (run) => {
-        if (typeof run === "string") return failed(run, true, "Mismatch");
-        if (run.isCleanUp) await this.#abandoned.get(assignment.instance);
-        return this.slots.run(attempt, run);
-      },
-      (error: unknown) => failed(`the worker cannot read the journal: ${describe(error).message}`, true, "Mismatch"),
-    );
-    return finishWith(attempt, result, finish);
+    const { instance, call, ref, input } = assignment;
+    const { name } = (input as { run: { name: string } }).run;
+    const writeLog = (text: string) => this.session.log(call, text);
+    const early = this.#takeEarly(instance, ref);
+    const attempt = early?.attempt ?? new Attempt({ ...assignment, process: name }, this.client, writeLog);
+    if (early?.logged) writeLog(early.logged);
+    attempt.writeLog = writeLog;
+    attempt.outbox.connect(this.uplink, call);
+    attempt.source = { replayer: () => this.#replayer(assignment), read: () => this.#read(assignment) };
+    attempt.onCall?.();
+    return finishWith(attempt, early?.result ?? this.#runRecorded(attempt, attempt.source), finish);
   }
 
-  /** Returns the function of a run, or why this code has none. */
-  async #findRun(assignment: Assignment, name: string): Promise<Run | string> {
-    const { instance, ref } = assignment;
+  async #runRecorded(attempt: Attempt, source: Source): Promise<Result> {
+    const { instance, ref, process: name } = attempt;
     const stalled = this.#stalled.get(instance);
-    if (stalled) return stalled;
+    if (stalled) return failed(stalled, true, "Mismatch");
     let run = this.#cache.get(instance)?.execution?.openRun(ref);
-    // A replay that another run has begun may be too old for this one, but not the next.
-    for (let waits = 0; waits < 2 && !run?.canStartLate() && this.#replays.has(instance); waits++) {
-      const shared = await this.#replays.get(instance)!.catch(() => {});
-      run ??= shared?.openRun(ref);
+    try {
+      if (run?.name !== name) run = await source.replayer().find(source, ref, name);
+    } catch (error) {
+      return failed(describe(error).message, true, "Mismatch");
     }
-    if (run?.name !== name) {
-      const execution = await this.#replayForRuns(assignment, "samples");
-      if (execution.blocked?.reason === "stalled") this.#stalled.set(instance, execution.blocked.message);
-      run = execution.openRun(ref);
-      if (run?.name !== name)
-        return (
-          execution.blocked?.message ?? `the code of ${assignment.process} does not reach the run ${name} (ref ${ref})`
-        );
-    }
-    if (run.canStartLate()) return run;
-    const other = this.#replays.get(instance);
-    const shared = other && (await other.catch(() => {}))?.openRun(ref)?.variables;
-    run.variables ??= shared ?? (await this.#replayForRuns(assignment, "all")).openRun(ref)?.variables;
-    return run;
+    if (run.isCleanUp) await this.#abandoned.get(instance);
+    return this.slots.run(attempt, run);
   }
 
-  #replayForRuns(assignment: Assignment, captures: "samples" | "all"): Promise<Execution> {
-    const { instance, ref } = assignment;
-    const replayed = this.#read(assignment).then(async (recorded) => {
-      const execution = this.#newExecution(assignment);
-      const journal = await placeCancel(execution, recorded);
-      execution.captures = captures;
-      execution.isSilent = true;
-      await execution.replay(journal, journal.answered);
-      // The run was issued after `answered` if its answer had more commands to follow.
-      for (const outcome of journal.outcomes)
-        if (outcome.seq > journal.answered && !execution.openRun(ref)) await execution.deliver([outcome]);
-      execution.commands = [];
-      if (captures === "all") this.#cache.get(instance)?.execution?.adoptVariables(execution);
-      if (!this.#cache.has(instance)) this.#keep(execution);
-      return execution;
-    });
-    const forget = () => this.#replays.get(instance) === replayed && this.#replays.delete(instance);
-    this.#replays.set(instance, replayed);
-    replayed.then(forget, forget);
-    return replayed;
+  #replayer(assignment: Assignment): Replayer {
+    const { instance } = assignment;
+    const kept = this.#replayers.get(instance) ?? {
+      replayer: new Replayer(() => this.#newExecution(assignment).fresh(), this.#context),
+      expiry: setTimeout(() => this.#replayers.delete(instance), REPLAYER_MS).unref(),
+    };
+    kept.expiry.refresh();
+    this.#replayers.set(instance, kept);
+    return kept.replayer;
+  }
+
+  #dropReplayer(instance: number): void {
+    clearTimeout(this.#replayers.get(instance)?.expiry);
+    this.#replayers.delete(instance);
   }
 }

@@ -2,15 +2,21 @@
 // when the function can do nothing more by itself. No timer or I/O callback runs during a turn, so what happens in it
 // depends only on the outcomes that the function has received, and a replay does the same.
 //
-// A function may await a promise many turns after it was rejected, and Node.js would end the whole worker before that.
-// So every promise of a function gets a handler here, and the function's execution learns of those that nothing awaits.
-import { promiseHooks } from "node:v8";
+// A function may await a promise many turns after it was rejected. strays.ts keeps that from ending the process, but a
+// listener of the program or of a test runner would still take it for an error. If there may be one, hooks therefore give
+// every promise of a function a handler. Either way, the function's execution learns of those that nothing awaits.
 import { scopes } from "../ambient.js";
 import { errorClock } from "../errors.js";
+import { hookPromises } from "../runtime.js";
+import { nextTick, queueMicrotask, setImmediate, steadyNow } from "../timers.js";
+import { checks } from "./checks.js";
 
 const SLICE_MS = 10; // After this time, the event loop gets to send heartbeats and results.
-const GENERATORS_MAX = 1000;
+const SPARE_MS = 2000;
 const PROMISES_MAX = 1_000_000;
+
+/** Marks the listeners of this package, of which a program may have several copies. */
+export const OWN_LISTENER = Symbol.for("clusterd.listener");
 
 const HANDLERS = Symbol("handlers");
 const PARENT = Symbol("parent");
@@ -26,8 +32,6 @@ export interface Player {
   /** Its turn was interrupted, and it cannot continue. */
   stall(message: string): void;
   readonly warn: (message: string) => void;
-  /** The async generators that it has left at a `yield`. */
-  openGenerators?: Set<object>;
 }
 
 interface Request {
@@ -48,7 +52,7 @@ const created: Promise<unknown>[] = [];
 let current: Request | undefined;
 let turns = 0;
 let active = false;
-let hooked = false;
+let unhook: (() => void) | undefined;
 let sliceEnd = 0;
 
 /** Whose turn it is. */
@@ -59,6 +63,21 @@ export function currentPlayer(): Player | undefined {
 /** The same, but not inside a run that has started during the turn. */
 export function runningFunction(): Player | undefined {
   return current && !scopes.getStore()?.call ? current.player : undefined;
+}
+
+/** Whether functions have just run, and the runtime may be reporting their rejections. */
+export function isInSlice(): boolean {
+  return sliceEnd > 0;
+}
+
+/** False if the current turn has become too long for work that only saves time later. */
+export function hasTimeLeft(): boolean {
+  return steadyNow() < sliceEnd + SPARE_MS;
+}
+
+/** Whether other code listens for unhandled rejections. */
+export function hasRejectionListener(): boolean {
+  return process.listeners("unhandledRejection").some((listener) => !(OWN_LISTENER in listener));
 }
 
 function setCurrent(request: Request | undefined): void {
@@ -93,38 +112,8 @@ export function isHandled(promise: Tracked): boolean {
   return Boolean(promise[HANDLERS]);
 }
 
-/** Returns a new promise that the caller passes to `watchPromise` itself, if it ever rejects it. */
-export function createUnwatched<T>(executor: ConstructorParameters<typeof Promise<T>>[0]): Promise<T> {
-  const promise = new Promise(executor);
-  if (created.at(-1) === promise) created.pop();
-  return promise;
-}
-
-/** Treats a promise as one that the function has made in this turn. */
-export function watchPromise(promise: Promise<unknown>): void {
-  created.push(promise);
-}
-
-/** JavaScript has no hook for generators, so their methods are wrapped. Outside a turn, the wrappers only pass the call on. */
-function watchGenerators(): void {
-  type Method = (this: object, value: unknown) => Promise<IteratorResult<unknown>>;
-  const prototype = Object.getPrototypeOf(async function* () {}.prototype) as Record<string, Method>;
-  for (const name of ["next", "return", "throw"]) {
-    const method = prototype[name]!;
-    Reflect.set(prototype, name, function (this: object, value: unknown) {
-      const result = method.call(this, value);
-      const player = runningFunction();
-      if (!player) return result;
-      const open = (player.openGenerators ??= new Set());
-      open.delete(this);
-      result.then(
-        ({ done }) => done || open.size >= GENERATORS_MAX || open.add(this),
-        () => {},
-      );
-      (result as Tracked)[HANDLERS]!--; // That handler is not the function's.
-      return result;
-    });
-  }
+export function noteHandled(promise: Tracked): void {
+  promise[HANDLERS] = 1;
 }
 
 /** Ends the current turn, before Node.js looks for unhandled rejections. */
@@ -139,13 +128,24 @@ function endTurn(): void {
 
 // The watchdog can interrupt a tick without harm to others, but not a callback of setImmediate.
 function beginSlice(): void {
-  sliceEnd = performance.now() + SLICE_MS;
-  process.nextTick(nextTurn);
+  sliceEnd = steadyNow() + SLICE_MS;
+  if (checks.enabled || hasRejectionListener()) unhook ??= hookPromises({ init: noteCreated, settled: noteSettled });
+  nextTick(nextTurn);
+}
+
+/** Callers continue only now, when the rejections have been reported, and their work is not part of a function's turn. */
+function endSlice(): void {
+  sliceEnd = 0;
+  unhook?.();
+  unhook = undefined;
+  for (const request of finished.splice(0)) request.done();
+  active = position < round.length || waiting.length > 0;
+  if (active) setImmediate(beginSlice);
 }
 
 // A callback that a microtask passes to nextTick runs when no microtask is left.
 function nextTurnWhenIdle(): void {
-  process.nextTick(nextTurn);
+  nextTick(nextTurn);
 }
 
 function takeRequest(): Request | undefined {
@@ -159,32 +159,27 @@ function nextTurn(): void {
   endTurn();
   // The handlers report to their function before it is asked whether it has more to do.
   if (hasNewHandlers) return queueMicrotask(nextTurnWhenIdle);
-  for (let request; performance.now() < sliceEnd && (request = takeRequest());) {
+  for (let request; steadyNow() < sliceEnd && (request = takeRequest());) {
     setCurrent(request);
     if (request.resume()) return queueMicrotask(nextTurnWhenIdle);
     setCurrent(undefined);
     finished.push(request);
   }
-  // Callers continue only now, so that their work is not part of another function's turn.
-  for (const request of finished.splice(0)) request.done();
-  active = position < round.length || waiting.length > 0;
-  if (active) setImmediate(beginSlice);
+  setImmediate(endSlice);
 }
 
 /** Gives up the current turn, whose code and microtasks are about to be discarded, and goes on with the others. */
 export function abandonTurn(message: string): void {
   const { player } = current!;
   waiting.push(current!);
-  endTurn();
+  setCurrent(undefined);
+  created.length = 0;
   player.stall(message);
-  setImmediate(beginSlice);
+  setImmediate(endSlice);
 }
 
 /** Calls `resume` at the start of one turn after another until it returns false, and then `done`. Neither may throw. */
 export function takeTurns(player: Player, resume: () => boolean, done: () => void): void {
-  if (!hooked) promiseHooks.createHook({ init: noteCreated, settled: noteSettled });
-  if (!hooked) watchGenerators();
-  hooked = true;
   if (!active) setImmediate(beginSlice);
   active = true;
   waiting.push({ player, resume, done });

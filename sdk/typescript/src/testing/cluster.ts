@@ -1,10 +1,12 @@
 // Runs workflow functions in the test's own process. Virtual time jumps to the next event whenever all functions wait.
 import type { Call } from "../calls.js";
-import { loadInspector } from "../code/variables.js";
+import { checks } from "../code/checks.js";
 import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, RequestError, WorkflowError } from "../errors.js";
 import { checkLabels, type StartOptions } from "../options.js";
 import type { Chunk } from "../records.js";
+import { loadInspector } from "../runtime.js";
+import { catchStrayErrors } from "../strays.js";
 import { decode, encode, restore, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import { Model, type Placement, type Reply, type World } from "./model.js";
@@ -75,6 +77,8 @@ export class TestCluster {
   #busy: Promise<unknown> = loadInspector();
 
   constructor(worker: Worker, { steps = {}, replay = true, now = Date.now(), stepMs }: TestClusterOptions = {}) {
+    checks.enabled = true;
+    catchStrayErrors();
     this.#worker = worker;
     this.#replaced = new Map(Object.entries(steps));
     this.#startedAt = +now;

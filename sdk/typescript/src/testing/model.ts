@@ -1,9 +1,11 @@
 // What a cluster does for one instance, in memory: it keeps the journal and carries out the function's commands.
+import { AsyncResource } from "node:async_hooks";
 import { Attempt, type Result, type Work } from "../calls.js";
 import { replay, textOf } from "../code/answer.js";
 import { delayedCancel, placeCancel } from "../code/cancellation.js";
 import { Execution } from "../code/execution.js";
 import { toJournal, type Failure, type Journal, type Outcome, type Recorded } from "../code/journal.js";
+import { Replayer } from "../code/replayer.js";
 import type { Run } from "../code/run.js";
 import type { RetryOptions, WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
@@ -115,6 +117,7 @@ export class Model {
   readonly whenEnded: (() => void)[] = [];
 
   #execution?: Execution;
+  #replayer?: Replayer;
   #outcomes: { seq: number; text: string }[] = []; // As text, so that no function can change a recorded value.
   readonly #operations = new Map<number, Recorded>();
   readonly #open = new Set<number>();
@@ -153,7 +156,7 @@ export class Model {
   begin(args: unknown): void {
     if (this.state !== "running") return;
     this.#execution = new Execution(this.workflow, this.id, this.code);
-    this.#execution.captures = "all";
+    this.#replayer = new Replayer(() => this.#execution!.fresh(), new AsyncResource("clusterd.model"));
     this.#outcomes = [];
     this.#operations.clear();
     this.#record({ type: "start", args, first_ref: this.#nextRef, seed: `${this.id}/${this.#seq}` });
@@ -248,7 +251,10 @@ export class Model {
     let outcomes = this.#outcomes.slice(first).map(({ text }) => decode(text) as Outcome);
     if (delayedCancel(outcomes)) ({ outcomes } = await placeCancel(execution, this.#journal()));
     // A cancellation that has arrived keeps new runs from starting, as in a cluster, where it comes with these outcomes.
-    execution.startRun = this.#cancel === "asked" ? undefined : (run) => this.#beginRun(run);
+    execution.onRun = (run) => {
+      if (this.#cancel === "asked" || !execution.mayStart(run)) return run.keepVariables();
+      this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run), true));
+    };
     await execution.deliver(outcomes);
     if (execution.blocked) throw new ClusterdError(execution.blocked.message);
     if (this.world.replay) await this.#compareWithReplay(execution);
@@ -377,13 +383,14 @@ export class Model {
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {
     const place = { process: name, instance: this.id, ref, attempt: number };
     const call = new Attempt(place, undefined, (text) => (this.logged += text));
-    if (!isEarly) call.outbox.connect(this.#uplink(ref, number), ref);
-    return { call, result: call.run(work, this.code.middleware) };
+    if (!isEarly) this.#connect(call);
+    return { call, result: call.start(work, this.code.middleware) };
   }
 
-  #beginRun(run: Run): boolean {
-    this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run), true));
-    return true;
+  #connect(call: Attempt): void {
+    call.outbox.connect(this.#uplink(call.ref, call.attempt), call.ref);
+    call.source = { replayer: () => this.#replayer!, read: async () => this.#journal() };
+    call.onCall?.();
   }
 
   #startStep(command: Command, run: Run | undefined): void {
@@ -397,7 +404,7 @@ export class Model {
     const attempt = async (number: number): Promise<void> => {
       const begun = this.#begun.get(ref);
       this.#begun.delete(ref);
-      begun?.call.outbox.connect(this.#uplink(ref, 1), ref); // As in a cluster, its chunks follow those of the function.
+      if (begun) this.#connect(begun.call); // As in a cluster, its chunks follow those of the function.
       if (!begun && !this.#open.has(ref)) return;
       if (!begun && (this.#cancel === "asked" || this.#cancelSeq > this.#answered))
         return void this.#held.push(() => attempt(number));

@@ -4,9 +4,10 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../client.js";
+import { checks } from "../code/checks.js";
 import { ClusterdError } from "../errors.js";
+import { sleep, steadyNow } from "../timers.js";
 import type { Worker } from "../worker.js";
 
 const START_MS = 60000;
@@ -40,6 +41,7 @@ function installedProgram(): string | undefined {
  * @throws ClusterdError if the node does not start, with the end of its log.
  */
 export async function startNode(options: { program?: string; args?: string[] } = {}): Promise<TestNode> {
+  checks.enabled = true;
   const program = options.program ?? (process.env.CLUSTERD_PROGRAM || installedProgram() || "clusterd");
   const directory = await mkdtemp(join(tmpdir(), "clusterd-test-"));
   const dataDir = join(directory, "data");
@@ -87,7 +89,7 @@ export async function startNode(options: { program?: string; args?: string[] } =
   };
 
   const endpoint = join(dataDir, "http-endpoint");
-  for (const deadline = performance.now() + START_MS; !ended && performance.now() < deadline; await sleep(10)) {
+  for (const deadline = steadyNow() + START_MS; !ended && steadyNow() < deadline; await sleep(10)) {
     if (!existsSync(endpoint) || !readFileSync(endpoint, "utf8").includes("\n")) continue;
     client ??= new Client({ dataDir });
     const health = client.transport.open(client.transport.node, { method: "GET", path: "/v1/health" });
