@@ -1,7 +1,9 @@
 // What the tests of the TypeScript SDK share.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "clusterd";
 import { TestCluster } from "clusterd/testing";
@@ -45,6 +47,14 @@ export async function logOf(client, id) {
   return (await collect(client.logs(id))).map((record) => record.text).join("");
 }
 
+/** The command for a program. WORKER_RUNTIME is that of another runtime, such as "deno run -A". */
+function commandFor(program) {
+  if (!process.env.WORKER_RUNTIME) return [process.execPath, "--input-type=module", "-e", program];
+  const file = `worker-${randomUUID()}.mjs`;
+  writeFileSync(file, program);
+  return [...process.env.WORKER_RUNTIME.split(" "), file];
+}
+
 /** Starts a worker in a process of its own, which ends with the test. `code` adds functions to `worker`. `options` may be source text. */
 export function spawnWorker(t, node, code, options = {}, environment = {}) {
   const program = `
@@ -54,11 +64,13 @@ export function spawnWorker(t, node, code, options = {}, environment = {}) {
     ${code}
     await worker.run();`;
   const env = { ...process.env, CLUSTERD_DATA_DIR: node.dataDir, ...environment };
-  const child = spawn(process.execPath, ["--input-type=module", "-e", program], { env });
+  const [command, ...args] = commandFor(program);
+  const child = spawn(command, args, { env });
   t.after(() => child.kill("SIGKILL"));
   child.printed = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (child.printed += text));
   child.exited = once(child, "exit");
-  child.connected = until(async () => (await node.client.workers()).some(({ pid }) => pid === child.pid));
+  const isConnected = async () => (await node.client.workers()).some(({ pid }) => pid === child.pid);
+  child.connected = until(() => child.killed || isConnected());
   return child;
 }
