@@ -110,28 +110,21 @@ def test_only_a_clean_up_waits_for_cancelled_attempts(is_new):
     assert {run["name"]: "cleanup" in run for run in runs} == {"use": False, "release": is_new, "fallback": False}
 
 
-def test_errors_of_losers_later_branches_and_generators_are_reported():
+def test_errors_of_losers_and_later_branches_are_reported():
     async def fail(ctx, seconds, text):
         try:
             await ctx.sleep(seconds)
         finally:
             raise ValueError(text)
 
-    def generator():
-        try:
-            yield
-        finally:
-            raise ValueError("in a generator")
-
     async def workflow(ctx):
         await ctx.race(fail(ctx, 9, "in a loser"), ctx.sleep(1))
         with contextlib.suppress(ValueError):
             await asyncio.gather(fail(ctx, 1, "caught"), fail(ctx, 2, "too late"))
-        next(generator())
         await ctx.sleep(5)
 
     log = with_signals(workflow)[1]
-    assert all(f"ValueError: {text}" in log for text in ("in a loser", "too late", "in a generator"))
+    assert all(f"ValueError: {text}" in log for text in ("in a loser", "too late"))
     assert "ValueError: caught" not in log
 
 

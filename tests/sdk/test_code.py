@@ -315,9 +315,8 @@ def test_a_run_that_crashes_its_worker_uses_up_its_retries(node, client, tmp_pat
     with command(node, "-m", "clusterd", "register", tmp_path / "app.py") as register:
         register.stdout.read()
     instance = client.start("Crashes")
-    for _ in range(2):
-        with command(node, tmp_path / "app.py") as worker:
-            assert worker.wait(60) == 9
+    with command(node, tmp_path / "app.py") as worker:
+        assert worker.wait(60) == 9
     until(lambda: [(call["process"], call["state"]) for call in client.calls(instance)] == [("renamed", "failed")], 30)
     client.terminate(instance)
 

@@ -1,12 +1,10 @@
-"""The SDK's HTTP reader against http.client, and its timers."""
+"""The SDK's HTTP reader against http.client."""
 
-import asyncio
 import http.client
 import io
 
 import pytest
 from clusterd.connection import HEAD_BYTES, Response
-from clusterd.timers import Timers
 
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
@@ -63,20 +61,3 @@ def test_a_malformed_response_is_an_error(data):
 def test_bytes_after_the_body_prevent_reuse():
     response = Response(Socket(WHOLE[0] + b"more", 1000), "GET")
     assert response.read() == b"hello" and not response.frees_connection
-
-
-def test_only_timers_that_are_not_cancelled_end():
-    async def run():
-        ended = asyncio.Queue()
-
-        def expired(key):
-            timers.cancel("cancelled late")
-            ended.put_nowait(key)
-
-        timers = Timers(expired)
-        for key, seconds in [("never", 3600), ("last", 0.3), ("cancelled late", 0.2), ("cancelled", 0), ("first", 0)]:
-            timers.start(key, seconds)
-        timers.cancel("cancelled")
-        assert [await ended.get(), await ended.get()] == ["first", "last"]
-
-    asyncio.run(asyncio.wait_for(run(), 30))

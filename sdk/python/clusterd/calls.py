@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextvars
 import functools
 import inspect
@@ -14,7 +15,7 @@ import threading
 import time
 import types
 from pathlib import Path
-from typing import Any, Awaitable, Callable, Mapping, Union
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Iterator, Mapping, Union
 
 from . import failures
 from .client import Client, File, StrPath
@@ -31,9 +32,12 @@ from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads
-from .timers import Timers
 from .transport import VALUE_BYTES, encode
 from .values import from_json
+from .worker_loop import Job
+
+if TYPE_CHECKING:
+    from .operations import Operation
 
 SLOT_WAIT_SECONDS = 0.1
 SLOT_WAITS = 10
@@ -43,7 +47,7 @@ PLAIN = ATOMS | {list, dict}
 
 Result = Union[bytes, "dict[str, Any]"]  # The output as JSON, or the members that describe a failure.
 
-_current: contextvars.ContextVar[Call] = contextvars.ContextVar("clusterd_call")
+running_call: contextvars.ContextVar[Call | None] = contextvars.ContextVar("clusterd_call", default=None)
 
 
 def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:
@@ -61,14 +65,15 @@ class Call:
 
     _worker = ""
     _scratch: tempfile.TemporaryDirectory[str] | None = None
-    # Only a run has these: the context variables of its `ctx.run`, and the globals of its workflow function.
-    _variables: Mapping[contextvars.ContextVar[Any], Any] = {}
-    _scope: Mapping[str, Any] | None = None
+    _is_cancelled = False
+    _chunks = Output(None)
+    # Only a run has these:
+    _run: Operation[Any]
+    _draws: Iterator[int]  # Numbers its random values.
+    _variables: Mapping[contextvars.ContextVar[Any], Any] = {}  # The context variables of its `ctx.run`.
+    _scope: Mapping[str, Any] | None = None  # The globals of its workflow function.
 
-    def __init__(
-        self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None,
-        chunks: Output | None = None,
-    ) -> None:
+    def __init__(self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None) -> None:
         self.log = output or Log(None)
         self.process: str = assignment["process"]
         self.instance: int = assignment["instance"]
@@ -77,9 +82,7 @@ class Call:
         self.traceparent: str | None = assignment.get("traceparent")
         self._assignment = assignment
         self._client = client
-        self._chunks = chunks or Output(None)
         self._directory: str | None = assignment.get("directory")
-        self._is_cancelled = False
 
     @property
     def cancelled(self) -> threading.Event:
@@ -139,7 +142,7 @@ class Call:
     def enter(self) -> None:
         for variable, value in self._variables.items():
             variable.set(value)
-        _current.set(self)
+        running_call.set(self)
         current_log.set(self.log)
 
     def close(self) -> None:
@@ -149,10 +152,9 @@ class Call:
 
 def current_call() -> Call:
     """Returns the call that the running function is serving. Raises Error outside a step."""
-    try:
-        return _current.get()
-    except LookupError:
-        raise Error("current_call() must be called from a worker's function") from None
+    if call := running_call.get():
+        return call
+    raise Error("current_call() must be called from a worker's function")
 
 
 def failure(message: str, retry: bool = True) -> dict[str, Any]:
@@ -201,7 +203,8 @@ class Attempt(asyncio.Future[Result]):
     """
 
     on_end: Callable[[], None] | None = None
-    waiting: asyncio.Task[None] | None = None  # It waits for a slot, or for a node after a pause.
+    waiting: Job | None = None  # It waits for a slot, or for a node after a pause.
+    timer: asyncio.TimerHandle | None = None
     is_running = False  # Its code is.
 
     def __init__(
@@ -211,7 +214,6 @@ class Attempt(asyncio.Future[Result]):
         super().__init__(loop=runner.loop)
         self.call, self.function, self.convert = call, function, convert
         self.timeout, self.has_slot = timeout, has_slot
-        self.context = contextvars.copy_context()
         self._runner = runner
 
     def cancel(self, msg: Any = None) -> bool:
@@ -231,6 +233,7 @@ class Attempt(asyncio.Future[Result]):
             return self._failed(error)
 
     async def work_async(self, awaitable: Awaitable[Any] | None) -> Result:
+        self.call.enter()
         try:
             return convert_output(self.convert, await (self.function() if awaitable is None else awaitable))
         except (asyncio.CancelledError, GeneratorExit):
@@ -245,6 +248,14 @@ class Attempt(asyncio.Future[Result]):
             log.error("%s failed in workflow %d", self.call.process, self.call.instance, exc_info=error)
         return failure_of(error, self.call._scope)
 
+    async def outcome(self) -> Result:
+        """Returns the result when the cluster has the chunks."""
+        result = await self
+        refusal = await self.call._chunks.flush()
+        if refusal is None or (isinstance(result, dict) and refusal.reason != "limit"):
+            return result
+        return failure(refusal.message, retry=refusal.reason != "limit")
+
 
 class Runner:
     """Runs at most `concurrency` functions at a time. `finished` gets the id and the result of every call.
@@ -255,33 +266,27 @@ class Runner:
         on_change: Is called when the code of an abandoned attempt has ended, or a slot was added.
     """
 
-    serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Awaitable[Result]]
+    serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Job]
 
     def __init__(
-        self,
-        definitions: Mapping[str, Definition],
-        concurrency: int,
-        client: Client | None,
-        finished: Callable[[Any, Result], None],
-        steps: StepLoop,
-        pauses: Pauses | None = None,
-        worker: str = "",
+        self, definitions: Mapping[str, Definition], concurrency: int, client: Client | None,
+        finished: Callable[[Any, Result], None], steps: StepLoop, worker: str = "",
     ) -> None:
         self.deadlines: dict[Call, float] = {}
         self.abandoned: set[Call] = set()
         self.on_change: Callable[[], None] = lambda: None
         self.loop = asyncio.get_running_loop()
+        self._context = contextvars.copy_context()
+        self.pauses: Pauses | None = None
         self._steps = steps
         self._threads = ParallelThreads()
-        self._timeouts = Timers(self._expire)
-        self._pauses = pauses
-        self.running: dict[Any, tuple[Call, asyncio.Task[Result]]] = {}
+        self.running: dict[Any, Job] = {}
         self.outbox = Outbox() if client else None
         self.sender = Sender(client.transport, worker) if client else None
         self._worker = worker
         self._definitions = definitions
-        self._slots = asyncio.Semaphore(concurrency)
-        self._concurrency = concurrency
+        self._vacant = self._concurrency = concurrency
+        self._queue: collections.OrderedDict[asyncio.Future[None], None] = collections.OrderedDict()  # For a slot.
         self._releases = 0
         self._stuck: set[Call] = set()
         self._spare = 0  # Slots that were added because all others were stuck.
@@ -290,42 +295,33 @@ class Runner:
 
     def start(self, assignment: Mapping[str, Any]) -> None:
         call_id = assignment["call"]
-        call = Call(assignment, self._client, Log(self.outbox, {"call": call_id}), Output(self.sender, call_id))
-        call._worker = self._worker
+        call = Call(assignment, self._client, Log(self.outbox, {"call": call_id}))
+        definition = self._definitions.get(call.process)
+        if definition is None:
+            self._finished(call_id, failure(f"this program has no function for {call.process}", retry=False))
+            return
+        if definition.kind == "workflow":
+            job = self.serve_workflow(definition, assignment, call)
+        else:
+            job = Job(loop=self.loop).start(self._serve_step(definition, assignment, call))
+        self.running[call_id], job.on_end = job, functools.partial(self._report, call_id, call)
+        if job.done():
+            self._report(call_id, call, job)
 
-        def done(task: asyncio.Task[Result]) -> None:
-            self.running.pop(call_id, None)
-            error = None if task.cancelled() else task.exception()
-            if error is not None:
-                log.error("cannot serve %s in workflow %d", call.process, call.instance, exc_info=error)
-                self._finished(call_id, failure_of(error))
-            else:
-                self._finished(call_id, failure(CANCELLED) if task.cancelled() else task.result())
-
-        task = self.loop.create_task(self._serve_and_flush(assignment, call))
-        task.add_done_callback(done)
-        self.running[call_id] = call, task
+    def _report(self, call_id: Any, call: Call, job: Job) -> None:
+        del self.running[call_id]
+        try:
+            result = job.result()
+        except asyncio.CancelledError:
+            result = failure(CANCELLED)
+        except Exception as error:
+            log.exception("cannot serve %s in workflow %d", call.process, call.instance)
+            result = failure_of(error)
+        self._finished(call_id, result)
 
     def cancel(self, call_id: Any) -> None:
         if call_id in self.running:
-            call, task = self.running[call_id]
-            call._cancel()
-            task.cancel()
-
-    def cancel_all(self) -> None:
-        for call_id in self.running:
-            self.cancel(call_id)
-
-    async def _serve_and_flush(self, assignment: Mapping[str, Any], call: Call) -> Result:
-        definition = self._definitions.get(call.process)
-        if definition is None:
-            return failure(f"this program has no function for {call.process}", retry=False)
-        serve = self.serve_workflow if definition.kind == "workflow" else self._serve_step
-        result = await serve(definition, assignment, call)
-        refusal = await call._chunks.flush()
-        if refusal is None or (isinstance(result, dict) and refusal.reason != "limit"):
-            return result
-        return failure(refusal.message, retry=refusal.reason != "limit")
+            self.running[call_id].cancel()
 
     async def _serve_step(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Result:
         try:
@@ -334,35 +330,47 @@ class Runner:
             return {**failure_of(error), "retry": False}
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
         wrapped = around_step(definition.middleware, call, function)
-        has_slot = await self.take_slot(patient=False)
-        result = await self.attempt(call, wrapped, encode if definition.kind == "process" else convert, None, has_slot)
+        result = await self.attempt(call, wrapped, encode if definition.kind == "process" else convert).outcome()
         if definition.kind == "process" and isinstance(result, dict) and result.get("type") == "NonRetryableError":
             del result["type"]  # A .flow workflow sees the message as it was given.
         return result
 
-    async def take_slot(self, patient: bool) -> bool:
-        """Takes a free slot. If `patient`, it also waits for one while the slots change hands quickly.
+    def take_slot(self) -> bool:
+        if not self._vacant or (self.pauses and not self.pauses.may_start()):
+            return False
+        self._vacant -= 1
+        return True
+
+    async def wait_for_slot(self, briefly: bool) -> bool:
+        """With `briefly`, it waits only while the slots change hands quickly.
 
         A run without a slot costs two more round trips, and two replays if its function leaves the cache meanwhile.
         """
-        if self._pauses and not self._pauses.may_start():
-            return False
-        if not self._slots.locked():
-            return await self._slots.acquire()
-        if not patient or not self.slots:
-            return False
-        taking = asyncio.ensure_future(self._slots.acquire())
+        granted = self.loop.create_future()
         try:
-            for _ in range(SLOT_WAITS):
+            self._queue[granted] = None
+            self._grant()
+            for _ in range(SLOT_WAITS if briefly and self.slots else 0):
                 enough = self._releases + self._concurrency
-                await asyncio.wait([taking], timeout=SLOT_WAIT_SECONDS)
-                if taking.done() or self._releases < enough:
+                await asyncio.wait([granted], timeout=SLOT_WAIT_SECONDS)
+                if granted.done() or self._releases < enough:
                     break
-        except BaseException:
-            if not taking.cancel():
-                self._slots.release()
+            if not briefly:
+                await granted
+            while granted.done() and self.pauses and not self.pauses.may_start():
+                await self.pauses.confirmed.wait()
+            return granted.done()
+        except asyncio.CancelledError:
+            self._vacant += granted.done() and not granted.cancelled()
             raise
-        return not taking.cancel()
+        finally:
+            self._queue.pop(granted, None)
+            self._grant()
+
+    def _grant(self) -> None:
+        while self._vacant and self._queue:
+            self._vacant -= 1
+            self._queue.popitem(last=False)[0].set_result(None)
 
     @property
     def slots(self) -> int:
@@ -373,18 +381,16 @@ class Runner:
         self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], timeout: float | None = None,
         has_slot: bool = False,
     ) -> Attempt:
-        attempt = Attempt(self, call, function, convert, timeout, has_slot)
-        if has_slot and (not self._pauses or self._pauses.may_start()):
+        call._worker, call._chunks = self._worker, Output(self.sender, call._assignment.get("call"))
+        attempt = Attempt(self, call, function, convert, timeout, has_slot or self.take_slot())
+        if attempt.has_slot:
             self._begin(attempt)
         else:
-            attempt.waiting = self.loop.create_task(self._wait_and_begin(attempt))
+            attempt.waiting = Job(loop=self.loop).start(self._wait_and_begin(attempt))
         return attempt
 
     async def _wait_and_begin(self, attempt: Attempt) -> None:
-        attempt.has_slot = attempt.has_slot or await self._slots.acquire()
-        if self._pauses and not self._pauses.may_start():
-            await self._pauses.confirmed.wait()
-        attempt.waiting = None
+        attempt.has_slot = await self.wait_for_slot(briefly=False)
         self._begin(attempt)
 
     def _begin(self, attempt: Attempt) -> None:
@@ -392,20 +398,19 @@ class Runner:
         if seconds is None:
             seconds = attempt.call._assignment.get("timeout_ms", 0) / 1000 or math.inf
         else:
-            self._timeouts.start(attempt, seconds)
+            attempt.timer = self.loop.call_later(seconds, self._expire, attempt)
         self.deadlines[attempt.call] = time.monotonic() + seconds
         attempt.is_running = True
         if _is_async(attempt.function):
             self._begin_async(attempt, None)
         else:
-            work = functools.partial(attempt.context.copy().run, attempt.work)
+            work = functools.partial(self._context.copy().run, attempt.work)
             self._threads.call(work, functools.partial(self._code_ended, attempt))
 
     def _begin_async(self, attempt: Attempt, awaitable: Awaitable[Any] | None) -> None:
-        attempt.context.run(attempt.call.enter)
         work, ended = functools.partial(attempt.work_async, awaitable), functools.partial(self._code_ended, attempt)
         cancelled: Result = {"error": CANCELLED, "retry": True}
-        self._steps.start(attempt.call, attempt.context, work, ended, cancelled)
+        self._steps.start(attempt.call, self._context.copy(), work, ended, cancelled)
 
     def _code_ended(self, attempt: Attempt, output: Any) -> None:
         if not attempt.done() and not isinstance(output, (bytes, dict, BaseException)):
@@ -434,17 +439,18 @@ class Runner:
         self._end(attempt, result)
 
     def _end(self, attempt: Attempt, outcome: Result | BaseException) -> None:
-        self._timeouts.cancel(attempt)
+        if attempt.timer:
+            attempt.timer.cancel()
         if isinstance(outcome, BaseException):
             attempt.set_exception(RuntimeError(f"cannot run the step: {outcome!r}"))
         else:
             attempt.set_result(outcome)
         attempt.call._chunks.close(abandoned=attempt.call._is_cancelled)
+        if not attempt.is_running:
+            self._free(attempt)
         on_end, attempt.on_end = attempt.on_end, None
         if on_end:
             on_end()
-        if not attempt.is_running:
-            self._free(attempt)
 
     def _free(self, attempt: Attempt) -> None:
         call = attempt.call
@@ -452,10 +458,11 @@ class Runner:
             self._spare -= 1
         elif attempt.has_slot:
             self._releases += 1
-            self._slots.release()
+            self._vacant += 1
+            self._grant()
         self.deadlines.pop(call, None)
-        self._stuck.discard(call)
         if call in self.abandoned:
+            self._stuck.discard(call)
             self.abandoned.remove(call)
             self.on_change()
         try:
@@ -469,7 +476,8 @@ class Runner:
             self._stuck.add(call)
             if len(self._stuck) >= self._concurrency + self._spare:
                 self._spare += 1
-                self._slots.release()
+                self._vacant += 1
+                self._grant()
                 self.on_change()
             text = (
                 f"{call._describe()} has timed out or was cancelled, but its code still runs; this worker has "

@@ -20,7 +20,7 @@ REHEARSALS = 8
 
 def is_delayed(entries: Sequence[Entry], after: int) -> bool:
     """Whether these outcomes have a new cancellation that others have overtaken. Placing it needs the journal."""
-    return any(
+    return len(entries) > 1 and any(
         each["type"] == "cancel" and each["seq"] > after and before["seq"] > each.get("since", before["seq"])
         for before, each in zip(entries, entries[1:])
     )

@@ -7,10 +7,12 @@ import contextvars
 import datetime
 import functools
 import inspect
+import os
 import uuid
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Type, TypeVar, overload
 
-from .calls import current_call
+from .asyncio_private import running_loop
+from .calls import Call, current_call, running_call
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
 from .loop import end_of, pass_on
@@ -49,6 +51,9 @@ class Context:
 
     An operation begins when its method is called, and can be awaited and cancelled. A method raises TypeError or
     ValueError at once if an argument has no JSON form or is out of range.
+
+    Inside a step, the properties, `log`, `now`, `random` and `uuid` work, and give the same values in each attempt. So
+    does `changed`, if the function has asked before. The other methods raise NondeterminismError there.
     """
 
     def __init__(self, execution: Execution) -> None:
@@ -75,12 +80,34 @@ class Context:
 
         Use it to keep logs and metrics from counting twice. The operations of the function must not depend on it.
         """
-        return self._execution.replaying
+        return self._execution.replaying and not self._step()
 
     @property
     def interrupted(self) -> list[str]:
         """The names of the steps that were cancelled or timed out without a result. They may have taken effect."""
-        return list(self._execution.interrupted)
+        step = self._step()
+        return self._execution.interrupted[:step._run.interruptions if step else None]
+
+    def _step(self) -> Call | None:
+        """Returns the attempt that is calling, or None for the function itself."""
+        if running_loop() is self._execution.loop:
+            return None
+        if call := running_call.get():
+            return call if hasattr(call, "_run") and call._run._execution is self._execution else None
+        attempts = [each for each in self._execution.users if isinstance(each, Call)]
+        return attempts[0] if len(attempts) == 1 else None  # A thread that a step starts lacks its context variables.
+
+    def _step_for(self, method: str) -> Call | None:
+        step = self._step()
+        if not step and not self._execution.ended and running_loop() is not self._execution.loop:
+            self._execution.log.warn(f"{method} was called in a thread that cannot be traced to one step, so each "
+                                     "attempt may get another value; call it before you start the thread")
+        return step
+
+    def _draw(self) -> bytes:
+        if step := self._step_for("ctx.random or ctx.uuid"):
+            return self._execution.digest(f"step {step.ref} {next(step._draws)}")
+        return self._execution.draw() if running_loop() is self._execution.loop else os.urandom(16)
 
     def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Any:
         given = {key: value for key, value in members.items() if value is not None}
@@ -176,11 +203,9 @@ class Context:
     ) -> Any:
         """Runs a function in this worker, at least once, and records its result.
 
-        The objects in a closure's variables are shared, so a retry sees what an earlier attempt did to them. The log
-        warns if the workflow changes one while the step is open, if the step assigns a variable with `nonlocal`, or if
-        it reads a global or thread-local one that the workflow sets. These checks cover the attributes and first 64
-        items of 16 objects, and 32 helper functions, but not the data of extension modules. The methods of a local
-        class and functions under `functools.cache` read their variables late, which also causes a warning.
+        The objects in a closure's variables are shared, so a retry sees what an earlier attempt did to them. Methods
+        of a local class and functions under `functools.cache` read their variables late. Under `clusterctl dev` and in
+        tests, the log warns if it notices that the workflow changes such data while the step is open.
 
         Without `type`, the result keeps its subclasses, generic models, attributes that are not fields, a model's set
         fields, and the `ZoneInfo` of a datetime. Mappings other than Counter, OrderedDict and defaultdict become dicts.
@@ -191,7 +216,7 @@ class Context:
                 context variables have now.
             args: Its arguments. They are not recorded, and lists, dictionaries and sets among them are copied
                 for each attempt.
-            retries: The number of attempts after the first. Default: 2.
+            retries: The number of attempts after the first. Default: 2. With 0, its start is recorded first.
             timeout: The longest time for one attempt, in seconds or as a timedelta. Default: one hour.
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
             type: Record plain JSON and convert it to this type. Default: record the names of classes with the value.
@@ -214,18 +239,21 @@ class Context:
             raise TypeError(f"a rate must be text such as \"10/s\", but is {rate!r:.100}")
         if is_limited or interruptible:
             self._execution.require("ctx.run with a limit or `interruptible`")
-        capture = Capture(function, args)
-        operation = self._issue(
-            "run", name, type, retries=retries, backoff_ms=optional_ms(backoff),
-            backoff_max_ms=optional_ms(backoff_max), interruptible=bool(interruptible) or None, rate=rate,
-            concurrency=concurrency, limit_by=to_json(limit_by),
-        )
-        operation.awaits_call = is_limited
+        execution, capture = self._execution, Capture(function, args)
+        if retries is backoff is backoff_max is None and type is Any and not is_limited and not interruptible:
+            operation = execution.issue("run", name, {})
+        else:
+            operation = self._issue(
+                "run", name, type, retries=retries, backoff_ms=optional_ms(backoff),
+                backoff_max_ms=optional_ms(backoff_max), interruptible=bool(interruptible) or None, rate=rate,
+                concurrency=concurrency, limit_by=to_json(limit_by),
+            )
+        operation.awaits_call, operation.interruptions = is_limited or retries == 0, len(execution.interrupted)
         operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds
-        self._execution.mistakes.watch(operation)
+        if capture.assigned or execution.definition.guesses:
+            execution.mistakes.watch(operation, execution.definition.guesses)
         if type is Any:
-            scope = self._execution.definition.scope
-            operation.convert = functools.partial(from_tagged, scope=scope)
+            operation.convert = functools.partial(from_tagged, scope=execution.definition.scope)
         return operation
 
     @overload
@@ -455,6 +483,7 @@ class Context:
         """
         if not racers or not all(map(inspect.isawaitable, racers)):
             raise TypeError("ctx.race needs one or more operations or coroutines, as separate arguments")
+        self._execution.check_caller()
         loop = self._execution.loop
         futures = sorted((asyncio.ensure_future(each, loop=loop) for each in racers), key=end_of)
         winner, losers = loop.create_future(), list(futures)
@@ -478,19 +507,21 @@ class Context:
 
     def log(self, *values: object) -> None:
         """Writes a line, joined as by print, to the instance's log. A replay does not repeat it."""
-        self._execution.write(" ".join(map(str, values)))
+        write = step.log.write if (step := self._step()) else self._execution.write
+        write(" ".join(map(str, values)))
 
     def now(self) -> datetime.datetime:
         """Returns the time, in UTC, at which the cluster recorded the latest outcome that the function has received."""
-        return EPOCH + self._execution.time_ms * MILLISECOND
+        step = self._step_for("ctx.now")
+        return EPOCH + (step._run.issued_ms if step else self._execution.time_ms) * MILLISECOND
 
     def random(self) -> float:
         """Returns a number from 0 up to but excluding 1, which is the same in every replay. It is not a secret."""
-        return (int.from_bytes(self._execution.draw()[:8], "big") >> 11) / (1 << 53)
+        return (int.from_bytes(self._draw()[:8], "big") >> 11) / (1 << 53)
 
     def uuid(self) -> uuid.UUID:
         """Returns a version 4 UUID, which is the same in every replay. It is not a secret."""
-        return uuid.UUID(bytes=self._execution.draw()[:16], version=4)
+        return uuid.UUID(bytes=self._draw()[:16], version=4)
 
     def publish(self, name: str, value: Any) -> None:
         """Makes `value` the latest one under `name` for Client.published, and adds an event."""

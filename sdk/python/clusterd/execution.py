@@ -12,23 +12,25 @@ import contextlib
 import contextvars
 import functools
 import hashlib
-import itertools
 import json
 import sys
 import traceback
+import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
 from . import defaults, failures, verdicts
+from .asyncio_private import running_loop
+from .calls import running_call
 from .cancellation import Cancellation
 from .comparison import Comparison
 from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
 from .logs import Log, current_log
-from .loop import HANDLED, Loop, Task, handles_failure, in_cleanup, note_handling
+from .loop import HANDLED, Loop, Task, handling, nondeterminism, note_handling
 from .middleware import around_workflow
 from .mistakes import Mistakes
-from .operations import Operation, Wait, check_command
+from .operations import Operation, Wait, encode_command
 from .renames import renamed_field
 from .requests import Request
 from .roundtrip import dropped_member, to_checked_json
@@ -40,7 +42,6 @@ Entry = Mapping[str, Any]
 
 EFFECTS = ("run", "call", "start", "send", "ask")
 TRACED = ("start", "send", "ask")
-WATCHED_RUNS = 4
 WARNINGS = 100
 FAILED_AT = "_clusterd_failed_at"
 
@@ -81,7 +82,8 @@ class Execution:
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
         self.definition = definition
         self.instance = instance
-        self.loop = Loop(lambda seconds: self.issue("sleep", "sleep", {"ms": milliseconds(seconds)}), instance * 40503)
+        this: Execution = weakref.proxy(self)  # Without reference cycles, a finished function costs no garbage collection.
+        self.loop = Loop(lambda seconds: this.issue("sleep", "sleep", {"ms": milliseconds(seconds)}), instance * 40503)
         self.commands: list[Command] = []
         self.open: dict[int, Operation[Any]] = {}
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
@@ -95,7 +97,7 @@ class Execution:
         self.chunks = FunctionChunks()
         self.ended = False
         self.ending: Entry | None = None  # Its final command.
-        self.origin: Entry = {}  # What the cluster says about the start of the instance, such as its `traceparent`.
+        self.origin: dict[str, Any] = {}  # What the cluster says about its start, such as its `traceparent`.
         self.passed_traceparent: str | None = None  # Replaces the instance's own in its children and messages.
         self.on_traced_message: list[Callable[[str, str], None]] = []  # They get its name and its `traceparent`.
         self.on_recorded_end: list[Callable[[Entry], None]] = []
@@ -107,17 +109,22 @@ class Execution:
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
         self.unconfirmed: set[int] = set()  # The refs of defaults that the cluster may not have recorded.
+        self.users: list[object] = []  # While it has any, `drop` waits: a run's closure shares its variables.
         self.schedule: Callable[[Callable[[], None]], object] = lambda unwind: unwind()
-        self._recorded = {entry["ref"]: entry for entry in journal if entry["type"] == "operation"}
-        self._optional = {ref for ref, entry in self._recorded.items() if _is_optional(entry)}
-        self._defaults = {
-            entry["value"]["for"]: entry["value"]
-            for entry in journal if entry["type"] == "result" and entry["ref"] in self._optional
-        }
-        self._cancellation = next((
-            Cancellation(journal[:position], entry, self._optional)
-            for position, entry in enumerate(journal) if entry["type"] == "cancel" and "since" in entry
-        ), None)
+        self._recorded: dict[int, Entry] = {}  # The operations of the journal that it has not issued yet.
+        self._optional: set[int] = set()
+        self._defaults: dict[str, Entry] = {}
+        self._cancellation: Cancellation | None = None
+        for position, entry in enumerate(journal):
+            if entry["type"] == "operation":
+                self._recorded[entry["ref"]] = entry
+                self._optional.update([entry["ref"]] if _is_optional(entry) else [])
+            elif entry["type"] == "cancel" and "since" in entry and not self._cancellation:
+                self._cancellation = Cancellation(journal[:position], entry, self._optional)
+        for entry in journal:
+            if entry["type"] == "result" and entry["ref"] in self._optional:
+                self._defaults[entry["value"]["for"]] = entry["value"]
+        self._has_journal = bool(journal)
         self._cancel_comes = self._cancellation is not None
         self._stopped_seq = 0  # The last outcome in which the function has cancelled work that may have begun.
         self._moved_on = True  # It has begun ordinary work since then.
@@ -125,7 +132,7 @@ class Execution:
         self._overtaken_at: int | None = None  # The next ref at the first outcome that has overtaken it.
         self._rehearsal: Execution | None = None
         self._stretch: Watch | None = None
-        self._first_ref = self.next_ref = self._started_ms = self._settled = self._draws = self._users = 0
+        self._first_ref = self.next_ref = self._started_ms = self._settled = self._draws = 0
         self._last_draw = 0  # The number of the last random value since the previous operation.
         self._seed = self._source = ""
         self._changes: dict[str, bool] = {}
@@ -134,7 +141,7 @@ class Execution:
         self.mistakes = Mistakes(self)
         self._warned: set[str] = set()
         self._finished = False  # The function itself has ended, in a new outcome.
-        self._dropped = False
+        self._must_unwind = False
 
     # For the driver
 
@@ -188,7 +195,7 @@ class Execution:
             if outcome["type"] == "failure":
                 self.warn(f"defaults were not recorded, and may differ in a replay: {outcome['error']['message']}")
             return
-        self._run(lambda: self._advance(outcome))
+        self._run(functools.partial(self._advance, outcome))
         if self._blocked:
             raise self._blocked
         if self.loop.errors:
@@ -209,16 +216,20 @@ class Execution:
             raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {self._waiting_line()}")
         elif outcome["ref"] in self.open:
             self._resolve(self.open.pop(outcome["ref"]), outcome)
-        for operation in itertools.islice(reversed(self.open.values()), WATCHED_RUNS):
-            if operation.op == "run":
-                self.mistakes.take_snapshot(operation)
+        if self.definition.guesses and not self.replaying:
+            self.mistakes.watch_latest_runs()
         self.loop.run_until_idle()
         for operation in begun:
             if operation.op in EFFECTS and (self.ended or operation.cancelled()):
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
-        self.mistakes.report_outlasting(first_ref)
-        self.mistakes.check_snapshots()
-        self._report_signals()
+        if self.cancelled:
+            self.mistakes.report_outlasting(first_ref)
+        if self.definition.guesses:
+            self.mistakes.check_snapshots()
+        while self.abandoned:
+            if self.taken.pop((wait := self.abandoned.pop(0)).ref, None):
+                self.mistakes.warn_of_signal(wait.name)
+                self.reply(wait.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
         self._report_tasks()
 
     def conclude(self) -> None:
@@ -227,8 +238,8 @@ class Execution:
             if not _is_optional(recorded):
                 raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
             self.next_ref = max(self.next_ref, recorded["ref"] + 1)
-        self._recorded = {}
-        for operation in () if self.ended else self.open.values():
+        replayed, self._recorded, self._has_journal = self._has_journal, {}, False
+        for operation in self.open.values() if replayed and not self.ended else ():
             if operation.recorded.get("cancelled"):
                 where = f"still waits for it at {self._waiting_line()}, although it was cancelled"
                 raise self._mismatch(operation.recorded, where)
@@ -240,28 +251,26 @@ class Execution:
 
     def sent(self, count: int) -> None:
         """Forgets the first commands, which have been put in an answer."""
-        self._settled = max([self._settled] + [each.seq for each in self.commands[:count] if each.op == "cancel"])
+        for command in self.commands[:count]:
+            if command.op == "cancel":
+                self._settled = max(self._settled, command.seq)
         del self.commands[:count]
         self.may_start = not self.cancelled and (self.may_start or not self.commands)
 
-    def retain(self) -> None:
-        """Delays the effect of `drop` until `release`, because a run's closure shares the function's variables."""
-        self._users += 1
-
-    def release(self) -> None:
-        self._users -= 1
-        if self._dropped:
+    def release(self, user: object) -> None:
+        self.users.remove(user)
+        if self._must_unwind:
             self.drop()
 
     def drop(self) -> None:
         """Unwinds the function. What it does meanwhile has no effect."""
-        self._dropped = self.ended = True
-        if not self._users:
-            self._users = -1  # It is unwound only once.
-            if self.loop.has_tasks():
-                self.schedule(self._unwind)
-            else:
+        self.ended, self._must_unwind = True, bool(self.users)
+        if self._main and not self.users:
+            self._main = self._stretch = None
+            if self.loop.close_if_finished():
                 self.open.clear()
+            else:
+                self.schedule(self._unwind)
 
     def _unwind(self) -> None:
         self.loop.halted = False
@@ -292,13 +301,6 @@ class Execution:
     def warn(self, text: str) -> None:
         if self.is_new_warning(text) and self.seq > self.after and (self._finished or not self.ended):
             self.log.write(f"warning: {text}")
-
-    def _report_signals(self) -> None:
-        for wait in self.abandoned:
-            if self.taken.pop(wait.ref, None):
-                self.mistakes.warn_of_signal(wait.name)
-                self.reply(wait.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
-        self.abandoned.clear()
 
     def _report_tasks(self) -> None:
         for error in self.loop.unnoticed_errors():
@@ -379,7 +381,7 @@ class Execution:
             return
         context = contextvars.Context()
         context.run(current_log.set, self)
-        self._main = context.run(self.loop.create_task, self._call(arguments))
+        self._main = context.run(self.loop.start, self._call(arguments))
 
     async def _call(self, arguments: Mapping[str, Any]) -> None:
         try:
@@ -470,7 +472,7 @@ class Execution:
                 if isinstance(operation, Wait):
                     if operation.hint is not Any and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {operation.name}{lost} is not a field of its type, and was dropped")
-                    self.taken[operation.ref], operation.observed = operation, bool(operation._callbacks)
+                    self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
                     value = Request(self, outcome, value) if operation.replies else value
                 operation.set_result(value)
@@ -508,17 +510,18 @@ class Execution:
 
     def _wait_again(self, wait: Operation[Any]) -> None:
         """Continues a wait for a signal as a new operation, for the rest of its time."""
-        command: dict[str, Any] = {"op": wait.op, "name": wait.name, **wait.members}
-        if "timeout_ms" in command:
-            command["timeout_ms"] = max(1, wait.issued_ms + command["timeout_ms"] - self.time_ms)
+        members = dict(wait.members)
+        if "timeout_ms" in members:
+            members["timeout_ms"] = max(1, wait.issued_ms + members["timeout_ms"] - self.time_ms)
         wait.recorded = {}
-        self._open(wait, encode_value(command))
+        self._open(wait, encode_command(wait.op, wait.name, members))
 
     # For the context
 
     def check_caller(self) -> None:
-        if not self.ended and asyncio.events._get_running_loop() is not self.loop:
-            raise NondeterminismError("ctx can be used only by the workflow function itself, not inside a step")
+        """The garbage collector may run the `finally` blocks of a function that has ended, in any thread."""
+        if running_loop() is not self.loop and (not self.ended or running_call.get()):
+            raise nondeterminism("ctx can be used only by the workflow function itself, not inside a step")
 
     def refuses(self) -> bool:
         """Whether a value that would change is refused. Release 0.3 sent it, and its instances must replay."""
@@ -532,23 +535,20 @@ class Execution:
     ) -> Operation[Any]:
         """Raises TypeError or ValueError, before anything has changed, if the command cannot be sent."""
         self.check_caller()
-        check_command(op, name, members)
-        named = {"op": op} if name == op and op in ("sleep", "stop", "identify", "await") else {"op": op, "name": name}
         if op in TRACED and self.passed_traceparent and self.takes_details:
-            named["traceparent"] = self.passed_traceparent
-        cleans_up = not self.ended and in_cleanup()
-        handles = not self.ended and handles_failure()
+            members = {**members, "traceparent": self.passed_traceparent}
+        cleans_up, handles = (False, False) if self.ended else handling(self.loop)
         undoes = handles and (self._stopped_seq == self.seq or not self._moved_on)
         waits = (cleans_up or undoes) and op in ("run", "call") and self.takes_details
-        text = encode_value({**named, **members, **({"cleanup": True} if waits else {})})
+        text = encode_command(op, name, {**members, "cleanup": True} if waits else members)
         operation = kind(self, op, name)
-        operation.cleans_up, operation.issued_seq = cleans_up, self.seq
+        operation.cleans_up, operation.issued_seq, operation.issued_ms = cleans_up, self.seq, self.time_ms
         operation.works = op in ("run", "call", "start") and not members.get("detached")
         self._moved_on = self._moved_on or (operation.works and not cleans_up and not handles)
         if waits and self.seq > self.after:
             self.may_start = False
         if op == "signal":
-            operation.members, operation.issued_ms = members, self.time_ms
+            operation.members = members
         if not self.ended:
             self._open(operation, text)
         elif self._finished and op in EFFECTS:
@@ -620,8 +620,8 @@ class Execution:
 
     def restart(self, arguments: Mapping[str, Any]) -> asyncio.Future[Any]:
         """Gives way to a cancellation that is about to come, so that the function can clean up."""
+        self.check_caller()
         if not self.ended and not self._cancel_comes:
-            self.check_caller()
             encode_value(arguments)
             for operation in [each for each in self.open.values() if each.op == "signal"]:
                 operation.cancel()
@@ -632,6 +632,7 @@ class Execution:
 
     def changed(self, name: str) -> bool:
         if name not in self._changes:
+            self.check_caller()
             ref = self.next_ref
             while ref in self._recorded and ref in self._optional:
                 if self._recorded[ref]["name"] == name:
@@ -654,7 +655,10 @@ class Execution:
         The outcome is named by its ref, because its position is another when it is recorded again after a restore.
         """
         self._last_draw = self._draws = self._draws + 1
-        return hashlib.sha256(f"{self._seed} {self._source} {self._draws}".encode()).digest()
+        return self.digest(f"{self._source} {self._draws}")
+
+    def digest(self, text: str) -> bytes:
+        return hashlib.sha256(f"{self._seed} {text}".encode()).digest()
 
     # Messages
 

@@ -8,9 +8,6 @@ import contextvars
 import functools
 import logging
 import os
-import sys
-import traceback
-import types
 from typing import Any, Iterator
 
 from .errors import storable
@@ -124,16 +121,6 @@ _handler = _Handler()
 _handler.setFormatter(logging.Formatter("%(levelname)s %(name)s: %(message)s"))
 
 
-def _report_ignored(otherwise: Any, ignored: Any) -> None:
-    """Python only prints an error in the `finally` block of a generator that was left unfinished."""
-    is_generator = isinstance(ignored.object, types.GeneratorType) or "closing generator" in (ignored.err_msg or "")
-    if current_log.get() is None or not is_generator:
-        otherwise(ignored)
-    else:
-        lines = traceback.format_exception(ignored.exc_type, ignored.exc_value, ignored.exc_traceback)
-        warn(f"the clean-up of a generator failed:\n{''.join(lines).rstrip()}")
-
-
 @contextlib.contextmanager
 def collecting() -> Iterator[None]:
     """In a program that has not configured logging, this collects from the level INFO up."""
@@ -141,8 +128,6 @@ def collecting() -> Iterator[None]:
     unconfigured = not root.handlers and root.level == logging.WARNING
     if unconfigured:
         root.setLevel(logging.INFO)
-    if not _handler.users:
-        sys.unraisablehook = functools.partial(_report_ignored, sys.unraisablehook)
     _handler.users += 1
     root.addHandler(_handler)
     try:
@@ -151,7 +136,5 @@ def collecting() -> Iterator[None]:
         _handler.users -= 1
         if not _handler.users:
             root.removeHandler(_handler)
-            if getattr(sys.unraisablehook, "func", None) is _report_ignored:
-                sys.unraisablehook = sys.unraisablehook.args[0]  # type: ignore[attr-defined]
         if unconfigured:
             root.setLevel(logging.WARNING)

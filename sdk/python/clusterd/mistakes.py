@@ -2,52 +2,67 @@
 
 from __future__ import annotations
 
+import itertools
+import weakref
 from typing import TYPE_CHECKING, Any
 
-from .closures import Snapshot
+from .asyncio_private import may_be_awaited
 from .loop import is_unnoticed
 from .operations import Operation
+from .sharing import Shared
 
 if TYPE_CHECKING:
     from .execution import Execution
 
 FAILURES_KEPT = 100
+WATCHED_RUNS = 4
 
 
 class Mistakes:
     def __init__(self, execution: Execution) -> None:
         self.outlasting: list[Operation[Any]] = []  # The work that was open at the cancellation.
-        self._execution = execution
+        self._execution: Execution = weakref.proxy(execution)
         self._open = execution.open
-        self._warn = execution.warn
-        self._snapshots: dict[Any, tuple[Operation[Any], Snapshot]] = {}
+        self._snapshots: dict[Any, tuple[Operation[Any], Shared]] = {}
         self._failed: list[Operation[Any]] = []
+
+    def _warn(self, text: str) -> None:
+        self._execution.warn(text)
 
     def note_failure(self, operation: Operation[Any]) -> None:
         self._failed = [each for each in self._failed[-FAILURES_KEPT:] if is_unnoticed(each)] + [operation]
 
-    def watch(self, run: Operation[Any]) -> None:
-        for name in run.capture.assigned:
+    def watch(self, run: Operation[Any], guesses: bool) -> None:
+        for name, _ in run.capture.assigned.values():
             self._warn(f"the step {run.name} assigns the variable {name}, so it shares it with the function, and a "
                        "replay, which skips the step, loses the assignment; return the value instead")
-        for name in run.capture.uncaptured(self._execution.definition.function, self._execution.definition.scope):
+        if not guesses or self._execution.replaying:
+            return
+        shared, definition = self._take_snapshot(run), self._execution.definition
+        for name in shared.uncaptured(definition.function, definition.scope):
             self._warn(f"{name} is global or thread-local, so the step {run.name} may not see the value that it has "
                        "now; pass it as an argument, or use a ContextVar")
-        for name in run.capture.iterators():
+        for name in shared.iterators():
             self._warn(f"{name} of the step {run.name} is an iterator, which is read late and only once, so a retry "
                        "gets only the rest; pass a list")
-        self.take_snapshot(run)
 
-    def take_snapshot(self, run: Operation[Any]) -> None:
-        if run.capture.objects and self._execution.seq > self._execution.after:
-            key = run.name, *[id(value) for _, value in run.capture.objects]  # One serves a whole fan-out.
-            if key not in self._snapshots:
-                self._snapshots[key] = run, Snapshot(run.capture)
+    def _take_snapshot(self, run: Operation[Any]) -> Shared:
+        shared = Shared(run.capture.function)
+        key = run.name, *[id(value) for _, value in shared.objects]  # One serves a whole fan-out.
+        if shared.objects and key not in self._snapshots:
+            self._snapshots[key] = run, shared
+            shared.take_snapshot()
+        return shared
+
+    def watch_latest_runs(self) -> None:
+        for operation in itertools.islice(reversed(self._open.values()), WATCHED_RUNS):
+            if operation.op == "run":
+                self._take_snapshot(operation)
 
     def check_snapshots(self) -> None:
         snapshots, self._snapshots = self._snapshots, {}
-        for run, snapshot in snapshots.values():
-            if not run.done() and (name := snapshot.changed()):
+        for run, shared in snapshots.values():
+            if not run.done() and (name := shared.changed()):
                 self._warn(f"{name} was changed after ctx.run(\"{run.name}\", ...) was called, and the step may see "
                            "the change; give it a copy, as in ctx.run(name, function, list(items))")
 
@@ -72,5 +87,5 @@ class Mistakes:
             if operation.cleans_up:
                 self._warn(f"the end of the function cut off the clean-up at {operation.name}; await a cancelled task "
                            "before the end, as TaskGroup, wait_for and gather(..., return_exceptions=True) do")
-            elif returns and operation.op in ("run", "call") and not operation._callbacks:
+            elif returns and operation.op in ("run", "call") and not may_be_awaited(operation):
                 self._warn(f"the function ended without awaiting the step {operation.name}, which is cancelled")

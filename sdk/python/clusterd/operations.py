@@ -9,10 +9,11 @@ import sys
 import types
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
 
+from .asyncio_private import is_gather
 from .closures import Capture
-from .loop import Future, Task, is_gather
+from .loop import Future, Task
 from .roundtrip import to_checked_json
-from .transport import Seconds, milliseconds
+from .transport import Seconds, encode_value, milliseconds
 from .values import from_json, to_json
 
 if TYPE_CHECKING:
@@ -28,13 +29,23 @@ RANGES = {
 }
 
 
-def check_command(op: str, name: str, members: Mapping[str, Any]) -> None:
+def encode_command(op: str, name: str, members: Mapping[str, Any]) -> bytes:
+    """Raises TypeError or ValueError if the cluster would refuse it."""
     if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
         raise ValueError(f"the name of a {op} must be text of 1 to 256 bytes, but is {name!r:.300}")
-    for member, (low, high) in RANGES.items():
-        if member in members and not (type(members[member]) is int and low <= members[member] <= high):
-            found = f"{members[member]!r:.100}"
-            raise ValueError(f"{member} must be a whole number from {low} to {high}, but is {found}")
+    for member, value in members.items():
+        if member in RANGES and not (type(value) is int and RANGES[member][0] <= value <= RANGES[member][1]):
+            low, high = RANGES[member]
+            raise ValueError(f"{member} must be a whole number from {low} to {high}, but is {value!r:.100}")
+    return _command(op, name, **members) if members else _plain_command(op, name)
+
+
+def _command(op: str, name: str, /, **members: Any) -> bytes:
+    is_nameless = op in ("sleep", "stop", "identify", "await")
+    return encode_value({"op": op, **({} if is_nameless else {"name": name}), **members})
+
+
+_plain_command = functools.lru_cache(maxsize=1024)(_command)
 
 
 class Operation(Future[T]):
@@ -46,6 +57,7 @@ class Operation(Future[T]):
     recorded: Mapping[str, Any] = types.MappingProxyType({})
     ref = 0
     issued_seq = 0
+    issued_ms = 0
     cleans_up = False  # It was issued while its task handled a cancellation.
     works = False  # It is a step, or a child that is not detached.
     hint: Any = Any  # The type of its result.
@@ -53,10 +65,10 @@ class Operation(Future[T]):
     capture: Capture
     variables: contextvars.Context
     timeout: float
+    interruptions: int  # The length of `ctx.interrupted` at its call.
     awaits_call: bool  # Only the cluster may start it.
-    # Only a wait for a signal has these, so that it can be repeated:
+    # Only a wait for a signal has this, so that it can be repeated:
     members: Mapping[str, Any]
-    issued_ms: int
 
     def __init__(self, execution: Execution, op: str, name: str) -> None:
         super().__init__(execution.loop)
@@ -83,6 +95,7 @@ class Wait(Operation[T]):
     observed = False  # The function may have reacted to its outcome, so a replay needs that.
     abandoned = False  # It was cancelled after it had ended.
     replies = False  # It gives a Request, so the function replies by itself.
+    listeners = 0  # The number of its callbacks.
     request: Any = None  # The id of the request that it took.
 
     def _hand_over(self) -> None:
@@ -99,7 +112,13 @@ class Wait(Operation[T]):
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
         self._observe()
+        self.listeners += 1
         super().add_done_callback(callback, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        removed = super().remove_done_callback(callback)
+        self.listeners -= removed
+        return removed
 
     def result(self) -> T:
         if super().done() and not (self.abandoned and is_gather(sys._getframe(1))):

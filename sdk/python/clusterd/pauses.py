@@ -30,5 +30,6 @@ class Pauses:
         return self._count
 
     def may_start(self) -> bool:
-        self.count()
+        if time.time() - self._wall > PAUSE_SECONDS or time.monotonic() - self._steady > PAUSE_SECONDS:
+            self.count()
         return self.confirmed.is_set()

@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import functools
+import math
 import os
 import socket
 import time
@@ -47,10 +48,7 @@ SLOWEST_BYTES_PER_SECOND = 1 << 16
 @dataclasses.dataclass
 class _Held:
     step: tuple[int, int]  # Its instance and ref.
-    heartbeat_every: float  # Infinite if the process needs no heartbeats.
-    heartbeat_at: float
     result: Result | None = None
-    sent: bool = False
     alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
     replaced: bool = False  # The result itself was refused, and was replaced by an error.
 
@@ -64,17 +62,14 @@ class _Poll(NamedTuple):
     pauses: int
 
 
-def _size(result: Result) -> int:
-    return len(result) if isinstance(result, bytes) else len(result["error"]) + len(result.get("traceback", ""))
-
-
 class Poller:
     def __init__(
         self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop
     ) -> None:
         self._pauses = Pauses()
         worker = uuid.uuid4().hex
-        self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._pauses, worker)
+        self._runner = Runner(definitions, concurrency, client, self._finished, steps, worker)
+        self._runner.pauses = self._pauses
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
         self._transport = client.transport
@@ -91,6 +86,9 @@ class Poller:
         self._leaving = self._leaving or processes
         self._old_node: Node | None = None  # It runs a release that refuses the details.
         self._held: dict[str, _Held] = {}
+        self._unsent: dict[str, Result] = {}  # The results of held calls that are in no open poll.
+        self._heartbeats: dict[str, float] = {}  # The seconds between heartbeats, for the calls that need them.
+        self._heartbeat_at = math.inf
         self._polls: dict[asyncio.Future[Any], _Poll] = {}
         self._wake = asyncio.Event()
         self._runner.on_change = self._wake.set
@@ -119,7 +117,7 @@ class Poller:
 
     def _finished(self, call_id: str, result: Result) -> None:
         if call_id in self._held:
-            self._held[call_id].result = result
+            self._held[call_id].result = self._unsent[call_id] = result
             self._wake.set()
 
     def _read_journal(self, assignment: Mapping[str, Any], after: int) -> Any:
@@ -157,7 +155,8 @@ class Poller:
                 for poll in [poll for poll in self._polls if poll.done()]:
                     await self._handle(poll)
         finally:
-            self._runner.cancel_all()
+            for call_id in list(self._runner.running):
+                self._runner.cancel(call_id)
             self._workflows.close()
             self._forget_polls()
             await asyncio.wait([self._leave(self._node)])
@@ -190,16 +189,17 @@ class Poller:
         """Returns either one large result, or some small ones."""
         batch: list[str] = []
         size = 0
-        for call_id, held in self._held.items():
-            if held.result is None or held.sent or (_size(held.result) > BATCH_BYTES) != large:
+        for call_id, result in self._unsent.items():
+            length = len(result) if isinstance(result, bytes) else len(result["error"] + result.get("traceback", ""))
+            if (length > BATCH_BYTES) != large:
                 continue
-            if self._protocol is None and isinstance(held.result, dict) and held.result.keys() & failures.MEMBERS:
+            if self._protocol is None and isinstance(result, dict) and result.keys() & failures.MEMBERS:
                 continue  # The first response will tell whether this node takes them.
-            size += _size(held.result)
-            if batch and (held.alone or size > BATCH_BYTES):
+            size, alone = size + length, self._held[call_id].alone
+            if batch and (alone or size > BATCH_BYTES):
                 break
             batch.append(call_id)
-            if held.alone:
+            if alone:
                 break
         return batch
 
@@ -218,26 +218,23 @@ class Poller:
         if leader and leader is not self._node and not self._target and not self._preparation:
             self._prepare_move(leader)
         batch = self._next_batch(large=False)
-        due = min((held.heartbeat_at for held in self._held.values()), default=now + WAIT_SECONDS)
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
         if not (batch or self._offer_changed or self._polls) and now < self._linger_until:
             return self._linger_until - now
-        if batch or self._offer_changed or not self._polls or due <= now or has_logs:
+        if batch or self._offer_changed or not self._polls or self._heartbeat_at <= now or has_logs:
             self._send(batch, now, large=False)
-            due = min((held.heartbeat_at for held in self._held.values()), default=now + WAIT_SECONDS)
-        return due - now
+        return self._heartbeat_at - now
 
     def _send(self, batch: list[str], now: float, large: bool) -> None:
-        heartbeats = [call_id for call_id, held in self._held.items() if held.heartbeat_at != float("inf")]
-        for call_id in () if large else heartbeats:
-            self._held[call_id].heartbeat_at = now + self._held[call_id].heartbeat_every
+        if not large:
+            self._heartbeat_at = now + min(self._heartbeats.values(), default=math.inf)
         for call_id in batch:
-            self._held[call_id].sent = True
+            del self._unsent[call_id]
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
         # The node responds to a large poll at once, which frees its place for the next large result.
         at_once = large or draining or self._protocol is None or self._next_batch(large=False)
         wait = 0 if at_once else WAIT_SECONDS
-        members = dict(self._offer, wait=duration(wait), held=list(self._held), heartbeats=heartbeats)
+        members = dict(self._offer, wait=duration(wait), held=list(self._held), heartbeats=list(self._heartbeats))
         members["concurrency"], stopping = self._capacity()
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
@@ -270,8 +267,7 @@ class Poller:
         self._polls.clear()
 
     def _send_results_again(self) -> None:
-        for held in self._held.values():
-            held.sent = False
+        self._unsent = {call_id: held.result for call_id, held in self._held.items() if held.result is not None}
 
     async def _handle(self, poll: asyncio.Future[Any]) -> None:
         if poll not in self._polls:
@@ -298,21 +294,26 @@ class Poller:
             self._send_results_again()
         for call_id in response["taken"] + response["cancel"]:
             held = self._held.pop(call_id, None)
+            self._heartbeats.pop(call_id, None)
+            self._unsent.pop(call_id, None)
             if held and held.result is None:
                 self._stopping[call_id] = held.step
-            self._runner.cancel(call_id)
-            self._workflows.settle(call_id, call_id in response["taken"])
+                self._runner.cancel(call_id)
+            if call_id in self._workflows.endings:
+                self._workflows.settle(call_id, call_id in response["taken"])
         if pauses != self._pauses.count():
             return  # The response may be old. The node sends its calls again if they are still this worker's.
         if not response["reset"]:
             self._pauses.confirmed.set()
+        now = time.monotonic()
         for assignment in response["calls"]:
-            if assignment["call"] not in self._held and assignment["call"] not in self._runner.running:
-                every = assignment["heartbeat_ms"] / 3000 or float("inf")
-                step = assignment["instance"], assignment["ref"]
-                self._held[assignment["call"]] = _Held(step, every, time.monotonic() + every)
+            if (call_id := assignment["call"]) not in self._held:
+                self._held[call_id] = _Held((assignment["instance"], assignment["ref"]))
+                if assignment["heartbeat_ms"]:
+                    self._heartbeats[call_id] = every = assignment["heartbeat_ms"] / 3000
+                    self._heartbeat_at = min(self._heartbeat_at, now + every)
                 self._runner.start(assignment)
-                self._linger_until = time.monotonic() + LINGER_SECONDS
+                self._linger_until = now + LINGER_SECONDS
         if may_be_last and not self._polls and not response["calls"]:
             self._drained = self._stops > 0
             self._finish_move()
@@ -343,9 +344,10 @@ class Poller:
         if error.status not in (400, 413) or not batch or any(held.replaced for held in suspects.values()):
             return False
         for call_id, held in suspects.items():
-            held.sent, held.alone = False, True
+            held.alone = True
             if len(batch) == 1:
                 held.result, held.replaced = failure(f"the node refused the result: {error}", retry=False), True
+            self._unsent[call_id] = self._result(call_id)
         return True
 
 

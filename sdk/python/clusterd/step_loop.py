@@ -8,15 +8,19 @@ from __future__ import annotations
 
 import asyncio
 import collections.abc
+import contextlib
 import contextvars
+import functools
 import sys
 import threading
 import traceback
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, TypeVar
 
+from .asyncio_private import running_loop
 from .logs import log
 from .signals import may_be_ctrl_c
 from .threads import Mailbox, in_thread, notify
+from .worker_loop import WorkerLoop
 
 if TYPE_CHECKING:
     from .calls import Call
@@ -64,22 +68,32 @@ class _WithoutExit(collections.abc.Coroutine):  # type: ignore[type-arg]
 
 class _TaskFactory:
     def __init__(self, previous: Any) -> None:
-        self._previous = previous
+        self.previous = previous
+        self.users = 0
 
     def __call__(self, loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> Any:
         if _in_step.get() and asyncio.iscoroutine(coroutine):
             coroutine = _WithoutExit(coroutine)
-        if self._previous:
-            return self._previous(loop, coroutine, **options)
+        if self.previous:
+            return self.previous(loop, coroutine, **options)
         return asyncio.Task(coroutine, loop=loop, **options)
 
 
-def contain_exits() -> None:
+@contextlib.contextmanager
+def containing_exits() -> Iterator[None]:
     """Keeps sys.exit in a task that the current step starts from stopping the event loop, as asyncio would."""
     loop = asyncio.get_running_loop()
-    if not isinstance(loop.get_task_factory(), _TaskFactory):
-        loop.set_task_factory(_TaskFactory(loop.get_task_factory()))
+    installed: Any = loop.get_task_factory()
+    factory = installed if isinstance(installed, _TaskFactory) else _TaskFactory(installed)
+    loop.set_task_factory(factory)
+    factory.users += 1
     _in_step.set(True)
+    try:
+        yield
+    finally:
+        factory.users -= 1
+        if not factory.users and loop.get_task_factory() is factory:
+            loop.set_task_factory(factory.previous)
 
 
 class StepLoop:
@@ -92,9 +106,6 @@ class StepLoop:
         self._thread = threading.get_ident()
         self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
         self._ticks = 0
-        if self._loop.get_exception_handler() is None:
-            # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
-            self._loop.set_exception_handler(lambda loop, context: loop.default_exception_handler(context))
 
     def start(
         self, call: Call, context: contextvars.Context, work: Callable[[], Coroutine[Any, Any, T]],
@@ -107,8 +118,8 @@ class StepLoop:
             try:
                 self._tasks[call] = asyncio.current_task()
                 if not call._is_cancelled:
-                    contain_exits()
-                    result = await work()
+                    with containing_exits():
+                        result = await work()
             finally:
                 del self._tasks[call]
                 self._to_worker.send(ended, result)
@@ -146,30 +157,22 @@ class StepLoop:
             call.log.warn(text)
 
 
-async def serve_beside(serve: Callable[[StepLoop], Coroutine[Any, Any, None]], ended: Callable[[], None]) -> None:
-    """Runs `serve` on a new loop in another thread. That calls `ended` afterwards, even if this loop is blocked."""
-    loop = asyncio.new_event_loop()
+async def serve_beside(serve: Callable[[StepLoop], Coroutine[Any, Any, None]], ended: Callable[[], object]) -> None:
+    """Runs `serve` on a new loop in another thread. That calls `ended` afterwards, even if this loop is blocked.
+
+    Under gevent, threads are greenlets and share the running loop, so it uses this one.
+    """
+    loop: Any = await in_thread(running_loop) or WorkerLoop()
     steps = StepLoop(loop)
     serving = loop.create_task(serve(steps))
-    loop.create_task(steps.watch())
-
-    def run() -> None:
-        asyncio.set_event_loop(loop)
-        try:
-            loop.run_until_complete(serving)
-        finally:
-            rest = asyncio.all_tasks(loop)
-            for task in rest:
-                task.cancel()
-            loop.run_until_complete(asyncio.gather(*rest, return_exceptions=True))
-            asyncio.set_event_loop(None)
-            loop.close()
-            ended()
-
-    thread = in_thread(run)
+    serving.add_done_callback(lambda _: ended())
+    finished = serving
+    if isinstance(loop, WorkerLoop):
+        loop.create_task(steps.watch())
+        finished = in_thread(functools.partial(loop.serve, serving))
     try:
-        await asyncio.shield(thread)
+        await asyncio.shield(finished)
     except asyncio.CancelledError:
         notify(loop, serving.cancel)
-        await asyncio.gather(thread, return_exceptions=True)
+        await asyncio.gather(finished, return_exceptions=True)
         raise

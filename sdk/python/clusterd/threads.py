@@ -16,8 +16,8 @@ import queue
 import threading
 from typing import Any, Callable, Optional, TypeVar
 
-from .errors import NondeterminismError
-from .loop import in_workflow
+from .loop import in_workflow, nondeterminism
+from .worker_loop import WorkerLoop
 
 T = TypeVar("T")
 Job = Callable[[], Callable[[], None]]  # Does the work, and returns a function that reports its outcome.
@@ -63,31 +63,43 @@ def notify(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *ar
         loop.call_soon_threadsafe(callback, *args)
 
 
+def hand_over(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
+    """Like `notify`, for a thread that has nothing else to do. It saves a worker's loop from being woken."""
+    if isinstance(loop, WorkerLoop):
+        loop.call_here(callback)
+    else:
+        notify(loop, callback)
+
+
 class Mailbox:
-    """Like `notify`, but callbacks that arrive together wake the loop only once."""
+    """Takes callbacks from other threads to an event loop in batches."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.callbacks: collections.deque[Callable[[], object]] = collections.deque()
         self._loop = loop
-        self._callbacks: collections.deque[tuple[Callable[..., object], tuple[Any, ...]]] = collections.deque()
         self._woken = False
 
     def send(self, callback: Callable[..., object], *args: Any) -> None:
-        self._callbacks.append((callback, args))
+        self.callbacks.append(functools.partial(callback, *args))
         if not self._woken:
             self._woken = True
             notify(self._loop, self._receive)
 
+    def flush(self) -> None:
+        """Hands over what was appended to `callbacks`."""
+        if self.callbacks:
+            hand_over(self._loop, self._receive)
+
     def _receive(self) -> None:
         self._woken = False
-        while self._callbacks:
-            callback, args = self._callbacks.popleft()
-            callback(*args)
+        while self.callbacks:
+            self.callbacks.popleft()()
 
 
 def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
     """Calls `function` in another thread, with the caller's context variables."""
     if in_workflow():
-        raise NondeterminismError(
+        raise nondeterminism(
             "a workflow function cannot use a client, because a replay would repeat the request; do this inside ctx.run"
         )
     loop = asyncio.get_running_loop()
@@ -103,7 +115,7 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
             if not isinstance(error, Exception) or isinstance(error, StopIteration):  # A future cannot carry these.
                 outcome = future.set_exception, RuntimeError(repr(error))
                 outcome[1].__cause__ = error
-        return lambda: notify(loop, lambda: None if future.done() else outcome[0](outcome[1]))
+        return lambda: hand_over(loop, lambda: None if future.done() else outcome[0](outcome[1]))
 
     _start(run, _idle)
     return future
@@ -114,7 +126,7 @@ class ParallelThreads:
 
     Waking a thread costs more than a quick step, so a thread that has finished a function takes the next one. While
     functions wait, one more thread is always on its way. If that finds that nothing has finished meanwhile, the
-    functions are not quick, and each gets a thread.
+    functions are not quick, and each gets a thread. The results are reported together, when no thread is on its way.
     """
 
     def __init__(self) -> None:
@@ -156,17 +168,22 @@ class ParallelThreads:
         while job := self._take():
             if self._jobs and (finished == self._finished or not self._coming):
                 self._wake(len(self._jobs) if finished == self._finished else 1, self._finished)
+            if not self._coming:
+                self._mailbox.flush()
             try:
                 outcome = job[0]()
             except BaseException as error:
                 outcome = error
             self._finished, finished = self._finished + 1, None
-            self._mailbox.send(job[1], outcome)
-        return lambda: None
+            self._mailbox.callbacks.append(functools.partial(job[1], outcome))
+        return self._mailbox.flush
 
 
 class SerialThread:
-    """Calls functions one after another in one thread. If one takes long, the rest continue in a new thread."""
+    """Calls functions one after another in one thread. If one takes long, the rest continue in a new thread.
+
+    On any other loop than a WorkerLoop, threads are greenlets, and it calls the functions on that loop instead.
+    """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -189,26 +206,29 @@ class SerialThread:
     def _begin(self) -> None:
         with self._lock:
             self._owner = owner = object()
+        if isinstance(self._loop, WorkerLoop):
+            _start(functools.partial(self._work, owner), _idle_serial)
+        else:
+            self._work(owner)()
 
-        def work() -> Callable[[], None]:
-            while True:
-                with self._lock:
-                    if self._owner is owner and not self._jobs:
-                        self._owner = None
-                    if self._owner is not owner:
-                        return lambda: None
-                    function, ended = self._jobs.popleft()
-                    self._taken += 1
-                try:
-                    function()
-                except BaseException as error:
-                    self._mailbox.send(ended, error)
-                else:
-                    self._mailbox.send(ended, None)
-
-        _start(work, _idle_serial)
+    def _work(self, owner: object) -> Callable[[], None]:
+        while True:
+            with self._lock:
+                if self._owner is owner and not self._jobs:
+                    self._owner = None
+                if self._owner is not owner:
+                    return self._mailbox.flush
+                function, ended = self._jobs.popleft()
+                self._taken += 1
+            outcome = None
+            try:
+                function()
+            except BaseException as error:
+                outcome = error
+            self._mailbox.callbacks.append(functools.partial(ended, outcome))
 
     def _check(self, taken: int) -> None:
+        self._mailbox.flush()
         if self._jobs and self._taken == taken:
             self._begin()
-        self._timer = self._loop.call_later(PATIENCE_SECONDS, self._check, self._taken) if self._jobs else None
+        self._timer = self._loop.call_later(PATIENCE_SECONDS, self._check, self._taken) if self._owner else None

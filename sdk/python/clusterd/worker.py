@@ -84,6 +84,7 @@ class Worker:
         self._middleware = checked(middleware)
         self._stop: Callable[[], object] | None = None
         self._stopped = False
+        self._is_idle = False  # It has served and stopped, so `stop` has nothing to do.
 
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "_stop": None}
@@ -257,17 +258,23 @@ class Worker:
             return
         if Loaded.expected:
             raise Loaded(self)
+        self._is_idle = False
         if _in_pool():
             asyncio.run(self.serve())
         else:
             with signals.stopping(self.stop) as stopped:
-                asyncio.run(self._serve(stopped))
+                asyncio.run(self._run(stopped))
+
+    async def _run(self, stopped: Callable[[], object]) -> None:
+        # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: loop.default_exception_handler(context))
+        await self._serve(stopped)
 
     async def serve(self) -> None:
         """Like `run`, but with async steps on the caller's event loop, and without signal handlers."""
         await self._serve(lambda: None)
 
-    async def _serve(self, stopped: Callable[[], None]) -> None:
+    async def _serve(self, stopped: Callable[[], object]) -> None:
         if Loaded.expected:
             raise Loaded(self)
         if not self.definitions:
@@ -275,7 +282,11 @@ class Worker:
         if _in_pool():
             if any(each.kind == "workflow" for each in self.definitions.values()):
                 raise Error("a pool program cannot run workflow functions; start it as a worker of its own")
-        await serve_beside(self._serve_pool if _in_pool() else self._poll, stopped)
+        self._is_idle = False
+        try:
+            await serve_beside(self._serve_pool if _in_pool() else self._poll, stopped)
+        finally:
+            self._is_idle, self._stopped = True, False
 
     async def _serve_pool(self, steps: StepLoop) -> None:
         await PoolServer(self.definitions, self._concurrency, steps).serve()
@@ -326,8 +337,11 @@ class Worker:
         return True
 
     def stop(self) -> None:
-        """Stops accepting calls and lets the running ones finish. A second call abandons them. Safe from any thread."""
-        self._stopped = True
+        """Stops accepting calls and lets the running ones finish. A second call abandons them. Safe from any thread.
+
+        A worker that has not served yet will stop at once. One that has stopped can be served again.
+        """
+        self._stopped = not self._is_idle
         stop = self._stop
         if stop is not None:
             stop()

@@ -69,7 +69,7 @@ class Node:
     def serve(self, worker: Worker) -> None:
         """Declares the functions of `worker`, and serves them in a thread until the node is closed."""
         copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
-        copy.definitions = worker.definitions
+        copy.definitions = {name: each.for_tests() for name, each in worker.definitions.items()}
         copy.register()
         thread = threading.Thread(target=copy.run, name="clusterd-worker", daemon=True)
         thread.start()

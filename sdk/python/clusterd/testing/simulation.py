@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import collections
-import concurrent.futures
 import contextlib
 import contextvars
 import copy
@@ -28,10 +27,10 @@ from ..errors import Error, NondeterminismError
 from ..execution import Blocked, Entry, Execution, replay
 from ..logs import collecting
 from ..middleware import around_step
-from ..step_loop import contain_exits
 from ..transport import Seconds, milliseconds, timestamp
 from ..values import MILLISECOND, to_json
 from ..worker import Worker
+from .async_steps import run_async
 from .instances import Chunks, Message, State, TestInstance, message_of
 
 if TYPE_CHECKING:
@@ -186,7 +185,8 @@ class Simulation:
 
     def _create(self, definition: Definition, arguments: Any, options: Entry) -> State:
         number = len(self._instances) + 1
-        self._instances[number] = instance = State(number, Execution(definition, number), options.get("queue"))
+        execution = Execution(definition.for_tests(), number)
+        self._instances[number] = instance = State(number, execution, options.get("queue"))
         instance.labels.update(options.get("labels", {}))
 
         def expire() -> None:
@@ -465,6 +465,8 @@ class Simulation:
         if command["op"] != "start":
             instance.attempted.add(ref)
         result = contextvars.copy_context().run(_invoke, call, around_step(middleware, call, function), convert)
+        if command["op"] == "run":
+            instance.execution.release(call)
 
         def report() -> None:
             instance.running.discard(ref)
@@ -515,17 +517,10 @@ def _failed(found: Entry, cause: str = "error") -> Entry:
 
 
 def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes]) -> Result:
-    async def wait() -> Any:
-        call.enter()
-        contain_exits()
-        return await output
-
     call.enter()
     try:
         output = function()
-        if inspect.isawaitable(output):  # In a thread, because the test may have an event loop of its own.
-            with concurrent.futures.ThreadPoolExecutor(1) as pool:
-                output = pool.submit(asyncio.run, wait()).result()
+        output = run_async(output) if inspect.isawaitable(output) else output
         return convert_output(convert, output)
     except (Exception, SystemExit, asyncio.CancelledError) as error:
         return failure_of(error, call._scope)

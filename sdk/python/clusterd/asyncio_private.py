@@ -1,0 +1,83 @@
+"""Everything that the SDK knows about asyncio beyond its documentation. No other file may use such knowledge.
+
+If a name is missing in some version of Python, a function here falls back to public interfaces or to a default, which
+costs speed or a warning. `_set_running_loop` needs no fallback: asyncio exports it for other event loops.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from types import FrameType
+from typing import Any, Callable, Optional, Sequence
+
+RELAYS = ("_done_callback", "_inner_done_callback", "_log_on_exception", "_on_completion")
+
+
+def _find_running_loop() -> asyncio.AbstractEventLoop | None:
+    with contextlib.suppress(RuntimeError):
+        return asyncio.get_running_loop()
+    return None
+
+
+running_loop: Callable[[], Optional[asyncio.AbstractEventLoop]]
+running_loop = getattr(asyncio, "_get_running_loop", _find_running_loop)
+
+
+def run_as(loop: Any, function: Callable[[], None]) -> None:
+    """Calls `function` with `loop` as the running loop, even if another one is running in this thread."""
+    outer = running_loop()
+    task = asyncio.current_task(outer) if outer and hasattr(asyncio, "_leave_task") else None
+    if task:
+        asyncio._leave_task(task.get_loop(), task)
+    asyncio._set_running_loop(loop)
+    try:
+        function()
+    finally:
+        asyncio._set_running_loop(outer)
+        if task:
+            asyncio._enter_task(task.get_loop(), task)
+
+
+def silence_destruction(task: Any) -> None:
+    task._log_destroy_pending = False
+
+
+def has_unretrieved_exception(future: Any) -> bool:
+    return getattr(future, "_log_traceback", False)
+
+
+def peek_exception(future: Any) -> BaseException | None:
+    """Returns the exception of a future without marking it as retrieved, or None."""
+    return getattr(future, "_exception", None)
+
+
+def may_be_awaited(future: Any) -> bool:
+    return bool(getattr(future, "_callbacks", True))
+
+
+def gathered(future: Any) -> Sequence[Any]:
+    """Returns the futures that were given to the `gather` that made this one."""
+    return getattr(future, "_children", ())
+
+
+def is_relay(frame: FrameType, names: Sequence[str] = RELAYS) -> bool:
+    """Whether this is gather, shield or wait, which only passes an outcome on to its own future."""
+    return frame.f_code.co_name in names and frame.f_globals.get("__name__") == "asyncio.tasks"
+
+
+def is_gather(frame: FrameType) -> bool:
+    return is_relay(frame, RELAYS[:1])
+
+
+def relayed_to(frame: FrameType) -> asyncio.Future[Any] | None:
+    return frame.f_locals.get("outer")
+
+
+def as_completed_argument(frame: FrameType | None) -> Any:
+    """If `as_completed` is creating a task, returns what it was given."""
+    while frame is not None and frame.f_globals.get("__name__") == "asyncio.tasks":
+        if frame.f_code.co_name == "as_completed":
+            return frame.f_locals.get("fs")
+        frame = frame.f_back
+    return None
