@@ -82,7 +82,7 @@ class Execution:
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
         self.definition = definition
         self.instance = instance
-        this: Execution = weakref.proxy(self)  # Without reference cycles, a finished function costs no garbage collection.
+        this: Execution = weakref.proxy(self)  # A reference cycle would cost a garbage collection.
         self.loop = Loop(lambda seconds: this.issue("sleep", "sleep", {"ms": milliseconds(seconds)}), instance * 40503)
         self.commands: list[Command] = []
         self.open: dict[int, Operation[Any]] = {}
