@@ -280,6 +280,7 @@ struct command {
 			const struct command_attachment *attachments;
 			size_t attachment_count;
 			bool check_build; /* RUN_JOBS: only check the new builds of worker jobs */
+			struct slice commit; /* RUN_JOBS, since version 6: of those builds; empty: unknown */
 		} registering;
 		struct {
 			struct slice process;
@@ -318,6 +319,7 @@ struct command {
 			uint64_t instance;
 			bool more;  /* under the limits of the settings, where they are larger than its own */
 			bool renew; /* from now on with the newest versions of processes that have the same signature */
+			bool stays; /* on its build, with the parent that retries it. It is not in the log. */
 		} retry;
 		struct {
 			uint64_t instance;

@@ -36,6 +36,7 @@ bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter)
 		.key_prefix = text_or_null(exchange, "key_prefix"),
 		.argument = text_or_null(exchange, "argument"),
 		.queue = text_or_null(exchange, "queue"),
+		.build = text_or_null(exchange, "build"),
 		.phase = text_or_null(exchange, "phase"),
 		.since_ms = parameter_number(exchange, "since"),
 		.until_ms = parameter_number(exchange, "until"),

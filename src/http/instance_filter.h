@@ -17,6 +17,7 @@
 	QUERY("argument", AS_TEXT, "VALUE or NAME=VALUE: only instances with this value, at any depth of their arguments"), \
 	QUERY("parent", AS_NUMBER, "Only the children of this instance"), \
 	QUERY("forked_from", AS_NUMBER, "Only the forks of this instance"), \
+	QUERY("build", AS_TEXT, "Only instances of this build of a worker job, such as shop@3"), \
 	QUERY("queue", AS_TEXT, "Only instances of this queue"), \
 	QUERY("phase", AS_TEXT, "Only instances that are delayed, queued or cancelling", .shape = PHASE_SHAPE), \
 	QUERY("since", AS_NUMBER, "Only instances started at or after this time, in ms since 1970"), \

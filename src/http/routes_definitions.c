@@ -312,7 +312,8 @@ const struct route definition_routes[] = {
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
 	{"POST", "/v1/declarations", "declare", "Declare the steps and workflows that are functions in a worker", declare,
 	 .request = BODY(REGISTER),
-	 .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE ",newest?:boolean,pinned?:[string]}",
+	 .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE ",newest?:boolean,pinned?:[string],"
+	         "move?:{*:(automatic|never)}}",
 	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"))},
 	{"GET", "/v1/definitions", "listDefinitions", "List the newest version of each definition", list_definitions,
@@ -333,6 +334,7 @@ const struct route definition_routes[] = {
 	 .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "}",
 	 .parameters = PARAMETERS(QUERY("plan", AS_BOOL, "Only show what would change", .field = "plan"),
 		QUERY("check_build", AS_BOOL, "Only check the new build of a worker job against its instances", .field = "check_build"),
+		QUERY("commit", AS_TEXT, "What the new build of a worker job records as its commit", .field = "commit"),
 		SOURCE_PATH)},
 	{"PUT", "/v1/schedules/{name}", "putSchedule", "Create or update a periodic job that starts a workflow", put_schedule,
 	 .request = BODY(REGISTER), .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "}",

@@ -17,6 +17,7 @@
 	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?,registered:integer,stopping:"       \
 	"integer,"                                                                                                    \
 	"failures:integer,window_ms:integer?,backup_stop:integer}"
+#define ROLLOUT_ACTION_CORRECT 4 /* as RolloutJob numbers it */
 #define LOG_BYTES_DEFAULT (256u << 10)
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
@@ -186,6 +187,20 @@ static void show_builds(struct exchange *exchange)
 static void list_builds(struct exchange *exchange)
 {
 	find_job(exchange, show_builds);
+}
+
+static void send_correction(struct exchange *exchange)
+{
+	Clusterd__Wire__RolloutJob *body = native_bind(exchange);
+	body->job = exchange->id;
+	body->action = ROLLOUT_ACTION_CORRECT;
+	body->env = arena_string(&exchange->arena, parameter_find(exchange, "env")->text);
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
+static void correct_build(struct exchange *exchange)
+{
+	find_job(exchange, send_correction);
 }
 
 /* --- schedules ---------------------------------------------------------------------------------------------------- */
@@ -415,7 +430,14 @@ const struct route job_routes[] = {
 	 .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("Build{build:integer,job:string,state:(candidate|current|old|released),tasks:integer,healthy:integer,"
 	                     "instances:integer,failed:integer,created_ms:integer,promoted_ms:integer?,"
-	                     "check_state:(running|done|failed)?,check_report:string?}")},
+	                     "check_state:(running|done|failed)?,check_report:string?,"
+	                     "activity:(running|waking|sleeping|crashing|stopped)?,commit_id:string?,author:string?,"
+	                     "move:(automatic|never)?,env:string?,reverted:integer?}")},
+	{"POST", "/v1/jobs/{job}/builds/{build}/env", "correctBuild", "Correct the environment of a build, and replace its tasks",
+	 correct_build, .request = BODY(ROLLOUT_JOB),
+	 .parameters = PARAMETERS(JOB, PATH("build", AS_NUMBER, "The number of the build", .field = "version"),
+		MEMBER("env", AS_JSON, "A value for each variable, or null for the one that was deployed", .shape = "object",
+		       .required = true))},
 	{"GET", "/v1/jobs/{job}/tasks", "listTasks", "List the running tasks with their CPU, memory, image and volumes",
 	 get_tasks, .request = BODY(QUERY), .parameters = PARAMETERS(JOB, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("{allocation:integer,task:integer,node:string?,cpu:number?,cpu_ms:integer?,memory:integer?,"

@@ -17,7 +17,7 @@
 	",args:any,result:any,error:string?,"                                                        \
 	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:" PHASE_SHAPE  \
 	"?,due_ms:integer?,"                                                                         \
-	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?}"
+	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,build:string?,not_moved:string?}"
 #define CALL_SHAPE                                                                                          \
 	"Call{ref:integer,instance:integer,process:string,state:" CALL_STATE_SHAPE                          \
 	",args:any,result:any,error:string?,"                                                               \
@@ -205,7 +205,9 @@ static const char *instance_columns(struct exchange *exchange)
 	              parameter_number(exchange, "brief") ? BRIEF_INSTANCE_COLUMNS : INSTANCE_QUERY_COLUMNS,
 	              node_has_functions(exchange->http->node) ? PARENT_COLUMN : "NULL",
 	              has_option_tables(exchange) ? INSTANCE_OPTION_COLUMNS
-	                                          : "'{}' AS labels, NULL AS deadline_ms, NULL AS forked_from");
+	                      ", worker_job || '@' || build AS build, refusal AS not_moved"
+	                                          : "'{}' AS labels, NULL AS deadline_ms, NULL AS forked_from,"
+	                                            " NULL AS build, NULL AS not_moved");
 	const char *columns = arena_string(&exchange->arena, buffer_slice(&text));
 	buffer_finish(&text);
 	return columns;
@@ -299,6 +301,7 @@ static void list_history(struct exchange *exchange)
 	              parameter_number(exchange, "brief") ? BRIEF_EVENT_COLUMNS : EVENT_COLUMNS);
 	query_filter(exchange, &query, "WHERE instance = ?", "id");
 	query_filter(exchange, &query, "AND ref = ?", "ref");
+	query_filter(exchange, &query, "AND kind = ?", "kind");
 	query_filter(exchange, &query, reverse ? "AND seq < ?" : "AND seq > ?", "after");
 	query_reply_list(exchange, &query, reverse ? "ORDER BY seq DESC" : "ORDER BY seq");
 }
@@ -432,6 +435,7 @@ const struct route workflow_routes[] = {
 	{"GET", "/v1/instances/{id}/history", "listHistory", "List the events of an instance", get_history,
 	 .request = BODY(QUERY), .response = LIST_OF(EVENT_SHAPE),
 	 .parameters = PARAMETERS(INSTANCE, QUERY("ref", AS_NUMBER, "Only the events of this call"),
+		QUERY("kind", AS_TEXT, "Only events of this kind, such as moved"),
 		QUERY("reverse", AS_BOOL, "Newest first"), BRIEF, PAGE(AS_NUMBER))},
 	{"GET", "/v1/instances/{id}/logs", "readStepLogs", "Read what the steps of an instance have logged", get_logs,
 	 .request = BODY(READ_LOGS), .response = LOGS_SHAPE,

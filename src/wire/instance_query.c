@@ -17,7 +17,7 @@ static const size_t texts[] = {
 	offsetof(struct instance_filter, phase),       offsetof(struct instance_filter, process),
 	offsetof(struct instance_filter, state),       offsetof(struct instance_filter, labels),
 	offsetof(struct instance_filter, error),       offsetof(struct instance_filter, waiting),
-	offsetof(struct instance_filter, waiting_ids),
+	offsetof(struct instance_filter, waiting_ids), offsetof(struct instance_filter, build),
 };
 
 #define TEXT_COUNT (sizeof texts / sizeof texts[0])
@@ -108,6 +108,12 @@ static bool is_reason(const char *word)
 	return is_among(word, STORED_REASONS " " LEADER_REASONS) || strncmp(word, "signal:", strlen("signal:")) == 0;
 }
 
+static bool is_build(const char *text)
+{
+	const char *at = strchr(text, '@');
+	return at != NULL && at > text && at[1] >= '1' && at[1] <= '9' && at[1 + strspn(at + 1, "0123456789")] == '\0';
+}
+
 static int check_member(const struct instance_filter *filter, const char **member, struct error *error)
 {
 	*member = "state";
@@ -125,6 +131,10 @@ static int check_member(const struct instance_filter *filter, const char **membe
 		                 "the reason for waiting must be signal:NAME or one of " STORED_REASONS
 		                 " " LEADER_REASONS ", not \"%s\"",
 		                 filter->waiting);
+	*member = "build";
+	if (filter->build != NULL && !is_build(filter->build))
+		return error_set(error, ERR_INVALID, "the build must be JOB@NUMBER, such as shop@3, not \"%s\"",
+		                 filter->build);
 	*member = "error";
 	if (filter->error != NULL && strlen(filter->error) > INSTANCE_ERROR_FILTER_MAX)
 		return error_set(error, ERR_LIMIT, "the text to find in errors can have at most %d bytes",
@@ -278,6 +288,9 @@ static void add_texts(struct instance_query *query, const struct instance_filter
 		              add_parameter(query, filter->error));
 	if (filter->waiting != NULL)
 		add_waiting(query, filter);
+	if (filter->build != NULL)
+		buffer_format(&query->text, " AND pi_instance.worker_job || '@' || pi_instance.build = ?%zu",
+		              add_parameter(query, filter->build));
 }
 
 static void add_action_conditions(struct buffer *sql, unsigned only)

@@ -1,6 +1,6 @@
 /* Builds the SQL statement that lists or counts workflow instances, for a Query request. clusterctl and the HTTP API share
- * it, and so do the bulk actions (instance_actions.h). Every filter but `argument` and `error` uses an index, so a page
- * costs about the same with a million finished instances as with a few. `key_prefix` reads all the keys that match. */
+ * it, and so do the bulk actions (instance_actions.h). Every filter but `argument`, `error` and `build` uses an index, so a
+ * page costs about the same with a million finished instances as with a few. `key_prefix` reads all the keys that match. */
 #ifndef CLUSTERD_WIRE_INSTANCE_QUERY_H
 #define CLUSTERD_WIRE_INSTANCE_QUERY_H
 
@@ -62,6 +62,7 @@ struct instance_filter {
 	const char *error;       /* a part of the error, in which * stands for any text */
 	const char *waiting;     /* a reason */
 	const char *waiting_ids; /* the leader's answer to FindWaiting, if instance_filter_asks_leader */
+	const char *build;       /* JOB@NUMBER */
 	msec since_ms;           /* started at or after this time */
 	msec until_ms;           /* started before this time */
 	uint64_t parent;         /* the instance that started them */
@@ -75,7 +76,7 @@ struct instance_filter {
 struct instance_query {
 	struct buffer text;
 	const char *sql;
-	const char *parameters[11]; /* borrowed from the filter */
+	const char *parameters[12]; /* borrowed from the filter */
 	size_t parameter_count;
 };
 

@@ -13,6 +13,7 @@ static const char *const statements[] = {
 	SQL_INSTANCE_RESULT,
 	SQL_HISTORY,
 	SQL_HISTORY_TABLE,
+	SQL_MOVES,
 	SQL_HAS_PARENTS,
 	SQL_PARENT,
 	SQL_WARNINGS,

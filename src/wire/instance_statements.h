@@ -29,6 +29,11 @@
 	"coalesce(args, result, detail) AS what" SQL_EVENTS_AFTER
 #define SQL_INSTANCE_OPTIONS "SELECT " INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build, refusal" \
 	" FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+#define SQL_MOVES \
+	"SELECT json_group_array(json_object('time_ms', time_ms, 'from', detail ->> '$.from', 'to', detail ->> '$.build'))," \
+	" group_concat(coalesce('from ' || (detail ->> '$.from') || ' ', '') || 'to ' || (detail ->> '$.build') || ' at '" \
+	" || datetime(time_ms / 1000, 'unixepoch'), ', ') FROM (SELECT * FROM (SELECT seq, time_ms, detail FROM pi_history" \
+	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'moved' ORDER BY seq DESC LIMIT 10) ORDER BY seq)"
 #define SQL_HAS_PARENTS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'"
 #define SQL_PARENT "SELECT parent FROM instance_parent WHERE instance = ?1 AND started"
 #define SQL_WARNINGS \

@@ -26,10 +26,17 @@
 #define JOB_AND_BUILDS \
 	"(SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER) AND type = 'build')"
 
+/* A column that a server of release 0.4 lacks. There the name refers to the NULL of the enclosing query. */
+#define NEWER_BUILD_COLUMN(name) \
+	", (SELECT (SELECT " name " FROM worker_build AS own WHERE own.job = listed.job AND own.build = listed.build)" \
+	" FROM (SELECT NULL AS " name ")) AS " name
+
 /* The builds of the worker job with the id ?1. */
 #define BUILDS_OF_JOB \
 	"SELECT build, job, state, tasks, healthy, instances, failed, created_ms, promoted_ms, check_state, check_report" \
-	" FROM worker_build WHERE job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER) AND type = 'worker')"
+	NEWER_BUILD_COLUMN("activity") NEWER_BUILD_COLUMN("commit_id") NEWER_BUILD_COLUMN("author") \
+	NEWER_BUILD_COLUMN("move") NEWER_BUILD_COLUMN("env") NEWER_BUILD_COLUMN("reverted") \
+	" FROM worker_build AS listed WHERE job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER) AND type = 'worker')"
 
 /* Allocations, as `a`, with the names of their job and node. */
 #define ALLOCATION_LISTING \

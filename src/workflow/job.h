@@ -150,11 +150,15 @@ struct job_program {
 #define WORKER_TASKS_MAX 10000u /* of one build */
 #define WORKER_BUILD_VARIABLE "CLUSTERD_BUILD"
 
+/* Whether instances of old builds move to the current one without being asked. */
+enum job_move { JOB_MOVE_UNSTATED, JOB_MOVE_AUTOMATIC, JOB_MOVE_NEVER };
+
 /* What `type = worker` adds to a service. Its `count` is the least number of tasks. */
 struct job_worker {
 	bool enabled;
 	uint32_t max;
 	msec idle;
+	enum job_move move;
 	struct slice workflows; /* base/name_patterns.h; no data: its functions may use everything */
 	struct slice prepare;   /* a shell command that runs once for each build on each node; empty: none */
 };

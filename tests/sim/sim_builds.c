@@ -1,8 +1,9 @@
 /* Deploys, checks and reverts the builds of a worker job while its instances wait for a signal. Some builds cannot replay
  * the instances of others, and some cannot start.
  *
- * The load runs for every second seed. At its end it waits for every instance, so one that is left without a build makes the
- * run time out. It then waits until no build has a task and all but two are released, and stops the job. */
+ * The load runs for every second seed, and for half of those the job moves its instances automatically. At its end it waits for every instance, so one that is left without a build makes the
+ * run time out. It then waits until no build has a task and only those that a revert can reach are left,
+ * and stops the job. */
 #include "sim/sim_builds.h"
 
 #include "base/json.h"
@@ -34,6 +35,8 @@ enum action {
 static struct {
 	const struct sim_client *client; /* NULL: the load has not begun */
 	bool asking, done;
+	bool automatic, states_move;
+	bool is_asked_to_move[INSTANCES];
 	enum action action;
 	uint64_t job;
 	uint32_t editions, dialect;
@@ -83,7 +86,9 @@ static const char *unsettled(const struct machine *machine)
 			return "has tasks, though it has no work";
 		count += build->state != BUILD_CANDIDATE;
 	}
-	return count > 2 ? "keeps a build that nothing needs" : NULL;
+	return count > 2 + (machine_version(machine) >= FEATURE_BUILD_REPAIRS ? BUILDS_KEPT : 0)
+	               ? "keeps a build that nothing needs"
+	               : NULL;
 }
 
 static bool may_begin(const struct sim *sim, const struct sim_client *client, const struct machine *machine)
@@ -99,8 +104,11 @@ static bool want_change(struct sim *sim, struct sim_client *client)
 		return ask_for_build(sim, client, dice < 16 ? ACTION_DEPLOY : ACTION_CHECK);
 	if (dice < 25)
 		return ask(client, ACTION_REVERT, 0);
-	if (dice < 32 && load.started > 0)
-		return ask(client, ACTION_MOVE, load.instances[sim_below(sim, load.started)]);
+	if (dice < 32 && load.started > 0) {
+		uint64_t which = sim_below(sim, load.started);
+		load.is_asked_to_move[which] = true;
+		return ask(client, ACTION_MOVE, load.instances[which]);
+	}
 	if (dice < 55 && load.signalled < load.started)
 		return ask_to_signal(sim, client);
 	return ask(client, ACTION_START, load.started);
@@ -109,8 +117,11 @@ static bool want_change(struct sim *sim, struct sim_client *client)
 bool builds_want(struct sim *sim, struct sim_client *client)
 {
 	const struct machine *machine = newest_machine(sim);
-	if (machine != NULL && load.client == NULL && may_begin(sim, client, machine))
+	if (machine != NULL && load.client == NULL && may_begin(sim, client, machine)) {
 		load.client = client;
+		load.states_move = machine_version(machine) >= FEATURE_FIRST_BUILD;
+		load.automatic = !load.states_move || sim->options.seed % 4 == 0;
+	}
 	if (machine == NULL || !builds_busy(client) || load.asking || (!sim->calm && sim->now < load.next_at))
 		return false;
 	load.next_at = sim->now + (msec)sim_below(sim, sim_chance(sim, 10) ? PAUSE_MS : 1000);
@@ -146,8 +157,8 @@ static void fill_build(uint32_t target, bool check, Clusterd__Wire__Request *mes
 	int size = snprintf(text, sizeof text,
 	                    "job " BUILDS_JOB
 	                    " { type = worker exec = [\"%s\", \"%u\"] count = {min: 0, max: 3} idle = 2s\n"
-	                    "backoff = 100ms backoff_max = 2s update = {min_healthy: 200ms, deadline: 20s} }",
-	                    kind, target);
+	                    "backoff = 100ms backoff_max = 2s update = {min_healthy: 200ms, deadline: 20s} %s}",
+	                    kind, target, load.automatic && load.states_move ? "move = automatic " : "");
 	clusterd__wire__source_file__init(&file);
 	file.path = path;
 	file.text = (ProtobufCBinaryData){(size_t)size, (uint8_t *)text};
@@ -242,6 +253,23 @@ void builds_check_rest(struct sim *sim)
 		sim_fail(sim, "the worker job %s", unsettled(machine));
 }
 
+/* An instance may move before its first operation, when it has no journal. */
+static void audit_moves(struct sim *sim, sqlite3 *database)
+{
+	struct buffer sql = BUFFER_EMPTY;
+	buffer_append_string(
+		&sql, "SELECT 'workflow ' || m.instance || ' has left its build unasked' FROM pi_history AS m"
+		      " WHERE m.kind = 'moved' AND EXISTS (SELECT 1 FROM pi_history AS c WHERE c.instance = m.instance"
+		      " AND c.kind = 'call' AND c.seq < m.seq) AND m.instance NOT IN (0");
+	for (uint32_t i = 0; i < load.started; i++) {
+		if (load.is_asked_to_move[i])
+			buffer_format(&sql, ", %" PRIu64, load.instances[i]);
+	}
+	buffer_append_char(&sql, ')');
+	audit_expect_nothing(sim, database, (const char *const[]){buffer_string(&sql)}, 1);
+	buffer_finish(&sql);
+}
+
 void builds_audit(struct sim *sim, sqlite3 *database)
 {
 	static const char *const always[] = {
@@ -257,6 +285,8 @@ void builds_audit(struct sim *sim, sqlite3 *database)
 		"> 6",
 	};
 	audit_expect_nothing(sim, database, always, sizeof always / sizeof always[0]);
+	if (load.client != NULL && !load.automatic)
+		audit_moves(sim, database);
 }
 
 /* --- a planted bug --- */

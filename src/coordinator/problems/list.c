@@ -19,7 +19,7 @@ static const struct kind {
 	const char *remedy;
 } kinds[PROBLEM_KIND_COUNT] = {
 	[PROBLEM_WORKFLOW_BLOCKED] = {"workflow_blocked", true, false,
-		"Deploy code that can continue the instances, or terminate them. See: clusterctl workflow show $I"},
+		"Deploy code that can continue the instances and retry them, or terminate them. See: clusterctl workflow show $I"},
 	[PROBLEM_WORKFLOW_FAILING] = {"workflow_failing", false, true,
 		"Correct the cause, and retry the instances. See: clusterctl workflow list --process $S --state failed"},
 	[PROBLEM_NO_WORKER] = {"no_worker", true, false,

@@ -142,12 +142,12 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 	return link.started ? machine_start_instance(machine, origin, &link.child) : await_existing(machine, &link);
 }
 
-/* A child begins on its parent's build, which has made its arguments and expects its result. It reaches the current build
- * through a trial, as any other instance does. */
+/* An attached child begins on its parent's build, which has made its arguments and expects its result. */
 static void resolve_child(struct machine *machine, const struct running *parent, const struct code_command *command,
                           struct instance_origin *origin, struct buffer *args, struct error *why)
 {
-	origin->workflow = instance_own_child(machine, parent, command->name);
+	bool on_current = command->detached && machine->version >= FEATURE_FIRST_BUILD;
+	origin->workflow = on_current ? NULL : instance_own_child(machine, parent, command->name);
 	if (origin->workflow != NULL && definition_accept_args(origin->workflow, command->value, args, why) == 0 &&
 	    value_check_size(machine, "the arguments", buffer_slice(args), why) == 0) {
 		origin->build = parent->build;
@@ -306,7 +306,8 @@ int child_resume(struct machine *machine, struct call *call, const struct code_c
 	if (link.started && ((code = await_fork(machine, link, ret_done)) != 0 || *ret_done))
 		return code_catalog_error(machine, code, error);
 	if (slice_is(row.state, "failed") && link.started) {
-		const struct command retry = {.kind = COMMAND_RETRY, .retry = {.instance = link.child, .renew = true}};
+		struct command retry = {.kind = COMMAND_RETRY, .retry = {.instance = link.child, .renew = true}};
+		retry.retry.stays = owned && instance_stays_behind(machine, call->owner);
 		code = apply_retry(machine, &retry, &answer, error);
 		text_release(answer.text);
 		*ret_done = answer.code == 0;

@@ -357,6 +357,7 @@ struct retried {
 	struct text *queue;
 	msec started_ms, due_ms;
 	uint32_t step;
+	bool stays; /* on its build */
 };
 
 /* Steps that were made have kept to their limits, and so come out the same under larger ones: but not with another window. */
@@ -486,6 +487,8 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 		code = instance_key_take_back(machine, id);
 	if (code == 0)
 		code = instance_load_build(machine, running, id);
+	if (code == 0 && !retried->stays)
+		instance_ask_move(machine, running);
 	if (code == 0)
 		code = schedule_adopt_retry(machine, id, text_slice(retried->args), &overlaps);
 	running->retry_recorded = running->queue != NULL || overlaps;
@@ -528,6 +531,7 @@ int apply_retry(struct machine *machine, const struct command *command, struct a
 	if (code != 0 || was_blocked)
 		return code;
 	code = prepare_retry(machine, command, &retried, ret_answer, error);
+	retried.stays = command->retry.stays;
 	if (code == 0 && ret_answer->code == 0)
 		code = reopen(machine, command->retry.instance, &retried, error);
 	if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)

@@ -10,6 +10,7 @@
 
 static const char *const state_names[] = {"candidate", "current", "old", "released"};
 static const char *const check_names[] = {"", "running", "done", "failed"};
+static const char *const move_names[] = {"", "automatic", "never"};
 
 /* --- finding --- */
 
@@ -73,11 +74,35 @@ bool build_is_rolling_out(const struct machine *machine, const struct build *bui
 	return job->rollout.state != ROLLOUT_FAILED || machine_current_build(machine, build->definition->name) == NULL;
 }
 
+/* A good build has been current, and was replaced by a deployment and not by a revert. Returns how many of the job's
+ * old ones were promoted later than this one, or BUILDS_KEPT if it is not a good old build. */
+static uint32_t rank_among_good(const struct machine *machine, const struct build *build)
+{
+	uint32_t rank = build->state == BUILD_OLD && !build->reverted ? 0 : BUILDS_KEPT;
+	for (const struct build *other = machine->builds.all; other != NULL && rank < BUILDS_KEPT;
+	     other = other->hh.next)
+		rank += other->state == BUILD_OLD && !other->reverted && other->promoted > build->promoted &&
+		        slice_equal(other->definition->name, build->definition->name);
+	return rank;
+}
+
+/* Without a good build, a second revert undoes the first. */
+static const struct build *previous_build(const struct machine *machine, struct slice job)
+{
+	const struct build *good = NULL;
+	for (const struct build *build = machine->builds.all; build != NULL; build = build->hh.next) {
+		if (build->state == BUILD_OLD && !build->reverted && slice_equal(build->definition->name, job) &&
+		    (good == NULL || build->promoted > good->promoted))
+			good = build;
+	}
+	return good != NULL ? good : latest_build(machine, job, BUILD_OLD);
+}
+
 const struct definition *builds_revert_target(const struct machine *machine, const struct job *job)
 {
 	const struct build *build = machine_current_build(machine, job->definition->name);
 	if (build != NULL && build->definition == job->definition)
-		build = latest_build(machine, job->definition->name, BUILD_OLD);
+		build = previous_build(machine, job->definition->name);
 	return build != NULL ? build->definition : NULL;
 }
 
@@ -96,6 +121,8 @@ static bool has_tasks(const struct machine *machine, const struct build *build)
 
 bool build_is_dispensable(const struct machine *machine, const struct build *build)
 {
+	if (machine->version >= FEATURE_BUILD_REPAIRS && rank_among_good(machine, build) < BUILDS_KEPT)
+		return false;
 	return build->state != BUILD_CURRENT && build->check != BUILD_CHECK_RUNNING &&
 	       !build_is_rolling_out(machine, build) &&
 	       build != latest_build(machine, build->definition->name, BUILD_OLD) && !has_tasks(machine, build);
@@ -117,6 +144,9 @@ static void build_destroy(struct machine *machine, struct build *build)
 	HASH_DELETE(hh, machine->builds.all, build);
 	build_declaration_destroy(build->declaration);
 	text_release(build->check_report);
+	text_release(build->commit);
+	text_release(build->author);
+	text_release(build->env);
 	mem_free(build);
 }
 
@@ -127,6 +157,16 @@ void builds_release(struct machine *machine)
 	HASH_ITER (hh, machine->builds.all, build, next)
 		build_destroy(machine, build);
 	instance_builds_release(machine);
+}
+
+static struct slice column_of(const struct text *text)
+{
+	return text != NULL ? text_slice(text) : (struct slice){0};
+}
+
+static struct text *text_of(struct slice column)
+{
+	return column.size != 0 ? text_create(column) : NULL;
 }
 
 int build_save(struct machine *machine, const struct build *build)
@@ -142,8 +182,13 @@ int build_save(struct machine *machine, const struct build *build)
 		.promoted = build->promoted,
 		.checked = build->checked,
 		.check_state = build->check != BUILD_CHECK_NONE ? slice_of(check_names[build->check]) : none,
-		.check_report = build->check_report != NULL ? text_slice(build->check_report) : none,
+		.check_report = column_of(build->check_report),
 		.declaration = declared ? build->declaration->text : none,
+		.commit = column_of(build->commit),
+		.author = column_of(build->author),
+		.move = build->move != JOB_MOVE_UNSTATED ? slice_of(move_names[build->move]) : none,
+		.env = build->state != BUILD_RELEASED ? column_of(build->env) : none,
+		.reverted = build->reverted,
 	};
 	struct job *job = job_named(machine, build->definition->name);
 	if (job != NULL)
@@ -159,8 +204,10 @@ static int build_loaded(void *context, const struct catalog_build *row)
 	int check = row->check_state.data != NULL
 	                    ? job_name_index(check_names, BUILD_CHECK_FAILED + 1, row->check_state)
 	                    : BUILD_CHECK_NONE;
+	int move = row->move.data != NULL ? job_name_index(move_names, JOB_MOVE_NEVER + 1, row->move)
+	                                  : JOB_MOVE_UNSTATED;
 	struct error ignored;
-	if (definition == NULL || definition->kind != DEFINITION_JOB || state < 0 || check < 0)
+	if (definition == NULL || definition->kind != DEFINITION_JOB || state < 0 || check < 0 || move < 0)
 		return ERR_CORRUPT;
 	struct build *build = build_add(machine, definition);
 	build->state = (enum build_state)state;
@@ -170,6 +217,11 @@ static int build_loaded(void *context, const struct catalog_build *row)
 	build->checked = row->checked;
 	build->check = (enum build_check)check;
 	build->check_report = row->check_report.data != NULL ? text_create(row->check_report) : NULL;
+	build->commit = text_of(row->commit);
+	build->author = text_of(row->author);
+	build->env = text_of(row->env);
+	build->move = (enum job_move)move;
+	build->reverted = row->reverted;
 	if (row->declaration.data == NULL)
 		return build->promoted == 0 ? 0 : ERR_CORRUPT;
 	if (build_declaration_read(build, row->declaration, &build->declaration, &ignored) != 0)
@@ -200,7 +252,52 @@ int build_open(struct machine *machine, const struct definition *definition)
 	return build_save(machine, build);
 }
 
+/* The first deployment that a promotion follows is the origin of a build. Running the current build again has no
+ * promotion, so its `move` takes effect here. */
+int build_deployed(struct machine *machine, const struct definition *definition, const struct command *command,
+                   struct buffer *warnings)
+{
+	struct build *build = build_find(machine, definition);
+	const struct build *current = machine_current_build(machine, definition->name);
+	enum job_move move = definition->job->worker.move;
+	if (build == NULL || machine->version < FEATURE_BUILD_REPAIRS)
+		return 0;
+	if (build->promoted == 0) {
+		text_release(build->commit);
+		text_release(build->author);
+		build->commit = text_of(command->registering.commit);
+		build->author = text_of(command->audit.token);
+	}
+	if (build == current && move != JOB_MOVE_UNSTATED && !command->registering.check_build)
+		build->move = move;
+	if (current != NULL && current->move == JOB_MOVE_UNSTATED && move == JOB_MOVE_UNSTATED)
+		buffer_format(
+			warnings,
+			"warning: job %.*s moves waiting instances to each new build, whose code may then misread the "
+			"results that the old code recorded. Deploy once with `--move never` (the setting `move = "
+			"never`) to keep them on their builds, or with `--move automatic` to accept that risk\n",
+			SLICE_ARGS(definition->name));
+	if (build->env != NULL)
+		buffer_format(
+			warnings,
+			"warning: build %u of job %.*s keeps the corrections that `job env` made to its environment\n",
+			definition->version, SLICE_ARGS(definition->name));
+	return build_save(machine, build);
+}
+
 /* --- promotion --- */
+
+/* The job's policy passes from one current build to the next. Only a deployment changes it; a revert does not. */
+static void take_over(const struct job *job, struct build *build, struct build *before)
+{
+	const struct rollout *rollout = &job->rollout;
+	bool deployed = rollout->kind <= ROLLOUT_KIND_UPDATE && rollout->version == job->definition->version;
+	enum job_move stated = deployed ? build->definition->job->worker.move : JOB_MOVE_UNSTATED;
+	build->move = stated != JOB_MOVE_UNSTATED ? stated : before != NULL ? before->move : JOB_MOVE_NEVER;
+	build->reverted = false;
+	if (before != NULL && before != build)
+		before->reverted = rollout->kind == ROLLOUT_KIND_REVERT;
+}
 
 /* The schedule of a workflow follows its newest version, so nothing else would end that of one that is gone. */
 static int stop_dropped_schedules(struct machine *machine, const struct build *before, const struct build *now)
@@ -236,6 +333,8 @@ int build_promote(struct machine *machine, struct job *job, struct error *refusa
 		job->state = JOB_RUNNING;
 		job->started_ms = machine->now;
 	}
+	if (machine->version >= FEATURE_FIRST_BUILD)
+		take_over(job, build, before);
 	build_disown_names(machine, build);
 	build->state = BUILD_CURRENT;
 	build->promoted = machine->applied_index;

@@ -7,11 +7,15 @@
  *   candidate → current ⇄ old        a candidate or an old build is released when nothing needs it
  *
  * An instance belongs to the build that answered its last activation, so that build can always replay its journal. It
- * moves when the leader reports that the current build has replayed it in a trial (node/calls/trials.c).
+ * stays there, because a matching replay does not show that the new code understands the old results. It moves only if
+ * its journal is empty, or if the user has asked for that (job_moves.c), and then only when the leader reports that the
+ * current build has replayed it in a trial (node/calls/trials.c).
  *
  *   job_builds.c        builds, their promotion, tasks and release
  *   job_declarations.c  what a build declares, and which job owns a name
  *   job_instances.c     the build of an instance
+ *   job_moves.c         which instances may move, and their moves
+ *   job_corrections.c   corrections of a build's environment
  *   job_callers.c       the callers outside a job that need an old build
  *   job_files.c         the files of released versions */
 #ifndef CLUSTERD_COORDINATOR_STATE_JOB_BUILDS_H
@@ -21,6 +25,9 @@
 #include "coordinator/state/jobs.h"
 
 #define BUILD_REFUSAL_MAX 1024 /* bytes */
+#define BUILD_COMMIT_MAX 128   /* bytes */
+#define BUILD_ENV_MAX 65536    /* bytes of a build's corrections, as JSON */
+#define BUILDS_KEPT 5          /* good builds besides the current one, for `job revert` */
 
 /* A trial is a call that only the leader knows, with a reference that no activation reaches. */
 #define TRIAL_REF_CHECK 0xFFFFFFFEu
@@ -39,6 +46,7 @@ struct build_name {
 	const struct definition *declared;   /* it has no version */
 	const struct definition *registered; /* the first version that equals it; NULL before the promotion */
 	bool pinned;
+	enum job_move move;         /* a workflow's own option */
 	struct slice result_digest; /* of the result's type in the worker's language; empty: unknown */
 	const struct build *build;
 	struct build_name *older; /* the same name in the build that was promoted before */
@@ -51,6 +59,7 @@ struct build_declaration {
 	struct slice registered; /* what a promotion registers */
 	struct slice scope;      /* the patterns of what its functions may use; no data: everything */
 	struct build_name *names;
+	bool states_moves; /* it has the member `move` */
 	struct arena arena;
 };
 
@@ -64,6 +73,11 @@ struct build {
 	uint64_t checked;  /* the log index at which its last check began */
 	enum build_check check;
 	struct text *check_report;
+	struct text *commit; /* NULL: unknown */
+	struct text *author; /* the name of the token that deployed it; NULL: unknown */
+	struct text *env;    /* a JSON object of strings that override its variables; NULL: none */
+	enum job_move move;  /* the job's policy while it is current. Unstated: automatic, as it was in release 0.4 */
+	bool reverted;       /* a revert has replaced it, so it is not a good build */
 	struct build_declaration *declaration; /* NULL: no task has declared yet */
 	uint64_t child;                        /* the id of the job that has had its tasks last */
 	UT_hash_handle hh;
@@ -100,6 +114,7 @@ bool build_has_outside_callers(const struct machine *machine, const struct build
 /* The build whose tasks get the call. NULL: it is not for a worker job. */
 const struct build *call_build(const struct machine *machine, const struct call *call);
 
+/* job_moves.c */
 enum move_obstacle {
 	MOVE_POSSIBLE,
 	MOVE_MISSING, /* the build does not declare the workflow */

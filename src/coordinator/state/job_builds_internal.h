@@ -29,7 +29,13 @@ int build_promote(struct machine *machine, struct job *job, struct error *refusa
 const struct definition *builds_revert_target(const struct machine *machine, const struct job *job);
 int build_task_failed(struct machine *machine, const struct allocation *ended, struct slice reason);
 int build_begin_check(struct machine *machine, const struct definition *definition);
+/* For each job that a command has run or begun to check: records its origin, and appends warnings for the user. */
+int build_deployed(struct machine *machine, const struct definition *definition, const struct command *command,
+                   struct buffer *warnings);
 int build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+
+/* job_corrections.c */
+int build_correct(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 /* job_declarations.c */
 int build_declaration_read(const struct build *build, struct slice text, struct build_declaration **ret_declaration,
@@ -47,6 +53,13 @@ void declarations_warn(const struct machine *machine, const struct registration 
 void instance_bind(struct machine *machine, struct running *running, const struct definition *wanted);
 /* Gives an instance the build that instance `source` has in the catalog, if that build still exists. */
 int instance_load_build(struct machine *machine, struct running *running, uint64_t source);
+/* Records `build`, a refusal unless `refused_build` is 0, and the instance's `move_to`. */
+void instance_set_build(struct machine *machine, struct running *running, const struct definition *build,
+                        uint32_t refused_build, struct slice refusal);
+/* Of an instance that need not be in memory. NULL if it has none, or if the catalog fails. */
+const struct build *instance_build_of(const struct machine *machine, uint64_t instance);
+bool instance_has_journal(const struct running *running); /* its function has answered since its start or restart */
+bool instance_is_pinned(const struct running *running, const struct build *own);
 int instance_builds_flush(struct machine *machine);
 void instance_builds_release(struct machine *machine);
 /* Call it before an answer is applied. */
@@ -58,6 +71,11 @@ const struct definition *instance_own_step(const struct machine *machine, const 
 /* A workflow as the instance's build has declared it, if another build owns it now. Else NULL. */
 const struct definition *instance_own_child(const struct machine *machine, const struct running *running,
                                             struct slice name);
+
+/* job_moves.c */
+void instance_ask_move(struct machine *machine, struct running *running); /* to the current build, for a retry */
+/* Whether it belongs to an old build, and is not about to leave that. */
+bool instance_stays_behind(const struct machine *machine, const struct running *running);
 int instance_build_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 /* job_files.c */

@@ -12,6 +12,8 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 		return job_prune(machine, control, ret_answer);
 	if (control->action >= JOB_ACTION_DECLARE_BUILD && control->action <= JOB_ACTION_MOVE_INSTANCE)
 		return build_control(machine, control, ret_answer);
+	if (control->action == JOB_ACTION_CORRECT_BUILD)
+		return build_correct(machine, control, ret_answer);
 	if (control->action == JOB_ACTION_SET_TUNNEL)
 		return networks_set_tunnel(machine, control);
 	if (control->action == JOB_ACTION_END_AWAITING)

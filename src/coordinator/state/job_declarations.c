@@ -42,9 +42,10 @@ static struct slice keep(struct build_declaration *declaration, struct slice tex
 	return (struct slice){arena_string(&declaration->arena, text), text.size};
 }
 
-/* The registry does not know `pinned` and `results`. It has to make these definitions the newest even if it has had them
+/* The registry does not know `pinned`, `move` and `results`. It has to make these definitions the newest even if it has had them
  * before. */
-static void split(struct build_declaration *declaration, struct slice *ret_pinned, struct slice *ret_results)
+static void split(struct build_declaration *declaration, struct slice *ret_pinned, struct slice *ret_moves,
+                  struct slice *ret_results)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_iterator members;
@@ -55,6 +56,8 @@ static void split(struct build_declaration *declaration, struct slice *ret_pinne
 	while (json_next(&members, &key, &value)) {
 		if (slice_is(key, "pinned"))
 			*ret_pinned = value;
+		else if (slice_is(key, "move"))
+			*ret_moves = value;
 		else if (slice_is(key, "results"))
 			*ret_results = value;
 		else if (!slice_is(key, "newest"))
@@ -81,6 +84,31 @@ static int read_pinned(struct build_declaration *declaration, struct slice list,
 			return error_set(error, ERR_INVALID, "pinned has %.*s, which is not a declared workflow",
 			                 SLICE_ARGS(utf8_cut(item, 130)));
 		name->pinned = true;
+	}
+	return 0;
+}
+
+static int read_moves(struct build_declaration *declaration, struct slice object, struct error *error)
+{
+	struct json_iterator members;
+	struct slice key;
+	struct slice value;
+	declaration->states_moves = true;
+	if (json_kind(object) != JSON_OBJECT)
+		return error_set(error, ERR_INVALID, "move must be an object");
+	json_iterate(&members, object);
+	while (json_next(&members, &key, &value)) {
+		struct build_name *name = name_find(declaration, key);
+		bool automatic = slice_is(value, "\"automatic\"");
+		if (name == NULL || name->declared->kind != DEFINITION_WORKFLOW ||
+		    !(automatic || slice_is(value, "\"never\"")))
+			return error_set(error, ERR_INVALID,
+			                 "%.*s in move must be a declared workflow with automatic or never",
+			                 SLICE_ARGS(utf8_cut(key, 130)));
+		if (automatic && name->pinned)
+			return error_set(error, ERR_INVALID, "%.*s cannot both be pinned and move automatically",
+			                 SLICE_ARGS(key));
+		name->move = automatic ? JOB_MOVE_AUTOMATIC : JOB_MOVE_NEVER;
 	}
 	return 0;
 }
@@ -120,6 +148,7 @@ int build_declaration_read(const struct build *build, struct slice text, struct 
                            struct error *error)
 {
 	struct slice pinned = SLICE("[]");
+	struct slice moves = {0};
 	struct slice results = SLICE("{}");
 	struct definition *definitions;
 	uint32_t count = 0;
@@ -130,7 +159,7 @@ int build_declaration_read(const struct build *build, struct slice text, struct 
 		return error_set(error, ERR_INVALID, "a declaration must be a JSON object");
 	struct build_declaration *declaration = mem_zero(sizeof *declaration);
 	declaration->text = keep(declaration, text);
-	split(declaration, &pinned, &results);
+	split(declaration, &pinned, &moves, &results);
 	int code = declarations_read(&declaration->arena, declaration->registered, &definitions, &count, &newest,
 	                             error);
 	for (uint32_t i = 0; i < count && code == 0; i++) {
@@ -140,6 +169,8 @@ int build_declaration_read(const struct build *build, struct slice text, struct 
 	}
 	if (code == 0)
 		code = read_pinned(declaration, pinned, error);
+	if (code == 0 && moves.data != NULL)
+		code = read_moves(declaration, moves, error);
 	if (code == 0)
 		code = read_results(declaration, results, error);
 	if (code != 0) {
@@ -305,7 +336,11 @@ int build_check_declaration(const struct machine *machine, const struct build *b
 	if (code != 0)
 		return code;
 	bool same = build->declaration != NULL && slice_equal(build->declaration->text, text);
-	if (build->promoted == 0)
+	if (declaration->states_moves && machine->version < FEATURE_FIRST_BUILD)
+		code = error_set(
+			error, ERR_UNSUPPORTED,
+			"the option `move` of a workflow needs release 0.5 on every server; upgrade all servers first");
+	else if (build->promoted == 0)
 		code = check_registrable(machine, build, declaration, error);
 	else if (!same)
 		code = check_owners(machine, build, declaration, error);

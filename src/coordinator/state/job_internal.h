@@ -39,6 +39,7 @@ bool job_has_endpoints(const struct job *job, const struct definition *definitio
 /* job_rollouts.c */
 int rollouts_load(struct machine *machine);
 int rollout_start(struct machine *machine, struct job *job);
+int rollout_restart_tasks(struct machine *machine, struct job *child); /* the child job of a build */
 int rollout_update(struct machine *machine, struct job *job, const struct definition *definition);
 /* Fails the rollout if it started this allocation. */
 int rollout_allocation_failed(struct machine *machine, const struct allocation *ended, const char *node);

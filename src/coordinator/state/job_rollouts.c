@@ -264,6 +264,11 @@ static int revert(struct machine *machine, struct job *job, uint32_t version, st
 	return 0;
 }
 
+int rollout_restart_tasks(struct machine *machine, struct job *child)
+{
+	return start(machine, child, ROLLOUT_KIND_RESTART, NULL, true);
+}
+
 /* A candidate is tried again. One that has failed and been released is given up, and the current build is restarted. */
 static int restart_builds(struct machine *machine, struct job *job)
 {
@@ -274,7 +279,7 @@ static int restart_builds(struct machine *machine, struct job *job)
 	for (struct job *child = LIST_FIRST(&job->runs); child != NULL && code == 0;
 	     child = LIST_NEXT(child, of_periodic)) {
 		if (child->live > 0)
-			code = start(machine, child, ROLLOUT_KIND_RESTART, NULL, true);
+			code = rollout_restart_tasks(machine, child);
 	}
 	return code != 0 ? code : start(machine, job, ROLLOUT_KIND_RESTART, job->rollout.previous, true);
 }

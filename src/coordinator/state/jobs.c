@@ -228,9 +228,10 @@ static void warn_if_scaled(const struct machine *machine, const struct definitio
 	              SLICE_ARGS(definition->name), job->count, count, SLICE_ARGS(definition->name), count);
 }
 
-static int run_registered(struct machine *machine, const struct registration *registration, bool check_build,
+static int run_registered(struct machine *machine, const struct registration *registration, const struct command *command,
                           struct buffer *diagnostics, struct answer *ret_answer)
 {
+	bool check_build = command->registering.check_build;
 	struct buffer text = BUFFER_EMPTY;
 	int code = 0;
 	buffer_append_string(&text, "{\"jobs\":[");
@@ -242,6 +243,8 @@ static int run_registered(struct machine *machine, const struct registration *re
 			continue;
 		warn_if_scaled(machine, definition, diagnostics);
 		code = check_build ? build_begin_check(machine, definition) : run_job(machine, definition, &job, &change);
+		if (code == 0)
+			code = build_deployed(machine, definition, command, diagnostics);
 		if (code != 0)
 			break;
 		buffer_format(&text, "%s{\"id\":%" PRIu64 ",\"name\":", count++ > 0 ? "," : "", job->id);
@@ -322,9 +325,8 @@ int apply_run_jobs(struct machine *machine, const struct command *command, struc
 	struct buffer diagnostics = BUFFER_EMPTY;
 	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
-		bool check_build = command->registering.check_build;
-		if (can_run(machine, &registration, check_build, ret_answer))
-			code = run_registered(machine, &registration, check_build, &diagnostics, ret_answer);
+		if (can_run(machine, &registration, command->registering.check_build, ret_answer))
+			code = run_registered(machine, &registration, command, &diagnostics, ret_answer);
 		registration_finish(&registration);
 	}
 	buffer_finish(&diagnostics);

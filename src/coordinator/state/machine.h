@@ -109,6 +109,7 @@ struct running {
 	struct code_state *code; /* in its place, if the workflow is a function in a worker and has begun */
 	const struct definition *build; /* the version of a worker job that runs it (job_builds.h); NULL: none */
 	uint32_t refused_build;  /* the last one that could not replay it */
+	uint32_t move_to;        /* the build to which a retry or the user has asked it to move; 0: none */
 	struct instance_limits limits; /* those of its start: under others its steps would not come out the same. A retry may give
 	                                  more reductions and larger values, which no step has needed that was made */
 	bool renewed;            /* by a retry: it calls the newest versions of processes that have the same signature */

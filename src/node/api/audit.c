@@ -25,7 +25,7 @@ static struct slice audit_text(struct slice text)
 /* Some request types stand for several actions. NULL: this request is not audited. */
 static const char *action_of(const Clusterd__Wire__Request *message)
 {
-	static const char *const rollouts[] = {"job promote", "job revert", "job restart", "job rebalance"};
+	static const char *const rollouts[] = {"job promote", "job revert", "job restart", "job rebalance", "job env"};
 	static const char *const schedules[] = {"job pause", "job resume", "job backfill", "job backfill cancel",
 	                                        "job run now"};
 	static const char *const volumes[] = {"volume measure", "volume export", "volume import", "volume delete",

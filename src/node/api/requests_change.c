@@ -157,6 +157,19 @@ static bool check_contents(const struct request *request)
 	return true;
 }
 
+static bool check_commit(const struct request *request)
+{
+	const char *commit = request->message->register_->commit;
+	size_t size = 0;
+	while (commit[size] > ' ' && commit[size] <= '~')
+		size++;
+	if (commit[size] == '\0' && size <= BUILD_COMMIT_MAX)
+		return true;
+	request_refuse(request, ERR_INVALID, "the commit must be at most %d printable ASCII characters without spaces",
+	               BUILD_COMMIT_MAX);
+	return false;
+}
+
 void request_register(const struct request *request)
 {
 	const Clusterd__Wire__Register *body = request->message->register_;
@@ -184,8 +197,10 @@ void request_register(const struct request *request)
 	command.registering.attachments = attachments;
 	command.registering.attachment_count = body->n_attachments;
 	command.registering.check_build = body->run_jobs && body->check_build;
+	if (body->run_jobs && versions_current(request->node) >= FEATURE_BUILD_REPAIRS)
+		command.registering.commit = slice_of(body->commit);
 	struct buffer names = BUFFER_EMPTY;
-	if (check_contents(request) && check_registration(request, &command, &names) && !body->check_only && !body->plan &&
+	if (check_commit(request) && check_contents(request) && check_registration(request, &command, &names) && !body->check_only && !body->plan &&
 	    request_attachments_ready(request)) {
 		command.audit.object = slice_of(buffer_string(&names));
 		request_propose(request, &command);

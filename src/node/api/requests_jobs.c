@@ -2,6 +2,7 @@
 
 #include "catalog/tables/control.h"
 
+#include "coordinator/state/job_builds.h"
 #include "coordinator/state/jobs.h"
 #include "node/jobs/jobs.h"
 
@@ -118,6 +119,18 @@ static void rebalance(const struct request *request, struct command *command)
 		request_propose(request, command);
 }
 
+static void correct_build(const struct request *request)
+{
+	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	command.job_control = (struct job_control){
+		.action = JOB_ACTION_CORRECT_BUILD, .job = body->job, .build = body->version, .text = slice_of(body->env)};
+	if (command.job_control.text.size > BUILD_ENV_MAX)
+		request_refuse(request, ERR_LIMIT, "the corrections of a build can have at most %d bytes", BUILD_ENV_MAX);
+	else if (request_supported(request, FEATURE_BUILD_REPAIRS, "correcting the environment of a build"))
+		request_propose(request, &command);
+}
+
 void request_rollout_job(const struct request *request)
 {
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
@@ -127,6 +140,8 @@ void request_rollout_job(const struct request *request)
 		               FEATURE_ROLLOUTS);
 	} else if (body->action == ROLLOUT_REQUEST_REBALANCE) {
 		rebalance(request, &command);
+	} else if (body->action == ROLLOUT_REQUEST_CORRECT) {
+		correct_build(request);
 	} else if (body->action > ROLLOUT_RESTART) {
 		request_refuse(request, ERR_INVALID, "unknown rollout action %u", body->action);
 	} else {

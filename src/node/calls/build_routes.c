@@ -117,6 +117,9 @@ const char *builds_explain(const struct node *node, const struct call *call, str
 	                    : on_trial ? "it replays the workflow first, to see whether that can move"
 	                               : "it has no ready task yet";
 	buffer_format(message, "%s; see clusterctl job status %.*s", state, SLICE_ARGS(job));
+	if (!stopped && build_is_failing(node, build->definition))
+		buffer_format(message, ", and clusterctl job logs %.*s --build %u --stderr", SLICE_ARGS(job),
+		              build->definition->version);
 	return "no_worker";
 }
 

@@ -1,5 +1,6 @@
 #include "node/jobs/placing_internal.h"
 
+#include "base/json.h"
 #include "coordinator/state/jobs.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/job_builds.h"
@@ -53,11 +54,30 @@ static void add_worker_variables(const struct definition *definition, Clusterd__
 	buffer_finish(&text);
 }
 
+static void add_corrections(struct slice corrections, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_iterator members;
+	struct slice name;
+	struct slice value;
+	json_iterate(&members, corrections);
+	while (json_next(&members, &name, &value)) {
+		buffer_clear(&text);
+		json_unquote(&text, value);
+		add_variable(order, slice_of(arena_string(arena, name)), slice_of(arena_string(arena, buffer_slice(&text))), arena);
+	}
+	buffer_finish(&text);
+}
+
 /* Evaluates `exec` and `env` for the arguments of the job. If an expression in them fails, so must the task: it then runs a
  * command that only reports the error. */
-static void pack_command(const struct allocation *allocation, enum word_form form, Clusterd__Wire__TaskOrder *order,
-                         struct arena *arena)
+static void pack_command(const struct allocation *allocation, const struct machine *machine,
+                         Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
+	enum word_form form = machine_job_word_form(machine, allocation->job);
+	const struct build *build = machine_build(machine, allocation->definition);
+	struct slice corrections = build != NULL && build->env != NULL ? text_slice(build->env) : SLICE("{}");
+	struct slice corrected;
 	const struct definition *definition = allocation->definition;
 	const struct job_settings *settings = definition->job;
 	struct slice args = allocation->job->args != NULL ? text_slice(allocation->job->args) : SLICE("{}");
@@ -73,9 +93,12 @@ static void pack_command(const struct allocation *allocation, enum word_form for
 	order->argv = arena_alloc(arena, word_count * sizeof *order->argv);
 	for (; words[order->n_argv] != NULL; order->n_argv++)
 		order->argv[order->n_argv] = to_bytes(slice_of(words[order->n_argv]));
-	order->env = arena_alloc(arena, (settings->env_count + WORKER_VARIABLES) * sizeof *order->env);
-	for (size_t i = 0; i < settings->env_count; i++)
-		add_variable(order, env[i].name, env[i].value, arena);
+	order->env = arena_alloc(arena, (settings->env_count + json_count(corrections) + WORKER_VARIABLES) * sizeof *order->env);
+	for (size_t i = 0; i < settings->env_count; i++) {
+		if (!json_member(corrections, env[i].name, &corrected))
+			add_variable(order, env[i].name, env[i].value, arena);
+	}
+	add_corrections(corrections, order, arena);
 	add_worker_variables(definition, order, arena);
 }
 
@@ -230,7 +253,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->count = allocation->job->count;
 	order->attempt = allocation->attempt;
 	order->begun = allocation->phase == ALLOCATION_RUNS;
-	pack_command(allocation, machine_job_word_form(machine, allocation->job), order, arena);
+	pack_command(allocation, machine, order, arena);
 	pack_lists(allocation, order, arena);
 	pack_check(&settings->check, order, arena);
 	pack_volumes(allocation, machine, order, arena);

@@ -50,6 +50,7 @@ static void encode_register(struct encoder *encoder, const struct command *comma
 	}
 	message->run_jobs = command->kind == COMMAND_RUN_JOBS;
 	message->check_build = command->registering.check_build;
+	message->commit = to_bytes(command->registering.commit);
 	encoder->entry.register_ = message;
 }
 
@@ -385,6 +386,7 @@ static void decode_register(const Clusterd__Log__Register *message, struct arena
 	command->registering.attachments = attachments;
 	command->registering.attachment_count = message->n_attachments;
 	command->registering.check_build = message->check_build != 0;
+	command->registering.commit = to_slice(message->commit);
 }
 
 static int decode_results(const Clusterd__Log__Results *message, struct arena *arena, struct command *command,

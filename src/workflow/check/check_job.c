@@ -211,6 +211,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "templates", .apply = job_templates, .since = FEATURE_TEMPLATES},
 	{.name = "on_change", .apply = job_on_change, .since = FEATURE_TEMPLATES},
 	{.name = "prepare", .apply = job_worker_prepare, .since = FEATURE_BUILDS},
+	{.name = "move", .apply = job_worker_move, .since = FEATURE_FIRST_BUILD},
 	{.name = "idle", .apply = job_worker_idle, .since = FEATURE_BUILDS},
 	{.name = "workflows", .apply = job_worker_workflows, .since = FEATURE_BUILDS},
 	{.name = "init", .apply = job_init, .since = FEATURE_CONTAINERS},

@@ -146,6 +146,7 @@ void job_ports(struct setting_context *context, const struct syntax_setting *set
 void job_worker_defaults(struct job_settings *job);
 void job_worker_count(struct setting_context *context, const struct syntax_setting *setting);
 void job_worker_prepare(struct setting_context *context, const struct syntax_setting *setting);
+void job_worker_move(struct setting_context *context, const struct syntax_setting *setting);
 void job_worker_idle(struct setting_context *context, const struct syntax_setting *setting);
 void job_worker_workflows(struct setting_context *context, const struct syntax_setting *setting);
 void job_check_worker(const struct setting_context *context); /* after all settings */

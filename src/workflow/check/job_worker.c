@@ -67,6 +67,14 @@ void job_worker_idle(struct setting_context *context, const struct syntax_settin
 		                 &context->definition->job->worker.idle);
 }
 
+void job_worker_move(struct setting_context *context, const struct syntax_setting *setting)
+{
+	static const char *const words[] = {"automatic", "never", NULL};
+	uint32_t index;
+	if (require_worker(context, setting) && setting_choice(context, &setting->key, setting->value, words, &index))
+		context->definition->job->worker.move = index == 0 ? JOB_MOVE_AUTOMATIC : JOB_MOVE_NEVER;
+}
+
 void job_worker_prepare(struct setting_context *context, const struct syntax_setting *setting)
 {
 	static const char expected[] = "a shell command in quotes, such as \"npm ci\"";

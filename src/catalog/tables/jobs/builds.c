@@ -35,6 +35,11 @@ int catalog_build_put(struct catalog *catalog, const struct catalog_build *build
 	bind_text(statement, 8, build->check_state);
 	bind_text(statement, 9, build->check_report);
 	bind_text(statement, 10, build->declaration);
+	bind_text(statement, 11, build->commit);
+	bind_text(statement, 12, build->author);
+	bind_text(statement, 13, build->move);
+	bind_text(statement, 14, build->env);
+	bind_number(statement, 15, build->reverted);
 	return statement_run(catalog, statement);
 }
 
@@ -57,6 +62,11 @@ int catalog_builds(struct catalog *catalog, int (*each)(void *context, const str
 			.check_state = column_text(statement, 7),
 			.check_report = column_text(statement, 8),
 			.declaration = column_text(statement, 9),
+			.commit = column_text(statement, 10),
+			.author = column_text(statement, 11),
+			.move = column_text(statement, 12),
+			.env = column_text(statement, 13),
+			.reverted = column_number(statement, 14) != 0,
 		};
 		result = each(context, &row);
 		if (result != 0)
@@ -82,6 +92,7 @@ int catalog_binding_put(struct catalog *catalog, const struct catalog_binding *b
 	bind_id(statement, 3, binding->build);
 	bind_id(statement, 4, binding->refused_build);
 	bind_text(statement, 5, binding->refusal);
+	bind_id(statement, 6, binding->move_to);
 	return statement_run(catalog, statement);
 }
 
@@ -97,7 +108,8 @@ int catalog_binding_read(struct catalog *catalog, uint64_t instance, catalog_bin
 		found(context, &(struct catalog_binding){.instance = instance,
 		                                         .job = column_text(statement, 0),
 		                                         .build = (uint32_t)column_number(statement, 1),
-		                                         .refused_build = (uint32_t)column_number(statement, 2)});
+		                                         .refused_build = (uint32_t)column_number(statement, 2),
+		                                         .move_to = (uint32_t)column_number(statement, 3)});
 	statement_end(statement);
 	return result < 0 ? result : 0;
 }

@@ -13,9 +13,14 @@ struct catalog_build {
 	msec promoted_ms;
 	uint64_t promoted;
 	uint64_t checked;
-	struct slice check_state; /* these three have no data if they are NULL */
+	struct slice check_state; /* this and the slices below have no data if they are NULL */
 	struct slice check_report;
 	struct slice declaration;
+	struct slice commit;
+	struct slice author;
+	struct slice move;
+	struct slice env;
+	bool reverted;
 };
 
 /* The columns of pi_instance that say where it runs. */
@@ -26,6 +31,7 @@ struct catalog_binding {
 	uint32_t build;
 	uint32_t refused_build;
 	struct slice refusal; /* only written */
+	uint32_t move_to;
 };
 
 typedef void catalog_binding_found(void *context, const struct catalog_binding *binding);
