@@ -148,7 +148,7 @@ int register_text(struct context *context, const char *path, struct slice text, 
                   struct buffer *ret_json);
 /* The same in the working directory. Unless `archive` is NULL, the image that the text names is read from that file. */
 int register_text_with_image(struct context *context, const char *path, struct slice text, const char *archive,
-                             enum registration_mode mode, struct buffer *ret_json);
+                             const char *commit, enum registration_mode mode, struct buffer *ret_json);
 void print_warnings(struct slice json);
 /* progress.c: waits for an instance's end, showing what runs when stderr is a terminal; prints the result. */
 int await_end(struct context *context, uint64_t id);

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "process/program.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -79,7 +80,7 @@ static void print_check(const char *name, long long build, struct slice result)
 	struct slice reasons = SLICE("[]");
 	struct slice key;
 	struct slice reason;
-	printf("%s: %lld instances would move to build %lld, and %lld would continue on their own builds\n", name,
+	printf("%s: %lld instances could move to build %lld, and %lld would continue on their own builds\n", name,
 	       number_in(result, "moves"), build, number_in(result, "stays"));
 	json_member(result, SLICE("reasons"), &reasons);
 	json_iterate(&items, reasons);
@@ -184,10 +185,25 @@ static int follow_rollout(struct context *context, const char *name, struct slic
 	return code == EXIT_DONE ? confirm_build(context, name, job) : code;
 }
 
+/* It is empty without git, outside a repository, and before the first commit. */
+static const char *find_commit(const struct arguments *arguments, struct buffer *head)
+{
+	const struct program_call git = {.argv = PROGRAM_ARGV("git", "rev-parse", "--verify", "--quiet", "HEAD"),
+	                                 .output = head};
+	struct error ignored;
+	if (flag_value(arguments, "--commit") != NULL)
+		return flag_value(arguments, "--commit");
+	if (program_run(&git, &ignored) != 0)
+		return "";
+	head->size = strcspn(buffer_string(head), "\n");
+	return buffer_string(head);
+}
+
 static int send_job(struct context *context, const struct arguments *arguments, const char *name, struct slice text)
 {
 	bool check = flag_value(arguments, "--check") != NULL;
 	struct buffer json = BUFFER_EMPTY;
+	struct buffer head = BUFFER_EMPTY;
 	struct slice jobs = SLICE("[{}]");
 	struct json_iterator items;
 	struct slice key;
@@ -195,7 +211,8 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	int code = need_client(context);
 	if (code == EXIT_DONE &&
 	    register_text_with_image(context, SOURCE_PATH, text, job_text_archive(arguments),
-	                             check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN, &json) != 0)
+	                             find_commit(arguments, &head), check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN,
+	                             &json) != 0)
 		code = report(context);
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
@@ -204,6 +221,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		json_next(&items, &key, &job);
 		code = check ? follow_check(context, name, job) : follow_rollout(context, name, job);
 	}
+	buffer_finish(&head);
 	buffer_finish(&json);
 	return code;
 }

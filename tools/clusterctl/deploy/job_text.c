@@ -116,6 +116,16 @@ static bool write_idle(const char *idle, struct buffer *out)
 	return true;
 }
 
+static bool write_move(const char *move, struct buffer *out)
+{
+	if (strcmp(move, "automatic") != 0 && strcmp(move, "never") != 0) {
+		fprintf(stderr, "clusterctl: --move must be automatic or never\n");
+		return false;
+	}
+	buffer_format(out, "  move = %s\n", move);
+	return true;
+}
+
 static bool write_pairs(const struct arguments *arguments, const char *option, const char *setting, struct buffer *out)
 {
 	size_t count = 0;
@@ -166,6 +176,8 @@ bool job_text_write(const struct arguments *arguments, const char *name, struct 
 	const char *count = flag_value(arguments, "--count");
 	const char *idle = flag_value(arguments, "--idle");
 	buffer_format(out, "job %s {\n  type = worker\n", name);
+	if (flag_value(arguments, "--move") != NULL && !write_move(flag_value(arguments, "--move"), out))
+		return false;
 	bool valid = write_image(arguments, out) && write_command(arguments, out) &&
 	             write_option(arguments, "--prepare", out) && (count == NULL || write_count(count, out)) &&
 	             (idle == NULL || write_idle(idle, out)) && write_pairs(arguments, "--env", "env", out) &&

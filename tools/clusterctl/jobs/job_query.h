@@ -35,6 +35,12 @@ int print_volumes(struct context *context, const struct job_ref *job);
 int print_schedule(struct context *context, const struct job_ref *job);
 /* job_builds.c: prints the builds for `job status`, if it is a worker job. */
 int print_builds(struct context *context, const struct job_ref *job);
+/* job_builds.c: replaces a worker job with the job that has had the tasks of one of its builds. Returns an exit code. */
+int find_build(struct context *context, const char *build, struct job_ref *job);
+/* job_builds.c: the number of a worker job's current build, or 0. */
+long long current_build(struct context *context, const struct job_ref *job);
+/* job_builds.c: tells on stderr how many instances a revert leaves on a build, and how to move them. */
+void tell_left_behind(struct context *context, const struct job_ref *job, long long build);
 /* job_usage.c: prints what the running tasks use for `job status`. */
 void print_usage(struct context *context, const struct job_ref *job);
 /* job_rollout.c: prints the rollout for `job status`, if the job has one. */

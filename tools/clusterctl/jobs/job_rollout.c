@@ -2,6 +2,7 @@
 #include "interrupt.h"
 #include "job_query.h"
 
+#include "base/json_writer.h"
 #include "wire/listings.h"
 
 #include <inttypes.h>
@@ -9,7 +10,7 @@
 
 #define POLL_MS 200
 
-enum action { ACTION_PROMOTE, ACTION_REVERT, ACTION_RESTART, ACTION_REBALANCE }; /* of RolloutJob */
+enum action { ACTION_PROMOTE, ACTION_REVERT, ACTION_RESTART, ACTION_REBALANCE, ACTION_CORRECT }; /* of RolloutJob */
 
 static const char rollout_sql[] = "SELECT job, name, kind, state, version, previous_version, desired, updated, healthy,"
 				  " outdated, started_ms, finished_ms, reason FROM (" ROLLOUT_OF_JOB ")";
@@ -200,7 +201,8 @@ int run_job_rollout(struct context *context, const struct arguments *arguments)
 	return code != 0 ? code : show_rollout(context, &job, flag_value(arguments, "--wait") != NULL);
 }
 
-static int control(struct context *context, const struct arguments *arguments, enum action action, uint32_t version)
+static int control(struct context *context, const struct arguments *arguments, enum action action, uint32_t version,
+                   const char *env)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__RolloutJob body = CLUSTERD__WIRE__ROLLOUT_JOB__INIT;
@@ -214,6 +216,8 @@ static int control(struct context *context, const struct arguments *arguments, e
 	body.job = job.id;
 	body.action = action;
 	body.version = version;
+	body.env = (char *)(uintptr_t)env;
+	long long left = action == ACTION_REVERT ? current_build(context, &job) : 0;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
 	request.rollout_job = &body;
 	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
@@ -224,22 +228,26 @@ static int control(struct context *context, const struct arguments *arguments, e
 	if (code != 0)
 		return report(context);
 	reply_finish(&reply);
-	return flag_value(arguments, "--wait") == NULL ? EXIT_DONE : show_rollout(context, &job, true);
+	if (action != ACTION_CORRECT && flag_value(arguments, "--wait") != NULL)
+		code = show_rollout(context, &job, true);
+	if (code == EXIT_DONE && left != 0)
+		tell_left_behind(context, &job, left);
+	return code;
 }
 
 int run_job_promote(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments, ACTION_PROMOTE, 0);
+	return control(context, arguments, ACTION_PROMOTE, 0, "");
 }
 
 int run_job_restart(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments, ACTION_RESTART, 0);
+	return control(context, arguments, ACTION_RESTART, 0, "");
 }
 
 int run_job_rebalance(struct context *context, const struct arguments *arguments)
 {
-	return control(context, arguments, ACTION_REBALANCE, 0);
+	return control(context, arguments, ACTION_REBALANCE, 0, "");
 }
 
 int run_job_revert(struct context *context, const struct arguments *arguments)
@@ -251,7 +259,58 @@ int run_job_revert(struct context *context, const struct arguments *arguments)
 		fprintf(stderr, "clusterctl: the version must be between 1 and %" PRIu32 "\n", UINT32_MAX);
 		return EXIT_USAGE;
 	}
-	return control(context, arguments, ACTION_REVERT, (uint32_t)version);
+	return control(context, arguments, ACTION_REVERT, (uint32_t)version, "");
+}
+
+static bool write_corrections(const struct arguments *arguments, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	json_begin_object(&json, NULL);
+	for (int i = 2; i < arguments->value_count; i++) {
+		const char *pair = arguments->values[i];
+		const char *equals = strchr(pair, '=');
+		if (!check_text(pair, "a variable"))
+			return false;
+		if (equals == NULL) {
+			fprintf(stderr, "clusterctl: give each variable as VARIABLE=VALUE\n");
+			return false;
+		}
+		json_write_key(&json, (struct slice){pair, (size_t)(equals - pair)});
+		json_write_string(&json, NULL, equals + 1);
+	}
+	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
+	     each++) {
+		if (strcmp(each->flag->name, "--reset") != 0)
+			continue;
+		if (!check_text(each->value, "--reset"))
+			return false;
+		json_write_key(&json, slice_of(each->value));
+		json_write_null(&json, NULL);
+	}
+	json_end_object(&json);
+	return true;
+}
+
+int run_job_env(struct context *context, const struct arguments *arguments)
+{
+	struct buffer env = BUFFER_EMPTY;
+	uint64_t build;
+	if (!parse_number(arguments->values[1], "the build", &build))
+		return EXIT_USAGE;
+	if (build == 0 || build > UINT32_MAX) {
+		fprintf(stderr, "clusterctl: the build must be between 1 and %" PRIu32 "\n", UINT32_MAX);
+		return EXIT_USAGE;
+	}
+	if (arguments->value_count == 2 && flag_value(arguments, "--reset") == NULL) {
+		fprintf(stderr,
+		        "clusterctl: give VARIABLE=VALUE or --reset VARIABLE; `job status` shows the corrections\n");
+		return EXIT_USAGE;
+	}
+	int code = write_corrections(arguments, &env)
+	                   ? control(context, arguments, ACTION_CORRECT, (uint32_t)build, buffer_string(&env))
+	                   : EXIT_USAGE;
+	buffer_finish(&env);
+	return code;
 }
 
 int run_job_endpoints(struct context *context, const struct arguments *arguments)

@@ -202,6 +202,8 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	int code = find_job(context, arguments->values[0], &job);
+	if (code == 0 && flag_value(arguments, "--build") != NULL)
+		code = find_build(context, flag_value(arguments, "--build"), &job);
 	if (code == 0 && all)
 		return print_merged_logs(context, &(struct log_choice){job, source.standard_error, NULL}, 1,
 		                         arguments->flags[2] != NULL, arguments->flags[3]);

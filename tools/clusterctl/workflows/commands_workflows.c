@@ -26,7 +26,8 @@
 	{"--phase", NULL, "PHASE", "only those that are delayed, queued or cancelling"}, \
 	{"--key-prefix", NULL, "TEXT", "only those whose key starts with TEXT"}, \
 	{"--argument", NULL, "[NAME=]VALUE", "only those with this value, at any depth of their arguments"}, \
-	{"--forked-from", NULL, "ID", "only the forks of this workflow"}
+	{"--forked-from", NULL, "ID", "only the forks of this workflow"}, \
+	{"--build", NULL, "JOB@N", "only those on this build of a worker job"}
 #define BULK_FLAGS \
 	{"--all", NULL, NULL, "instead of ID: all workflows that match the filters, oldest first; prints their ids"}, \
 	{"--dry-run", NULL, NULL, "with --all: only list them"}, \

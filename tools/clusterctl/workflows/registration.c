@@ -300,16 +300,17 @@ int register_files(struct context *context, const char *const *paths, int count,
 int register_text(struct context *context, const char *path, struct slice text, enum registration_mode mode,
                   struct buffer *ret_json)
 {
-	return register_text_with_image(context, path, text, NULL, mode, ret_json);
+	return register_text_with_image(context, path, text, NULL, "", mode, ret_json);
 }
 
 int register_text_with_image(struct context *context, const char *path, struct slice text, const char *archive,
-                             enum registration_mode mode, struct buffer *ret_json)
+                             const char *commit, enum registration_mode mode, struct buffer *ret_json)
 {
 	struct parcel parcel;
 	assert(archive == NULL || strchr(path, '/') == NULL);
 	parcel_init(&parcel, context, 1, mode);
 	parcel.archive = archive;
+	parcel.message.commit = (char *)(uintptr_t)commit;
 	add_text(&parcel, path, text);
 	int code = add_attachments(&parcel, &context->error);
 	if (code == 0)

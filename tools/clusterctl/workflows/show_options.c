@@ -1,6 +1,7 @@
 /* Reads and prints the labels, the deadline, the origin and the build of an instance. A server of an earlier release has none. */
 #include "show_options.h"
 
+#include "jobs/job_query.h"
 #include "timeline.h"
 #include "workflow_filter.h"
 
@@ -13,9 +14,9 @@ static void read_row(struct slice row, struct instance_options *options)
 {
 	struct json_iterator iterator;
 	struct slice key;
-	struct slice cells[OPTION_COLUMNS_MAX];
+	struct slice cells[5];
 	json_iterate(&iterator, row);
-	for (size_t i = 0; i < OPTION_COLUMNS_MAX; i++)
+	for (size_t i = 0; i < sizeof cells / sizeof cells[0]; i++)
 		json_next(&iterator, &key, &cells[i]);
 	buffer_clear(&options->labels);
 	json_unquote(&options->labels, cells[0]);
@@ -32,6 +33,8 @@ void instance_options_finish(struct instance_options *options)
 	buffer_finish(&options->labels);
 	buffer_finish(&options->build);
 	buffer_finish(&options->refusal);
+	buffer_finish(&options->moves);
+	buffer_finish(&options->moves_text);
 }
 
 static void write_text(struct json_writer *json, const char *key, const struct buffer *text)
@@ -40,6 +43,19 @@ static void write_text(struct json_writer *json, const char *key, const struct b
 		json_write_slice(json, key, buffer_slice(text));
 	else
 		json_write_null(json, key);
+}
+
+/* A server of release 0.4 does not know this statement, and refuses it to an `app` token. */
+static int load_moves(struct context *context, const char *id, struct instance_options *options)
+{
+	struct buffer row = BUFFER_EMPTY;
+	int code = query_row(context, SQL_MOVES, &id, 1, &row);
+	if (code == 0) {
+		row_text(&row, 0, &options->moves);
+		row_text(&row, 1, &options->moves_text);
+	}
+	buffer_finish(&row);
+	return code == 0 || code == ERR_DENIED ? 0 : report(context);
 }
 
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options)
@@ -61,7 +77,7 @@ int instance_options_load(struct context *context, uint64_t id, struct instance_
 	if (json_next(&rows, &key, &row))
 		read_row(row, ret_options);
 	reply_finish(&reply);
-	return 0;
+	return ret_options->build.size != 0 ? load_moves(context, text, ret_options) : 0;
 }
 
 void instance_options_write(const struct instance_options *options, struct json_writer *json)
@@ -73,6 +89,7 @@ void instance_options_write(const struct instance_options *options, struct json_
 	else
 		json_write_null(json, "forked_from");
 	write_text(json, "build", &options->build);
+	json_write_raw(json, "moves", options->moves.size != 0 ? buffer_slice(&options->moves) : SLICE("[]"));
 	write_text(json, "not_moved", &options->refusal);
 }
 
@@ -104,6 +121,10 @@ size_t instance_options_add(const struct instance_options *options, const char *
 	if (options->build.size != 0) {
 		columns[count++] = "build";
 		write_text(row, NULL, &options->build);
+	}
+	if (options->moves_text.size != 0) {
+		columns[count++] = "moves";
+		write_text(row, NULL, &options->moves_text);
 	}
 	if (options->refusal.size != 0) {
 		columns[count++] = "not_moved";

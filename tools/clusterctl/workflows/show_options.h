@@ -5,12 +5,13 @@
 #include "base/json_writer.h"
 #include "command.h"
 
-#define OPTION_COLUMNS_MAX 5
+#define OPTION_COLUMNS_MAX 6
 
 struct instance_options {
 	struct buffer labels;               /* a JSON object */
 	struct buffer build;                /* JOB@VERSION; empty: no worker job runs it */
 	struct buffer refusal;              /* why it did not move to a newer build */
+	struct buffer moves, moves_text;    /* its last moves, as a JSON array and for a table */
 	long long deadline_ms, forked_from; /* 0: none */
 };
 

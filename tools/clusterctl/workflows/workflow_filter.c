@@ -24,6 +24,7 @@ static const struct {
 	{"--until", TIME, MEMBER(until_ms)},    {"--queue", TEXT, MEMBER(queue)},
 	{"--phase", TEXT, MEMBER(phase)},       {"--key-prefix", TEXT, MEMBER(key_prefix)},
 	{"--argument", TEXT, MEMBER(argument)}, {"--forked-from", INSTANCE, MEMBER(forked_from)},
+	{"--build", TEXT, MEMBER(build)},
 };
 
 #define FILTER_COUNT (sizeof filters / sizeof filters[0])
@@ -135,6 +136,8 @@ int selection_read(struct context *context, const struct arguments *arguments, s
 	}
 	if (filter->labels != NULL || filter->forked_from != 0)
 		code = need_labels(context, "a filter by label or fork");
+	else if (filter->build != NULL)
+		code = need_labels(context, "a filter by build");
 	return code == 0 && instance_filter_asks_leader(filter) ? ask_waiting(context, selection) : code;
 }
 
