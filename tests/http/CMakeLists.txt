@@ -17,3 +17,7 @@ add_test(NAME http/worker_failover_30s
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           CLUSTERD_TEST_STEP_SECONDS=30 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_worker_failover.py FiveBuilds)
 set_tests_properties(http/worker_failover_30s PROPERTIES TIMEOUT 600 LABELS long)
+add_test(NAME http/generated_deployments_50
+  COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
+          SEEDS=4-53 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_deployments.py)
+set_tests_properties(http/generated_deployments_50 PROPERTIES TIMEOUT 1200 LABELS long)

@@ -17,8 +17,8 @@ PATIENCE = 60
 class Shop:
     """A worker job. Its names begin with its own, so several can share a cluster."""
 
-    def __init__(self, node: Node, name: str, settings: str = "") -> None:
-        self.node, self.name, self.settings = node, name, settings
+    def __init__(self, node: Node, name: str, settings: str = "", move: str = "") -> None:
+        self.node, self.name, self.settings, self.move = node, name, settings, move
         self.prefix = name.capitalize()
         self.directory = node.directory.parent / f"job-{name}"
         self.directory.mkdir()
@@ -30,10 +30,11 @@ class Shop:
         build = {"label": label, "journal": str(self.journal), "prefix": self.prefix, **build}
         (self.directory / "build.json").write_text(json.dumps(build))
         flow = self.directory / "job.flow"
+        move = self.move and f"move = {self.move}"
         flow.write_text(
             f'job {self.name} {{ type = worker  exec = ["{sys.executable}", "-B", "shop_worker.py"]\n'
             f'  files = ["shop_worker.py", "build.json"]  env = {{PYTHONPATH: "{HERE.parents[1]}/sdk/python"}}\n'
-            f"  update = {{min_healthy: 0s{update}}}  {self.settings} }}\n"
+            f"  update = {{min_healthy: 0s{update}}}  {move}  {self.settings} }}\n"
         )
         return flow
 

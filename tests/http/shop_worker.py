@@ -10,6 +10,9 @@
     extra    it has the step Extra, which fails once, and the workflow Spare
     backoff  of the step Extra
     nightly  it has a workflow with a schedule
+    option   the option `move` of the workflow Order
+
+It also exits if the variable NEEDS names a missing file.
 
 Each attempt of a step appends its name, its node and the time to the file `journal`.
 """
@@ -26,6 +29,8 @@ import clusterd
 build = json.loads(Path("build.json").read_text())
 if build.get("dies") or not Path(build.get("needs", ".")).exists():
     sys.exit("this build cannot start")
+if not Path(os.environ.get("NEEDS", ".")).exists():
+    sys.exit("cannot find " + os.environ["NEEDS"])
 worker = clusterd.Worker(concurrency=build.get("concurrency", 16))
 prefix = build.get("prefix", "")
 
@@ -76,7 +81,23 @@ async def call(ctx: clusterd.Context, step: str) -> Any:
     return await ctx.call(step)
 
 
-worker.workflow(prefix + "Order")(order)
+async def fragile(ctx: clusterd.Context, wait: bool = True) -> str:
+    """Fails unless its build is fixed."""
+    if wait:
+        await ctx.signal("go")
+    return await ctx.run("check", flaky, retries=0)
+
+
+async def parent(ctx: clusterd.Context, child: str, args: Any, detached: bool = False) -> Any:
+    await ctx.signal("go")
+    return await ctx.start(prefix + child, args, key=f"child-{ctx.instance}", detached=detached)
+
+
+worker.workflow(prefix + "Order", **({"move": build["option"]} if "option" in build else {}))(order)
+worker.workflow(prefix + "Loop")(loop)
+worker.workflow(prefix + "Fragile")(fragile)
+worker.workflow(prefix + "Parent")(parent)
+worker.workflow(prefix + "PinnedParent", pinned=True)(parent)
 worker.workflow(prefix + "Pinned", pinned=True)(loop)
 worker.workflow(prefix + "Call")(call)
 if build.get("nightly"):

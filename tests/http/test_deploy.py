@@ -132,6 +132,28 @@ class Cluster(NodeTest):
         result: list[str] = self.node.post("/v1/workflows/Look/start?wait=60s")["result"]
         return result
 
+    def test_a_build_has_its_commit_and_author_and_move_persists(self) -> None:
+        project = self.root / "origin"
+        self.addCleanup(self.node.ctl, "job", "stop", "origin")
+        write(project, {"shop.py": WORKER.format(name="origin", label="one")})
+        git = ["git", "-C", str(project), "-c", "user.name=test", "-c", "user.email=test@example.org"]
+        for words in (["init", "-q"], ["commit", "-q", "--allow-empty", "-m", "first"]):
+            subprocess.run(git + words, check=True)
+        head = subprocess.check_output([*git, "rev-parse", "HEAD"], text=True).strip()
+
+        def run(*options: str) -> subprocess.CompletedProcess[str]:
+            return deploy(project, "--data-dir", str(self.node.directory), "--env", f"PYTHONPATH={SDK}", *options,
+                          "--", sys.executable, "-B", "shop.py")
+
+        self.assertIn("--move must be automatic or never", run("--move", "always").stderr)
+        self.assertIn("printable ASCII", run("--commit", "a\x1b").stderr)
+        self.assertEqual(run("--move", "automatic").returncode, 0)
+        self.assertEqual(run("--commit", "v2", "--env", "NOTE=2").returncode, 0)
+        builds = self.node.get("/v1/jobs/origin/builds")["items"]
+        self.assertEqual([(each["commit_id"], each["move"]) for each in builds], [("v2", "automatic"), (head, None)])
+        [[token]] = self.node.sql("SELECT DISTINCT token FROM audit WHERE object = 'origin'")
+        self.assertRegex(self.node.ctl("job", "status", "origin").stdout, rf" {head[:12]} +{token}\b")
+
     def test_prepare_runs_once_for_each_build(self) -> None:
         self.addCleanup(self.node.ctl, "job", "stop", "shop")
         runs = self.root / "runs"

@@ -22,7 +22,7 @@ class Moves(NodeTest):
 
     def shop(self, name: str, settings: str = "") -> Shop:
         self.addCleanup(self.node.ctl, "job", "stop", name)
-        shop = Shop(self.node, name, settings)
+        shop = Shop(self.node, name, settings, "automatic")
         shutil.copy(HERE / "moving_worker.py", shop.directory / "shop_worker.py")
         return shop
 

@@ -75,6 +75,7 @@ class FiveBuilds(Restarts):
     def test_no_instance_fails_and_no_deploy_repeats_a_step(self) -> None:
         nodes = self.start_three()
         shop = Shop(nodes[0], "shop", "count = {min: 3, max: 4}  idle = 1s  placement = spread  stop_grace = 1s")
+        shop.move = "automatic"
         done = threading.Event()
         with ThreadPoolExecutor() as pool:
             load = pool.submit(self.add_load, shop, done)
@@ -89,9 +90,9 @@ class FiveBuilds(Restarts):
             self.assertEqual(shop.finish(instance), [label] * 3)
         repeated = Counter(shop.attempts()) - Counter(set(shop.attempts()))
         self.assertEqual(repeated - Counter(self.interrupted), Counter())
-        shop.await_column("state", {1: "released", 2: "released", 3: "old", 4: "released", 5: "current"})
+        shop.await_column("state", {1: "old", 2: "old", 3: "old", 4: "released", 5: "current"})
         shop.await_column("tasks", {1: 0, 2: 0, 3: 0, 4: 0, 5: 3})
-        self.assertEqual(shop.stored_labels(), {"three", "five"})
+        self.assertEqual(shop.stored_labels(), {"one", "two", "three", "five"})
 
 
 class Drains(NodeTest):

@@ -22,9 +22,15 @@ class WorkerJobs(NodeTest):
         cls.node = cls.start("a")
         cls.node.await_ready()
 
-    def shop(self, name: str, settings: str = SLEEPY) -> Shop:
+    def shop(self, name: str, settings: str = SLEEPY, move: str = "automatic") -> Shop:
         self.addCleanup(self.node.ctl, "job", "stop", name)
-        return Shop(self.node, name, settings)
+        return Shop(self.node, name, settings, move)
+
+    def deploy_until_one_is_released(self, shop: Shop) -> None:
+        """Builds 3 to 7 are kept for a revert, so build 1 must be kept for another reason."""
+        for number in range(2, 9):
+            shop.deploy(str(number))
+        shop.await_column("state", {**dict.fromkeys(range(1, 8), "old"), 2: "released", 8: "current"})
 
     def test_instances_move_when_they_can_and_wake_their_build_when_not(self) -> None:
         shop = self.shop("moves")
@@ -54,10 +60,7 @@ class WorkerJobs(NodeTest):
         until(lambda: shop.build_of(pinned) == 3, PATIENCE)
         self.assertEqual(shop.finish(pinned), ["one", "three"])
 
-        shop.await_column("state", {1: "released", 2: "old", 3: "current"})
-        self.assertEqual(shop.stored_labels(), {"two", "three"})
         self.assertRegex(shop.ctl("job", "status", "moves"), r"\n +3 +current .*\n +2 +sleeping ")
-        self.assertIn("have been released", self.node.ctl("job", "revert", "moves", "1").stderr)
         shop.ctl("job", "revert", "moves", "--wait")
         self.assertEqual(shop.finish(asked), ["one", "one", "two"])
         self.assertEqual(len(shop.attempts()), len(set(shop.attempts())))
@@ -98,10 +101,7 @@ class WorkerJobs(NodeTest):
         shop = self.shop("flows")
         shop.deploy("one", extra=True)
         self.node.post("/v1/definitions", "workflow FlowsOuter() -> Text { FlowsExtra() }")
-        shop.deploy("two")
-        shop.deploy("three")
-        shop.deploy("four")
-        shop.await_column("state", {1: "old", 2: "released", 3: "old", 4: "current"})
+        self.deploy_until_one_is_released(shop)
         instance = int(shop.ctl("workflow", "start", "FlowsOuter", "--delay", "3s"))
         self.node.post("/v1/definitions", 'workflow FlowsOuter() -> Text { "nothing" }')
         self.assertIn("old build 1 of job flows", self.node.ctl("workflow", "start", "FlowsSpare", "FlowsExtra").stderr)
@@ -115,9 +115,7 @@ class WorkerJobs(NodeTest):
         caller.deploy("one")
         instance = caller.start("Call", step="CalleeExtra")
         until(lambda: self.node.sql(f"SELECT 1 FROM pi_call WHERE instance = {instance} AND state = 'backoff'"))
-        for label in ("two", "three", "four"):
-            shop.deploy(label)
-        shop.await_column("state", {1: "old", 2: "released", 3: "old", 4: "current"})
+        self.deploy_until_one_is_released(shop)
         shop.ctl("workflow", "terminate", str(instance))
         until(lambda: shop.column("state")[1] == "released", PATIENCE)
 
@@ -199,7 +197,7 @@ class WorkerJobs(NodeTest):
 
     def test_stopping_a_plain_service_uses_no_retry(self) -> None:
         url, token = self.node.line("http-endpoint"), self.node.line("token")
-        shop = self.shop("plain", "stop_grace = 100ms")
+        shop = self.shop("plain", "stop_grace = 100ms", move="")
         flow = shop.write("one")
         text = flow.read_text().replace("type = worker", "type = service")
         flow.write_text(text.replace("env = {", f'env = {{CLUSTERD_URL: "{url}", CLUSTERD_TOKEN: "{token}", '))

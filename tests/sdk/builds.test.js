@@ -74,7 +74,7 @@ test("an instance moves to a new build only if that can continue it", { timeout:
     writeFileSync(file, `// Build ${build}\n${program(effects)}`);
     const job = `job shop {
       type = worker  exec = [${JSON.stringify(process.execPath)}, "shop.cjs"]  files = ["shop.cjs"]
-      update = {min_healthy: 100ms}
+      update = {min_healthy: 100ms}  move = automatic
     }`;
     await client.jobs.run(job, { files: { "shop.cjs": file } });
     await until(
@@ -107,9 +107,9 @@ test("an instance moves to a new build only if that can continue it", { timeout:
     Object.entries(EXPECTED).map((pair) => pair.join("")),
   );
 
-  // The child of an old instance stays on that build if the new one would lose an argument.
+  // The children of an old instance use its build, even those that the new one could run.
   await client.signal(parent, "go");
-  assert.deepEqual(await client.wait(parent), [1, 2]);
+  assert.deepEqual(await client.wait(parent), [1, 1]);
 
   // A signal that was queued before a forced move is not dropped if the new build refuses it.
   await client.move(forced, { force: true });

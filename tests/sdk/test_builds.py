@@ -208,6 +208,7 @@ worker.run()
 """
 JOB = """job shop {
   type = worker  exec = [%s, "-B", "shop.py"]  files = ["shop.py"]  env = {PYTHONPATH: %s}  update = {min_healthy: 10ms}
+  move = automatic
 }""" % (json.dumps(sys.executable), json.dumps(os.environ["PYTHONPATH"]))
 
 
@@ -233,7 +234,7 @@ def test_instances_move_to_a_new_build_unless_they_are_pinned_or_do_not_match(tm
             until(lambda: client.sql("SELECT 1 FROM pi_instance WHERE id = ?1 AND build = 2", instances[0]))
             for instance in instances:
                 client.signal(instance, "go")
-            assert [client.wait(instance, 60) for instance in instances] == [2, 2, 1, 1, 1, 1, [1, 1, 2], 2]
+            assert [client.wait(instance, 60) for instance in instances] == [2, 2, 1, 1, 1, 1, [1, 1, 1], 2]
         finally:
             client.stop_job("shop")  # Tasks outlive their node.
             until(lambda: not client.sql("SELECT 1 FROM allocation WHERE state IN ('placed', 'running')"))

@@ -1,0 +1,196 @@
+"""Which build an instance uses, the ways to move it, and operating builds: their origin, logs, environment and reverts."""
+
+from __future__ import annotations
+
+import sqlite3
+import subprocess
+import unittest
+from contextlib import closing
+from typing import Any
+
+from harness import CLUSTERD, Node, NodeTest, until
+from shop import PATIENCE, Shop
+
+SLEEPY = "count = {min: 0, max: 1}  idle = 300ms"
+
+
+class Builds(NodeTest):
+    node: Node
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.node = cls.start("a")
+        cls.node.await_ready()
+
+    def shop(self, name: str, settings: str = "", move: str = "") -> Shop:
+        self.addCleanup(self.node.ctl, "job", "stop", name)
+        return Shop(self.node, name, settings, move)
+
+    def child_of(self, parent: int) -> int:
+        child: int = until(lambda: self.node.sql(f"SELECT id FROM pi_instance WHERE key = 'child-{parent}'"))[0][0]
+        return child
+
+    def policy(self, shop: Shop) -> list[str]:
+        return [move for move in shop.column("move").values() if move is not None]
+
+    def test_an_instance_stays_until_it_restarts_or_is_moved(self) -> None:
+        shop = self.shop("stays")
+        shop.deploy("one")
+        stays, asked = shop.start_waiting(name="stays"), shop.start_waiting(name="asked")
+        loops = shop.start_waiting("Loop", seen=[])
+        delayed = int(shop.ctl("workflow", "start", "StaysOrder", "delayed", "--delay", "1s"))
+        shop.ctl("workflow", "pause", str(delayed))
+        attached, detached = (
+            shop.start_waiting("Parent", child="Loop", args={"seen": []}, detached=each) for each in (False, True)
+        )
+        shop.deploy("two")
+        self.assertEqual(self.policy(shop), ["never"])
+        self.assertEqual(shop.finish(stays), ["one"] * 3)
+        shop.ctl("workflow", "resume", str(delayed))
+        self.assertEqual(shop.finish(delayed), ["two"] * 3)
+        shop.signal(loops)  # The second signal is queued at the restart.
+        self.assertEqual(shop.finish(loops), ["one", "two"])
+        for parent, label in ((attached, "one"), (detached, "two")):
+            shop.signal(parent)
+            shop.signal(self.child_of(parent))
+            shop.signal(self.child_of(parent))
+            self.assertEqual(shop.result(parent), [label] * 2)
+
+        listed = self.node.get("/v1/instances?build=stays@1&state=running")["items"]
+        self.assertEqual([(row["id"], row["build"]) for row in listed], [(asked, "stays@1")])
+        self.assertEqual(self.node.request("GET", "/v1/instances?build=stays").status, 400)
+        self.assertIn("must be JOB@NUMBER", self.node.ctl("workflow", "list", "--build", "1").stderr)
+        self.assertEqual(shop.ctl("workflow", "move", "--all", "--build", "stays@1").split(), [str(asked)])
+        self.assertEqual(shop.finish(asked), ["one", "one", "two"])
+        self.assertRegex(shop.ctl("workflow", "show", str(asked)), r"build +stays@2\nmoves +from 1 to 2 at ")
+        [move] = self.node.get(f"/v1/instances/{asked}/history?kind=moved")["items"]
+        self.assertEqual(move["detail"], {"from": 1, "build": 2})
+
+    def test_a_retry_moves_an_instance_and_its_child_together(self) -> None:
+        shop = self.shop("retries")
+        shop.deploy("one")
+        child = {"child": "Fragile", "args": {"wait": False}}
+        failed = [shop.start("Fragile"), shop.start("Parent", **child), shop.start("PinnedParent", **child)]
+        forked = shop.start_waiting(name="forked")
+        for instance in failed:
+            shop.signal(instance)
+            self.assertEqual(shop.outcome(instance)["state"], "failed")
+        shop.finish(forked)
+        shop.deploy("two", fixed=True)
+        for instance in failed:
+            shop.ctl("workflow", "retry", str(instance))
+        self.assertEqual([shop.outcome(each)["result"] for each in failed], ["two", "two", None])
+        self.assertEqual([shop.build_of(each) for each in failed], [2, 2, 1])
+        fork = int(shop.ctl("workflow", "fork", str(forked), "--from", "2"))
+        self.assertEqual(shop.finish(fork), ["one"] * 3)
+
+    def test_the_policy_persists_and_a_child_follows_its_parent(self) -> None:
+        shop = self.shop("policy", move="automatic")
+        shop.deploy("one")
+        moves, stays = shop.start_waiting(name="moves"), shop.start_waiting(name="stays")
+        pinned = shop.start_waiting("PinnedParent", child="Order", args={"name": "child", "wait": False})
+        shop.move = ""
+        shop.deploy("two")
+        self.assertEqual(shop.finish(moves), ["one", "one", "two"])
+        self.assertEqual(shop.finish(pinned), ["one"] * 3)
+        shop.move = "never"
+        self.assertEqual(shop.deploy("dead", dies=True)["state"], "failed")
+        self.assertEqual(self.policy(shop), ["automatic"])
+        shop.deploy("four")
+        shop.ctl("job", "revert", "policy", "1", "--wait")
+        self.assertEqual(self.policy(shop), ["never"])
+        shop.ctl("job", "revert", "policy", "2", "--wait")
+        self.assertEqual(shop.finish(stays), ["one"] * 3)
+
+    def test_a_revert_reaches_five_good_builds_and_says_what_stays(self) -> None:
+        shop = self.shop("reverts", SLEEPY)
+        for number in range(1, 8):
+            shop.deploy(f"build {number}")
+        shop.await_column("state", {1: "released", **dict.fromkeys(range(2, 7), "old"), 7: "current"})
+        self.assertEqual(shop.stored_labels(), {f"build {number}" for number in range(2, 8)})
+        self.assertIn("have been released", self.node.ctl("job", "revert", "reverts", "1").stderr)
+        left = shop.start_waiting(name="left")
+        said = self.node.ctl("job", "revert", "reverts", "--wait").stderr
+        self.assertIn("1 unfinished instance stays on build 7\n", said)
+        shop.ctl("job", "revert", "reverts", "--wait")
+        self.assertEqual(shop.column("state")[5], "current")
+        shop.ctl("job", "revert", "reverts", "2", "--wait")
+        shop.ctl(*said.rpartition("clusterctl ")[2].split())
+        self.assertEqual(shop.finish(left), ["build 7", "build 7", "build 2"])
+
+    def test_a_crashing_build_shows_its_error_and_can_be_corrected(self) -> None:
+        shop = self.shop("repairs", SLEEPY + '  backoff = 1h  backoff_max = 1h  secrets = {KEY: "key"}')
+        self.node.ok("PUT", "/v1/secrets/key", "a value")
+        shop.deploy("one")
+        instance = shop.start_waiting(name="a")
+        shop.deploy("two")
+        shop.await_column("tasks", {1: 0, 2: 0})
+        shop.ctl("job", "env", "repairs", "1", "NEEDS=/no/such file", "OTHER=x")
+        shop.signal(instance)
+        shop.await_column("activity", {1: "crashing", 2: "sleeping"})
+        status = shop.ctl("job", "status", "repairs")
+        self.assertRegex(status, r"1 +clusterctl job logs repairs --build 1 --stderr\n")
+        self.assertRegex(status, r"1 +NEEDS +/no/such file\n")
+        self.assertEqual(shop.ctl("job", "logs", "repairs", "--build", "1", "--stderr"), "cannot find /no/such file\n")
+        self.assertIn("no task of build 9", self.node.ctl("job", "logs", "repairs", "--build", "9").stderr)
+
+        refused: list[tuple[int, Any, int]] = [
+            (1, {}, 400), (1, [], 400), (1, {"A B": ""}, 400), (1, {"A": 1}, 400), (1, {"A": "\0"}, 400),
+            (1, {"CLUSTERD_URL": ""}, 400), (1, {"KEY": ""}, 409), (1, {"A": None}, 404), (9, {"A": ""}, 404),
+            (0, {"A": ""}, 404), (1, {"A": "x" * 70000}, 413), (1, {f"A{n}": "" for n in range(255)}, 413),
+        ]
+        for build, env, code in refused:
+            response = self.node.request("POST", f"/v1/jobs/repairs/builds/{build}/env", {"env": env})
+            self.assertEqual(response.status, code, response.body)
+        shop.ctl("job", "env", "repairs", "1", "--reset", "NEEDS")
+        self.assertEqual(shop.result(instance), ["one"] * 3)
+        self.assertEqual(shop.column("env"), {1: '{"OTHER":"x"}', 2: None})
+
+    def test_a_correction_replaces_healthy_tasks(self) -> None:
+        shop = self.shop("healthy")
+        shop.deploy("one")
+
+        def pid() -> str:
+            return str(shop.result(shop.start("Call", step="HealthyCredentials"))[2])
+
+        before = pid()
+        self.node.post("/v1/jobs/healthy/builds/1/env", {"env": {"NEEDS": "."}})
+        until(lambda: pid() != before, PATIENCE)
+        self.assertIn("keeps the corrections", self.node.ctl("job", "run", str(shop.write("one"))).stderr)
+
+
+class Upgrade(NodeTest):
+    def test_a_job_of_release_0_4_moves_instances_and_warns_until_it_states_its_policy(self) -> None:
+        node = self.start("a")
+        node.await_ready()
+        shop = Shop(node, "shop", SLEEPY)
+        shop.deploy("one")
+        moves, stays = shop.start_waiting(name="moves"), shop.start_waiting(name="stays")
+        shop.await_column("tasks", {1: 0})
+        node.process.terminate()
+        node.process.wait()
+        with closing(sqlite3.connect(node.directory / "catalog.db")) as catalog, catalog:
+            catalog.execute("UPDATE build SET move = NULL, author = NULL")  # as the migration leaves them
+        backup = str(self.root / "backup.db")
+        subprocess.run([CLUSTERD, "--data-dir", node.directory, "--salvage", backup], check=True, capture_output=True)
+        shop.ctl("snapshot", "restore", backup, "--data-dir", str(self.root / "b"))
+        shop.node = self.start("b")
+        shop.node.await_ready()
+
+        def warns(label: str) -> bool:
+            said = shop.node.ctl("job", "run", str(shop.write(label))).stderr
+            self.assertEqual(shop.await_rollout()["state"], "completed")
+            return "`--move never`" in said
+
+        self.assertEqual([warns("two"), warns("three")], [True, True])
+        self.assertEqual(shop.finish(moves), ["one", "one", "three"])
+        shop.move = "never"
+        self.assertFalse(warns("four"))
+        shop.move = ""
+        self.assertFalse(warns("five"))
+        self.assertEqual(shop.finish(stays), ["one"] * 3)
+
+
+if __name__ == "__main__":
+    unittest.main()
