@@ -152,7 +152,7 @@ static void is_written(struct job *job)
 	} else if (fetch->part->offset == fetch->size) {
 		program_fetched(fetch->programs, fetch->hash);
 		/* Only a program comes with the names of its sources. */
-		program_find(fetch->programs, fetch->hash)->cached = fetch->programs->agent && fetch->at == NULL;
+		program_stored(fetch->programs, fetch->hash)->cached = fetch->programs->agent && fetch->at == NULL;
 		ends(fetch, FETCH_THERE);
 	} else if (fetch->stream == 0 && fetch->ahead.size == 0) {
 		ask(fetch);

@@ -148,7 +148,7 @@ static void go_on(struct programs *programs, uint64_t connection, uint32_t strea
 static void already_stored(struct programs *programs, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__UploadProgram *body)
 {
-	program_find(programs, body->hash)->cached = false;
+	program_stored(programs, body->hash)->cached = false;
 	answer(programs, connection, stream, 0, body->size, body->size, true, "");
 }
 

@@ -113,7 +113,7 @@ void program_note_intact(struct programs *programs, struct stored *stored)
 
 bool program_is_verified(struct programs *programs, const char *hash, uint64_t since)
 {
-	const struct stored *stored = program_find(programs, hash);
+	const struct stored *stored = program_stored(programs, hash);
 	struct stat status;
 	if (stored == NULL)
 		return false;
@@ -144,7 +144,7 @@ static const struct error *conclude(struct check *check)
 	struct programs *programs = check->programs;
 	struct stat status;
 	uint64_t size;
-	struct stored *stored = program_find(programs, check->hash);
+	struct stored *stored = program_stored(programs, check->hash);
 	if (stored == NULL)
 		return NULL;
 	if (!stat_stored(programs, check->hash, &status)) {
@@ -349,7 +349,7 @@ void scrub_due(void *context)
 		begin_pass(programs);
 	while (scrub->check == NULL && scrub->left.count > 0) {
 		const char *hash = scrub->left.all[--scrub->left.count].hash;
-		if (program_find(programs, hash) != NULL)
+		if (program_stored(programs, hash) != NULL)
 			scrub->check = find_or_add(programs, hash);
 	}
 	if (scrub->check == NULL)

@@ -22,7 +22,7 @@ char *program_path(const struct programs *programs, const char *hash)
 	return mem_format("%s/%s", programs->directory, hash);
 }
 
-struct stored *program_find(const struct programs *programs, const char *hash)
+struct stored *program_stored(const struct programs *programs, const char *hash)
 {
 	struct stored *program;
 	HASH_FIND_STR(programs->all, hash, program);
@@ -31,7 +31,7 @@ struct stored *program_find(const struct programs *programs, const char *hash)
 
 static struct stored *add(struct programs *programs, const char *hash)
 {
-	struct stored *program = program_find(programs, hash);
+	struct stored *program = program_stored(programs, hash);
 	if (program == NULL) {
 		program = mem_zero(sizeof *program);
 		snprintf(program->hash, sizeof program->hash, "%s", hash);
@@ -55,18 +55,18 @@ void program_came(struct programs *programs, const char *hash)
 void program_fetched(struct programs *programs, const char *hash)
 {
 	program_came(programs, hash);
-	program_find(programs, hash)->fetched_until = loop_now(programs->loop) + programs->kept;
+	program_stored(programs, hash)->fetched_until = loop_now(programs->loop) + programs->kept;
 }
 
 bool program_was_fetched(const struct programs *programs, const char *hash)
 {
-	const struct stored *program = program_find(programs, hash);
+	const struct stored *program = program_stored(programs, hash);
 	return program != NULL && loop_now(programs->loop) < program->fetched_until;
 }
 
 void program_lent(struct programs *programs, const char *hash)
 {
-	struct stored *program = program_find(programs, hash);
+	struct stored *program = program_stored(programs, hash);
 	if (program != NULL)
 		program->lent = true;
 }
@@ -90,7 +90,7 @@ void program_discard(struct programs *programs, struct stored *program)
  * directory, and therefore only the hash decides whether the file is damaged. */
 bool program_size(struct programs *programs, const char *hash, uint64_t *ret_size)
 {
-	struct stored *program = program_find(programs, hash);
+	struct stored *program = program_stored(programs, hash);
 	struct stat status;
 	if (program == NULL)
 		return false;
@@ -241,7 +241,7 @@ static void reading_done(struct job *job)
 
 static void read_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__ReadProgram *body)
 {
-	struct stored *program = digest_is_hex(slice_of(body->hash)) ? program_find(programs, body->hash) : NULL;
+	struct stored *program = digest_is_hex(slice_of(body->hash)) ? program_stored(programs, body->hash) : NULL;
 	if (program == NULL) {
 		program_refuse(programs, connection, stream, ERR_NOT_FOUND, "the program is not stored on this node");
 		return;
@@ -460,7 +460,7 @@ void programs_keep(struct programs *programs, const struct job_program *program)
 {
 	char hash[DIGEST_SIZE];
 	snprintf(hash, sizeof hash, "%.*s", SLICE_ARGS(program->hash));
-	struct stored *stored = program_find(programs, hash);
+	struct stored *stored = program_stored(programs, hash);
 	if (stored != NULL)
 		stored->used = loop_now(programs->loop);
 	else
@@ -476,7 +476,7 @@ size_t programs_referenced(struct programs *programs, const struct file_ids *fil
 	}
 	programs->missing.count = 0;
 	for (size_t i = 0; i < files->count; i++) {
-		struct stored *stored = program_find(programs, files->all[i].hash);
+		struct stored *stored = program_stored(programs, files->all[i].hash);
 		if (stored != NULL)
 			stored->referenced = true;
 		else if (files->all[i].size <= programs->file_max)

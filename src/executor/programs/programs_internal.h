@@ -91,7 +91,7 @@ struct programs {
 };
 
 /* programs.c */
-struct stored *program_find(const struct programs *programs, const char *hash); /* NULL: it is not here */
+struct stored *program_stored(const struct programs *programs, const char *hash); /* NULL: it is not here */
 void program_discard(struct programs *programs, struct stored *program);        /* before its time */
 void program_serve(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                    struct slice payload);
