@@ -29,8 +29,11 @@ class Cluster:
 
     def kill_leader(self):
         leader = until(lambda: self.client.transport.request("GET", "/v1/status")["leader"])
-        kill(self.nodes[leader])
+        self.kill(leader)
         return leader
+
+    def kill(self, name):
+        kill(self.nodes[name])
 
     def environment(self):
         urls = ",".join(http for _, http in self.addresses.values())

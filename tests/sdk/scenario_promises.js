@@ -96,6 +96,10 @@ worker.workflow("Innocent", async (ctx) => {
   return "unharmed";
 });
 
+worker.workflow("Crashes", (ctx) =>
+  ctx.run("crash", () => (effect("crash"), process.kill(process.pid, "SIGKILL")), { retries: 0 }),
+);
+
 worker.workflow("AwaitsClient", async (ctx) => {
   await new Client().workers();
   await ctx.sleep(0);

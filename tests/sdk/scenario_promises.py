@@ -133,6 +133,17 @@ async def innocent(ctx: clusterd.Context) -> Any:
 
 
 @worker.workflow
+async def crashes(ctx: clusterd.Context) -> None:
+    def crash() -> None:
+        call = clusterd.current_call()
+        with open(os.environ["SCENARIO_EFFECTS"], "a") as effects:  # Without the delay of `effect`.
+            effects.write(f"{call.instance} {call.ref} crash\n")
+        os._exit(9)
+
+    await ctx.run("crash", crash, retries=0)
+
+
+@worker.workflow
 async def awaits_client(ctx: clusterd.Context) -> Any:
     await clusterd.AsyncClient().workers()
     await ctx.sleep(0)

@@ -8,6 +8,8 @@ The other scenarios run once. operations.txt says which scenario uses which oper
 import json
 import os
 import random
+import shutil
+import signal
 import time
 
 import pytest
@@ -213,6 +215,50 @@ def test_bad_functions_harm_no_other_instance(worker):
 def test_a_worker_stops_although_a_step_that_timed_out_still_runs(worker):
     assert result_of(worker.client, worker.client.start("Overruns")) == "timeout"
     worker.stop()
+
+
+def test_a_crash_of_its_worker_fails_a_run_without_retries(worker):
+    instance = worker.client.start("Crashes")
+    worker.process.wait(60)
+    assert "the connection to its worker was lost" in result_of(worker.connect().client, instance)
+    assert worker.labels(instance) == ["crash"]
+
+
+def hold_without_retries(worker):
+    instance = worker.client.start("Innocent")
+    until(lambda: worker.labels(instance))
+    return instance
+
+
+def assert_repeated(worker, instance):
+    worker.release()
+    assert result_of(worker.connect().client, instance) == "unharmed"
+    assert worker.labels(instance) == ["hold-began", "hold-began", "hold-ended"]
+
+
+def test_a_run_without_retries_is_repeated_after_the_loss_of_its_node(cluster, worker):
+    instance = hold_without_retries(worker)
+    worker.process.send_signal(signal.SIGSTOP)  # It must neither move to another node nor be missed by its own.
+    [node] = [each["node"] for each in worker.client.workers() if each.get("pid") == worker.process.pid]
+    cluster.kill(node)
+    worker.kill()
+    cluster.start(node)
+    assert_repeated(worker, instance)
+
+
+def test_a_run_without_retries_is_repeated_after_a_planned_stop(worker):
+    worker.stop()
+    command = [shutil.which(worker.command[0]), *worker.command[1:]]
+    names = ["CLUSTERD_URL", "CLUSTERD_TOKEN", "SCENARIO_EFFECTS", "PYTHONPATH", "PYTHONDONTWRITEBYTECODE"]
+    variables = "".join(f"{name}: {json.dumps(worker.environment.get(name, ''))}, " for name in names)
+    settings = f'exec = {json.dumps(command)}  env = {{{variables}SCENARIO_CACHE: "1000"}}  stop_grace = 100ms'
+    worker.client.run_jobs(f"job planned {{ type = service  {settings} }}")
+    try:
+        instance = hold_without_retries(worker)
+    finally:
+        worker.client.stop_job("planned")
+        until(lambda: not worker.client.sql("SELECT 1 FROM allocation WHERE state IN ('placed', 'running')"))
+    assert_repeated(worker, instance)
 
 
 def book(worker, how):
